@@ -185,6 +185,8 @@ def _redis_problems(config: Config) -> Iterator[str]:
         yield "`redis` cannot be combined with hostile events: Redis nodes use connections, not datagrams."
     if config.redis.streams and not config.durable:
         yield "`redis.streams` requires `durable`: only nodes with disks have a data version."
+    if config.redis.streams and any(isinstance(event, Wipe) for event in config.all_events):
+        yield "`redis.streams` cannot be combined with wipe events: a wiped node must join as a new member."
     if config.redis.wrong_clocks_s and (config.founders or config.redis.dates_apart_s):
         yield "`redis.wrong_clocks_s` needs a fixed minority, so it excludes `founders` and `redis.dates_apart_s`."
 

@@ -8,9 +8,9 @@ import hiredis
 import pytest
 
 from linearizability import ERROR, Lifetimes, Request, Unexplained, judge, with_draws, with_ends
-from simulator.virtual.redis.random_hashes_and_sets import HASH_AND_SET_KEYS, RandomHashesAndSets
-from simulator.virtual.redis.random_ordered import ORDERED_KEYS, RandomOrdered
 from simulator.virtual.redis.transcript import plain
+from simulator.virtual.redis.workloads.random_hashes_and_sets import HASH_AND_SET_KEYS, RandomHashesAndSets
+from simulator.virtual.redis.workloads.random_ordered import ORDERED_KEYS, RandomOrdered
 from tests.kvstore.commands.reference import Ours, request
 from tests.linearizability.test_judge import History, asked
 from tests.sizes import sized

@@ -46,6 +46,7 @@ from tests.mutants.restarts import RESTARTS
 from tests.mutants.scripts import SCRIPTS
 from tests.mutants.sending import SENDING
 from tests.mutants.snapshots import SNAPSHOTS, TRANSFERS
+from tests.mutants.streams import STREAMS
 from tests.mutants.terms import TERMS
 from tests.mutants.thrift import THRIFT
 from tests.mutants.timers import TIMERS
@@ -86,6 +87,7 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *MEMBERS,
     *RANKED,
     *WAITING,
+    *STREAMS,
     *LOGINS,
     *WORK,
 )

@@ -9,7 +9,7 @@ import hiredis
 from msgspec import UNSET
 
 from messages.entry import Entry
-from simulator.virtual.redis.random_commands import Command
+from simulator.virtual.redis.workloads.random_commands import Command
 
 HEAR_ALL: Final = "who follows the changes hears of each that was committed, once, in the order of the log"
 

@@ -14,9 +14,9 @@ from messages.ids import NodeId
 from simulator.scenarios.config import Redis
 from simulator.virtual.redis.connections import Connection
 from simulator.virtual.redis.dialogues import Dialogue, greeting, once
-from simulator.virtual.redis.random_commands import Command
-from simulator.virtual.redis.random_ordered import waits_s
 from simulator.virtual.redis.transcript import Transcript
+from simulator.virtual.redis.workloads.random_commands import Command
+from simulator.virtual.redis.workloads.random_ordered import waits_s
 from simulator.virtual.world.node import Node
 
 GIVES_UP_S: Final = 6.0

@@ -21,10 +21,10 @@ from simulator.virtual.redis.dialogues import Dialogues
 from simulator.virtual.redis.liveness import Liveness
 from simulator.virtual.redis.logins import Logins
 from simulator.virtual.redis.order import ProgramOrder
-from simulator.virtual.redis.random_commands import RandomCommands
 from simulator.virtual.redis.stable_leader import StableLeader
 from simulator.virtual.redis.subscribers import Subscriber
 from simulator.virtual.redis.transcript import Transcript
+from simulator.virtual.redis.workloads.random_commands import RandomCommands
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
 

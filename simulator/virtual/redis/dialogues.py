@@ -12,12 +12,12 @@ from simulator.clients.requests import Kind
 from simulator.scenarios.config import Redis
 from simulator.virtual.redis import scripts
 from simulator.virtual.redis.change_feed import ChangeFeedReader
-from simulator.virtual.redis.random_commands import COUNTERS, EXPIRING_KEYS, Command, RandomCommands
-from simulator.virtual.redis.random_hashes_and_sets import RandomHashesAndSets
-from simulator.virtual.redis.random_large import RandomLarge
-from simulator.virtual.redis.random_ordered import RandomOrdered
-from simulator.virtual.redis.random_queues import RandomQueues
-from simulator.virtual.redis.random_streams import RandomStreams
+from simulator.virtual.redis.workloads.random_commands import COUNTERS, EXPIRING_KEYS, Command, RandomCommands
+from simulator.virtual.redis.workloads.random_hashes_and_sets import RandomHashesAndSets
+from simulator.virtual.redis.workloads.random_large import RandomLarge
+from simulator.virtual.redis.workloads.random_ordered import RandomOrdered
+from simulator.virtual.redis.workloads.random_queues import RandomQueues
+from simulator.virtual.redis.workloads.random_streams import RandomStreams
 
 Dialogue: TypeAlias = Generator[Sequence[Command], Sequence[object], None]
 """A generator that yields batches of commands and is sent their replies; it is closed if the connection breaks."""

@@ -12,13 +12,13 @@ from simulator.report.verdict import Check
 from simulator.scenarios.events import LateTimers, Pause, Slow, StoreHang, Unseat
 from simulator.virtual.redis.change_feed import HEAR_ALL
 from simulator.virtual.redis.clients import RedisClients
-from simulator.virtual.redis.random_commands import COUNTERS, EXPIRING_KEYS
-from simulator.virtual.redis.random_hashes_and_sets import HASH_AND_SET_KEYS
-from simulator.virtual.redis.random_ordered import ORDERED_KEYS
-from simulator.virtual.redis.random_streams import GROUP
 from simulator.virtual.redis.serving import CLOCK_S
 from simulator.virtual.redis.subscribers import HEARD_IN_ORDER
 from simulator.virtual.redis.wall_clocks import WallClocks
+from simulator.virtual.redis.workloads.random_commands import COUNTERS, EXPIRING_KEYS
+from simulator.virtual.redis.workloads.random_hashes_and_sets import HASH_AND_SET_KEYS
+from simulator.virtual.redis.workloads.random_ordered import ORDERED_KEYS
+from simulator.virtual.redis.workloads.random_streams import GROUP
 from simulator.virtual.world.records import StoredValue
 from simulator.virtual.world.world import World
 

@@ -10,7 +10,7 @@ import hiredis
 from messages.ids import NodeId
 from simulator.virtual.redis.client import Client
 from simulator.virtual.redis.dialogues import Dialogue
-from simulator.virtual.redis.random_commands import COUNTERS, Command
+from simulator.virtual.redis.workloads.random_commands import COUNTERS, Command
 
 SERVED_WITHIN_S: Final = 10.0
 """Maximum seconds after the last fault until all nodes serve clients.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
-from simulator.virtual.redis.random_commands import Command
+from simulator.virtual.redis.workloads.random_commands import Command
 
 TAKES_EFFECT_IN_ORDER: Final = "what one connection asks takes effect in that order (docs/clients.md)"
 

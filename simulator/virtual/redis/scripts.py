@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final, TypeAlias
 
 from linearizability import CHANGED
-from simulator.virtual.redis.random_commands import Command
+from simulator.virtual.redis.workloads.random_commands import Command
 
 TOGETHER: Final = """
 local answers, at = {}, 1

@@ -11,7 +11,7 @@ from msgspec import UNSET
 from messages.entry import Entry
 from simulator.virtual.redis.client import ClientEnvironment
 from simulator.virtual.redis.connections import Connection
-from simulator.virtual.redis.random_ordered import CHANNEL
+from simulator.virtual.redis.workloads.random_ordered import CHANNEL
 
 HEARD_IN_ORDER: Final = "who listens to a channel hears what was said there, in the order of the log, each once"
 

@@ -14,8 +14,8 @@ from linearizability import CHANGED, ERROR, Request
 from linearizability.streams import MARK, READ_MARKED, entries_in
 from simulator.virtual.redis import scripts
 from simulator.virtual.redis.order import ProgramOrder
-from simulator.virtual.redis.random_commands import Command
-from simulator.virtual.redis.random_ordered import waits_s
+from simulator.virtual.redis.workloads.random_commands import Command
+from simulator.virtual.redis.workloads.random_ordered import waits_s
 
 IN_ORDER: Final = "a connection is answered in the order of its requests, once each, and as the protocol has it"
 EXPLAINED: Final = "a request that can be done is answered no error but that nobody leads, or knows (docs/errors.md)"

@@ -13,6 +13,8 @@ from simulator.explore.generation.sampling import log_uniform, milliseconds, one
 from simulator.scenarios.config import Config, Redis, Virtual
 from simulator.scenarios.events import (
     AnyEvent,
+    DiskFlip,
+    DiskMisdirect,
     Drops,
     Flood,
     HandOver,
@@ -23,6 +25,7 @@ from simulator.scenarios.events import (
     Restart,
     RestartAll,
     Resume,
+    Wipe,
 )
 
 _SHARE: Final = 0.08
@@ -31,6 +34,8 @@ _SALT: Final = 19
 """Arbitrary salt of the random choice, picked so that the seeds in `tests/mutants/seeds.json` keep their scenarios."""
 _ORDINARY_FAULTS: Final = 0.3
 """Share of these scenarios that keep the machines, faults and other clients of an ordinary Redis scenario."""
+_LOSES_DISK: Final = Wipe | DiskFlip | DiskMisdirect
+"""Faults after which a server node must join as a new member, which these scenarios do not simulate."""
 _LIFETIME_S: Final = 8.0
 _ENVIRONMENT: Final = {
     "RAFT_ELECTION_TIMEOUT_MIN_MS": "200",
@@ -49,7 +54,8 @@ def has_streams(seed: int) -> bool:
 def with_streams(seed: int, common: Config) -> Config:
     """Generate a scenario with streams from `common`, an ordinary Redis scenario."""
     rng = Random(f"{seed}/streams")
-    if common.redis is not None and common.durable and rng.random() < _ORDINARY_FAULTS:
+    keeps_disks = common.durable and not any(isinstance(event, _LOSES_DISK) for event in common.all_events)
+    if common.redis is not None and keeps_disks and rng.random() < _ORDINARY_FAULTS:
         return with_read_mode(seed, replace(common, redis=replace(common.redis, streams=80.0)))
     clock_error = {one_of(rng, {"dates_apart_s": 2, "wrong_clocks_s": 1}): round(log_uniform(rng, 5, 1e4), 1)}
     clients = Redis(clients=10, pipeline=1, streams=100.0, breaks=one_of(rng, {0.0: 2, 5.0: 1}))

@@ -10,7 +10,7 @@ from random import Random
 from typing import Final
 
 from simulator.virtual.redis import scripts
-from simulator.virtual.redis.random_commands import COUNTERS, Command
+from simulator.virtual.redis.workloads.random_commands import COUNTERS, Command
 
 _SIZES: Final = (40, 200)
 """Minimum and maximum number of keys, members or commands in a large request."""

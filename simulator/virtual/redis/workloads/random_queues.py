@@ -6,7 +6,7 @@ from collections.abc import Callable
 from random import Random
 from typing import Final
 
-from simulator.virtual.redis.random_commands import Command
+from simulator.virtual.redis.workloads.random_commands import Command
 
 _LONGEST_WAIT_S: Final = 0.5
 _SHORTEST_WAIT_S: Final = 0.01

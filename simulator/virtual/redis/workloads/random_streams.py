@@ -11,8 +11,8 @@ import hiredis
 
 from linearizability.streams import entries_in
 from simulator.virtual.redis import scripts
-from simulator.virtual.redis.random_commands import Command
 from simulator.virtual.redis.transcript import plain
+from simulator.virtual.redis.workloads.random_commands import Command
 
 _T = TypeVar("_T")
 _Dialogue: TypeAlias = Generator[Sequence[Command], Sequence[object], None]

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from random import Random
 from typing import Final
 
-from simulator.virtual.redis.random_commands import LONGEST_MS, SHORTEST_MS, Command
+from simulator.virtual.redis.workloads.random_commands import LONGEST_MS, SHORTEST_MS, Command
 
 HASHES: Final = ("h0", "h1")
 SETS: Final = ("s0", "s1", "s2")

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from random import Random
 from typing import Final
 
-from simulator.virtual.redis.random_commands import Command
+from simulator.virtual.redis.workloads.random_commands import Command
 
 SORTED_SETS: Final = ("z0", "z1")
 LISTS: Final = ("l0", "l1")
