@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple, TypeAlias
 
+from linearizability.answered_texts import text
 from linearizability.deeds import ERROR, UNKNOWN
 from linearizability.due import InTurn, Satisfies, is_said
 
@@ -314,7 +315,7 @@ def entries_in(reply: object) -> Iterator[tuple[bytes, Fields]]:
     """Yield the ID and the fields of each entry in a reply, at any depth."""
     match reply:
         case (bytes(id_), (bytes(), *_) as fields) if _id_in(id_):
-            yield id_, tuple(fields)
+            yield id_, tuple(map(text, fields))
         case tuple():
             for part in reply:
                 yield from entries_in(part)
