@@ -111,7 +111,7 @@ _CONSTANT: Final = """
     OBJECT REFCOUNT hash; OBJECT FREQ none; MEMORY USAGE hash; MEMORY USAGE string; SAVE; BGSAVE; LASTSAVE
     PEXPIRETIME string; PTTL string; RANDOMKEY; RENAME hash new; RENAMENX hash new; SCAN 0; TOUCH string; TTL string
     TYPE string; UNLINK hash; DEL string; DBSIZE; TIME; WATCH string; PUBLISH channel v
-    GETBIT string 5; BITFIELD_RO string GET u8 5; BITPOS string 1; PFADD new v; PFCOUNT none; PFMERGE new none
+    GETBIT string 5; BITFIELD_RO string GET u8 5; BITPOS string 1; PFADD new v; PFCOUNT none; PFMERGE hll none
     GEOADD zset 13 52 new; GEODIST zset {middle} m0000001; GEOHASH zset {middle}; GEOPOS zset {middle}
     GEOSEARCH zset FROMLONLAT 13 52 BYBOX 9 9 km; SORT_RO list BY nosort LIMIT 0 5
     PUBSUB CHANNELS; PUBSUB NUMPAT; PUBSUB NUMSUB channel
