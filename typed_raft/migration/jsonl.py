@@ -81,7 +81,7 @@ class _Line(Struct, kw_only=True, forbid_unknown_fields=True):
     more: bool = False
 
 
-_DECODER: Final = msgspec.json.Decoder(_Line)
+_DECODER: Final = msgspec.json.Decoder(_Line, strict=False)  # other tools write 1 as 1.0 or "1"
 _TEXT: Final[msgspec.json.Decoder[_Text]] = msgspec.json.Decoder(_Text)
 _TEXTS: Final = msgspec.json.Decoder(list[_Text])
 _FIELDS: Final[msgspec.json.Decoder[dict[str, _Text] | list[tuple[_Text, _Text]]]] = msgspec.json.Decoder(

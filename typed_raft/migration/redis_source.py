@@ -90,11 +90,14 @@ def download(source: RedisSource, file: BinaryIO, say: Callable[[str], None], ad
                 say(f"{source.address} refused SYNC: {refusal}")
                 say("Reading key by key instead. This is NOT a snapshot: stop all writes to the source first.")
                 _scan(server, source.db, file, advance, say)
+    except ssl.SSLCertVerificationError as error:
+        reason = error.verify_message.removesuffix(".")
+        raise InputError(f"Cannot verify {source.address}: {reason}; --source-tls names the CA to trust.") from None
     except ssl.SSLError as error:
         hint = "" if source.certificate or "CERTIFICATE_REQUIRED" not in str(error) else "; use --source-cert"
         raise InputError(f"TLS connection to {source.address} failed: {describe_tls_error(error)}{hint}.") from None
     except (OSError, UnicodeError) as error:
-        reason = getattr(error, "strerror", None) or error
+        reason = str(getattr(error, "strerror", None) or error)
         hint = "; for TLS, use rediss://" if isinstance(error, ConnectionResetError) and not source.uses_tls else ""
         raise InputError(f"Cannot copy the data of {source.address} to a temporary file: {reason}{hint}.") from None
     except hiredis.ProtocolError:

@@ -42,6 +42,7 @@ def test_a_large_value_takes_several_lines_and_must_be_complete():
         *(TEXT.encode(encoding) for encoding in ("utf-8", "utf-8-sig", "utf-16", "utf-32")),
         *(TEXT.replace("\n", end).encode() for end in ("\r\n", "\r", " \n\n\t")),
         TEXT.rstrip().encode(),
+        *(TEXT.replace('"db":1', f'"db":{number}').encode() for number in ("1.0", '"1"')),
     ],
 )
 def test_a_file_is_read_as_editors_save_it(data):
