@@ -18,7 +18,7 @@ SERVER: Final = {
     "backup": Benchmark("3 min", "duration of a 1 GB backup, and its effect on latency"),
     "blocked": Benchmark("1 min", "effect of 1,000 clients blocked in BLPOP on other clients"),
     "churn": Benchmark("10 min", "peak memory and disk while data is overwritten and deleted, and nodes restart"),
-    "cluster": Benchmark("3 min", "throughput and latency of SET and GET, compared with etcd if installed"),
+    "cluster": Benchmark("3 min", "throughput, latency and CPU time of SET and GET, compared with etcd if installed"),
     "commands": Benchmark("1 min", "CPU time per command, and memory per key"),
     "connections": Benchmark("1 min", "memory per idle connection, and network CPU time per request"),
     "expiry": Benchmark("4 min", "latency while 1,000,000 keys expire in the same second"),
@@ -31,6 +31,7 @@ SERVER: Final = {
     "members": Benchmark("5 min", "cost of adding to and deleting collections of 1,000,000 members"),
     "migration": Benchmark("3 min", "rate and memory of importing 1,000,000 keys, compared with pipelined SET"),
     "scaling": Benchmark("1 min", "growth of each command's CPU time, compared with the complexity in Redis"),
+    "slow-follower": Benchmark("1 min", "write latency while one follower is slowed by 20 ms"),
     "transfers": Benchmark("1 min", "write interruption during leadership transfers"),
 }
 FAULT_TESTS: Final = {

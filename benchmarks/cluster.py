@@ -1,8 +1,9 @@
 """Throughput and latency of durable writes and linearizable reads, compared with etcd if that is installed.
 
 Three nodes and three etcd members run on loopback. Each leader is loaded by 1, 8, 64 and 512 connections with one
-request in flight on each: ours by `redis-benchmark`, etcd's by `h2load`. Keys and values have 32 bytes, and a write is
-on the disks of a majority before its reply.
+request in flight on each: ours by `redis-benchmark`, etcd's by `h2load`. Keys and values have 32 bytes. Our load
+spreads over 1,000 keys, and etcd's has one. A write is on the disks of a majority before its reply, and a majority
+confirms each read. A second table has the CPU time of our three nodes per request, on Linux.
 
 Also measured are requests through a follower, pipelines of 16 requests, and two single-process baselines without
 persistence: a minimal Python server (`benchmarks/least.py`) and Redis. The output has the medians of all rounds.
@@ -25,7 +26,7 @@ from typing import Final
 
 from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.etcd import PROGRAMS, Etcd, is_installed
-from benchmarks.support.nodes import ROOT, Nodes, free_ports, until
+from benchmarks.support.nodes import ROOT, Node, Nodes, free_ports, until
 from benchmarks.support.throughput import Kind, Load, Store, Throughput
 
 KINDS: Final[tuple[Kind, ...]] = ("SET", "GET")
@@ -35,28 +36,36 @@ LOADS: Final = (
 )
 BASELINES: Final = ("Python baseline", "single Redis")
 BYTES: Final = 32
+KEYS: Final = 1000
+KEY: Final = "__rand_int__".rjust(BYTES, "K")
+"""The pattern of the keys; `redis-benchmark` replaces the placeholder with as many digits."""
 
 
 class RedisEndpoint:
-    """A server that speaks the Redis protocol on a loopback port."""
+    """A server that speaks the Redis protocol on a loopback port. The CPU time of `nodes` is measured."""
 
-    def __init__(self, name: str, port: int) -> None:
+    def __init__(self, name: str, port: int, nodes: Sequence[Node] = ()) -> None:
         self.name: Final = name
         self._port: Final = port
+        self._nodes: Final = nodes
 
     def run_load(self, load: Load) -> Throughput | None:
-        """Measure the load with `redis-benchmark`, using a single key and value."""
+        """Measure the load with `redis-benchmark`."""
         command = ["redis-benchmark", "-p", str(self._port), "-c", str(load.connections), "-P", str(load.pipeline)]
-        arguments = ["K" * BYTES, "v" * BYTES][: 2 if load.kind == "SET" else 1]
+        arguments = [KEY, "v" * BYTES][: 2 if load.kind == "SET" else 1]
+        cpu_before_s = sum(node.cpu_s for node in self._nodes)
         said = subprocess.run(  # noqa: S603  # as installed
-            [*command, "-n", str(load.requests), "--csv", load.kind, *arguments],
+            [*command, "-n", str(load.requests), "-r", str(KEYS), "--csv", load.kind, *arguments],
             capture_output=True,
             text=True,
             check=True,
         )
         (row,) = csv.DictReader(said.stdout.splitlines())
         return Throughput(
-            per_s=float(row["rps"]), p50_ms=float(row["p50_latency_ms"]), p99_ms=float(row["p99_latency_ms"])
+            per_s=float(row["rps"]),
+            p50_ms=float(row["p50_latency_ms"]),
+            p99_ms=float(row["p99_latency_ms"]),
+            cpu_us=1e6 * (sum(node.cpu_s for node in self._nodes) - cpu_before_s) / load.requests,
         )
 
 
@@ -117,6 +126,7 @@ def median(all_answers: list[Throughput]) -> Throughput:
         per_s=statistics.median(each.per_s for each in all_answers),
         p50_ms=statistics.median(each.p50_ms for each in all_answers),
         p99_ms=statistics.median(each.p99_ms for each in all_answers),
+        cpu_us=statistics.median(each.cpu_us for each in all_answers),
     )
 
 
@@ -127,8 +137,13 @@ def cell(answers: Throughput | None, name: str) -> str:
     return f"{answers.per_s:,.0f}" if name in BASELINES else answers.text
 
 
-def table(found: dict[tuple[Load, str], Throughput]) -> str:
-    """Format the results as the Markdown table of `docs/performance.md`."""
+def cpu_cell(answers: Throughput | None, _name: str) -> str:
+    """Format a cell of the table of CPU times."""
+    return "" if answers is None else f"{answers.cpu_us:,.0f}"
+
+
+def table(found: dict[tuple[Load, str], Throughput], cell: Callable[[Throughput | None, str], str] = cell) -> str:
+    """Format the results as a Markdown table of `docs/performance.md`."""
     names = list(dict.fromkeys(name for _, name in found))
     rows = [f"| | Connections | {' | '.join(names)} |", f"|---|---|{'---|' * len(names)}"]
     for load in LOADS:
@@ -138,11 +153,24 @@ def table(found: dict[tuple[Load, str], Throughput]) -> str:
     return "\n".join(rows)
 
 
+def other_checkout(stack: ExitStack, directory: Path, checkout: Path) -> RedisEndpoint:
+    """Start three nodes with the code in `checkout`, until `stack` closes, and return their leader."""
+    directory.mkdir()
+    nodes = Nodes(directory)
+    for node in nodes.all:
+        node.program = ("env", f"PYTHONPATH={checkout.resolve()}", sys.executable, "-P", "-m", "typed_raft")
+    stack.enter_context(nodes)
+    return RedisEndpoint(str(checkout), nodes.leader().endpoint.port, nodes.all)
+
+
 def main() -> int:
     """Run the benchmark and print the result table."""
     parser = benchmark_parser("cluster", __doc__)
     parser.add_argument("--rounds", type=int, default=3, metavar="N", help="runs per load and store (default: 3)")
+    parser.add_argument("--against", type=Path, metavar="DIR", help="also measure the checkout in this directory")
     options = parser.parse_args()
+    if options.against is not None and not (options.against / "typed_raft" / "__main__.py").exists():
+        parser.error(f"{options.against} is not a checkout of typed-raft")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     if shutil.which("redis-benchmark") is None:
         sys.exit("redis-benchmark is missing: Debian has it in redis-tools.")
@@ -152,9 +180,11 @@ def main() -> int:
         leader = nodes.leader()
         follower = next(node for node in nodes.all if node is not leader)
         stores: list[Store] = [
-            RedisEndpoint("typed-raft", leader.endpoint.port),
-            RedisEndpoint("through a follower", follower.endpoint.port),
+            RedisEndpoint("typed-raft", leader.endpoint.port, nodes.all),
+            RedisEndpoint("through a follower", follower.endpoint.port, nodes.all),
         ]
+        if options.against is not None:
+            stores.append(other_checkout(stack, directory / "other", options.against))
         if is_installed():
             stores.append(stack.enter_context(Etcd(directory / "etcd")))
         else:
@@ -165,6 +195,9 @@ def main() -> int:
         found = measure(stores, options.rounds)
     print("Requests per second; then the median and p99 latency.")
     print(f"\n{table(found)}")
+    if measured := {what: answers for what, answers in found.items() if answers.cpu_us}:
+        print("\nCPU time of all three nodes per request, in microseconds.")
+        print(f"\n{table(measured, cpu_cell)}")
     return 0
 
 

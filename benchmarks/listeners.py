@@ -37,12 +37,6 @@ REQUESTS: Final[Mapping[str, Callable[[Client], object]]] = {
 }
 
 
-def cpu_s(node: Node) -> float:
-    """Return the CPU time that the threads of a node have used, in seconds."""
-    threads = Path(f"/proc/{node.pid}/task").glob("*/schedstat")
-    return sum(int(each.read_text("ascii").split()[0]) for each in threads) / 1e9
-
-
 def measure(node: Node, client: Client, listeners: int, requests: int) -> dict[str, float]:
     """Return the CPU microseconds per request of each kind, while `listeners` of each kind are connected."""
     costs = {}
@@ -53,10 +47,10 @@ def measure(node: Node, client: Client, listeners: int, requests: int) -> dict[s
         until(lambda: _listening(client) == listeners * len(LISTENERS), "not all listeners were waiting")
         for name, request in REQUESTS.items():
             request(client)
-            before = cpu_s(node)
+            before = node.cpu_s
             for _ in range(requests):
                 request(client)
-            costs[name] = (cpu_s(node) - before) / requests * 1e6
+            costs[name] = (node.cpu_s - before) / requests * 1e6
     until(lambda: not _listening(client), "not all listeners were disconnected")
     return costs
 

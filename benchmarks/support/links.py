@@ -58,6 +58,11 @@ class RelayedLinks(Links):
         sender, receiver = (self._advertised[node] for node in link)
         self._relay.set_link(sender, receiver, state)
 
+    def set_delay(self, link: Link, delay_ms: int) -> None:
+        """Delay the data on a link from now on."""
+        sender, receiver = (self._advertised[node] for node in link)
+        self._relay.set_delay(sender, receiver, delay_ms)
+
 
 @contextmanager
 def relayed(count: int = 3) -> Iterator[RelayedLinks]:

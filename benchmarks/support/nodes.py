@@ -101,6 +101,15 @@ class Node(NodeProcess):
         return self.endpoint.advertised
 
     @property
+    def cpu_s(self) -> float:
+        """Total CPU seconds that the node's running threads have used; 0 if the system does not report it."""
+        total_ns = 0
+        for thread in Path(f"/proc/{self.pid}/task").glob("*/schedstat"):
+            with suppress(OSError):  # the thread has ended
+                total_ns += int(thread.read_text("ascii").split()[0])
+        return total_ns / 1e9
+
+    @property
     def waited_s(self) -> float:
         """Total seconds that the node's threads have waited for a CPU; 0 if the system does not report it."""
         return 0.0 if self.pid is None else waited_s(self.pid) or 0.0

@@ -13,6 +13,8 @@ class Throughput:
     per_s: float
     p50_ms: float
     p99_ms: float
+    cpu_us: float = 0.0
+    """CPU time of all nodes per request, in microseconds; 0 if it was not measured."""
 
     @property
     def text(self) -> str:

@@ -45,6 +45,10 @@ class Relay:
         """Cut or reopen one directed link."""
         self._command(f"{sender} {receiver} {state}")
 
+    def set_delay(self, sender: int, receiver: int, delay_ms: int) -> None:
+        """Delay the data on one directed link."""
+        self._command(f"{sender} {receiver} delay {delay_ms}")
+
     def set_port(self, port: int, state: Literal["accepting", "refusing"]) -> None:
         """Accept or refuse new connections to a node."""
         self._command(f"{port} {state}")

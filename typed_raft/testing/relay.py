@@ -16,13 +16,14 @@ for the clients.
 | `stalled` | each stays open or is accepted, but no data is forwarded |
 
 `PORT refusing` closes an advertised port, like that of a node that is down, and `PORT accepting` opens it again.
+`FROM TO delay MS` delays the data on a link by that many milliseconds.
 
 The relay prints an empty line when it is ready and after each command, and exits at the end of its input.
 """
 
 import asyncio
 import sys
-from collections import defaultdict
+from collections import defaultdict, deque
 from functools import partial
 from random import Random
 from typing import Final, get_args
@@ -46,6 +47,7 @@ class RelayLink:
 
     def __init__(self) -> None:
         self.state: LinkState = "open"
+        self.delay_s = 0.0
         self.used: Final[set[RelayedConnection]] = set()
 
     def set_state(self, state: LinkState) -> None:
@@ -64,6 +66,15 @@ class Side(asyncio.Protocol):
     def __init__(self, connection: "RelayedConnection") -> None:
         self._connection: Final = connection
         self._is_writable = True
+        self._delayed: Final[deque[bytes]] = deque()
+
+    def write(self, data: bytes, delay_s: float) -> None:
+        """Write `data` after about `delay_s`, and after all earlier data."""
+        if delay_s or self._delayed:
+            self._delayed.append(data)
+            asyncio.get_running_loop().call_later(delay_s, lambda: self.transport.write(self._delayed.popleft()))
+        else:
+            self.transport.write(data)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Store the transport."""
@@ -127,7 +138,7 @@ class RelayedConnection:
                 end.other.transport.write(data[: self._random.randrange(len(data) + 1)])
                 self.end()
             else:
-                end.other.transport.write(data)
+                end.other.write(data, self._way.delay_s)
 
     def _sender(self, data: bytes) -> int | None:
         """Return the sender's advertised port, `CLIENTS` if it is no node, or None until its hello is complete."""
@@ -211,6 +222,8 @@ async def main(pairs: list[str]) -> None:
             case [port, "accepting"]:
                 servers[int(port)].close()
                 servers[int(port)] = await serve(int(port))
+            case [sender, receiver, "delay", milliseconds]:
+                links[int(sender), int(receiver)].delay_s = int(milliseconds) / 1000
             case words:
                 sender, receiver, state = words
                 links[int(sender), int(receiver)].set_state(next(each for each in LINK_STATES if each == state))
