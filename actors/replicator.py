@@ -27,6 +27,7 @@ from messages.replicator import (
     Rejected,
     Replicate,
     ReplicatorMessage,
+    ScheduleHeartbeat,
     StepDown,
 )
 from messages.timer import Rang
@@ -36,6 +37,8 @@ QUIET_MAX: Final = 3
 """Maximum number of consecutive heartbeats that request no reply, so that the leader learns each follower's
 progress.
 """
+
+_UNSCHEDULED: Final = Instant(float("inf"))
 
 
 class Replicator(Actor):
@@ -83,6 +86,8 @@ class Replicator(Actor):
         self._quiet = False
         """True if the next AppendEntries requests no reply."""
         self._quiet_so_far = 0
+        self._heartbeat_at = _UNSCHEDULED
+        """The time of the heartbeat that Consensus has scheduled ahead of the regular one, unless it sends earlier."""
         self._term: Term | None = None
         """The term in which this node is leader. None while it is not, and then nothing is sent."""
 
@@ -99,6 +104,9 @@ class Replicator(Actor):
                 self._term = None
             case Heartbeat():
                 self._heartbeat(message)
+            case ScheduleHeartbeat():
+                self._heartbeat_at = message.due
+                self._alarm.ring_by(message.due)
             case EntriesRead():
                 self._entries_read(message)
             case ChunkRead():
@@ -134,6 +142,7 @@ class Replicator(Actor):
         if message.first <= progress.last_log_index:
             raise AssertionError("a leader's log only grows")
         self._note_time(message.at)
+        self._heartbeat_at = _UNSCHEDULED
         self._quiet = False
         progress.is_urgent = message.is_urgent is True
         self._commit_index = message.commit_index
@@ -209,6 +218,7 @@ class Replicator(Actor):
         if self._term is None:
             return
         progress = self._progress
+        self._heartbeat_at = _UNSCHEDULED
         self._note_time(message.at)
         self._commit_index = message.commit_index
         progress.last_log_index = max(progress.last_log_index, message.last_log_index)
@@ -309,8 +319,12 @@ class Replicator(Actor):
         """Advance the time to `at`. It never goes back, although messages from different threads may be reordered."""
         self._now = max(self._now, at)
 
+    def _due(self) -> Instant:
+        """Return the time of the next retransmission timeout or heartbeat."""
+        return min(self._progress.due(self._now), self._heartbeat_at)
+
     def _set_alarm(self) -> None:
-        due, goes_on_at = self._progress.due(self._now), self._snapshot.goes_on_at
+        due, goes_on_at = self._due(), self._snapshot.goes_on_at
         self._alarm.ring_by(due if goes_on_at is None else min(due, goes_on_at))
 
     def _timer_fired(self, message: Rang) -> None:
@@ -321,7 +335,8 @@ class Replicator(Actor):
         self._snapshot.go_on(self._now)
         if self._progress.is_overdue(self._now):
             self._lose(self._term)
-        elif self._now >= self._progress.due(self._now):
+        elif self._now >= self._due():
+            self._heartbeat_at = _UNSCHEDULED
             self._consensus.tell(HeartbeatDue(peer=self._peer, term=self._term, at=self._now))
         else:
             self._set_alarm()

@@ -73,6 +73,14 @@ class Settings:
     replies are requested. 0: entries go to all followers at once, and all reply.
     """
 
+    hedge_ms: int = 0
+    """Without `thrifty`: the minimum interval between AppendEntries to a follower that no majority needs (see
+    `Hedging`). 0: every follower gets each entry at once.
+    """
+
+    batch_wait_ms: int = 0
+    """Time for which a Redis node's next batch may wait for the clients that it has just answered (see `BatchWait`)."""
+
     batch_entries: int = 128
     """Maximum number of entries in one AppendEntries."""
 
@@ -87,6 +95,9 @@ class Settings:
 
     snapshot_bytes: int = 4_000_000
     """Bytes of applied keys and values after which a snapshot is taken, if that comes before `snapshot_entries`."""
+
+    snapshot_records: int = 500
+    """Maximum number of changed records that a Redis node collects for a snapshot while writes repeat the same keys."""
 
     snapshot_margin: int = 10_000
     """Maximum number of entries covered by the snapshot that log compaction keeps, for slightly lagging followers."""
@@ -107,6 +118,11 @@ class Settings:
     def part_bytes(self) -> int:
         """Maximum bytes of records in one snapshot chunk, except for a single larger record."""
         return min(self.snapshot_part_bytes, self.batch_bytes)
+
+    @property
+    def hedges(self) -> bool:
+        """True if replication is hedged."""
+        return self.hedge_ms > 0 and not self.thrifty
 
     @property
     def lease_ms(self) -> float:
@@ -161,11 +177,14 @@ _RANGES: Final[dict[str, tuple[int, int]]] = {
     "retransmit_min_ms": (1, 60_000),
     "probe_max_ms": (1, 600_000),
     "thrifty": (0, 1),
+    "hedge_ms": (0, 1000),
+    "batch_wait_ms": (0, 100),
     "batch_entries": (1, 10_000),
     "batch_bytes": (1, 60_000),
     "window": (1, 1024),
     "snapshot_entries": (1, 10_000_000),
     "snapshot_bytes": (1, 1_000_000_000),
+    "snapshot_records": (1, 1_000_000),
     "snapshot_margin": (0, 10_000_000),
     "snapshot_margin_bytes": (1, 1_000_000_000_000),
     "snapshot_part_bytes": (1, 60_000),

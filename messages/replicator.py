@@ -58,6 +58,13 @@ class Heartbeat(Message):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ScheduleHeartbeat(Message):
+    """A request for `HeartbeatDue` at `due`, when Consensus will send what it has deferred for the peer."""
+
+    due: Instant
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Acknowledged(Message):
     """A notice that the peer's log matches up to `match_index`, of `match_term`; `sent_at` is the echoed send time."""
 
@@ -120,6 +127,7 @@ ReplicatorMessage: TypeAlias = (
     | StepDown
     | Replicate
     | Heartbeat
+    | ScheduleHeartbeat
     | Acknowledged
     | Rejected
     | Heard

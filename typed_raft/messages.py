@@ -78,6 +78,7 @@ from messages.replicator import (
     Rejected,
     Replicate,
     ReplicatorMessage,
+    ScheduleHeartbeat,
     StepDown,
 )
 from messages.snapshot import Change, Chunk, Record
@@ -222,6 +223,7 @@ __all__ = [
     "SaveHardState",
     "SaveMembers",
     "SaveSnapshot",
+    "ScheduleHeartbeat",
     "Seen",
     "SnapshotReply",
     "SocketReaderMessage",

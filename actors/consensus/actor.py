@@ -201,6 +201,7 @@ class Consensus(Actor):
         match message:
             case PreVote():
                 self._election.pre_vote_asked(message)
+                self._timeouts.pre_vote_asked(message)
             case PreVoteReply():
                 self._pre_vote_reply(message)
             case Introduce():

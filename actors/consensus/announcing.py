@@ -2,7 +2,7 @@
 
 from actors.consensus.core import Core
 from messages.entry import Entry
-from messages.ids import NodeId
+from messages.ids import LogIndex, NodeId, Term
 from messages.replicator import Heartbeat, Lead
 from messages.wire import AppendEntries
 
@@ -34,6 +34,22 @@ def append_entries(core: Core, peer: NodeId, entries: tuple[Entry, ...]) -> Appe
         prev_log_index=core.log.last_index,
         prev_log_term=core.log.last_term,
         entries=entries,
+        commit_index=core.log.commit_index,
+        at=core.now,
+        quiet=False,
+    )
+
+
+def confirmation_request(core: Core, peer: NodeId) -> AppendEntries:
+    """Build an AppendEntries that only asks `peer` to confirm this leader. Every log matches at index 0."""
+    return AppendEntries(
+        src=core.me,
+        dst=peer,
+        leader=core.me,
+        term=core.term,
+        prev_log_index=LogIndex(0),
+        prev_log_term=Term(0),
+        entries=(),
         commit_index=core.log.commit_index,
         at=core.now,
         quiet=False,

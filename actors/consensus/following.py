@@ -105,6 +105,9 @@ class Following:
             disk=core.disk,
             introduced=core.is_introduced,
         )
+        if validated == 0 and core.settings.hedges and core.hard_state_is_durable:
+            core.datagrams.send(reply)  # it acknowledges no entry, so it need not wait for the log store
+            return
         core.log_store.tell(Acknowledge(reply=reply))
         if self._confirm_from <= core.now < core.disk_works_until and core.hard_state_is_durable:
             self._confirm_from = Instant(core.now + core.settings.heartbeat_ms / 2000)

@@ -4,9 +4,10 @@ from collections.abc import Mapping
 from typing import Final
 
 from actors.batch import is_one_batch
-from actors.consensus.announcing import append_entries, heartbeat, lead
+from actors.consensus.announcing import append_entries, confirmation_request, heartbeat, lead
 from actors.consensus.core import Core
 from actors.consensus.followers import Followers
+from actors.consensus.hedging import Hedging
 from actors.consensus.lease import Lease
 from actors.consensus.loss_estimator import LossEstimator
 from actors.consensus.requests import Requests
@@ -17,10 +18,22 @@ from messages.consensus import AnswerOverdue, HeartbeatDue
 from messages.entry import Entry, no_op
 from messages.ids import Instant, LogIndex, NodeId
 from messages.log_store import Append
-from messages.replicator import Acknowledged, ChunkTaken, Heard, Heartbeat, Lead, Rejected, Replicate, StepDown
+from messages.replicator import (
+    Acknowledged,
+    ChunkTaken,
+    Heard,
+    Heartbeat,
+    Lead,
+    Rejected,
+    Replicate,
+    ScheduleHeartbeat,
+    StepDown,
+)
 from messages.wire import AppendAccepted, AppendRejected, ClientRequest, Get, Put, SnapshotReply
 
-ToReplicator = Lead | StepDown | Replicate | Heartbeat | Acknowledged | Rejected | Heard | ChunkTaken
+ToReplicator = (
+    Lead | StepDown | Replicate | Heartbeat | ScheduleHeartbeat | Acknowledged | Rejected | Heard | ChunkTaken
+)
 Reply = AppendAccepted | AppendRejected | SnapshotReply
 """The replies that a follower sends to its leader."""
 
@@ -40,8 +53,11 @@ class Leading:
         """The index of the no-op that opened this term."""
         self._followers = Followers(core.members)
         self._lease = self._new_lease()
+        self._hedging = Hedging(core, self._followers, self._lease, replicators)
         self._loss: Final = LossEstimator()
         self._confirming_since: Instant | None = None
+        self._hedged_round: tuple[Instant | None, LogIndex] = (None, LogIndex(0))
+        """The send time of the latest hedged confirmation round, and the commit index at that time."""
         self._to_hand_on: dict[NodeId, Instant] = {}
         self._returned: list[NodeId] = []
         """The followers that just became usable again, after silence or a snapshot transfer."""
@@ -55,6 +71,7 @@ class Leading:
         self._opened_at = LogIndex(core.log.last_index + 1)
         self._followers = Followers(core.members)
         self._lease = self._new_lease()
+        self._hedging = Hedging(core, self._followers, self._lease, self._replicators)
         self._confirming_since = None
         self._tell_all(lead(core))
         self._propose_for(self._requests.take_held(), opening=(no_op(core.term),))
@@ -80,6 +97,7 @@ class Leading:
     def members_replaced(self, before: tuple[NodeId, ...]) -> None:
         """Start replicating to added members and stop for removed ones. `before` is the previous list of peers."""
         core = self._core
+        self._hedging.members_replaced()
         for gone in set(before) - set(core.peers):
             self._to_hand_on.pop(gone, None)
             self._replicators[gone].tell(StepDown())
@@ -120,13 +138,15 @@ class Leading:
         """Append entries to the leader's log and replicate them in parallel (Raft §5.3; thesis §10.2.1).
 
         In thrifty mode only enough followers for a majority get them at once; the others get them with their next
-        heartbeat. An up-to-date follower is sent them directly from here, and its replicator only handles
-        retransmission. Any other gets them from its replicator. The log store is notified before the replicators, so
-        that a replicator that reads the log finds the entries there.
+        heartbeat. `Hedging` does the same under load, but brings that heartbeat forward.
+
+        An up-to-date follower is sent the entries directly from here, and its replicator only handles retransmission.
+        Any other gets them from its replicator. The log store is notified before the replicators, so that a replicator
+        that reads the log finds the entries there.
         """
         core = self._core
         after = core.log.last_index
-        eager, copies = self._receivers()
+        eager, copies = (self._hedging.receivers(entries), 1) if core.settings.hedges else self._receivers()
         ready = self._ready(eager, after) if is_one_batch(entries, core.settings) else ()
         for peer in ready:
             self._loss.sent(peer, core.now, copies)
@@ -219,6 +239,8 @@ class Leading:
         self._followers.accepted(message.src, message.match_index, core.now)
         if was_taking and not self._followers.is_taking(message.src):
             self._returned.append(message.src)
+        if message.match_index == 0 and message.at == self._hedged_round[0]:
+            return  # the replicator did not send the request
         self._to_hand_on[message.src] = max(message.at, self._to_hand_on.get(message.src, message.at))
 
     def _answered(self, message: AppendAccepted | AppendRejected) -> bool:
@@ -247,6 +269,7 @@ class Leading:
     def _restart_replication(self, peer: NodeId) -> None:
         """Restart the search for the point where `peer`'s log matches, as at the start of a term (Raft §5.3)."""
         self._to_hand_on.pop(peer, None)
+        self._hedging.forget(peer)
         self._replicators[peer].tell(lead(self._core))
         self.show(peer)
 
@@ -367,7 +390,27 @@ class Leading:
             self._confirming_since = None
         if self._requests.has_reads() and self._confirming_since is None:
             self._confirming_since = core.now
-            self._tell_all(heartbeat(core))
+            if core.settings.hedges:
+                self._begin_hedged_round()
+            else:
+                self._tell_all(heartbeat(core))
+
+    def _begin_hedged_round(self) -> None:
+        """Ask the preferred followers directly to confirm this leader, and the others with a heartbeat.
+
+        The direct request validates no entries, so a new commit index still needs a heartbeat. If the request is lost,
+        the heartbeats complete the round.
+        """
+        core = self._core
+        has_committed = core.log.commit_index > self._hedged_round[1]
+        self._hedged_round = (core.now, core.log.commit_index)
+        preferred = self._hedging.preferred()
+        for peer in preferred:
+            core.datagrams.send(confirmation_request(core, peer))
+        send_heartbeat = self._hedging.defer if self._hedging.note_request() else self.show
+        for peer in core.peers:
+            if has_committed or peer not in preferred:
+                send_heartbeat(peer)
 
     def heartbeat_due(self, message: HeartbeatDue) -> None:
         """Send the follower a heartbeat with the current commit index (Raft §5.2)."""
@@ -392,6 +435,8 @@ class Leading:
 
     def show(self, peer: NodeId, *, quiet: bool = False) -> None:
         """Send `peer` a heartbeat now, with any entries that it lacks. With `quiet`, no reply is requested."""
+        if self._core.settings.hedges and self._hedging.flush(peer):
+            return  # the deferred entries serve as the heartbeat
         self._replicators[peer].tell(heartbeat(self._core, quiet=quiet))
 
     def known(self) -> tuple[Followers, Lease]:

@@ -9,9 +9,12 @@ from actors.consensus.leadership_transfer import LeadershipTransfer
 from actors.consensus.leading import Leading
 from actors.consensus.role import Role
 from actors.consensus.terms import Terms
+from messages.wire import PreVote
 
 PAUSE_MAX_S: Final = 2.0
 """Seconds of silence from the leader, or from a majority, that are tolerated while a large request may stall a node."""
+
+_THREE_VOTERS: Final = 3
 
 
 class Timeouts:
@@ -61,6 +64,20 @@ class Timeouts:
         elif self._leading.has_lost_majority():
             self._terms.follow("no majority was heard")
         return is_over
+
+    def pre_vote_asked(self, message: PreVote) -> None:
+        """Campaign before the election timeout if the other follower of three voters has timed out with a shorter log.
+
+        Hedged replication leaves one follower behind, so that failover would otherwise wait for the other's timer. In a
+        larger cluster, several followers would react at once and split the vote.
+        """
+        core = self._core
+        if not core.settings.hedges or core.members.size != _THREE_VOTERS or core.role is not Role.FOLLOWER:
+            return
+        may_campaign = core.members.is_voter and core.is_introduced and not core.disk_stands_still
+        is_ahead = not core.log.terms.is_behind(message.last_log_index, message.last_log_term)
+        if may_campaign and is_ahead and not (core.has_live_leader or self.expects_pauses):
+            self._election.time_out()
 
     @property
     def _may_be_a_pause(self) -> bool:

@@ -54,6 +54,9 @@ it has.
 SNAPSHOT_RECORDS: Final = 500
 """Number of changed records that triggers a snapshot. It is small because no log entry can be persisted while the
 changes are written to disk.
+
+Each repeated change to a record raises the number by two, up to `Settings.snapshot_records`, so that a small set of hot
+keys is not written again and again.
 """
 
 GARBAGE_BYTES: Final = 1_000_000
@@ -211,7 +214,8 @@ class Store(Actor):
         if (
             frees
             or is_snapshot_due(records.changed_entries, records.changed_bytes, self._settings)
-            or records.changed_records >= SNAPSHOT_RECORDS
+            or records.changed_records
+            >= min(SNAPSHOT_RECORDS + 2 * records.repeated_changes, self._settings.snapshot_records)
             or records.edited_bytes >= SNAPSHOT_EDITED_BYTES
         ):
             self._is_freeing_due = False
@@ -310,6 +314,7 @@ class Store(Actor):
                 wake_by=self._alarm.ring_by,
                 scripts=self._scripts,
                 usable=self._usable,
+                batch_wait_s=self._settings.batch_wait_ms / 1000,
             )
             self._report_wait = ReportWait(self._settings.heartbeat_ms / 1000) if term > 1 else None
             self._expires_at = self._time.at

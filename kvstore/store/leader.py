@@ -16,6 +16,7 @@ from kvstore.execution.subscriber_counts import SubscriberCounts
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.lua.runner import SIMULATED, ScriptRunner
 from kvstore.resp.replies import error, null_array
+from kvstore.store.batch_wait import BatchWait
 from kvstore.store.blocked_clients import BlockedClients
 from kvstore.store.deduplication import RequestDeduplicator
 from kvstore.store.key_expiry import KeyExpiry
@@ -97,6 +98,7 @@ class LeaderState:
         wake_by: Callable[[Instant], None],
         usable: Usable = Usable(),  # noqa: B008 # immutable
         scripts: ScriptRunner = SIMULATED,
+        batch_wait_s: float = 0.0,
     ) -> None:
         """Create the state; `wake_by` requests a call of `resume` at the given time or earlier."""
         self.term: Final = term
@@ -114,6 +116,7 @@ class LeaderState:
         self._gateways: Final[dict[str, RequestDeduplicator]] = {}
         self._waiting: Final = Scheduler()
         """Requests that wait for the next batch: possible writes, and any later requests of the same clients."""
+        self._batch_wait: Final = BatchWait(batch_wait_s)
         self._busy: Final[dict[Client, int]] = {}
         """By client, the number of its requests that are waiting or in the entry in flight."""
         self._blocked: Final = BlockedClients[tuple[str, int]]()
@@ -148,6 +151,7 @@ class LeaderState:
         """
         self._now = (at, unix_ms, uncertainty_ms)
         reads: list[AcceptedRequest] = []
+        busy_before = len(self._busy)
         for forward in forwards:
             if forward.term != self.term:
                 continue
@@ -167,6 +171,7 @@ class LeaderState:
             # Selective acknowledgements queue up while the store is busy, and must not each repeat a large reply.
             if not forward.asked and forward.unanswered is UNSET:
                 self._send_replies(asker, (*self._lost(asker, forward), *next(chunk_replies(asker.answers()))))
+        self._batch_wait.update(at, arrived=len(self._busy) - busy_before + len(reads))
         if reads:
             self._read(reads)
         self._execute_waiting()
@@ -317,6 +322,10 @@ class LeaderState:
     def _execute_waiting(self) -> None:
         """Execute the queue of new requests in bounded batches, until an entry is in flight or a pause begins."""
         arrivals = self._waiting.arrivals
+        if self._batch_wait.is_on:
+            if arrivals or self._blocked.has_ready:
+                self._wake_by(self._batch_wait.next_update_at(self._now[0]))
+            return
         while (arrivals or self._blocked.has_ready) and self._in_flight is None and self._turn_after is None:
             self._execute_batch(arrivals)
 
@@ -387,7 +396,7 @@ class LeaderState:
     @property
     def is_paused(self) -> bool:
         """True if the next batch waits for `resume`."""
-        return self._turn_after is not None
+        return self._turn_after is not None or self._batch_wait.is_on
 
     @property
     def has_retries(self) -> bool:
@@ -400,6 +409,10 @@ class LeaderState:
 
         The pause is counted from the first call, because the time that the last batch took is not known before.
         """
+        if self._batch_wait.is_on:
+            self._now = (at, unix_ms, uncertainty_ms)
+            self._batch_wait.update(at)
+            self._execute_waiting()
         after = self._turn_after
         if after is None or self._in_flight is not None or (self._unconfirmed and self._unconfirmed[0][0] <= after):
             return
@@ -514,8 +527,11 @@ class LeaderState:
         if self._in_flight is not None and index >= self._in_flight[0]:
             _, done = self._in_flight
             self._in_flight = None
+            busy_before = len(self._busy)
             self._free(done)
             self._reply(done)
+            if self._turn_after is None:
+                self._batch_wait.begin(answered=busy_before - len(self._busy), waiting=len(self._busy))
             self._execute_waiting()
             if self._turn_after is None:
                 self._expire_some()

@@ -53,6 +53,7 @@ class AppliedState:
         """The names of the changed records, each with True if the record exists after its latest change."""
         self._changed_terms: list[Record] = []
         self._changed_members: tuple[Record, ...] = ()
+        self._writes = 0
         self.changed_bytes = 0
         self.edited_bytes = 0
         """Total bytes of the strings changed by deltas since the last snapshot; the next one writes them whole."""
@@ -67,6 +68,11 @@ class AppliedState:
         """Number of records changed since the last snapshot."""
         return len(self._changed)
 
+    @property
+    def repeated_changes(self) -> int:
+        """Number of changes since the last snapshot that went to a record that had already changed."""
+        return self._writes - len(self._changed)
+
     def apply(self, entry: Entry) -> None:
         """Apply the next log entry."""
         index = self.last_applied = LogIndex(self.last_applied + 1)
@@ -80,6 +86,7 @@ class AppliedState:
             return
         changes = entry.batch.changes
         self.keyspace.apply(changes)
+        self._writes += len(changes)
         for name, content in changes:
             if content and content[0] == EDIT and name not in self._changed and name.startswith(KEY):
                 self.edited_bytes += len(self.keyspace.content(name) or "")

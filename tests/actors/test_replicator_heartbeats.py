@@ -4,6 +4,7 @@ import pytest
 
 from messages.consensus import HeartbeatDue
 from messages.ids import Term
+from messages.replicator import ScheduleHeartbeat
 from tests.actors.replicator_stage import TERM, Stage, shape
 from tests.actors.samples import PEER, at
 
@@ -130,3 +131,23 @@ def test_a_new_term_begins_anew_whatever_was_under_way(stage: Stage) -> None:
     stage.replicate(1, term=TERM + 2)
     stage.reject(30, next_prev=0)
     assert [wanted.first for wanted in stage.reads.told] == [1], "what was agreed before is forgotten"
+
+
+def test_a_scheduled_heartbeat_comes_early_and_once(stage: Stage) -> None:
+    stage.catch_up()
+    stage.tell(ScheduleHeartbeat(due=at(100.01)))
+    stage.wait()
+    assert stage.now == pytest.approx(100.01)
+    stage.heartbeat()
+    stage.acknowledge(1)
+    stage.wait()
+    assert stage.now == pytest.approx(100.21)
+
+
+def test_new_entries_cancel_a_scheduled_heartbeat(stage: Stage) -> None:
+    stage.catch_up()
+    stage.tell(ScheduleHeartbeat(due=at(100.01)))
+    stage.replicate()
+    stage.acknowledge(2)
+    stage.wait()
+    assert stage.now == pytest.approx(100.2, abs=0.01)

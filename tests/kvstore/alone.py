@@ -1,6 +1,6 @@
 """A leader of a term, and a store, whose log, network and clients are stand-ins."""
 
-from actors.settings import CLUSTER
+from actors.settings import CLUSTER, Settings
 from kvstore.store.actor import Store
 from kvstore.store.leader import LeaderState
 from kvstore.store.state import AppliedState
@@ -20,7 +20,7 @@ NOW_MS = 5_000
 class Leader:
     """Leads a term, in which the node `0002` asks; what it proposes is committed at once."""
 
-    def __init__(self, *changes: tuple[str, str]) -> None:
+    def __init__(self, *changes: tuple[str, str], batch_wait_s: float = 0.0) -> None:
         self.records, self.wire, self.entries, self.said = AppliedState(), Wire(), [], []
         self.records.apply(Entry(term=1, batch=Batch(changes=changes, answers=())))
         self.consensus = Probe()
@@ -36,6 +36,7 @@ class Leader:
             gateway=Probe(),
             memory_max=None,
             wake_by=self.alarms.append,
+            batch_wait_s=batch_wait_s,
         )
 
     def ask(self, *calls: Call) -> list[str]:
@@ -81,13 +82,13 @@ def call(*words: str) -> Call:
     return Call(db=0, protocol=2, arguments=words)
 
 
-def store_of(*changes: tuple[str, str]) -> tuple[Store, Probe]:
+def store_of(*changes: tuple[str, str], settings: Settings = CLUSTER) -> tuple[Store, Probe]:
     """A store that has applied one entry, if there are changes; and what it tells its gateway."""
     gateway = Probe()
     store = Store(
         me="0000",
         process="0000.1",
-        settings=CLUSTER,
+        settings=settings,
         audit=AuditProbe().log,
         datagrams=Wire(),
         consensus=Probe(),

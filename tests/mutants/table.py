@@ -35,6 +35,7 @@ from tests.mutants.elections import ELECTIONS
 from tests.mutants.following import FOLLOWING
 from tests.mutants.forwarding import FORWARDING
 from tests.mutants.handovers import HANDOVERS
+from tests.mutants.hedging import HEDGING
 from tests.mutants.lifetimes import LIFETIMES
 from tests.mutants.logins import LOGINS
 from tests.mutants.members import MEMBERS
@@ -74,6 +75,7 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *HANDOVERS,
     *CONFIGURATIONS,
     *READS,
+    *HEDGING,
     *CLIENTS,
     *ANSWERING,
     *TRANSPORT,

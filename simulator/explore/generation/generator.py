@@ -14,6 +14,7 @@ from typing import Final, Protocol
 
 from msgspec.structs import replace
 
+from simulator.explore.generation.batching import with_batching
 from simulator.explore.generation.context import FaultContext
 from simulator.explore.generation.faults import faults
 from simulator.explore.generation.leader_churn import unreplicated_writes
@@ -96,6 +97,10 @@ def generate_scenario(seed: int, *, amnesia: bool = False) -> Config:
     With `amnesia`, replicas without persistent state are restarted under their old names, which violates Raft's
     assumptions.
     """
+    return with_batching(seed, _scenario(seed, amnesia=amnesia))
+
+
+def _scenario(seed: int, *, amnesia: bool) -> Config:
     if is_small_cluster(seed) and not amnesia:
         small = small_cluster(
             seed, start_wait=_START_WAIT_S, end_wait=_END_WAIT_S, max_packets=_PACKETS, tests=CORRECTNESS_ONLY

@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from random import Random
+
+import pytest
+
+from actors.settings import CLUSTER
 from actors.snapshot import term_record
+from messages.batch import Batch
+from messages.entry import Entry
 from messages.gateway import Serving, Skipped
 from messages.ids import LogIndex, NodeId, Term
 from messages.leadership import Leadership
 from messages.snapshot import Chunk
-from messages.state_machine import TakeChunk
+from messages.state_machine import Apply, TakeChunk
 from tests.kvstore.alone import store_of
 
 LEADER = NodeId("0001")
@@ -27,3 +35,21 @@ def test_a_snapshot_that_has_an_entry_of_the_term_lets_clients_be_served() -> No
     )
     store.on_receive(TakeChunk(chunk=chunk))
     assert gateway.told == [Skipped(last=9), Serving(term=Term(3), leader=LEADER, is_certain=False)]
+
+
+def largest_snapshot_step(keys: int, writes: int) -> int:
+    """Return the most records that any snapshot step has while random keys are written; 0 if there is no step."""
+    store, _ = store_of(settings=replace(CLUSTER, snapshot_records=2000))
+    random, largest = Random(1), 0
+    for index in range(1, writes // 50):
+        changes = tuple((f"k/0.0/{random.randrange(keys)}", "s1::v") for _ in range(50))
+        before = store.records.changed_records
+        store.on_receive(Apply(first=index, entries=(Entry(term=1, batch=Batch(changes=changes, answers=())),)))
+        if not store.records.changed_records:
+            largest = max(largest, before)
+    return largest
+
+
+@pytest.mark.parametrize(("keys", "least", "most"), [(1000, 0, 0), (2400, 1900, 2000), (1_000_000, 450, 550)])
+def test_hot_keys_are_collected_for_longer_but_snapshot_steps_stay_small(keys: int, least: int, most: int) -> None:
+    assert least <= largest_snapshot_step(keys, writes=8000) <= most

@@ -1,0 +1,28 @@
+"""Bugs in hedged replication and in the shortcuts that come with it."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from tests.mutants.mutant import Mutant
+
+HEDGING: Final = (
+    Mutant(
+        name="hedged-entries-acknowledged-at-once",
+        file="actors/consensus/following.py",
+        right="if validated == 0 and core.settings.hedges and",
+        wrong="if core.settings.hedges and",
+        bug="A follower bypasses the log store for every reply, not only for those that acknowledge no entry.",
+        shows="An entry is acknowledged before it is durable.",
+        situation="redis",
+    ),
+    Mutant(
+        name="hedged-entries-sent-newest-first",
+        file="actors/consensus/hedging.py",
+        right="self._deferred[peer] += entries",
+        wrong="self._deferred[peer][:0] = entries",
+        bug="Deferred entries are collected in reverse order.",
+        shows="A follower stores other entries than the leader at the same index and term.",
+        situation="redis",
+    ),
+)
