@@ -73,6 +73,7 @@ class ServingActors:
                 timer=runtime.timer(timer),
                 memory_max=self._memory_max,
                 script_time_limit_ms=self.script_time_limit_ms,
+                initial_voters=len(replica.peers) + 1,
             )
             return self.store
 

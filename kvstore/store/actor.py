@@ -101,10 +101,12 @@ class Store(Actor):
         timer: Timer,
         memory_max: int | None = None,
         script_time_limit_ms: int | None = None,
+        initial_voters: int = 1,
     ) -> None:
         """Create the store. `process` is unique among all runs of node `me`; `memory_max` limits the records, in bytes.
 
         Without `script_time_limit_ms`, scripts are limited by their number of Lua instructions (see `ScriptRunner`).
+        `initial_voters` is the size of the cluster as long as its log holds no configuration.
         """
         super().__init__()
         self._me: Final = me
@@ -127,8 +129,9 @@ class Store(Actor):
         self._is_freeing_due = False
         self._memory_max: Final = memory_max
         self._scripts: Final = ScriptRunner(script_time_limit_ms)
-        self._records = AppliedState()
-        self._staged = AppliedState()
+        self._initial_voters: Final = initial_voters
+        self._records = AppliedState(self._initial_voters)
+        self._staged = AppliedState(self._initial_voters)
         """The chunks received so far of a snapshot that will replace the applied state."""
         self._feed: Final = ChangeFeed(gateway)
         self._term = Term(0)
@@ -161,7 +164,7 @@ class Store(Actor):
             case TakeChunk():
                 self._take_chunk(message)
             case ForgetChunks():
-                self._staged = AppliedState()
+                self._staged = AppliedState(self._initial_voters)
             case Leadership() | Usable():
                 self._lead(message)
             case TimeOfDay():
@@ -234,13 +237,13 @@ class Store(Actor):
         """Stage a snapshot chunk, from the leader or from disk; the last chunk replaces the applied state (Raft §7)."""
         chunk = message.chunk
         if chunk.offset == 0:
-            self._staged = AppliedState()
+            self._staged = AppliedState(self._initial_voters)
         self._staged.add(chunk.records)
         if chunk.done:
             if chunk.last_included_index <= self._records.last_applied:
                 raise AssertionError("a snapshot must be newer than the applied state")
             self._staged.include(chunk.last_included_index)
-            self._records, self._staged = self._staged, AppliedState()
+            self._records, self._staged = self._staged, AppliedState(self._initial_voters)
             self._snapshot_writer.forget()
             self._is_certain = False
             self._feed.skip(chunk.last_included_index, chunk.last_included_term)

@@ -36,14 +36,14 @@ class AppliedState:
     §7).
     """
 
-    def __init__(self) -> None:
+    def __init__(self, initial_voters: int = 1) -> None:
         self.keyspace: Final = Keyspace()
         self.last_applied = LogIndex(0)
         self.last_term = Term(0)
-        self.replicas = 0
+        self.replicas = initial_voters // 2
         """A majority of the voters, less one: the number of replicas that every applied entry is known to have.
 
-        It is 0 until the log holds a configuration.
+        The initial voters count until the log holds a configuration; bootstrap does not write one.
         """
         self._begin_changes()
 

@@ -33,7 +33,7 @@ def test_a_wait_continues_under_the_next_leader() -> None:
     assert client.heard == b":1\r\n"
 
 
-def test_transactions_and_scripts_do_not_block() -> None:
+def test_transactions_and_scripts_report_a_majority_without_blocking() -> None:
     _, _, client, _ = cluster()
-    assert client.ask("MULTI", "WAIT 9 0", "EXEC")[-8:-3] == b"*1\r\n:"
-    assert client.ask("EVAL \"return redis.call('wait',9,0)\" 0").startswith(b":")
+    assert client.ask("MULTI", "WAIT 9 0", "EXEC").endswith(b"*1\r\n:1\r\n")
+    assert client.ask("EVAL \"return redis.call('wait',9,0)\" 0") == b":1\r\n"
