@@ -20,8 +20,11 @@ from kvstore.store.state import AppliedState
 from messages.call import Call
 from messages.consensus import RestoredChunk
 from messages.ids import NodeId
+from messages.leadership import Usable
 from messages.members import version_of
-from server.backup.restore import adopt_restored
+from messages.versions import STREAMS
+from server.backup.image import stream_backup
+from server.backup.restore import adopt_restored, restored_version
 from server.net.address import Address
 from server.net.tls import CREDENTIALS_DIR, tls_from
 from server.peers.identity import IdentityFile
@@ -89,15 +92,21 @@ LOOKS = {
     "list": ("SMEMBERS",),
     "a list": ("LRANGE", "0", "-1"),
     "a zset": ("ZRANGE", "0", "-1", "WITHSCORES"),
+    "a stream": ("XRANGE", "-", "+"),
 }
+
+
+def reply_to(batch: BatchExecutor, db: int, arguments: Iterable[str]) -> object:
+    """Execute a command, and return its decoded RESP3 reply."""
+    reader = hiredis.Reader(encoding="latin-1")
+    reader.feed(batch.execute(Call(db=db, protocol=3, arguments=tuple(arguments))).encode("latin-1"))
+    return reader.gets()
 
 
 def held(batch: BatchExecutor, db: int, key: str, kind: str) -> object:
     """What is under a key: a text, fields with their texts, members, or elements in order."""
     name, *options = LOOKS[kind]
-    reader = hiredis.Reader(encoding="latin-1")
-    reader.feed(batch.execute(Call(db=db, protocol=3, arguments=(name, key, *options))).encode("latin-1"))
-    answer = reader.gets()
+    answer = reply_to(batch, db, (name, key, *options))
     return sorted(answer) if kind == "list" else answer
 
 
@@ -138,6 +147,24 @@ def test_a_backup_holds_all_that_the_cluster_held(archive, tmp_path) -> None:
     assert restore([str(tmp_path / "monday.backup"), str(tmp_path / "new")]) == 0
     adopt_restored(tmp_path / "new", NodeId("0001"), ())
     holds(records_of_replica(tmp_path / "new", NodeId("0001"), ()), values, scripts(tmp_path))
+
+
+@pytest.mark.parametrize("is_restored", [False, True], ids=["directory", "restored backup"])
+def test_streams_field_ttls_and_functions_give_the_recorded_replies(is_restored, tmp_path) -> None:
+    values = unpacked(Path(__file__).parent / "cluster_12.tar.xz", tmp_path)
+    if is_restored:
+        backup, new = tmp_path / "monday.backup", tmp_path / "new"
+        backup.write_bytes(b"".join(stream_backup(tmp_path / "node" / "0001", "0.1.0", "cluster")))
+        assert restore([str(backup), str(new)]) == 0
+        assert restored_version(new) == STREAMS
+        adopt_restored(new, NodeId("0001"), ())
+        records = records_of_replica(new, NodeId("0001"), ())
+    else:
+        records = records_of(tmp_path / "node")
+    holds(records, values, [])
+    batch = BatchExecutor(records.keyspace, index=records.last_applied + 1, now_ms=0, usable=Usable(version=STREAMS))
+    for db, arguments, reply in json.loads((tmp_path / "replies.json").read_text(encoding="utf-8")):
+        assert reply_to(batch, db, arguments) == reply, arguments
 
 
 def holds(records: AppliedState, values: list[list[object]], scripts: list[str]) -> None:
