@@ -35,7 +35,7 @@ class Hedging:
         self._lease: Final = lease
         self._replicators: Final = replicators
         self._ranking = list(core.members.voting_peers)
-        self._requested_at = Instant(float("-inf"))
+        self._requested_at: Instant | None = None
         """The time of the latest entry or confirmation round."""
         self._deferred: Final[dict[NodeId, list[Entry]]] = {}
         """For each follower with a scheduled heartbeat, the entries at the end of the log that its replicator lacks."""
@@ -61,7 +61,7 @@ class Hedging:
     def note_request(self) -> bool:
         """Record an entry or a confirmation round. Return True if they come often enough to share a heartbeat."""
         before, self._requested_at = self._requested_at, self._core.now
-        return (self._requested_at - before) * 1000 < self._core.settings.hedge_ms / 2
+        return before is not None and (self._requested_at - before) * 1000 < self._core.settings.hedge_ms / 2
 
     def receivers(self, entries: tuple[Entry, ...]) -> tuple[NodeId, ...]:
         """Return the followers that get `entries` at once, and defer the others. Call it before appending `entries`."""
