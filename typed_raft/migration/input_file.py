@@ -13,7 +13,7 @@ from typed_raft.migration.jsonl import LineReader
 
 _OTHER_FORMATS: Final = {
     MAGIC: "a backup; use 'typed-raft restore'",
-    b"\x1f\x8b": "compressed; use 'gunzip -c FILE | typed-raft import -'",
+    b"\x1f\x8b": "compressed; unpack it first, or pipe it through 'gunzip -c' and give - as the source",
     b"PK\x03\x04": "a ZIP archive; unpack it first",
     b"*": "an append-only file; let Redis write an RDB file with SAVE",
 }

@@ -239,7 +239,8 @@ class LineReader:
         try:
             return _parse_items(line)
         except (ValueError, msgspec.DecodeError) as error:
-            raise self._error(f'invalid "value" for the type {line.type}: {error}') from None
+            hint = '; other values need a "type", such as "list" or "hash"' if line.type == "string" else ""
+            raise self._error(f'invalid "value" for the type {line.type}: {error}{hint}') from None
 
 
 def _identity(line: _Line) -> tuple[object, ...]:

@@ -4,7 +4,7 @@ from typing import Final
 
 OMITTED: Final = {
     "nodes replicate by Raft; use `typed-raft start --join` to add one": "psync replicaof slaveof",
-    "the leader is elected; use `typed-raft transfer` to choose another": "failover cluster|failover",
+    "the leader is elected; use `typed-raft transfer` to choose another": "failover cluster|failover sentinel|failover",
     "there is one shard with all slots, and `typed-raft` manages its members": (
         "cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports cluster|delslots "
         "cluster|delslotsrange cluster|flushslots cluster|forget cluster|links cluster|meet cluster|myshardid "

@@ -22,7 +22,7 @@ def test_every_command_of_redis_is_implemented_or_refused_with_a_reason() -> Non
 
 
 def test_only_missing_commands_of_redis_have_a_reason() -> None:
-    assert REASONS.keys() <= REDIS_COMMANDS - IMPLEMENTED
+    assert REASONS.keys() <= (REDIS_COMMANDS | {"sentinel|failover"}) - IMPLEMENTED
 
 
 @pytest.mark.processes

@@ -61,6 +61,7 @@ def test_a_file_is_read_as_editors_save_it(data):
         (b'{"value":""}', '"key" is missing'),
         (b'{"key":"b","value":"","ttl":1}', "unknown field `ttl`"),
         (b'{"key":"b","value":["x"]}', 'invalid "value" for the type string'),
+        (b'{"key":"b","value":{"x":"1"}}', 'other values need a "type"'),
         (b'{"key":"b","type":"zset","value":{"m":"nan"}}', "NaN"),
         (b'{"key":"b","type":"stream","value":[{"id":"0-0","fields":["f","v"]}]}', "needs a higher ID"),
     ],
