@@ -1,0 +1,37 @@
+"""The checks of the benchmark `coordination` report wrong histories."""
+
+from benchmarks.support.contention import Hold, shared_tokens, violations
+from benchmarks.support.watched_prefix import STEP, WatchedPrefix
+from typed_raft.client.mirror import Mirror, Update
+
+FIRST, SECOND = Hold(1, "a", 1), Hold(2, "b", 2)
+
+
+def test_holders_in_turn_are_correct():
+    assert list(violations([SECOND, FIRST, FIRST], ["a", "a", "b"])) == []
+
+
+def test_overlapping_leases_and_tokens_that_do_not_grow_are_violations():
+    assert list(violations([FIRST, SECOND, Hold(3, "a", 1)], [])) == ["token 1 was held after token 2"]
+    assert list(violations([FIRST, Hold(2, "b", 1)], [])) == ["token 1 was held after token 1"]
+
+
+def test_a_write_from_a_former_holder_is_a_violation():
+    assert list(violations([FIRST, SECOND], ["b", "a"])) == ["the file took a write from the former holder a"]
+
+
+def test_two_leaders_with_one_token_are_a_violation():
+    assert list(shared_tokens([(1, "a"), (1, "a"), (2, "b"), (2, "c")])) == ["token 2 had 2 holders"]
+
+
+def test_a_missed_step_a_repeated_step_and_a_missing_key_are_violations():
+    mirror = Mirror("")
+    changes = [mirror.apply([1, STEP.encode(), b"string", -1, step])[0] for step in (b"1", b"1", b"10")]
+    watched = WatchedPrefix(None, iter([Update(state=mirror.state, changes=changes, is_reset=False)]))
+    watched.stored[10] = {STEP: ("string", None, "10"), "k": ("set", None, {"m"})}
+    watched.follow(lambda: False)
+    assert list(watched.violations()) == [
+        "watch reported step 1 after step 1",
+        "watch reported step 10 after step 1",
+        "after step 10, k is ('set', None, {'m'}), but watch has None",
+    ]

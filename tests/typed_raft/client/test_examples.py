@@ -1,0 +1,101 @@
+"""The example programs run as processes, and a watch resyncs, on one shared cluster."""
+
+import signal
+import subprocess
+import sys
+import threading
+from contextlib import contextmanager
+
+import pytest
+
+import typed_raft
+from benchmarks.coordination import discard_history
+from benchmarks.support.nodes import ROOT
+from benchmarks.support.watched_prefix import PREFIX, WatchedPrefix
+from typed_raft.testing import LocalCluster
+
+pytestmark = pytest.mark.processes
+
+PATIENCE_S = 120
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with LocalCluster(size=1) as cluster:
+        yield cluster
+
+
+@contextmanager
+def time_limit(give_up):
+    """Call `give_up` after `PATIENCE_S` or at the end, so that a missing event fails a test instead of blocking it."""
+    timer = threading.Timer(PATIENCE_S, give_up)
+    timer.start()
+    try:
+        yield
+    finally:
+        timer.cancel()
+        give_up()
+
+
+@contextmanager
+def example(name, *arguments):
+    command = sys.executable, "-m", f"examples.{name}", *arguments
+    inherited = signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background job ignores SIGINT
+    try:
+        process = subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True)
+    finally:
+        signal.signal(signal.SIGINT, inherited)
+    with process, time_limit(process.kill):
+        yield process
+
+
+def interrupt(process):
+    process.send_signal(signal.SIGINT)
+    return process.wait()
+
+
+def token_of(worker, name):
+    text, _, token = worker.stdout.readline().rpartition(" ")
+    assert text == f"{name} works with token"
+    return int(token)
+
+
+def test_a_second_singleton_worker_takes_over_from_the_first(cluster):
+    with example("singleton_worker", cluster.addresses[0], "first") as first:
+        token = token_of(first, "first")
+        with example("singleton_worker", cluster.addresses[0], "second") as second:
+            assert interrupt(first) == 0
+            assert token_of(second, "second") > token
+            assert interrupt(second) == 0
+
+
+def test_the_live_configuration_follows_changes(cluster):
+    with typed_raft.connect(cluster.addresses) as store, example("live_configuration", *cluster.addresses) as service:
+        assert service.stdout.readline() == "{'mode': 'safe', 'workers': '4'}\n"
+        store.mset({"config:mode": "fast", "config:workers": 8})
+        assert service.stdout.readline() == "{'mode': 'fast', 'workers': '8'}\n"
+        store.delete("config:mode")
+        assert service.stdout.readline() == "{'mode': 'safe', 'workers': '8'}\n"
+        assert interrupt(service) == 0
+
+
+def test_a_watch_behind_a_snapshot_resyncs_and_continues(cluster):
+    stop = threading.Event()
+    with typed_raft.connect(cluster.addresses, decode_responses=True) as store, time_limit(stop.set):
+        watched = WatchedPrefix(store, typed_raft.watch(store, PREFIX, stop=stop))
+
+        def catch_up():
+            watched.follow(lambda: watched.seen == watched.written)
+
+        store.set(f"{PREFIX}deleted", 1)
+        watched.write()
+        catch_up()
+        store.delete(f"{PREFIX}deleted")
+        for _ in range(5):
+            watched.write()
+        discard_history(cluster, store)
+        catch_up()
+        watched.write()
+        catch_up()
+        assert (watched.resyncs, watched.compared) == (1, [10, 60, 70])
+        assert list(watched.violations()) == []
