@@ -41,7 +41,7 @@ FAULT_TESTS: Final = {
     "cluster-machines": Benchmark(
         "2 min", "the faults of cluster-kills with TLS, and a check that traffic is encrypted"
     ),
-    "coordination": Benchmark("3 min", "Lock, Election and watch while nodes and holders are killed and paused"),
+    "coordination": Benchmark("2 min", "Lock, Election and watch while nodes and holders are killed and paused"),
     "figures": Benchmark("10 min", "accuracy of the metrics that Prometheus scrapes, under kills"),
     "invitations": Benchmark("2 min", "joining by invitation, certificate renewal, rejection of a removed node"),
     "libraries": Benchmark("2 min", "redis-cli, redis-benchmark and redis-py versions against the installed package"),
