@@ -22,7 +22,7 @@ WRITES: Final = {
     "set": ("SADD {key} {m} {n}", "SREM {key} {m}", "SPOP {key}"),
     "zset": ("ZADD {key} {n} {m}", "ZINCRBY {key} 0.1 {m}", "ZADD {key} {m} {n}", "ZPOPMIN {key}"),
     "list": ("LPUSH {key} {m}", "RPUSH {key} {m} {n}", "LPOP {key}", "LREM {key} 1 {m}", "LINSERT {key} AFTER {m} {n}"),
-    "stream": ("XADD {key} {n}-0 f {m}", "XADD {key} MAXLEN 4 {n}-1 f {m} g {n}", "XTRIM {key} MAXLEN {m}"),
+    "stream": ("XADD {key} {n}-0 f {m}", "XADD {key} MAXLEN 2 {n}-1 f {m} g {n}", "XTRIM {key} MAXLEN 1"),
 }
 ANY_TYPE: Final = ("DEL {key}", "EXPIRE {key} 9999", "PERSIST {key}", "COPY {key} {other} REPLACE")
 READS: Final[dict[str, Callable[[Any, str], object]]] = {
@@ -77,7 +77,7 @@ class WatchedPrefix:
 
     def keep_writing(self, stop: threading.Event) -> None:
         """Write until `stop`."""
-        while not stop.wait(0.2):
+        while not stop.wait(0.02):
             self.write()
 
     def write(self) -> None:
@@ -90,7 +90,7 @@ class WatchedPrefix:
         choose, step = self._random.choice, self.written + 1
         kind = choose(list(WRITES))
         key, other = self._random.sample([f"{PREFIX}{kind}:{number}" for number in range(2)], 2)
-        command = choose(3 * WRITES[kind] + ANY_TYPE).format(key=key, other=other, n=step, m=choose(range(5)))
+        command = choose(8 * WRITES[kind] + ANY_TYPE).format(key=key, other=other, n=step, m=choose(range(5)))
         retrying(lambda: self._store.eval(ONCE, 1, STEP, step, *command.split()))
         self.written = step
 
