@@ -5,6 +5,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
+from pathlib import Path
 from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
@@ -79,6 +80,9 @@ class Nodes:
         for name, reason in _REFUSED_OPTIONS.items():
             if name in options:
                 raise TypeError(f"connect() does not take {name}: {reason}.")
+        for name in ("ssl_ca_certs", "ssl_certfile", "ssl_keyfile"):
+            if options.get(name) is not None:
+                Path(options[name]).open("rb").close()  # or an unreadable file would look like an unreachable cluster
         host, port = self.current
         # Each waiter for a lock occupies a connection, so a full pool would stop the holder's renewals.
         defaults = {"max_connections": 2**31, "socket_keepalive": True}

@@ -199,3 +199,9 @@ def test_a_missing_library_is_explained(use):
     program = f"import sys; sys.modules['redis'] = None; {use}"
     ended = subprocess.run([sys.executable, "-c", program], cwd=ROOT, text=True, capture_output=True, check=False)
     assert "pip install 'typed-raft[client]'" in ended.stderr.splitlines()[-1]
+
+
+@pytest.mark.parametrize("connect", [typed_raft.connect, typed_raft.asyncio.connect])
+def test_a_missing_ca_file_is_reported_at_once(connect, tmp_path) -> None:
+    with pytest.raises(FileNotFoundError, match="missing"):
+        connect("127.0.0.1:1", ssl=True, ssl_ca_certs=tmp_path / "missing.pem")
