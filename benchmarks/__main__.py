@@ -44,6 +44,9 @@ FAULT_TESTS: Final = {
     "coordination": Benchmark("2 min", "Lock, Election and watch while nodes and holders are killed and paused"),
     "figures": Benchmark("10 min", "accuracy of the metrics that Prometheus scrapes, under kills"),
     "invitations": Benchmark("2 min", "joining by invitation, certificate renewal, rejection of a removed node"),
+    "job-queues": Benchmark(
+        "4 min", "jobs of RQ and BullMQ that are lost in ten kills, here or on Redis with Sentinel"
+    ),
     "libraries": Benchmark("2 min", "redis-cli, redis-benchmark and redis-py versions against the installed package"),
     "watchers": Benchmark("10 min", "exactly-once change feed during 200 kills (far longer on a slow machine)"),
     "while-killing": Benchmark("varies", "any client command that you give, while nodes are killed"),

@@ -239,10 +239,10 @@ class Nodes(NodeGroup):
         raise TimeoutError(f"No leader was elected within {READY_TIMEOUT_S:.0f} s.")
 
 
-def until(holds: Callable[[], object], otherwise: str) -> None:
+def until(holds: Callable[[], object], otherwise: str, timeout_s: float = READY_TIMEOUT_S) -> None:
     """Poll until `holds` returns a true value; on timeout, raise TimeoutError with the text `otherwise`."""
-    end = time.monotonic() + READY_TIMEOUT_S
+    end = time.monotonic() + timeout_s
     while not holds():
         if time.monotonic() > end:
-            raise TimeoutError(f"After {READY_TIMEOUT_S:.0f} s, {otherwise}.")
+            raise TimeoutError(f"After {timeout_s:.0f} s, {otherwise}.")
         time.sleep(0.02)
