@@ -6,6 +6,8 @@ from pathlib import Path
 from typing import Any, Final
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 from benchmarks.support.failover_clients import running
 from benchmarks.support.nodes import until
@@ -61,7 +63,7 @@ class RedisWithSentinel:
             yield
 
     def _replicas_are_online(self) -> bool:
-        return sum(_info(port, "replication").get("master_link_status") == "up" for port in self._servers) == 2
+        return [_info(port, "replication").get("master_link_status") for port in self._servers].count("up") == 2
 
     def _is_ready(self) -> bool:
         """Return True if all sentinels know each other and both replicas, and name the same healthy master."""
@@ -72,6 +74,6 @@ class RedisWithSentinel:
 
 def _info(port: int, section: str) -> dict[str, Any]:
     """Return a section of INFO, which is empty while the server is starting."""
-    with suppress(redis.ConnectionError), redis.Redis(HOST, port, retry=None) as client:
+    with suppress(redis.ConnectionError), redis.Redis(HOST, port, retry=Retry(NoBackoff(), 0)) as client:
         return dict(client.info(section))
     return {}
