@@ -224,7 +224,7 @@ class _Scenario:
         three = self._nodes[2]
         three.signal(signal.SIGTERM)
         three.wait()
-        three.run(*self._lifetime_option)
+        three.run()  # with the default lifetime: once removed, it cannot renew the certificate that it needs to be told
         three.wait_until_serving()
 
     def _remove(self) -> None:

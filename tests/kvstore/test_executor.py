@@ -102,8 +102,8 @@ def test_keys_and_values_that_are_too_long_are_refused() -> None:
 def test_every_command_is_worked_out_by_one_function() -> None:
     """In a batch, or by the node that is asked; a command with subcommands may answer only through these."""
     rows = [row for command in COMMANDS.values() for row in (command, *command.subcommands)]
-    own = {row.name for row in rows if row.run is None and (not row.subcommands or row.arity == -1)} - {"exec"}
-    assert own == set(LOCAL_HANDLERS)
+    own = {row.name for row in rows if row.run is None and (not row.subcommands or row.arity == -1)}
+    assert own - {"exec", "sync"} == set(LOCAL_HANDLERS), "the session itself handles those two"
 
 
 def test_a_batch_is_freed_as_soon_as_nobody_refers_to_it() -> None:
