@@ -9,6 +9,7 @@ from typing import Final
 
 from actors.replicator import QUIET_MAX
 from actors.settings import Settings
+from kvstore.execution.subscriber_counts import REPORT_INTERVAL_S
 from messages.ids import NodeId
 from simulator.network.cluster import GONE
 from simulator.scenarios.config import Config
@@ -251,6 +252,9 @@ class ConvergenceCheck:
         per_s = 2 * fastest * 1000 / min(settings.heartbeat_ms, settings.probe_max_ms)
         gone = sum(1 for replica in replicas if replica.state in GONE)
         allowed = (len(replicas) - 1) * (seconds * per_s + _SLACK) + gone * _SLACK_GONE
+        # A node with a subscriber reports its counts periodically: a request, a confirmation round and a reply.
+        subscribers = 0 if self._redis is None else len(self._redis.subscribers)
+        allowed += subscribers * (seconds * fastest / REPORT_INTERVAL_S) * (2 + 2 * (len(replicas) - 1))
         if sent > allowed:
             sentence = f"{sent} messages in {seconds:.1f} s, but heartbeats need at most {allowed:.0f}"
             self._world.monitor.report(SAYS_LITTLE, sentence, "liveness")
