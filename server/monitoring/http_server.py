@@ -262,7 +262,7 @@ class _Handler(BaseHTTPRequestHandler):
             status = HTTPStatus.SERVICE_UNAVAILABLE
         else:
             status = HTTPStatus.OK if route is None else route({}).status
-        reason = b"Log in to see the details.\n" if refusal.status is HTTPStatus.UNAUTHORIZED else refusal.body
+        reason = b"Log in for the full report.\n" if refusal.status is HTTPStatus.UNAUTHORIZED else refusal.body
         return Response(body=reason + (b"ok\n" if status is HTTPStatus.OK else b"not ok\n"), status=status)
 
     def _refusal(self) -> Response | None:
