@@ -32,6 +32,7 @@ SERVER: Final = {
     "migration": Benchmark("3 min", "rate and memory of importing 1,000,000 keys, compared with pipelined SET"),
     "scaling": Benchmark("1 min", "growth of each command's CPU time, compared with the complexity in Redis"),
     "slow-follower": Benchmark("1 min", "write latency while one follower is slowed by 20 ms"),
+    "steady-load": Benchmark("60 min", "elections, errors and resource growth under an application's load, with TLS"),
     "transfers": Benchmark("1 min", "write interruption during leadership transfers"),
 }
 FAULT_TESTS: Final = {

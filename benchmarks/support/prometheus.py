@@ -7,7 +7,7 @@ import time
 import urllib.error
 import urllib.parse
 import urllib.request
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from http import HTTPStatus
 from pathlib import Path
 from types import TracebackType
@@ -24,15 +24,20 @@ def is_installed() -> bool:
 
 
 class Prometheus:
-    """A Prometheus process that scrapes `targets` at the interval `every` until the end of the `with` block."""
+    """A Prometheus process that scrapes `targets` at the interval `every` until the end of the `with` block.
 
-    def __init__(self, directory: Path, targets: Sequence[str], *, every: str = "1s") -> None:
+    `job` has further settings of the scrape job, such as TLS and a login.
+    """
+
+    def __init__(
+        self, directory: Path, targets: Sequence[str], *, every: str = "1s", job: Mapping[str, object] | None = None
+    ) -> None:
         self._directory: Final = directory
         (self._port,) = free_ports(1)
         directory.mkdir()
         config = {
             "global": {"scrape_interval": every, "scrape_timeout": every},
-            "scrape_configs": [{"job_name": JOB, "static_configs": [{"targets": list(targets)}]}],
+            "scrape_configs": [{"job_name": JOB, "static_configs": [{"targets": list(targets)}], **(job or {})}],
         }
         (directory / "prometheus.yml").write_text(json.dumps(config), encoding="utf-8")  # JSON is YAML
         self._process: subprocess.Popen[bytes] | None = None
