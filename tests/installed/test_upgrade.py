@@ -8,6 +8,7 @@ import subprocess
 import zipfile
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -31,6 +32,9 @@ pytestmark = pytest.mark.processes
 OLDEST = "ddb52b6a650afa3991dfac05bf08eed342b5dd8b"
 """The first release that can run beside this one, as docs/operations.md says."""
 
+DATA_VERSIONS = {OLDEST: 9, "7ebd8698560eaf8416369f8af3abdb773f9473f8": 10}
+"""The newest data version of each release to upgrade from. Only a soak run tries the second, which is 0.1.0."""
+
 GAP_MAX_S = 1.5
 ROOM_BYTES = 500_000_000
 
@@ -48,13 +52,13 @@ except ValueError:
 """
 
 
-@pytest.fixture(scope="module")
-def older(tmp_path_factory: pytest.TempPathFactory) -> Environment:
+@cache
+def release_of(commit: str, tmp_path_factory: pytest.TempPathFactory) -> Environment:
     """The package of an earlier commit, from the repository's own history."""
     scratch = tmp_path_factory.mktemp("older")
-    archive = ["git", "-C", str(ROOT), "archive", "--format=zip", OLDEST]
+    archive = ["git", "-C", str(ROOT), "archive", "--format=zip", commit]
     if shutil.which("git") is None or (found := subprocess.run(archive, capture_output=True, check=False)).returncode:
-        pytest.skip(f"needs git, and the commit {OLDEST[:7]}: this is no clone, or a shallow one")
+        pytest.skip(f"needs git, and the commit {commit[:7]}: this is no clone, or a shallow one")
     with zipfile.ZipFile(io.BytesIO(found.stdout)) as files:
         files.extractall(scratch / "source")
     return made_in(scratch, scratch / "source")
@@ -102,9 +106,11 @@ def change(nodes: Nodes, some: Iterable[Node], release: Environment, clients: Ch
         assert clients.gaps.longest_s[clients.gaps.during] <= GAP_MAX_S + busy_s
 
 
+@pytest.mark.parametrize("commit", sampled(DATA_VERSIONS, every=2))
 def test_up_and_down_again_under_load_and_no_more_once_something_new_is_used(
-    older: Environment, newer: Environment, place: Path
+    commit: str, newer: Environment, place: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
+    older, version = release_of(commit, tmp_path_factory), DATA_VERSIONS[commit]
     nodes = Nodes(place)
     for node in nodes.all:
         node.program = (str(older.folder / "bin" / "typed-raft"),)
@@ -112,7 +118,7 @@ def test_up_and_down_again_under_load_and_no_more_once_something_new_is_used(
         first, second, third = nodes.all
         with CheckedClients(nodes.all, each=2, seed=1) as clients:
             change(nodes, (first, second), newer, clients)
-            older_one = f"Refused: node 000. at {third.name} knows only version 9 of the data: update it"
+            older_one = f"Refused: node 000. at {third.name} knows only version {version} of the data: update it"
             until(lambda: re.match(older_one, upgrade(first, newer).stderr), "nobody says who is too old")
             change(nodes, (third,), newer, clients)
             downgraded = sampled(nodes.all, every=3)
@@ -125,11 +131,12 @@ def test_up_and_down_again_under_load_and_no_more_once_something_new_is_used(
         second.wait()
         begin(second, older)
         assert second.wait() == 2
-        assert f"has tables of version {NEWEST}, and this program knows only versions 1 to 9" in second.output
+        assert f"has tables of version {NEWEST}, and this program knows only versions 1 to {version}" in second.output
 
 
-def test_the_older_release_reads_nothing_that_says_a_version(older: Environment) -> None:
+def test_the_older_release_reads_nothing_that_says_a_version(tmp_path_factory: pytest.TempPathFactory) -> None:
     """However it may come by it: it would take it for what it says without one."""
+    older = release_of(OLDEST, tmp_path_factory)
     raised = Configuration(members=(Member(node="0001"),), next=2, version=NEWEST)
     frame = framed(append(Entry(term=Term(1), configuration=raised)), 7)
     read = older.run("python", "-c", READS, frame.hex(), *configuration_record(raised))
