@@ -1,4 +1,4 @@
-# From the root of a checkout: docker build -f deploy/Dockerfile -t typed-raft:0.1.0 .
+# From the root of a checkout: docker build -f deploy/Dockerfile -t typed-raft:0.2.0 .
 FROM python:3.12-slim AS build
 COPY . /source
 RUN python -m venv /opt/typed-raft && /opt/typed-raft/bin/pip install --no-cache-dir /source

@@ -46,7 +46,7 @@ spec:
               labelSelector: {matchLabels: {app: typed-raft}}
       containers:
         - name: typed-raft
-          image: typed-raft:0.1.0
+          image: typed-raft:0.2.0
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: TYPED_RAFT_ADDRESS, value: "$(POD_NAME).typed-raft-peers:7001"}
