@@ -5,10 +5,12 @@ IN_ENVIRONMENT := .venv/bin/python
 PYTEST := $(IN_ENVIRONMENT) -m pytest --numprocesses auto --dist loadfile --no-loadscope-reorder
 LOCK_MAKER := uv==0.13.9
 
-# Sizes of `make soak`: the multiple of each test's full size, the random scenarios, and the seeds to try per mutant.
+# Sizes of `make soak`: the multiple of each test's full size, the random scenarios, the seeds to try per mutant,
+# and the faults of a real cluster.
 SOAK_SCALE ?= 1
 SOAK_SEEDS ?= 10000
 SOAK_MUTANT_SEEDS ?= 2000
+SOAK_ROUNDS ?= 200
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
@@ -28,10 +30,11 @@ check: types lint ## the quick loop: types, lint, and the tests without real pro
 
 test: types lint unit ## types, lint and all tests, with a sample of each sweep; stops at the first that fails
 
-soak: environment ## all tests with sweeps at full size, 10,000 random scenarios, and all mutants (takes long)
+soak: environment ## all tests with sweeps at full size, 10,000 random scenarios, all mutants, 200 real faults (takes long)
 	SOAK=$(SOAK_SCALE) $(PYTEST)
 	$(IN_ENVIRONMENT) -m simulator explore --seed 0 --seeds $(SOAK_SEEDS)
 	$(IN_ENVIRONMENT) -m tests.mutants --tries 0 --seeds $(SOAK_MUTANT_SEEDS)
+	$(IN_ENVIRONMENT) -m benchmarks cluster-kills --rounds $(SOAK_ROUNDS) --minutes inf
 
 types: environment ## mypy, strict, over all code and tests/typing; the stubs of pykka against pykka
 	$(IN_ENVIRONMENT) -m mypy --config-file mypy.ini

@@ -13,6 +13,7 @@ from typing import Final, Literal, TypeAlias
 
 import redis
 
+import typed_raft
 from benchmarks.support.nodes import READY_TIMEOUT_S, Client, Node
 from benchmarks.support.reply_gaps import ReplyGaps
 from linearizability import Operation, check
@@ -34,6 +35,8 @@ Outcome: TypeAlias = Literal["done", "not done", "unknown", "lost"]
 
 def outcome_of(error: redis.RedisError) -> Outcome:
     """Classify a failed request by its error: only `UNAVAILABLE` guarantees that it was not executed."""
+    if isinstance(error, typed_raft.UnavailableError):
+        return "not done"
     if isinstance(error, redis.ConnectionError | redis.TimeoutError):
         return "lost"
     return "not done" if str(error).startswith("UNAVAILABLE") else "unknown"
@@ -67,15 +70,35 @@ class _Attempt:
         return self.at if self.outcome == "done" else None
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Caller:
+    """One client, with the tracker of its reply gaps and its key in that tracker."""
+
+    name: str
+    store: redis.Redis
+    gaps: ReplyGaps
+    source: Node | str
+
+
 class CheckedClients:
     """Client threads, `each` per node, that run for the duration of a `with` block and record their operations.
 
     Half of them increment counters, and half read and write registers. Each `seed` has its own keys. With `retries`
     they use redis-py's default policy, which sends a command up to 11 times; otherwise they never retry.
+
+    These clients are pinned to their node. Another `failover` clients per node use `typed_raft.connect`, on the same
+    keys, with that node as their first address.
     """
 
-    def __init__(self, nodes: Iterable[Node], *, each: int = 4, seed: int | str = 1, retries: bool = False) -> None:
+    def __init__(
+        self, nodes: Iterable[Node], *, each: int = 4, failover: int = 0, seed: int | str = 1, retries: bool = False
+    ) -> None:
         self.gaps: Final = ReplyGaps()
+        """The reply gaps of each node, over all its pinned clients."""
+        self.failover_gaps: Final = ReplyGaps()
+        """The reply gaps of each single failover client."""
+        self.failover_outcomes: Final[Counter[Outcome]] = Counter()
+        """The part of `outcomes` that belongs to failover clients."""
         self.increments: Final[list[Increment]] = []
         self.history: Final[list[Operation]] = []
         self.outcomes: Final[Counter[Outcome]] = Counter()
@@ -89,9 +112,14 @@ class CheckedClients:
         self._is_over: Final = threading.Event()
         self._progress: Final = threading.Condition()
         self._each: Final = each
+        self._failover: Final = failover
+        self._generation = 0
+        """Failover clients are recreated whenever this changes."""
+        self._served: Final[set[str]] = set()
+        """The failover clients that have had a successful reply in this generation."""
         self._seed: Final = seed
         self._retries: Final = retries
-        self._threads: Final = ThreadPoolExecutor(each * len(self._nodes))
+        self._threads: Final = ThreadPoolExecutor((each + failover) * len(self._nodes))
         self._futures: Final[list[Future[None]]] = []
 
     def __enter__(self) -> "CheckedClients":
@@ -99,7 +127,10 @@ class CheckedClients:
         for node in self._nodes:
             for number in range(self._each):
                 name, counts = f"{node.name}.{number}", number % 2 == 0
-                self._futures.append(self._threads.submit(self._run_client, node, name, counts, self._seed))
+                self._futures.append(self._threads.submit(self._run_client, node, name, counts))
+            for number in range(self._failover):
+                name, counts = f"{node.name}.failover{number}", number % 2 == 0
+                self._futures.append(self._threads.submit(self._run_failover_client, node, name, counts))
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -121,43 +152,76 @@ class CheckedClients:
             if not self._progress.wait_for(lambda: self.outcomes["done"] >= wanted, READY_TIMEOUT_S):
                 raise TimeoutError(f"Fewer than {count} requests succeeded within {READY_TIMEOUT_S:.0f} s.")
 
-    def _run_client(self, node: Node, name: str, counts: bool, seed: int | str) -> None:
+    def reset_failover_clients(self) -> None:
+        """Move each failover client back to its first node, and wait for its next successful reply; raises
+        TimeoutError. Otherwise they would all gather at one node, and most faults would miss them.
+        """
+        with self._progress:
+            self._generation += 1
+            self._served.clear()
+            wanted = self._failover * len(self._nodes)
+            if not self._progress.wait_for(lambda: len(self._served) == wanted, READY_TIMEOUT_S):
+                raise TimeoutError(f"A failover client had no successful reply within {READY_TIMEOUT_S:.0f} s.")
+
+    def _run_client(self, node: Node, name: str, counts: bool) -> None:
         """Send requests one at a time until stopped, and reconnect whenever the connection is lost."""
-        random, numbers = Random(f"{seed}/{name}"), count(1)
+        random, numbers = Random(f"{self._seed}/{name}"), count(1)
         while not self._is_over.wait(random.uniform(0, self.pause_s)):
             with contextlib.suppress(redis.RedisError), node.endpoint.connect(retries=self._retries) as client:
+                caller = _Caller(name=name, store=client, gaps=self.gaps, source=node)
                 outcome: Outcome = "done"
                 while outcome != "lost" and not self._is_over.wait(random.uniform(0, self.pause_s)):
-                    if counts:
-                        outcome = self._increment(client, node, f"count{seed}.{random.randrange(COUNTERS)}")
-                    else:
-                        key, writes = f"register{seed}.{random.randrange(REGISTERS)}", random.random() < 0.5
-                        outcome = self._access_register(
-                            client, node, key, name, f"{name}.{next(numbers)}", writes=writes
-                        )
+                    outcome = self._request(caller, random, numbers, counts=counts)
 
-    def _send(self, client: Client, node: Node, ask: Callable[[], object]) -> "_Attempt":
-        """Send one request, and record its outcome in the statistics."""
-        asked_at, sent = time.monotonic(), client.sends
+    def _run_failover_client(self, first: Node, name: str, counts: bool) -> None:
+        """Send requests one at a time until stopped, with the default timeouts of `typed_raft.connect`."""
+        random, numbers = Random(f"{self._seed}/{name}"), count(1)
+        start = self._nodes.index(first)
+        addresses = [(node.endpoint.host, node.endpoint.port) for node in self._nodes[start:] + self._nodes[:start]]
+        while not self._is_over.is_set():
+            generation = self._generation
+            with typed_raft.connect(addresses, decode_responses=True, **first.endpoint.access) as store:
+                caller = _Caller(name=name, store=store, gaps=self.failover_gaps, source=name)
+                while generation == self._generation and not self._is_over.wait(random.uniform(0, self.pause_s)):
+                    outcome = self._request(caller, random, numbers, counts=counts)
+                    with self._progress:
+                        self.failover_outcomes[outcome] += 1
+                        if outcome == "done" and generation == self._generation:
+                            self._served.add(name)
+                            self._progress.notify_all()
+
+    def _request(self, caller: _Caller, random: Random, numbers: Iterator[int], *, counts: bool) -> Outcome:
+        if counts:
+            return self._increment(caller, f"count{self._seed}.{random.randrange(COUNTERS)}")
+        key, writes = f"register{self._seed}.{random.randrange(REGISTERS)}", random.random() < 0.5
+        return self._access_register(caller, key, f"{caller.name}.{next(numbers)}", writes=writes)
+
+    def _send(self, caller: _Caller, ask: Callable[[], object]) -> _Attempt:
+        """Send one request, and record its outcome in the statistics.
+
+        A failover client's request counts as one send, so the checks fail if it is executed twice.
+        """
+        pinned = caller.store if isinstance(caller.store, Client) else None
+        asked_at, sent = time.monotonic(), pinned.sends if pinned else 0
         answer = ""
         outcome: Outcome = "done"
         try:
             answer = str(ask() or "")
         except redis.RedisError as error:
-            outcome = outcome_of(error) if client.sends > sent else "not done"
+            outcome = "not done" if pinned and pinned.sends == sent else outcome_of(error)
             with self._progress:
                 self.errors[" ".join(str(error).split()[:6])] += 1
-        at, sends = time.monotonic(), client.sends - sent
+        at, sends = time.monotonic(), pinned.sends - sent if pinned else 1
         if outcome == "done":
-            self.gaps.answered(node, at)
+            caller.gaps.answered(caller.source, at)
         with self._progress:
             self.outcomes[outcome] += 1
             self.repeated += max(0, sends - 1)
             self._progress.notify_all()
         return _Attempt(outcome=outcome, answer=answer, asked_at=asked_at, at=at, sends=sends)
 
-    def _increment(self, client: Client, node: Node, counter: str) -> Outcome:
-        asked = self._send(client, node, lambda: client.incr(counter))
+    def _increment(self, caller: _Caller, counter: str) -> Outcome:
+        asked = self._send(caller, lambda: caller.store.incr(counter))
         if asked.outcome != "not done":
             value = int(asked.answer) if asked.outcome == "done" else None
             self.increments.append(
@@ -171,12 +235,12 @@ class CheckedClients:
             )
         return asked.outcome
 
-    def _access_register(self, client: Client, node: Node, key: str, name: str, mid: str, *, writes: bool) -> Outcome:
+    def _access_register(self, caller: _Caller, key: str, mid: str, *, writes: bool) -> Outcome:
         value = mid + LARGE_SUFFIX if int(mid.rpartition(".")[2]) % LARGE_EVERY == 0 else mid
-        asked = self._send(client, node, lambda: client.set(key, value) if writes else client.get(key))
+        asked = self._send(caller, lambda: caller.store.set(key, value) if writes else caller.store.get(key))
         if asked.outcome == "done" or (writes and asked.outcome != "not done"):
             operation = Operation(
-                client=name,
+                client=caller.name,
                 mid=mid,
                 kind="put" if writes else "get",
                 key=key,
@@ -195,15 +259,10 @@ class CheckedClients:
         """
         for node in self._nodes:
             with node.endpoint.connect() as client:
+                caller = _Caller(name="last", store=client, gaps=self.gaps, source=node)
                 for number in range(REGISTERS):
-                    self._access_register(
-                        client,
-                        node,
-                        f"register{self._seed}.{number}",
-                        "last",
-                        f"last.{node.name}.{number}",
-                        writes=False,
-                    )
+                    key = f"register{self._seed}.{number}"
+                    self._access_register(caller, key, f"last.{node.name}.{number}", writes=False)
                 final = {
                     name: int(client.get(name) or 0)
                     for name in (f"count{self._seed}.{number}" for number in range(COUNTERS))

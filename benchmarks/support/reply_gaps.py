@@ -3,15 +3,13 @@
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Hashable, Iterable
 from typing import Final
-
-from benchmarks.support.nodes import Node
 
 
 class ReplyGaps:
-    """Tracker of the longest gap between successful replies at any node. A node's gaps do not count between `suspend`
-    and `resume`.
+    """Tracker of the longest gap between successful replies of any source, which is a node or a single client. A
+    source's gaps do not count between `suspend` and `resume`.
     """
 
     def __init__(self) -> None:
@@ -20,18 +18,18 @@ class ReplyGaps:
         self.longest_s: Final[defaultdict[str, float]] = defaultdict(float)
         """The longest gap in seconds, keyed by the fault or step during which it ended."""
         self._lock: Final = threading.Lock()
-        self._answered_at: Final[dict[Node, float]] = {}
-        self._away: Final[set[Node]] = set()
+        self._answered_at: Final[dict[Hashable, float]] = {}
+        self._away: Final[set[Hashable]] = set()
 
-    def answered(self, node: Node, at: float) -> None:
-        """Record a successful reply to a client of this node."""
+    def answered(self, source: Hashable, at: float) -> None:
+        """Record a successful reply from this node, or to this client."""
         with self._lock:
-            if node not in self._away:
-                waited_s = at - self._answered_at.get(node, at)
+            if source not in self._away:
+                waited_s = at - self._answered_at.get(source, at)
                 self.longest_s[self.during] = max(self.longest_s[self.during], waited_s)
-                self._answered_at[node] = max(at, self._answered_at.get(node, at))
+                self._answered_at[source] = max(at, self._answered_at.get(source, at))
 
-    def suspend(self, nodes: Iterable[Node]) -> None:
+    def suspend(self, nodes: Iterable[Hashable]) -> None:
         """Stop counting gaps for these nodes, because they are about to be down or isolated."""
         at = time.monotonic()
         for node in nodes:
@@ -40,7 +38,7 @@ class ReplyGaps:
                 self._away.add(node)
                 self._answered_at.pop(node, None)
 
-    def resume(self, nodes: Iterable[Node]) -> None:
+    def resume(self, nodes: Iterable[Hashable]) -> None:
         """Count gaps for these nodes again, starting now."""
         with self._lock:
             for node in nodes:

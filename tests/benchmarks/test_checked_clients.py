@@ -4,6 +4,7 @@ import pytest
 import redis
 
 from benchmarks.support.checked_clients import Increment, counter_violations, outcome_of
+from typed_raft.client.errors import NoNodeError, NoReplyError
 
 
 def increments(*asked):
@@ -50,3 +51,8 @@ def test_errors_say_what_became_of_a_request() -> None:
     assert outcome_of(redis.ResponseError("UNAVAILABLE nobody leads")) == "not done"
     assert outcome_of(redis.ResponseError("UNKNOWN the leader was lost")) == "unknown"
     assert outcome_of(redis.ConnectionError("UNAVAILABLE")) == "lost"
+
+
+def test_a_failover_client_that_found_no_node_has_sent_nothing() -> None:
+    assert outcome_of(NoNodeError("UNAVAILABLE no node is available")) == "not done"
+    assert outcome_of(NoReplyError("UNKNOWN no reply")) == "lost"
