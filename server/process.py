@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, Never, assert_never
 
+from msgspec import UNSET
 from structlog.typing import EventDict, FilteringBoundLogger
 
 from actors.clock import now
@@ -172,6 +173,7 @@ class NodeProcess:
             version=VERSION,
             code=source_digest(),
             script_time_limit_ms=self._options.script_time_limit_ms,
+            memory_max=UNSET if self._options.memory_max is None else self._options.memory_max,
             process=self._process,
         )
         rotation = Rotation(parts_max=0 if self._options.trail == "full" else 8)

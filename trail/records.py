@@ -43,6 +43,8 @@ class Opened(msgspec.Struct, frozen=True, kw_only=True, tag_field="record", tag=
     """An ID that differs for each process of a node. Set only by nodes that serve the Redis protocol."""
     script_time_limit_ms: int | msgspec.UnsetType = msgspec.UNSET
     """The value of `--script-time-limit`; unset if scripts were limited by steps."""
+    memory_max: int | msgspec.UnsetType = msgspec.UNSET
+    """The value of `--memory`, in bytes; unset if there was no limit."""
 
 
 class Took(msgspec.Struct, frozen=True, gc=False, tag_field="record", tag="took"):
@@ -114,6 +116,7 @@ class Opening:
     code: str
     process: str | msgspec.UnsetType = msgspec.UNSET
     script_time_limit_ms: int | msgspec.UnsetType = msgspec.UNSET
+    memory_max: int | msgspec.UnsetType = msgspec.UNSET
 
 
 def opened(opening: Opening, *, at: float, clock: int, wall: float, incarnation: int, part: int, before: str) -> Opened:
@@ -135,6 +138,7 @@ def opened(opening: Opening, *, at: float, clock: int, wall: float, incarnation:
         seed=opening.seed,
         process=opening.process,
         script_time_limit_ms=opening.script_time_limit_ms,
+        memory_max=opening.memory_max,
         storage=opening.storage,
         level=opening.level,
         version=opening.version,

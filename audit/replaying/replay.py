@@ -173,9 +173,12 @@ def _application(opened: Opened) -> Application | None:
     from kvstore.session.node_port import StubNode  # noqa: PLC0415
     from kvstore.wiring import ServingActors  # noqa: PLC0415 # a heavy import that most trails do not need
 
-    limit_ms = None if opened.script_time_limit_ms is msgspec.UNSET else opened.script_time_limit_ms
     return ServingActors(
-        process=opened.process, connections=_Connections(), node=StubNode(), script_time_limit_ms=limit_ms
+        process=opened.process,
+        connections=_Connections(),
+        node=StubNode(),
+        memory_max=None if opened.memory_max is msgspec.UNSET else opened.memory_max,
+        script_time_limit_ms=None if opened.script_time_limit_ms is msgspec.UNSET else opened.script_time_limit_ms,
     )
 
 
