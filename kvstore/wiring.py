@@ -7,6 +7,7 @@ from actors.runtime import Runtime
 from actors.wiring import Addresses, Replica
 from kvstore.gateway.actor import Gateway
 from kvstore.gateway.ports import Connections
+from kvstore.session.auth import PasswordHash
 from kvstore.session.node_port import NodePort
 from kvstore.store.actor import Store
 from messages.address import Address, Forward
@@ -37,7 +38,7 @@ class ServingActors:
         process: str,
         connections: Connections,
         node: NodePort,
-        password: bytes | None = None,
+        password: bytes | PasswordHash | None = None,
         memory_max: int | None = None,
         script_time_limit_ms: int | None = None,
         stopwatch: Callable[[], float] | None = None,

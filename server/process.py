@@ -22,7 +22,7 @@ from actors.logical_clock import LogicalClock
 from actors.settings import CLUSTER, Settings
 from actors.wiring import Replica, wire
 from kvstore.lua.runner import TIME_LIMIT_MS
-from kvstore.session.auth import Users
+from kvstore.session.auth import Users, hash_of
 from kvstore.wiring import DETACHABLE, ServingActors
 from messages.address import Address
 from messages.consensus import ConsensusMessage, DiskWorking, HandOver
@@ -163,6 +163,7 @@ class NodeProcess:
     def _open_trail(self) -> Trail | None:
         if self._options.trail == "off":
             return None
+        password = self._options.password if self._options.trail == "full" else None
         opening = Opening(
             node=self._identity.node,
             peers=self._peers,
@@ -174,6 +175,7 @@ class NodeProcess:
             code=source_digest(),
             script_time_limit_ms=self._options.script_time_limit_ms,
             memory_max=UNSET if self._options.memory_max is None else self._options.memory_max,
+            password_hash=UNSET if password is None else hash_of(password),
             process=self._process,
         )
         rotation = Rotation(parts_max=0 if self._options.trail == "full" else 8)

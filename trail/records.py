@@ -45,6 +45,8 @@ class Opened(msgspec.Struct, frozen=True, kw_only=True, tag_field="record", tag=
     """The value of `--script-time-limit`; unset if scripts were limited by steps."""
     memory_max: int | msgspec.UnsetType = msgspec.UNSET
     """The value of `--memory`, in bytes; unset if there was no limit."""
+    password_hash: str | msgspec.UnsetType = msgspec.UNSET
+    """The SHA-256 digest of the node's client password. Set only at level `full`, which records every login anyway."""
 
 
 class Took(msgspec.Struct, frozen=True, gc=False, tag_field="record", tag="took"):
@@ -117,6 +119,7 @@ class Opening:
     process: str | msgspec.UnsetType = msgspec.UNSET
     script_time_limit_ms: int | msgspec.UnsetType = msgspec.UNSET
     memory_max: int | msgspec.UnsetType = msgspec.UNSET
+    password_hash: str | msgspec.UnsetType = msgspec.UNSET
 
 
 def opened(opening: Opening, *, at: float, clock: int, wall: float, incarnation: int, part: int, before: str) -> Opened:
@@ -139,6 +142,7 @@ def opened(opening: Opening, *, at: float, clock: int, wall: float, incarnation:
         process=opening.process,
         script_time_limit_ms=opening.script_time_limit_ms,
         memory_max=opening.memory_max,
+        password_hash=opening.password_hash,
         storage=opening.storage,
         level=opening.level,
         version=opening.version,

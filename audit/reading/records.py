@@ -34,6 +34,10 @@ class Opened(written.Opened, frozen=True, kw_only=True, tag_field="record", tag=
 
     settings: dict[str, int]
 
+    def without_password(self) -> "Opened":
+        """Return this record without the password's digest, for files that users may share."""
+        return msgspec.structs.replace(self, password_hash=msgspec.UNSET)
+
 
 class Event(msgspec.Struct, frozen=True, kw_only=True, tag_field="record", tag="event"):
     """A named, human-readable event. `fields` holds the keys of its line that are not declared here."""

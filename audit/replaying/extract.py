@@ -29,6 +29,7 @@ _EPILOG: Final = """\
 example:
   typed-raft audit extract --node 0001 --actor consensus --from 12 --to 20 -o tests/test_regression.py"""
 
+_GATEWAY: Final = "gateway"
 _LOG_STORE: Final = "log_store"
 _PORTS: Final = frozenset({"datagrams", "storage", "timer"})
 
@@ -108,7 +109,7 @@ def extract_range(trail: NodeTrail, actor: str, first: int, last: int | None) ->
     replayed = _replayed(trail.opened, restored, taken[:end])
     done = _completed(_recorded(trail, actor), replayed, len(taken), gaps=trail.has_gaps)
     return DeliveryRange(
-        opened=trail.opened,
+        opened=trail.opened if actor == _GATEWAY else trail.opened.without_password(),
         actor=actor,
         first=first,
         last=end,

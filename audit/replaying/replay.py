@@ -170,6 +170,7 @@ def _application(opened: Opened) -> Application | None:
     """Return the store and gateway actors for a Redis server's trail, or None for a simulator-protocol replica."""
     if opened.process is msgspec.UNSET:
         return None
+    from kvstore.session.auth import PasswordHash  # noqa: PLC0415
     from kvstore.session.node_port import StubNode  # noqa: PLC0415
     from kvstore.wiring import ServingActors  # noqa: PLC0415 # a heavy import that most trails do not need
 
@@ -177,6 +178,7 @@ def _application(opened: Opened) -> Application | None:
         process=opened.process,
         connections=_Connections(),
         node=StubNode(),
+        password=None if opened.password_hash is msgspec.UNSET else PasswordHash(opened.password_hash),
         memory_max=None if opened.memory_max is msgspec.UNSET else opened.memory_max,
         script_time_limit_ms=None if opened.script_time_limit_ms is msgspec.UNSET else opened.script_time_limit_ms,
     )

@@ -32,7 +32,7 @@ from kvstore.gateway.subscribers import ZERO_REPLY, Subscribers
 from kvstore.gateway.subscription_reports import SubscriptionReports
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
-from kvstore.session.auth import Users
+from kvstore.session.auth import PasswordHash, Users
 from kvstore.session.node_port import NodePort
 from kvstore.session.session import Session
 from messages.address import Address
@@ -105,7 +105,7 @@ class Gateway(Actor):
         connections: Connections,
         timer: Timer,
         node: NodePort,
-        password: bytes | None = None,
+        password: bytes | PasswordHash | None = None,
         confirms_logins: bool = True,
         wait_scale: float = 1.0,
         stopwatch: Callable[[], float] | None = None,

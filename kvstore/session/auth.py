@@ -3,7 +3,7 @@
 import hmac
 import math
 from collections.abc import Mapping
-from typing import Final
+from typing import Final, NewType
 
 from kvstore.commands.admin.acl_users import DEFAULT, NODE_PASSWORD, password_hash, user_from
 from kvstore.commands.admin.permissions import permissions_of
@@ -12,13 +12,21 @@ from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command
 from messages.ids import Instant
 
+PasswordHash = NewType("PasswordHash", str)
+"""The digest of a node's password, which takes its place in a replay."""
+
+
+def hash_of(password: bytes) -> PasswordHash:
+    """Return the digest of a node's password."""
+    return PasswordHash(password_hash(password.decode("latin-1")))
+
 
 class Users:
     """A node's copy of the ACL users. `records` maps each name to its rules, as in `ACL LIST`; it is replaced when the
     users change.
     """
 
-    def __init__(self, password: bytes | None = None) -> None:
+    def __init__(self, password: bytes | PasswordHash | None = None) -> None:
         """Use `password`, the node's own, for the user `default` unless ACL rules give that user another one."""
         self.records: Mapping[str, str] = {}
         self.are_known = False
@@ -29,7 +37,7 @@ class Users:
         """True while no leader is reachable to confirm the users."""
         self.confirmed_at = Instant(-math.inf)
         """The timestamp of the latest `ConfirmUsers` message for which the confirmation has completed."""
-        self._password: Final = None if password is None else password_hash(password.decode("latin-1"))
+        self._password: Final = hash_of(password) if isinstance(password, bytes) else password
 
     @property
     def allows_anonymous(self) -> bool:

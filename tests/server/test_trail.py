@@ -8,21 +8,23 @@ import time
 import pytest
 
 from audit.__main__ import main
+from kvstore.session.auth import hash_of
 from server.net.address import Address
 from server.net.errors import ClusterError
+from tests.audit.test_page import block
 from tests.typed_raft.cli.test_demo import free_port
 from typed_raft.cli.client import Access, NodeClient
 
 PATIENCE_S = 30
 
 
-def asking(address):
+def asking(address, password=None):
     """A connection, once the node listens."""
-    deadline = time.monotonic() + PATIENCE_S
+    access, deadline = Access(password=password), time.monotonic() + PATIENCE_S
     while True:
-        with contextlib.suppress(ClusterError), contextlib.closing(NodeClient(address, Access())) as client:
+        with contextlib.suppress(ClusterError), contextlib.closing(NodeClient(address, access)) as client:
             if client.ask("PING") == "PONG":
-                return NodeClient(address, Access())
+                return NodeClient(address, access)
         assert time.monotonic() < deadline
 
 
@@ -58,3 +60,23 @@ def test_a_node_that_served_redis_clients_is_run_again_from_its_trail(tmp_path, 
         assert client.ask("SETRANGE", "large", "1100000", "x") == 1_100_001
         assert str(client.ask("SET", "more", "x")).startswith("OOM ")
     check_replay(tmp_path, capsys)
+
+
+@pytest.mark.processes
+def test_logins_with_the_nodes_password_are_replayed(tmp_path, capsys) -> None:
+    node, password_file, password = tmp_path / "node", tmp_path / "password", "a-long-secret-word"
+    password_file.touch(0o600)
+    password_file.write_text(password)
+    with recorded_node(node, "--password-file", str(password_file)) as address:
+        with contextlib.closing(asking(address, password)) as client:
+            assert client.ask("SET", "a", "1") == "OK"
+        with contextlib.closing(NodeClient(address, Access())) as client, pytest.raises(ClusterError):
+            client.ask("SET", "a", "2")
+    check_replay(node, capsys)
+    trail, digest = str(node / "trail"), hash_of(password.encode())
+    assert main(["extract", trail, "--node", "0001", "--actor", "consensus", "-o", "-"]) == 0
+    assert digest not in capsys.readouterr().out
+    assert main(["page", trail, "-o", "-"]) == 0
+    records = block(capsys.readouterr().out, "records")
+    assert '"memory_max"' in records
+    assert digest not in records
