@@ -23,6 +23,7 @@ from audit.replaying.divergence import (
     describe_send,
 )
 from audit.replaying.failure import Failure, failure_in, find_delivery
+from audit.replaying.local_replies import differ_only_in_local_replies
 from audit.replaying.replay import PortCall, Replay, ReplayError, SentMessage, sync_failures
 
 D = TypeVar("D", SentMessage, PortCall)
@@ -227,7 +228,7 @@ class _Comparison:
             raise self._diverged(located, self._delivery(sender, n), expected, describe_delivery(took))
         pending = waiting.popleft()
         told = pending.done
-        if (pending.n, told.type, told.message) != (n, took.type, bytes(took.message)):
+        if (pending.n, told.type) != (n, took.type) or not _matches(sender, told.type, told.message, took.message):
             expected = describe_send(sender, pending.n, told)
             raise self._diverged(located, pending.by, expected, describe_send(sender, n, took))
 
@@ -295,7 +296,8 @@ class _Comparison:
             raise self._diverged(located, self._delivery(did.actor, did.n), nothing, describe_recorded_call(did))
         pending = waiting.popleft()
         acted = pending.done
-        if (pending.n, acted.port, acted.call, acted.value) != (did.n, did.port, did.call, bytes(did.value)):
+        is_same_call = (pending.n, acted.port, acted.call) == (did.n, did.port, did.call)
+        if not is_same_call or not _matches(did.actor, acted.call, acted.value, did.value):
             raise self._diverged(located, pending.by, describe_port_call(did.actor, acted), describe_recorded_call(did))
 
     # --- failures ----------------------------------------------------------------------------------------------
@@ -321,6 +323,12 @@ class _Comparison:
 
     def _diverged(self, at: Located, handling: Located | None, expected: str, got: str) -> _DivergedError:
         return _DivergedError(Divergence(node=self._trail.name, at=at, handling=handling, expected=expected, got=got))
+
+
+def _matches(actor: str, kind: str, replayed: bytes, recorded: msgspec.Raw) -> bool:
+    """Return True if `actor`'s replayed message or port call of this `kind` has the recorded content."""
+    content = bytes(recorded)
+    return replayed == content or (actor == "gateway" and differ_only_in_local_replies(kind, replayed, content))
 
 
 def _actor(located: Located) -> str:

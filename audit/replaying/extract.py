@@ -15,6 +15,7 @@ from audit.reading.memory import check_memory
 from audit.reading.records import Did, Opened, Took
 from audit.reading.selection import add_directory, directory_of, read_replica_trails
 from audit.reading.trails import NodeTrail
+from audit.replaying.local_replies import differ_only_in_local_replies
 from audit.replaying.points import find_trail
 from audit.replaying.replay import Replay
 from audit.replaying.stage import Doings, group_by_receiver
@@ -108,6 +109,8 @@ def extract_range(trail: NodeTrail, actor: str, first: int, last: int | None) ->
     restored = _restored(trail) if actor == _LOG_STORE else ()
     replayed = _replayed(trail.opened, restored, taken[:end])
     done = _completed(_recorded(trail, actor), replayed, len(taken), gaps=trail.has_gaps)
+    if actor == _GATEWAY:
+        _adopt_local_replies(done, replayed)
     return DeliveryRange(
         opened=trail.opened if actor == _GATEWAY else trail.opened.without_password(),
         actor=actor,
@@ -201,6 +204,15 @@ def _completed(recorded: dict[int, Doings], now: dict[int, Doings], last: int, *
             if (gaps or is_open) and len(did) < len(does) and does[: len(did)] == did:
                 complete[n][receiver] = does
     return complete
+
+
+def _adopt_local_replies(expected: dict[int, Doings], now: dict[int, Doings]) -> None:
+    """Make `expected` contain the replayed replies to commands such as INFO inside MULTI, which no test can repeat."""
+    for n, does_now in now.items():
+        for receiver, did in expected[n].items():
+            for place, ((kind, recorded), does) in enumerate(zip(did, does_now.get(receiver, ()), strict=False)):
+                if does[0] == kind and does[1] != recorded and differ_only_in_local_replies(kind, does[1], recorded):
+                    did[place] = does
 
 
 def generate_test(stretch: DeliveryRange) -> str:

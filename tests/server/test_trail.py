@@ -1,6 +1,7 @@
 """A node that records everything can be run again: each actor, the store and the gateway too, does what it did then."""
 
 import contextlib
+import runpy
 import subprocess
 import sys
 import time
@@ -55,11 +56,18 @@ def test_a_node_that_served_redis_clients_is_run_again_from_its_trail(tmp_path, 
         assert [client.ask("INCR", "n") for _ in range(20)] == list(range(1, 21))
         assert client.ask("SET", "brief", "x", "PX", "1") == "OK"
         assert client.ask("GET", "brief") is None or client.ask("GET", "brief") is None
+        queued = [("INCR", "m"), ("INFO", "all"), ("CLIENT", "LIST"), ("CONFIG", "GET", "*")]
+        assert client.ask_all([("MULTI",), *queued, ("EXEC",)])[-1][0] == 1
         assert client.ask("READONLY") == "OK"
         assert [client.ask("GET", "n") for _ in range(10)] == ["20"] * 10
         assert client.ask("SETRANGE", "large", "1100000", "x") == 1_100_001
         assert str(client.ask("SET", "more", "x")).startswith("OOM ")
     check_replay(tmp_path, capsys)
+    assert main(["extract", str(tmp_path / "trail"), "--node", "0001", "--actor", "gateway", "-o", "-"]) == 0
+    generated = tmp_path / "generated.py"
+    generated.write_text(capsys.readouterr().out)
+    (test,) = (value for name, value in runpy.run_path(str(generated)).items() if name.startswith("test_"))
+    test()
 
 
 @pytest.mark.processes

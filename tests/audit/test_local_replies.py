@@ -1,0 +1,42 @@
+"""Replay ignores the replies that a node puts into a forwarded transaction, and nothing else."""
+
+import msgspec
+import pytest
+
+from audit.replaying.local_replies import differ_only_in_local_replies
+from messages.call import Call, Transaction
+from messages.forwarding import Asked
+from messages.wire import Forward
+
+
+def call(*arguments: str, transaction: Transaction | None = None) -> Call:
+    return Call(db=0, protocol=2, arguments=arguments, transaction=transaction)
+
+
+def datagram(*calls: Call | str) -> bytes:
+    asked = Asked(connection=1, call=call("EXEC", transaction=Transaction(watched=(), calls=calls)))
+    return msgspec.json.encode(
+        Forward(src="0001", dst="0002", leader="0002", term=1, asker="a", first=1, settled=0, asked=(asked,))
+    )
+
+
+RECORDED = datagram(call("INCR", "n"), "+uptime 5\r\n")
+
+
+def test_a_local_reply_may_differ() -> None:
+    assert differ_only_in_local_replies("send", datagram(call("INCR", "n"), "+\r\n"), RECORDED)
+
+
+@pytest.mark.parametrize(
+    "replayed",
+    [
+        datagram(call("INCR", "m"), "+uptime 5\r\n"),
+        datagram("+uptime 5\r\n", call("INCR", "n")),
+        datagram(call("INCR", "n")),
+        datagram(call("INCR", "n"), call("INFO")),
+        b"{",
+    ],
+    ids=["argument", "order", "missing reply", "call for a reply", "invalid"],
+)
+def test_any_other_difference_counts(replayed: bytes) -> None:
+    assert not differ_only_in_local_replies("send", replayed, RECORDED)
