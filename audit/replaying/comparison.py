@@ -24,7 +24,7 @@ from audit.replaying.divergence import (
 )
 from audit.replaying.failure import Failure, failure_in, find_delivery
 from audit.replaying.local_replies import differ_only_in_local_replies
-from audit.replaying.replay import PortCall, Replay, ReplayError, SentMessage, sync_failures
+from audit.replaying.replay import PortCall, Replay, ReplayError, SentMessage, is_admin_request, sync_failures
 
 D = TypeVar("D", SentMessage, PortCall)
 
@@ -217,7 +217,7 @@ class _Comparison:
         """Check that a recorded delivery equals the oldest undelivered message that its sender produced in the
         replay.
         """
-        if took.by is None:
+        if took.by is None or is_admin_request(took):
             if took.type not in _FROM_OUTSIDE:
                 raise self._diverged(located, None, f"a {took.type} sent by an actor", "one without a sender")
             return

@@ -287,6 +287,15 @@ class _SyncedStorage(_Storage, SyncedMemoryStorage):
     """Replay storage for a replica whose writes became durable only after an explicit `sync`."""
 
 
+def is_admin_request(took: Took) -> bool:
+    """Return True if a client's RAFT command caused this delivery, which replay must treat as external input.
+
+    The gateway has no address of Consensus. The node's administration, which is not replayed, sends the message while
+    the gateway executes the command, so the trail names the gateway as the sender.
+    """
+    return took.actor == "consensus" and took.by is not None and took.by[0] == "gateway"
+
+
 def sync_failures(records: Iterable[Located]) -> dict[int, SyncFailed]:
     """Return the recorded disk errors by log store delivery number, skipping records that cannot be decoded."""
     failed = {}

@@ -58,6 +58,7 @@ def test_a_node_that_served_redis_clients_is_run_again_from_its_trail(tmp_path, 
         assert client.ask("GET", "brief") is None or client.ask("GET", "brief") is None
         queued = [("INCR", "m"), ("INFO", "all"), ("CLIENT", "LIST"), ("CONFIG", "GET", "*")]
         assert client.ask_all([("MULTI",), *queued, ("EXEC",)])[-1][0] == 1
+        assert "ruling" in client.ask("RAFT", "UPGRADE", "request-1")
         assert client.ask("READONLY") == "OK"
         assert [client.ask("GET", "n") for _ in range(10)] == ["20"] * 10
         assert client.ask("SETRANGE", "large", "1100000", "x") == 1_100_001
