@@ -183,3 +183,8 @@ def test_the_acl_log_groups_denials(node: Follower) -> None:
 def test_a_transaction_cannot_kill_clients(node: Follower) -> None:
     assert b"EXECABORT" in node.admin.ask("MULTI", "CLIENT KILL TYPE normal", "EXEC")
     assert node.is_connected(node.app)
+
+
+@pytest.mark.parametrize("command", ["INVITE", "PROMOTE 0002 a", "REMOVE 0002 a", "TRANSFER 0002 a", "UPGRADE a"])
+def test_a_transaction_cannot_change_the_cluster(node: Follower, command: str) -> None:
+    assert b"EXECABORT" in node.admin.ask("MULTI", f"RAFT {command}", "EXEC")
