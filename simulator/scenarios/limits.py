@@ -134,6 +134,8 @@ def _founders_problems(config: Config) -> Iterator[str]:
         yield f"`founders` is {config.founders}, but there are only {config.replicas} replicas."
     if config.founders and (config.redis is None or not config.durable):
         yield "`founders` requires `redis` and `durable`: only Redis nodes with disks can change membership."
+    if config.founders and any(isinstance(event, Wipe) for event in config.all_events):
+        yield "`founders` cannot be combined with wipe events: a wiped node must join as a new member."
     if not config.founders and any(isinstance(event, ChangeMembers) for event in config.all_events):
         yield "a change_members event requires `founders`; without it, membership is fixed."
 

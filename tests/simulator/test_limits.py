@@ -92,6 +92,13 @@ def test_who_keeps_nothing_on_disk_has_no_disk_that_could_fail(kind: str) -> Non
     assert len(config_of(f'{event}, "durable": true').all_events) == 1
 
 
+@pytest.mark.parametrize("cluster", ['"founders": 3, "redis": {}', '"redis": {"streams": 50}'])
+def test_a_cluster_with_a_configuration_cannot_be_wiped(cluster: str) -> None:
+    event = with_event("wipe", '"replica": "random"')
+    with pytest.raises(ConfigError, match="cannot be combined with wipe events"):
+        config_of(f'{event}, "durable": true, {cluster}')
+
+
 @pytest.mark.parametrize("ends", ['"a": "leader", "b": "leader"', '"a": "random", "b": "random"', '"a": "0001"'])
 def test_ends_of_a_link_that_are_only_described_may_be_described_alike(ends: str) -> None:
     assert len(config_of(with_event("cut_link", ends)).all_events) == 1

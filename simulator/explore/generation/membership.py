@@ -64,7 +64,11 @@ _SOONEST_S: Final = 0.0003
 _LATEST_S: Final = 0.2
 _LAST_BEFORE_END_S: Final = 0.05
 _FATAL: Final = KillLeader | KillNonLeader | DiskError | DiskFlip | DiskMisdirect | Wipe
-"""Faults that remove a node permanently. They are not used here: an operator would have to notice and replace it."""
+"""Faults that remove a node permanently. They are not used here: an operator would have to notice and replace it.
+
+A wiped virtual node would also vote again under its old name, because it lacks the server's checks of the data
+directory.
+"""
 
 
 def changes_members(seed: int) -> bool:
