@@ -5,18 +5,20 @@ datagram arrived as it was sent, and the client history is linearizable.
 """
 
 import argparse
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Final
+
+from msgspec import UNSET
 
 from audit.reading.file_records import FileRecords
 from audit.reading.files import ReadError
 from audit.reading.memory import check_memory
 from audit.reading.merge import in_order
 from audit.reading.problems import Severity
-from audit.reading.records import Took
+from audit.reading.records import Event, Took
 from audit.reading.selection import add_directory, directory_of, read_and_warn, require_replica_trails
 from audit.reading.times import times_of
 from audit.reading.trails import NodeTrail, Trails
@@ -46,6 +48,9 @@ _DESCRIPTION: Final = """\
 Replay every actor of every replica and compare each message and output with the trail. Then check Raft's invariants
 across the cluster, and check the client history for linearizability."""
 _EPILOG: Final = """\
+example:
+  typed-raft audit verify runs/run-1
+
 Exit code: 0 all checks passed; 1 a divergence, rule violation or damaged trail; 2 no readable trail; 3 no problem
 found, but records are missing, so the check is incomplete."""
 
@@ -161,9 +166,19 @@ def _is_worth_parallel(trails: Trails) -> bool:
 
 
 def _members(trails: Trails) -> set[str]:
-    """Return the replicas that have a trail, plus the peers listed in any undamaged `opened` record."""
+    """Return the replicas that have a trail, plus the initial peers and later members that any trail lists."""
     named = (trail.opened.peers for trail in trails.nodes if trail.opened is not None and 0 not in trail.damaged)
-    return {trail.node for trail in trails.nodes}.union(*named)
+    return {trail.node for trail in trails.nodes}.union(*named, *map(_later_members, trails.nodes))
+
+
+def _later_members(trail: NodeTrail) -> Iterator[str]:
+    """Yield the members of each undamaged `members.replaced` event. Only a server's membership can change."""
+    if trail.opened is not None and trail.opened.process is UNSET:
+        return
+    for position, located in enumerate(trail.records):
+        match located.record:
+            case Event(event="members.replaced", fields={"members": list(members)}) if position not in trail.damaged:
+                yield from map(str, members)
 
 
 def _in_order(divergences: Iterable[Divergence | None], trails: Trails) -> tuple[Divergence, ...]:

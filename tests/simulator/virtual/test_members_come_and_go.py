@@ -13,6 +13,7 @@ from audit.replaying.comparison import check_replay
 from audit.replaying.points import cut_at
 from audit.replaying.time_travel import replay_to
 from audit.rules.invariants import Rule
+from audit.rules.verify import INCOMPLETE, verify
 from audit.summary.collector import summary_of
 from kvstore.store.leader import LeaderState
 from messages.ids import LogIndex
@@ -69,6 +70,15 @@ def test_a_cluster_grows_from_one_node_to_five(tmp_path) -> None:
     assert simulate(config(*events, founders=1), 1, trails=tmp_path).findings == (), "all five know it"
     first, *_, last = summary_of(read(tmp_path), now_s=0.0).memberships
     assert (first.voters, last.voters) == (("0000",), ("0000", "0001", "0002", "0003", "0004"))
+
+
+def test_verify_reports_the_missing_trail_of_a_later_member_and_no_violation(tmp_path) -> None:
+    assert simulate(config(ChangeMembers(time=1.0), founders=1, replicas=3), 1, trails=tmp_path).findings == ()
+    for path in set(tmp_path.iterdir()) - {tmp_path / "0000.jsonl"}:
+        path.unlink()
+    verdict = verify(read(tmp_path))
+    assert (verdict.violations, verdict.code) == ((), INCOMPLETE)
+    assert verdict.unchecked[0].startswith("0001 left no trail")
 
 
 def test_who_was_removed_and_runs_on_disturbs_nobody() -> None:
