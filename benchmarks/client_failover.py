@@ -1,11 +1,11 @@
 """Recovery of Redis client libraries, set up as in `docs/connecting.md`, when the node that they use is lost.
 
 Three nodes run in network namespaces, with TLS and a password. In each round, all clients connect to db1, which is the
-leader in every other round, and increment 20 times a second. Then db1 suffers a fault, until every client has gone on
+leader in every other round, and increment 20 times a second. Then db1 suffers a fault, until every client has recovered
 through another node. Recovery is a client's longest wait between two acknowledged increments. Finally Celery runs 1,000
 tasks while each node is killed once.
 
-The exit code is 1 if an increment or task is lost, an increment is doubled, or a client does not go on.
+The exit code is 1 if an increment or task is lost, an increment is doubled, or a client does not recover.
 
 Clients other than redis-py need `node`, `haproxy`, and packages in a directory outside the project:
 
@@ -194,11 +194,18 @@ def main(arguments: list[str]) -> int:
     """Re-execute this module inside new namespaces, run the benchmark there, and return the exit code."""
     parser = benchmark_parser("client-failover", __doc__)
     parser.add_argument(
-        "--clients", nargs="+", choices=CLIENTS, default=CLIENTS, metavar="NAME", help=f"of: {', '.join(CLIENTS)}"
+        "--clients",
+        nargs="+",
+        choices=CLIENTS,
+        default=CLIENTS,
+        metavar="NAME",
+        help="any of %(choices)s (default: all)",
     )
-    parser.add_argument("--faults", nargs="+", choices=FAULTS, default=FAULTS, help="default: all")
+    parser.add_argument("--faults", nargs="+", choices=FAULTS, default=FAULTS, help="faults to inject (default: all)")
     parser.add_argument("--rounds", type=int, default=5, metavar="N", help="rounds per fault (default: 5)")
-    parser.add_argument("--packages", type=Path, default=Path(), metavar="DIR", help="see above")
+    parser.add_argument(
+        "--packages", type=Path, default=Path(), metavar="DIR", help="directory with the client packages (default: .)"
+    )
     parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))

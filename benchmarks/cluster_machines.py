@@ -1,7 +1,7 @@
 """Fault test on three machines with TLS, which also checks that their traffic is encrypted.
 
 The machines are network namespaces on a bridge, with the certificates and the command of `docs/cluster.md`. The faults
-are those of `benchmarks.cluster_kills`, except that a cut link drops all packets.
+are those of `cluster-kills`, except that a cut link drops all packets.
 
 Meanwhile `tcpdump` captures the bridge and must not see any key, value or password. As a control, it must see them when
 the same clients use nodes without TLS on loopback. Finally, a node that restarts with a certificate from another CA

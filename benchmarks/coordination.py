@@ -133,7 +133,9 @@ def main() -> int:
     """Run the test, print its figures and violations, and return the exit code."""
     parser = benchmark_parser("coordination", __doc__)
     parser.add_argument("--kills", type=int, default=20, metavar="N", help="node kills (default: 20)")
-    parser.add_argument("--acquisitions", type=int, default=500, metavar="N", help="minimum number (default: 500)")
+    parser.add_argument(
+        "--acquisitions", type=int, default=500, metavar="N", help="minimum acquisitions (default: 500)"
+    )
     options = parser.parse_args()
     logging.getLogger("typed_raft").setLevel(logging.ERROR)
     with tempfile.TemporaryDirectory() as directory, LocalCluster() as cluster:

@@ -108,9 +108,11 @@ def _report(client: redis.Redis, queue: JobQueue) -> int:
 def main(arguments: list[str]) -> int:
     """Run the benchmark, and return the exit code."""
     parser = benchmark_parser("job-queues", __doc__)
-    parser.add_argument("--store", choices=STORES, default="typed-raft", help="default: typed-raft")
+    parser.add_argument("--store", choices=STORES, default="typed-raft", help="store to test (default: typed-raft)")
     parser.add_argument("--kills", type=int, default=10, metavar="N", help="number of rounds (default: 10)")
-    parser.add_argument("--packages", type=Path, default=Path(), metavar="DIR", help="see above")
+    parser.add_argument(
+        "--packages", type=Path, default=Path(), metavar="DIR", help="directory with the queue packages (default: .)"
+    )
     parser.add_argument("--keep", type=Path, metavar="DIR", help="a new directory in which data and logs are kept")
     options = parser.parse_args(arguments)
     packages = options.packages.resolve()

@@ -62,7 +62,9 @@ def _listening(client: Client) -> int:
 def main() -> int:
     """Run the benchmark and return the exit code."""
     parser = benchmark_parser("listeners", __doc__)
-    parser.add_argument("--listeners", type=int, default=100, metavar="N", help="n (default: 100)")
+    parser.add_argument(
+        "--listeners", type=int, default=100, metavar="N", help="n, the listeners per kind (default: 100)"
+    )
     parser.add_argument("--rounds", type=int, default=5, metavar="N", help="number of rounds (default: 5)")
     parser.add_argument("--requests", type=int, default=500, metavar="N", help="requests per figure (default: 500)")
     options = parser.parse_args()

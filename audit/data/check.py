@@ -12,7 +12,7 @@ from storage.integrity import faults, name_mismatch
 from util.installation import document
 
 _DESCRIPTION: Final = f"""\
-Check the integrity of a data directory (RAFT_DATA, not a trail). It verifies every record's
+Check the integrity of a data directory (DIR of 'start', or RAFT_DATA; not a trail). It verifies every record's
 checksum, the database pages and the write-ahead log, and that the log has no gaps or decreasing terms, the snapshot is
 up to date and matches the log, no acknowledged data is missing, and a directory named after a replica belongs to it.
 The check is read-only and is safe while the replica is running.

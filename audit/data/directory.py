@@ -53,9 +53,7 @@ class StoredState:
 
 def add_data_directory(parser: argparse.ArgumentParser) -> None:
     """Add the DATA_DIR argument to a command."""
-    parser.add_argument(
-        "directory", metavar="DATA_DIR", type=Path, help="one replica's directory, or its parent (RAFT_DATA)"
-    )
+    parser.add_argument("directory", metavar="DATA_DIR", type=Path, help="one replica's directory, or its parent")
 
 
 def replicas_of(parsed: argparse.Namespace) -> tuple[Path, ...]:

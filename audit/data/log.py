@@ -29,7 +29,7 @@ from storage.watermark import acknowledged
 from util.installation import document
 
 _DESCRIPTION: Final = f"""\
-Show the contents of a data directory (RAFT_DATA, not a trail): term, vote, cluster members,
+Show the contents of a data directory (DIR of 'start', or RAFT_DATA; not a trail): term, vote, cluster members,
 snapshot and log entries. The command is read-only and is safe while the replica is running.
 {document("storage.md")} describes the directory.
 

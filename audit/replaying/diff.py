@@ -23,7 +23,9 @@ _DESCRIPTION: Final = "Compare actor states between two points in a run, or betw
 _EPILOG: Final = """\
 examples:
   typed-raft audit diff --at 5 --to 6 --node 0001         what changed in 0001 in that second
-  typed-raft audit diff --at end --node 0001 --with 0002  differences between the two at the end"""
+  typed-raft audit diff --at end --node 0001 --with 0002  differences between the two at the end
+
+Exit code: 0 on success; 1 if a replay stopped before the point; 2 if nothing can be read, or on a usage error."""
 
 _ABSENT: Final = "(absent)"
 _SHORT_MAX: Final = 60

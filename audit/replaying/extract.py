@@ -28,7 +28,9 @@ Deliveries before the range are replayed without being compared. The range is gi
 not in seconds; `timeline --places` shows them."""
 _EPILOG: Final = """\
 example:
-  typed-raft audit extract --node 0001 --actor consensus --from 12 --to 20 -o tests/test_regression.py"""
+  typed-raft audit extract --node 0001 --actor consensus --from 12 --to 20 -o tests/test_regression.py
+
+Exit code: 0 on success; 2 if the deliveries are missing or damaged, the output file exists, or on a usage error."""
 
 _GATEWAY: Final = "gateway"
 _LOG_STORE: Final = "log_store"

@@ -14,7 +14,7 @@ from audit.reading.times import times_of
 from audit.reading.trails import NodeTrail, Trails
 
 HELP: Final = (
-    "point in the run: seconds since it began (12.5), a record (0001.jsonl:17), a delivery (0001/consensus/42), or "
+    "point in the run: a time of the timeline (12.5), a record (0001.jsonl:17), a delivery (0001/consensus/42), or "
     "'end'; for a record, every replica is shown up to that record in causal order"
 )
 

@@ -29,7 +29,9 @@ _EPILOG: Final = """\
 examples:
   typed-raft audit state --at 12.5                      all replicas, at second 12.5 of the timeline
   typed-raft audit state --at 0001.jsonl:420            just after that record, and all that it depends on
-  typed-raft audit state --at 0001/consensus/42 --node 0001 --actor consensus"""
+  typed-raft audit state --at 0001/consensus/42 --node 0001 --actor consensus
+
+Exit code: 0 on success; 1 if a replay stopped before the point; 2 if nothing can be read, or on a usage error."""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

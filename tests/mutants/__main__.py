@@ -1,4 +1,4 @@
-"""Tries mutants: `python -m tests.mutants [NAME...] [options]`; `--help` explains them."""
+"""`python -m tests.mutants [NAME ...] [OPTION ...]`: checks that random scenarios catch each injected bug."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def main(arguments: Sequence[str]) -> int:
     asked = _parser().parse_args(arguments)
     chosen = [mutant for mutant in MUTANTS if not asked.names or any(part in mutant.name for part in asked.names)]
     if not chosen:
-        print(f"There is no mutant whose name has {' or '.join(asked.names)} in it.", file=sys.stderr)
+        print(f"No mutant's name contains {' or '.join(asked.names)}.", file=sys.stderr)
         return 2
     hints = {} if asked.afresh else remembered()
 
@@ -56,17 +56,36 @@ def main(arguments: Sequence[str]) -> int:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="python -m tests.mutants",
-        description="Put classic Raft bugs into copies of the code, and see whether random scenarios find them.",
+        description="Inject known bugs into copies of the code, and run random scenarios until one catches each bug.",
+        epilog="Exit code: 0 if all mutants were caught; 1 if one survived, or if its shrunk scenario also fails "
+        "without the bug; 2 if no name matches, or on a usage error.",
     )
     add = parser.add_argument
-    add("names", nargs="*", metavar="NAME", help="mutants whose names have this in them (default: all)")
-    add("--seeds", type=int, default=SEEDS, metavar="N", help="at most so many seeds for each")
-    add("--tries", type=int, default=TRIES, metavar="N", help="runs for shrinking a failure; 0: none")
-    add("--for", type=duration_s, dest="seconds", default=SECONDS, metavar="TIME", help="so long at most, too (3m)")
-    add("--jobs", type=int, default=os.cpu_count() or 1, metavar="J", help="so many at the same time")
-    add("--afresh", action="store_true", help="do not begin with the seed that has caught each one last")
-    add("--remember", action="store_true", help="write the seeds that catch them to tests/mutants/seeds.json")
-    add("--out", type=Path, metavar="FILE", help="write the page with the table here")
+    add("names", nargs="*", metavar="NAME", help="run the mutants whose names contain NAME (default: all)")
+    add("--seeds", type=int, default=SEEDS, metavar="N", help="maximum seeds per mutant (default: %(default)s)")
+    add(
+        "--tries",
+        type=int,
+        default=TRIES,
+        metavar="N",
+        help="maximum runs for shrinking each failure; 0 turns shrinking off (default: %(default)s)",
+    )
+    add(
+        "--for",
+        type=duration_s,
+        dest="seconds",
+        default=SECONDS,
+        metavar="TIME",
+        help="time limit for shrinking each failure (default: 3m)",
+    )
+    add("--jobs", type=int, default=os.cpu_count() or 1, metavar="J", help="parallel jobs (default: one per core)")
+    add(
+        "--afresh",
+        action="store_true",
+        help="ignore the seeds in tests/mutants/seeds.json, which are otherwise run first",
+    )
+    add("--remember", action="store_true", help="record the catching seeds in tests/mutants/seeds.json")
+    add("--out", type=Path, metavar="FILE", help="write a Markdown report to this file")
     return parser
 
 

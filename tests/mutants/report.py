@@ -16,13 +16,11 @@ Tried: TypeAlias = tuple[Mutant, Trial]
 HEAD: Final = """\
 # Mutants
 
-A campaign that finds nothing is worth as much as what it would have found. So classic Raft bugs are put into copies of
-the code, one small change each (`tests/mutants/`), and random scenarios are played on each, from seed 0 upward, until
-something is found. `make mutants` writes this page. Without its `--afresh`, the seed that has caught a mutant last is
-played first, and counts as the only one where it does so again.
+Each mutant is one known bug, injected into a copy of the code (`tests/mutants/`). Random scenarios run on it, from seed
+0 upward, until a check fails. `make mutants` writes this page. Without `--afresh`, the recorded seed runs first; if it
+catches the mutant, the count is one seed.
 
-Bugs that only nodes for Redis clients can have (in `serving/`, `sessions/`, `commands/` and `resp/`) are looked for in
-scenarios with such nodes, and only those count as seeds.
+Only scenarios that can show the bug are run and counted, such as those with Redis clients for a bug in `kvstore/`.
 """
 
 
@@ -37,7 +35,7 @@ def _summary(tried: Sequence[Tried]) -> Iterator[str]:
     yield f"{len(caught)} of {len(tried)} mutants were caught" + (f"; not {', '.join(survived)}." if survived else ".")
     seeds = [trial.seeds for _, trial in caught]
     if seeds:
-        yield f"Seeds until then: {median(seeds):g} in the median, {max(seeds):,} at most. Who caught them first:"
+        yield f"Seeds needed: median {median(seeds):g}, maximum {max(seeds):,}. Caught first by:"
         by_checker = Counter(trial.checker for _, trial in caught)
         yield ", ".join(f"{checker} {count}" for checker, count in by_checker.most_common()) + "."
     factors = [trial.steps / trial.shrunk_steps for _, trial in caught if trial.shrunk_steps]

@@ -24,7 +24,7 @@ def main(arguments: Sequence[str]) -> int:
     parser = _parser()
     asked = parser.parse_args(arguments)
     if asked.seeds <= 0 and asked.mutants <= 0:
-        parser.error("there is nothing to do: say how many --seeds, how many --mutants, or both")
+        parser.error("nothing to do: give --seeds, --mutants or both")
     with ThreadPoolExecutor(max_workers=asked.jobs) as pool:
         clean = list(pool.map(lambda lot: _is_clean(lot[0], lot[1]), lots(asked.seeds)))
         caught = list(pool.map(_is_caught, chosen(asked.mutants)))
@@ -38,12 +38,12 @@ def main(arguments: Sequence[str]) -> int:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="python -m tests.without_assertions",
-        description="Have replicas without their assertions judged by a simulator that has its own.",
+        description="Run replicas without assertions, as under python -OO, in a simulator that keeps its own.",
     )
     add = parser.add_argument
-    add("--seeds", type=int, default=0, metavar="N", help="play the explorer's first N seeds")
-    add("--mutants", type=int, default=0, metavar="N", help="see whether N mutants of all families are still caught")
-    add("--jobs", type=int, default=os.cpu_count() or 1, metavar="J", help="so many at the same time")
+    add("--seeds", type=int, default=0, metavar="N", help="run the first N seeds of 'explore'")
+    add("--mutants", type=int, default=0, metavar="N", help="check that N mutants from all families are still caught")
+    add("--jobs", type=int, default=os.cpu_count() or 1, metavar="J", help="parallel jobs (default: one per core)")
     return parser
 
 

@@ -73,6 +73,7 @@ class ReplicaEnded(_Event, kw_only=True, tag="replica.ended"):
     """
     code: int
     last_words: str
+    """The last lines of its stderr, or of its stdout if stderr is empty."""
 
 
 class LeaderNamed(_Event, kw_only=True, tag="leader.named"):
@@ -115,7 +116,7 @@ class RequestAnswered(_Event, kw_only=True, tag="request.answered"):
 
     replica: str
     verdict: str
-    """`duplicate`, or a sentence that describes the error."""
+    """For an incorrect reply, `duplicate` or a description of the error."""
     message: msgspec.Raw
 
 
