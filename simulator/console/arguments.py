@@ -129,7 +129,7 @@ def _parser() -> argparse.ArgumentParser:
         "scenarios",
         nargs="*",
         metavar="FILE_OR_NAME",
-        help="a configuration file, a directory of them, a built-in scenario, or 'all'",
+        help="a configuration file, a directory of them, a built-in scenario, 'all', or 'random' (made from --seed)",
     )
     add(
         "--replica",
