@@ -1,6 +1,8 @@
 """`typed-raft import`: copy the keys of an RDB file, a JSON Lines file or a running Redis into a cluster."""
 
 import argparse
+import os
+import re
 import shutil
 import sys
 import tempfile
@@ -29,6 +31,7 @@ from util.text_files import STANDARD_STREAM
 
 _NOTHING_WRITTEN: Final = "Nothing was written."
 _INCOMPLETE: Final = "The import is incomplete; run it again to continue."
+_SERVER_ADDRESS: Final = re.compile(r"([\w.-]+|\[[0-9A-Fa-f:]+\]):[0-9]+(/[0-9]+)?")
 
 
 def main(arguments: list[str]) -> int:
@@ -39,7 +42,7 @@ def main(arguments: list[str]) -> int:
     parsed = parse_client_arguments(parser, [urls.get(each, each) for each in arguments], is_address_last=True)
     url = next((each for each, hidden in urls.items() if hidden == parsed.source and URL.match(each)), None)
     if url is None and any(value for name, value in vars(parsed).items() if name.startswith("source_")):
-        parser.error("the --source-* options need a URL as SOURCE")
+        parser.error("the --source-* options need a URL as SOURCE, such as redis://HOST:PORT")
     if parsed.source == STANDARD_STREAM == str(parsed.password_file):
         parser.error("standard input cannot supply both SOURCE and --password-file")
     return exit_code_of(lambda: _run(parsed, url), ClusterError, InputError)
@@ -52,7 +55,10 @@ def _has_password(argument: str) -> bool:
 
 def _run(parsed: argparse.Namespace, url: str | None) -> int:
     server = None if url is None else _server(parsed, url)
-    with closing(Target(Address.parse(parsed.address), access_from(parsed))) as target, ExitStack() as files:
+    address = Address.parse(parsed.address)
+    if _SERVER_ADDRESS.fullmatch(parsed.source) and not os.path.lexists(parsed.source):
+        raise InputError(f"There is no file {parsed.source}; for a running server, use redis://{parsed.source}.")
+    with closing(Target(address, access_from(parsed))) as target, ExitStack() as files:
         source = _open(parsed.source, files) if server is None else _download(server, files)
         target.close()  # it may have been idle for long
         importer = Importer(target, replaces=parsed.replace, skips_unsupported=parsed.skip_unsupported, say=_say)
