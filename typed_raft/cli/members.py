@@ -166,6 +166,7 @@ def _member_addresses(address: Address, access: Access) -> list[Address]:
 
 def _run_change(verb: str, node: str, address: Address, access: Access) -> int:
     try:
+        is_voter = verb == "promote" and _is_voter(node, address, access)
         refusal = request_change(verb, node, address, access, sys.stdout.write)
     except KeyboardInterrupt:
         sys.stderr.write("Interrupted; the change may still complete. Check the state with 'typed-raft members'.\n")
@@ -173,8 +174,17 @@ def _run_change(verb: str, node: str, address: Address, access: Access) -> int:
     if refusal is not None:
         sys.stderr.write(f"{refusal}\n")
         return 1
-    sys.stdout.write(f"{_DONE[verb].format(node)}\n")
+    sys.stdout.write(f"Node {node} is already a voter.\n" if is_voter else f"{_DONE[verb].format(node)}\n")
     return 0
+
+
+def _is_voter(node: str, address: Address, access: Access) -> bool:
+    """Return True if the member list shows `node` as a voter; False if the list cannot be queried."""
+    try:
+        listed = members_of(address, access)["members"]
+    except ClusterError:
+        return False
+    return any(each["node"] == node and each["standing"] == "voter" for each in listed)
 
 
 # --- the table -----------------------------------------------------------------------------------------------------

@@ -63,6 +63,29 @@ def test_one_is_removed_with_a_sentence_and_its_process_ends(nodes, capfd) -> No
     assert said(capfd, members.remove, first.name, "ü")[0] == 2
 
 
+@pytest.mark.parametrize(
+    ("standing", "text"),
+    [
+        ("voter", "Node 0002 is already a voter.\n"),
+        ("learner", "Node 0002 was promoted; it votes as soon as it has caught up.\n"),
+    ],
+)
+def test_promote_reports_whether_the_node_was_a_voter_before(standing, text, monkeypatch, capfd) -> None:
+    listed = [
+        {"node": "0001", "address": "127.0.0.1:7001", "standing": "voter"},
+        {"node": "0002", "address": "127.0.0.1:7002", "standing": standing},
+    ]
+
+    def reply(_address, _access, verb, *_) -> dict:
+        if verb == "MEMBERS":
+            return {"leader_address": "127.0.0.1:7001", "members": listed}
+        listed[1]["standing"] = "voter"
+        return {"ruling": "done"}
+
+    monkeypatch.setattr(members, "raft_command", reply)
+    assert said(capfd, members.promote, "127.0.0.1:7001", "0002") == (0, text)
+
+
 def test_who_stops_waiting_hears_that_it_may_still_be_done(monkeypatch, capfd) -> None:
     def interrupted(*_) -> None:
         raise KeyboardInterrupt
