@@ -49,10 +49,14 @@ class NodeClient:
     """An authenticated connection to one node. Raises ClusterError if it cannot be opened, or breaks."""
 
     def __init__(self, address: Address, access: Access, *, is_binary: bool = False) -> None:
-        """Connect and log in. Strings are UTF-8, or with `is_binary` Latin-1, which has one character per byte."""
+        """Connect and log in.
+
+        Strings are UTF-8 with surrogate escapes for other bytes, or with `is_binary` Latin-1, which has one character
+        per byte.
+        """
         self._address: Final = address
         self._encoding = "utf-8"
-        self._reader: Final = hiredis.Reader(encoding="utf-8", errors="replace")
+        self._reader: Final = hiredis.Reader(encoding="utf-8", errors="surrogateescape")
         self._access: Final = access
         self._context: Final = None if access.authority is None else tls_context(access.authority)
         try:
@@ -142,7 +146,7 @@ class NodeClient:
 
 def encode_commands(commands: Iterable[Sequence[str]], encoding: str) -> bytes:
     """Encode commands as RESP arrays."""
-    encoded = (tuple([word.encode(encoding) for word in words]) for words in commands)
+    encoded = (tuple([word.encode(encoding, "surrogateescape") for word in words]) for words in commands)
     return b"".join(map(hiredis.pack_command, encoded))  # type: ignore[arg-type] # its stub allows only one word
 
 

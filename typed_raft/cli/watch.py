@@ -1,11 +1,13 @@
 """`typed-raft watch`: a client of the change feed that fails over between the members of a cluster."""
 
 import argparse
+import json
+import re
 import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from typing import Final
 
 import hiredis
@@ -32,6 +34,8 @@ watcher's position. After them, the watcher gives up.
 _INITIAL: Final = "INITIAL"
 _NO_CURSORS: Final = ("ERR syntax error", "ERR value is not an integer")
 """Prefixes of the errors with which a node of an earlier release rejects a cursor in `CHANGES`."""
+_ESCAPED_BYTE: Final = re.compile(r"[\udc80-\udcff]")
+"""The surrogate escape by which `NodeClient` represents a byte that is not valid UTF-8."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -275,7 +279,7 @@ def main(arguments: list[str]) -> int:
         )
         try:
             for event in _printed(watcher.events(), initial=parsed.initial, checkpoints=parsed.checkpoints):
-                sys.stdout.write(f"{msgspec.json.encode(event).decode() if parsed.json else _line(event)}\n")
+                sys.stdout.write(f"{_json_line(event) if parsed.json else _line(event)}\n")
                 sys.stdout.flush()
         except NotKeptError as error:
             hint = "" if str(error).startswith("NOPERM") else "To start again from the current state, use --initial.\n"
@@ -313,7 +317,8 @@ def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="typed-raft watch",
         description="Print every change to the keys that start with PREFIX, exactly once and in log order.",
-        epilog="Each line begins with the index of its log entry, which may have several lines. Exit code: 1 when the "
+        epilog="Each line begins with the index of its log entry, which may have several lines. A byte that is not "
+        'valid UTF-8 is shown as \\xNN; with --json, its whole string is {"base64":"..."}. Exit code: 1 when the '
         "position is no longer kept or belongs to another cluster, 2 when the node cannot be queried.",
     )
     parser.add_argument("address", metavar="HOST:PORT", help="any node; the other members are discovered from it")
@@ -351,4 +356,24 @@ def _line(change: Change | Checkpoint) -> str:
 
 
 def _quoted(what: object) -> str:
-    return msgspec.json.encode(what).decode()
+    """Format a key or value as JSON, but with `\\xNN` for each byte that is not valid UTF-8."""
+    if isinstance(what, list):
+        return f"[{','.join(map(_quoted, what))}]"
+    if not (isinstance(what, str) and _ESCAPED_BYTE.search(what)):
+        return msgspec.json.encode(what).decode()
+    text = json.dumps(what, ensure_ascii=False)  # unlike msgspec, it accepts surrogates
+    return _ESCAPED_BYTE.sub(lambda found: f"\\x{ord(found[0]) & 0xFF:02x}", text)
+
+
+def _json_line(event: Change | Checkpoint) -> str:
+    values = {each.name: _lossless(getattr(event, each.name)) for each in fields(event)}
+    return msgspec.json.encode(values).decode()
+
+
+def _lossless(what: object) -> object:
+    """Replace each string that is not valid UTF-8 by `{"base64": ...}`, as `typed-raft export` does."""
+    if isinstance(what, list):
+        return [_lossless(each) for each in what]
+    if isinstance(what, str) and _ESCAPED_BYTE.search(what):
+        return {"base64": what.encode(errors="surrogateescape")}
+    return what

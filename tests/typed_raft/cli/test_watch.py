@@ -1,12 +1,15 @@
 """Whoever watches goes on at another node, and misses nothing."""
 
+import math
+from unittest.mock import Mock
+
 import hiredis
 import pytest
 
 from server.net.address import Address
 from server.net.errors import ClusterError
 from typed_raft.cli import watch as watching
-from typed_raft.cli.client import Access
+from typed_raft.cli.client import Access, NodeClient, encode_commands
 from typed_raft.cli.watch import Checkpoint, NotKeptError, Watcher
 
 PLACES = [Address.parse(f"127.0.0.1:{port}") for port in (7001, 7002)]
@@ -182,3 +185,34 @@ def test_a_checkpoint_follows_its_changes_also_for_a_user_without_info(monkeypat
     node.allows_info = False
     events = watch_members(monkeypatch, {1: node}, cursor="3-1-aaaaaaaa").events()
     assert (next(events).index, next(events)) == (4, Checkpoint(index=4, cursor="4-1-aaaaaaaa", complete=True))
+
+
+@pytest.mark.parametrize(
+    ("options", "lines"),
+    [
+        ([], [r'1 "k\xfe" string "é\\xff\n"', r'1 "k\xff" hash ["é\x80\"",null]']),
+        (
+            ["--json"],
+            [
+                r'{"index":1,"key":{"base64":"a/4="},"type":"string","ends_ms":-1,"what":"é\\xff\n"}',
+                '{"index":1,"key":{"base64":"a/8="},"type":"hash","ends_ms":-1,"what":[{"base64":"w6mAIg=="},null]}',
+            ],
+        ),
+    ],
+)
+def test_bytes_that_are_not_utf_8_are_printed_without_loss(options, lines, monkeypatch, capsys) -> None:
+    info, start = b"$29\r\ncluster:c\r\nmembers:1=db1:7001\r\n", b"*2\r\n:0\r\n*0\r\n"
+    changes = (
+        b"*2\r\n:1\r\n*2\r\n"
+        b"*5\r\n:1\r\n$2\r\nk\xfe\r\n+string\r\n:-1\r\n$7\r\n\xc3\xa9\\xff\n\r\n"
+        b'*5\r\n:1\r\n$2\r\nk\xff\r\n+hash\r\n:-1\r\n*2\r\n$4\r\n\xc3\xa9\x80"\r\n$-1\r\n'
+    )
+    stream = Mock(**{"recv.side_effect": [info, start, info, changes, KeyboardInterrupt]})
+    monkeypatch.setattr(NodeClient, "_connect", lambda *_: stream)
+    monkeypatch.setattr(watching, "MEMBERS_EVERY_S", math.inf)
+    assert watching.main(["db1:7001", "--since", "0", *options]) == 130
+    assert capsys.readouterr().out.splitlines() == lines
+
+
+def test_a_prefix_may_contain_any_byte() -> None:
+    assert encode_commands([[b"k\xff".decode(errors="surrogateescape")]], "utf-8") == b"*1\r\n$2\r\nk\xff\r\n"
