@@ -34,13 +34,17 @@ class NoNodeError(UnavailableError, redis.ConnectionError):
     """No node with a majority could be reached."""
 
 
+class UntrustedNodesError(NoNodeError):
+    """The TLS certificate of every node failed verification."""
+
+
 class NoReplyError(UnknownOutcomeError, redis.ConnectionError):
     """The connection broke or timed out with a request in flight."""
 
 
 def is_transient(error: BaseException) -> bool:
     """Return True for an error that a failover or a repair of the network can end."""
-    if isinstance(error, redis.AuthenticationError):
+    if isinstance(error, redis.AuthenticationError | UntrustedNodesError):
         return False
     return isinstance(error, UnavailableError | UnknownOutcomeError | redis.ConnectionError | redis.TimeoutError)
 

@@ -1,8 +1,9 @@
 """The choice of a node, and the parts of a connection that are the same with threads and with asyncio."""
 
 import math
+import ssl
 import time
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
@@ -11,7 +12,14 @@ from urllib.parse import urlsplit
 
 import redis
 
-from typed_raft.client.errors import NoNodeError, NoReplyError, UnavailableReplyError, UnknownReplyError, is_transient
+from typed_raft.client.errors import (
+    NoNodeError,
+    NoReplyError,
+    UnavailableReplyError,
+    UnknownReplyError,
+    UntrustedNodesError,
+    is_transient,
+)
 from typed_raft.client.timeouts import SUBSCRIBING, blocking_s, text_of
 
 Address: TypeAlias = tuple[str, int]
@@ -95,6 +103,10 @@ def require_majority(role: Sequence[object]) -> None:
         raise redis.ConnectionError("it does not reach a majority")
 
 
+def _describe(reasons: Mapping[Address, BaseException]) -> str:
+    return "; ".join(f"{host}:{port}: {error}" for (host, port), error in reasons.items())
+
+
 class Route:
     """The node that one connection uses, the timeout of its request, and the meaning of its errors."""
 
@@ -127,26 +139,34 @@ class Route:
         return seconds if seconds < 1e9 else None  # sockets refuse timeouts of centuries
 
     async def open(self, connect: Callable[[], Awaitable[None]], sleep: Callable[[float], Awaitable[None]]) -> None:
-        """Call `connect` with one `address` after another until it succeeds; raises UnavailableError."""
+        """Call `connect` with one `address` after another until it succeeds.
+
+        Raises UnavailableError after the failover timeout, or as soon as every node has failed TLS verification.
+        """
         nodes, patience_s = self._nodes, HANDSHAKE_TIMEOUT_S
         deadline = time.monotonic() + min(nodes.failover_timeout_s, _time_limit_s.get())
-        reasons: dict[Address, Exception] = {}
+        reasons: dict[Address, BaseException] = {}
         self._is_subscriber = False
         while True:
             for _ in nodes.addresses:
                 if (left_s := deadline - time.monotonic()) <= 0:
-                    details = "; ".join(f"{host}:{port}: {error}" for (host, port), error in reasons.items())
-                    raise NoNodeError(f"UNAVAILABLE no node is available ({details})")
+                    raise NoNodeError(f"UNAVAILABLE no node is available ({_describe(reasons)})")
                 self.address, self._handshake_s = nodes.current, min(patience_s, left_s)
                 try:
                     return await connect()
                 except redis.RedisError as error:
                     if not is_transient(error):
                         raise
-                    reasons[self.address] = error
+                    cause = error.__context__
+                    reasons[self.address] = cause if isinstance(cause, ssl.SSLCertVerificationError) else error
                     nodes.leave(self.address)
                 finally:
                     self._handshake_s = None
+            if all(isinstance(reasons.get(each), ssl.SSLCertVerificationError) for each in nodes.addresses):
+                raise UntrustedNodesError(
+                    "UNAVAILABLE no node's TLS certificate could be verified; check ssl_ca_certs and the host names "
+                    f"({_describe(reasons)})"
+                )
             patience_s = min(2 * patience_s, nodes.timeout_s)
             await sleep(RETRY_PAUSE_S)
 

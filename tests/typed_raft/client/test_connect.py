@@ -4,6 +4,7 @@ import asyncio
 import inspect
 import math
 import socketserver
+import ssl
 import subprocess
 import sys
 import threading
@@ -16,7 +17,9 @@ import redis
 import typed_raft
 import typed_raft.asyncio
 from tests.layout import ROOT
+from tests.server.certificates import Authority
 from typed_raft import UnavailableError, UnknownOutcomeError
+from typed_raft.client.errors import is_transient
 from typed_raft.client.failover import time_limit
 from typed_raft.client.timeouts import blocking_s
 from typed_raft.testing.ports import reserved_ports
@@ -29,6 +32,7 @@ class ScriptedNode(socketserver.ThreadingTCPServer):
     """A server that replies by a command's first two words or its name, and otherwise with OK."""
 
     daemon_threads = True
+    tls: ssl.SSLContext | None = None
 
     def __init__(self, replies: dict) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
@@ -40,15 +44,16 @@ class ScriptedNode(socketserver.ThreadingTCPServer):
 class Handler(socketserver.BaseRequestHandler):
     def handle(self) -> None:
         reader, replies = hiredis.Reader(encoding="utf-8"), self.server.replies
-        with suppress(OSError):
-            while data := self.request.recv(65536):
+        tls = self.server.tls
+        with suppress(OSError), tls.wrap_socket(self.request, server_side=True) if tls else self.request as stream:
+            while data := stream.recv(65536):
                 reader.feed(data)
                 while words := reader.gets():
                     self.server.received.append(words[0])
                     reply = replies.get(" ".join(words[:2]), replies.get(words[0], b"+OK\r\n"))
                     if reply is CLOSE:
                         return
-                    self.request.sendall(reply() if callable(reply) else reply)
+                    stream.sendall(reply() if callable(reply) else reply)
 
 
 class Stage:
@@ -205,3 +210,31 @@ def test_a_missing_library_is_explained(use):
 def test_a_missing_ca_file_is_reported_at_once(connect, tmp_path) -> None:
     with pytest.raises(FileNotFoundError, match="missing"):
         connect("127.0.0.1:1", ssl=True, ssl_ca_certs=tmp_path / "missing.pem")
+
+
+def connect_with_tls(stage, tmp_path, *are_trusted: bool):
+    """Connect to TLS nodes, each with a certificate from the client's CA or from another one."""
+    files = {
+        is_trusted: Authority(name).directory(tmp_path / name, names=("localhost",))
+        for is_trusted, name in ((True, "ours"), (False, "other"))
+    }
+    for is_trusted in are_trusted:
+        stage.nodes.append(node := ScriptedNode({"INCRBY": ONE}))
+        node.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        node.tls.load_cert_chain(files[is_trusted] / "node.pem", files[is_trusted] / "node.key")
+    addresses = [("localhost", node.server_address[1]) for node in stage.nodes]
+    options = {"ssl": True, "ssl_ca_certs": str(files[True] / "authority.pem"), "failover_timeout_s": 60}
+    stage.stores.append(stage.module.connect(addresses, protocol=2, **options))
+    return stage.stores[-1]
+
+
+def test_a_wrong_ca_file_is_reported_as_soon_as_every_node_has_failed_verification(stage, tmp_path):
+    store = connect_with_tls(stage, tmp_path, False, False)
+    with pytest.raises(UnavailableError, match=r"check ssl_ca_certs .*certificate verify failed") as raised:
+        stage(store.incr("n"))
+    assert not is_transient(raised.value), "a lock or a watch would retry for ever"
+
+
+def test_a_single_node_with_an_untrusted_certificate_is_skipped(stage, tmp_path):
+    assert stage(connect_with_tls(stage, tmp_path, False, True).incr("n")) == 1
+    assert stage.counts("INCRBY") == [0, 1]
