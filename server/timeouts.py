@@ -19,6 +19,8 @@ restarted with (Raft thesis §6.4.1).
 
 HEARTBEAT_MIN_MS: Final = 10
 
+UNIT_HINT: Final = "A number without a unit is in milliseconds."
+
 
 def with_timeouts(defaults: Settings, election_timeout_ms: int, heartbeat_ms: int | None) -> Settings:
     """Return `defaults` with this minimum election timeout, and with the waits that depend on it scaled in proportion.
@@ -28,7 +30,7 @@ def with_timeouts(defaults: Settings, election_timeout_ms: int, heartbeat_ms: in
     least, most = ELECTION_TIMEOUTS_MS
     if not least <= election_timeout_ms <= most:
         raise ClusterError(
-            f"--election-timeout must be from {least}ms to {most // 1000}s, not {election_timeout_ms}ms."
+            f"--election-timeout must be from {least}ms to {most // 1000}s, not {election_timeout_ms}ms. {UNIT_HINT}"
         )
 
     def scaled(value: int) -> int:
@@ -39,7 +41,7 @@ def with_timeouts(defaults: Settings, election_timeout_ms: int, heartbeat_ms: in
     if not HEARTBEAT_MIN_MS <= heartbeat_ms <= election_timeout_ms // 3:
         raise ClusterError(
             f"--heartbeat must be from {HEARTBEAT_MIN_MS}ms to {election_timeout_ms // 3}ms, not {heartbeat_ms}ms: at "
-            "most a third of --election-timeout, so that two lost heartbeats cause no election."
+            f"most a third of --election-timeout, so that two lost heartbeats cause no election. {UNIT_HINT}"
         )
     return replace(
         defaults,

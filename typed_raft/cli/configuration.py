@@ -166,15 +166,26 @@ def _read(path: Path) -> str:
         raise ClusterError(f"Cannot read {path}: {(error.strerror or str(error)).lower()}.") from None
     except UnicodeDecodeError as error:
         line = error.object[: error.start].count(b"\n") + 1
-        raise ClusterError(f"{path}:{line}: not valid {error.encoding.upper()}; save the file as UTF-8.") from None
+        raise ClusterError(
+            f"{_place(path, line)}: not valid {error.encoding.upper()}; save the file as UTF-8."
+        ) from None
     if "\0" in text:
-        raise ClusterError(f"{path}:1: binary data, or UTF-16 without a byte-order mark; save the file as UTF-8.")
+        raise ClusterError(
+            f"{_place(path, 1)}: binary data, or UTF-16 without a byte-order mark; save the file as UTF-8."
+        )
     return re.sub(r"\r+\n|\r", "\n", text).lstrip("\ufeff").removesuffix("\x1a")
 
 
 def _origin(path: Path, text: str, key: str) -> str:
     found = re.search(rf"""^[ \t\[]*["']?{re.escape(key)}["']?[ \t]*[=.\]]""", text, re.MULTILINE)
-    return str(path) if found is None else f"{path}:{len(text[: found.start()].split(chr(10)))}"
+    return _place(path, None if found is None else text.count("\n", 0, found.start()) + 1)
+
+
+def _place(path: Path, line: int | None) -> str:
+    """Name a line of the configuration, or the whole of it if the line is unknown."""
+    if str(path) == STANDARD_STREAM:
+        return "standard input" if line is None else f"line {line} of standard input"
+    return str(path) if line is None else f"{path}:{line}"
 
 
 def _syntax_error(path: Path, text: str, error: str) -> str:
@@ -193,7 +204,7 @@ def _syntax_error(path: Path, text: str, error: str) -> str:
         hint = "write a value that contains backslashes in single quotes"
     else:
         hint = 'write name = "text", name = 500 or name = true, and begin comments with #'
-    return f"{path}:{number}: invalid TOML ({cause[:1].lower()}{cause[1:]}): {hint}."
+    return f"{_place(path, number)}: invalid TOML ({cause[:1].lower()}{cause[1:]}): {hint}."
 
 
 def _suggestion(name: str, known: Sequence[str], prefix: str = "") -> str:

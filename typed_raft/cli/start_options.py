@@ -21,7 +21,7 @@ from server.peers.identity import FILE, Identity, IdentityFile
 from server.process import SETTINGS
 from server.security.invitation import Invitation
 from server.security.provider import CredentialProvider, FileProvider, read_password
-from server.timeouts import with_timeouts
+from server.timeouts import UNIT_HINT, with_timeouts
 from storage.schema import DATABASE, data_files
 from util.durations import seconds_of
 from util.text_files import read_input, text_of
@@ -176,7 +176,7 @@ def script_time_limit(text: str) -> int:
     """Parse `--script-time-limit` to milliseconds. Raises `argparse.ArgumentTypeError`."""
     least, most = TIME_LIMIT_RANGE_MS
     if not least <= (limit := milliseconds(text)) <= most:
-        raise argparse.ArgumentTypeError(f"must be from {least}ms to {most // 1000}s, not {limit}ms")
+        raise argparse.ArgumentTypeError(f"must be from {least}ms to {most // 1000}s, not {limit}ms. {UNIT_HINT}")
     return limit
 
 

@@ -1,6 +1,7 @@
 """Options from a TOML file and from `TYPED_RAFT_*` variables."""
 
 import argparse
+import io
 from pathlib import Path
 
 import pytest
@@ -144,3 +145,26 @@ def test_administrative_commands_take_the_same_variables(arguments, address, tls
         Path(tls),
         Path("secret"),
     )
+
+
+@pytest.mark.parametrize(
+    ("line", "error"),
+    [
+        (
+            "election-timeout = 2",
+            "not 2ms. A number without a unit is in milliseconds. "
+            "(--election-timeout is set by line 2 of standard input)",
+        ),
+        ("heartbeat = 1", "in milliseconds. (--heartbeat is set by line 2 of standard input)"),
+        (
+            "script-time-limit = 5",
+            "line 2 of standard input: script-time-limit: must be from 100ms to 30s, not 5ms. "
+            "A number without a unit is in milliseconds.",
+        ),
+        ("heartbeat = 1s", "line 2 of standard input: invalid TOML"),
+    ],
+)
+def test_an_invalid_duration_is_reported_with_its_unit_and_its_line_of_stdin(line, error, monkeypatch, capfd) -> None:
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(f'directory = "data"\n{line}\n'.encode())))
+    assert start.main(["--config", "-"]) == 2
+    assert error in capfd.readouterr().err
