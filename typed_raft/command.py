@@ -32,7 +32,7 @@ SUBCOMMANDS = (
     Subcommand("watch", "typed_raft.cli.watch", "main", "stream key changes in log order"),
     Subcommand("backup", "typed_raft.cli.backup", "main", "write a backup of a running cluster to a file"),
     Subcommand("restore", "typed_raft.cli.restore", "main", "create a new cluster from a backup"),
-    Subcommand("import", "typed_raft.cli.import_", "main", "copy keys from an RDB file or a running Redis"),
+    Subcommand("import", "typed_raft.cli.import_", "main", "copy keys from an RDB file, JSON Lines or a running Redis"),
     Subcommand("export", "typed_raft.cli.export", "main", "write all keys to an RDB file for Redis, or as JSON Lines"),
     Subcommand("members", "typed_raft.cli.members", "members", "list voters and learners with their replication lag"),
     Subcommand("invite", "typed_raft.cli.invite", "main", "print the command that lets a new machine join"),

@@ -70,7 +70,7 @@ def _parser() -> argparse.ArgumentParser:
         "--format",
         choices=("rdb", *_VERSIONS, "jsonl"),
         help="rdb for the oldest Redis that can hold the data; an RDB file for a newer server; or jsonl for people "
-        "and scripts (default: jsonl if FILE ends in .jsonl, otherwise rdb)",
+        "and scripts (default: jsonl if FILE ends in .jsonl or .ndjson, otherwise rdb)",
     )
     add_access(parser)
     return parser

@@ -156,9 +156,9 @@ def _summary(importer: Importer, *, is_dry_run: bool) -> str:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="typed-raft import",
-        description="Copy keys and function libraries from Redis 5 to 8, Valkey, or an export into a running cluster. "
-        "Everything is checked before the first write. After an interruption, run the same command again. A pipe or "
-        "a server's data is first copied to a temporary file under $TMPDIR.",
+        description="Copy keys and function libraries from Redis 5 to 8.8, Valkey up to 9.1, or an export into a "
+        "running cluster. Everything is checked before the first write. After an interruption, run the same command "
+        "again. A pipe or a server's data is first copied to a temporary file under $TMPDIR.",
         epilog="A running server is read as a snapshot if it allows SYNC, and otherwise key by key, which is not a "
         "snapshot. Later writes are not copied. Exit code: 1 if the import is refused or incomplete, 2 if the source "
         "or the node is unusable.",

@@ -35,7 +35,9 @@ def main(arguments: list[str]) -> int:
         description="Create a new one-node cluster from a surviving node, after a majority is permanently lost.",
     )
     parser.add_argument("directory", metavar="DIR", type=Path, help="data directory of a stopped node")
-    parser.add_argument("--yes", action="store_true", help="recover; without it, only show what would be lost")
+    parser.add_argument(
+        "--yes", action="store_true", help="recover; without it, only show the last log entry and exit with 1"
+    )
     parsed = parser.parse_args(arguments)
     return exit_code_of(lambda: _recover(parsed.directory, is_sure=parsed.yes), ClusterError, StorageError)
 

@@ -46,7 +46,8 @@ invitation is ignored.
   typed-raft invite db1:7001 --tls data/secure                            print the next machine's join command
 
 Every option can also be a key in the --config file (log-format = "json") or a variable (TYPED_RAFT_LOG_FORMAT=json);
-DIR is `directory`. Flags override variables, which override the file.
+DIR is `directory`. Flags override variables, which override the file. A TIME without a unit is in milliseconds, or in
+seconds for --certificate-lifetime.
 """
 
 
@@ -65,7 +66,7 @@ def parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--address",
         metavar="HOST:PORT",
-        help=f"address at which clients and peers reach this node (default: {DEFAULT})",
+        help=f"address at which clients and peers reach this node (default: the stored one, or {DEFAULT})",
     )
     parser.add_argument(
         "--listen", metavar="HOST:PORT", help="address to bind, if it differs from --address (NAT, proxy)"
@@ -141,7 +142,7 @@ def _add_security_options(parser: argparse.ArgumentParser) -> None:
         metavar="TIME",
         type=_lifetime,
         default="30d",
-        help="lifetime of self-issued certificates, which are renewed automatically (default: 30d)",
+        help="lifetime of self-issued certificates, which are renewed automatically; 10s to 825d (default: 30d)",
     )
     parser.add_argument(
         "--tls",
@@ -168,7 +169,7 @@ def _add_timeout_options(parser: argparse.ArgumentParser) -> None:
         "--heartbeat",
         metavar="TIME",
         type=milliseconds,
-        help="interval of the leader's heartbeats, at most a third of --election-timeout (default: a fifth)",
+        help="interval of the leader's heartbeats, from 10ms to a third of --election-timeout (default: a fifth)",
     )
 
 

@@ -88,10 +88,13 @@ def add_access(parser: argparse.ArgumentParser) -> None:
         "--tls",
         metavar="FILE",
         type=Path,
-        help="connect with TLS, trusting this CA certificate (authority.pem, or the directory that contains it)",
+        help="connect with TLS, trusting this CA certificate (authority.pem); or a node's TLS directory, whose file "
+        "'password' is then the default for --password-file",
     )
     parser.add_argument("--user", metavar="NAME", default="default", help="user to log in as (default: 'default')")
-    parser.add_argument("--password-file", metavar="FILE", type=Path, help="file that contains the user's password")
+    parser.add_argument(
+        "--password-file", metavar="FILE", type=Path, help="file that contains the user's password (- for stdin)"
+    )
 
 
 def access_from(parsed: argparse.Namespace) -> Access:
