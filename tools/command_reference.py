@@ -6,6 +6,7 @@ Usage: `python -m tools.command_reference > docs/commands.md`.
 from textwrap import TextWrapper
 from typing import Final
 
+from kvstore.commands.admin.acl_users import USERS_MAX
 from kvstore.commands.admin.omitted import OMITTED
 from kvstore.commands.bitmaps import BITOP_BYTES_MAX
 from kvstore.commands.changes import (
@@ -146,9 +147,9 @@ subcommands. Two are not from Redis: `CHANGES` is the [change feed](clients.md#c
 |---|---|
 {limits}
 
-An oversized value or request is a protocol error and closes the connection, as in Redis. Exceeding the limit between
-nodes gives `ERR` and changes nothing; there, control characters in strings under {long:,} bytes count six times. Before
-authentication, a request may have 10 arguments of 16 kB. Memory and connection limits are in
+An oversized value or request is a protocol error and closes the connection, as in Redis. Exceeding the limit on
+encoded bytes gives `ERR` and changes nothing; control characters in strings under {long:,} bytes count six times.
+Before authentication, a request may have 10 arguments of 16 kB. Memory and connection limits are in
 [operations.md](operations.md#how-much-memory-do-i-need).
 """
 
@@ -160,7 +161,7 @@ def _commands() -> str:
             row.name.replace("|", " ").upper()
             for command in commands
             for row in (command, *command.subcommands)
-            if (row.flags or not command.subcommands) and not row.name.endswith("|help")
+            if (row.flags or not row.subcommands) and not row.name.endswith("|help")
         )
         rows.append(f"| {group.replace('-', ' ').capitalize()} | {', '.join(f'`{name}`' for name in names)} |")
     return "\n".join(rows)
@@ -184,6 +185,7 @@ def text() -> str:
     """Render the whole page as Markdown."""
     limits = {
         "Databases": DATABASES,
+        "Users": USERS_MAX,
         "Bytes per key, field or member": KEY_BYTES_MAX,
         "Bytes per name of a stream's group or consumer": NAME_BYTES_MAX,
         "Bytes per value": VALUE_BYTES_MAX,
