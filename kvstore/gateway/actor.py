@@ -297,6 +297,7 @@ class Gateway(Actor):
         local.
         """
         due = Instant(now + self.reply_timeout_s)
+        late_s = session.blocks_from - now if session.is_repeat else self._clock_lag_s
         requests = [
             PendingRequest(connection=connection, number=number, call=call, asked_at=now, due=due)
             for number, call in session.calls()
@@ -305,7 +306,8 @@ class Gateway(Actor):
             if ascii_lower(requests[-1].call.arguments[0]) == "changes":
                 self._alarm.ring_by(self._subscribers.begin(requests.pop(), now))
             else:
-                self._alarm.ring_by(requests[-1].wait(waits_ms, self._clock_lag_s, self.reply_timeout_s))
+                session.blocks_from = now + late_s
+                self._alarm.ring_by(requests[-1].wait(waits_ms, late_s, self.reply_timeout_s))
         if requests and requests[0].call.may_be_old and not session.has_unanswered_before(requests[0].number):
             self._read_locally(requests, due)
         else:

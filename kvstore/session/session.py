@@ -61,6 +61,9 @@ class Session:
     `receive(b"")` reports that the output buffer has drained.
     """
 
+    blocks_from = 0.0
+    """The time from which the latest blocking request's timeout counts. The gateway keeps it for a repeat."""
+
     def __init__(
         self,
         *,
@@ -149,7 +152,7 @@ class Session:
         """The numbers of the requests whose replies are dropped, after CLIENT REPLY OFF or SKIP."""
         self.has_dropped_reply = False
         """True if a reply was dropped since the gateway last cleared this flag."""
-        self._is_repeat = False
+        self.is_repeat = False
         """True if the next request repeats the previous one with resolved stream IDs."""
         self._is_admitted = False
         """True if the request that is being started has passed the checks of `_find`."""
@@ -413,9 +416,9 @@ class Session:
         command = self._find(arguments)
         self._is_admitted = True
         connection.activity.command = command.name
-        if self._monitors and not (self._was_delayed or self._is_repeat):
+        if self._monitors and not (self._was_delayed or self.is_repeat):
             self._feed_monitors(command, arguments)
-        self._is_repeat = False
+        self.is_repeat = False
         if connection.queue is not None and command.name not in multi.NOT_QUEUED:
             connection.confirms_exec = connection.confirms_exec or command.name in ALWAYS_CONFIRMED
             self.answer(number, multi.enqueue(connection, command.name, arguments))
@@ -527,7 +530,7 @@ class Session:
             if not self._connection.is_closing:
                 self._requests.appendleft(blocking.with_resolved(arguments, answer))
             self._batched_replies -= 1
-            self._is_repeat = True
+            self.is_repeat = True
             if number in self._muted:
                 self._muted.add(number + 1)
             return ""
@@ -578,7 +581,7 @@ class Session:
         """
         if self.has_failed_auth and not self.gate.is_current(self._position):
             refusal = CommandError("; ".join(filter(None, (UNCONFIRMED, self._connection.node.missing()))))
-        self._connection.has_failed_auth = False
+        self._connection.has_failed_auth = self.is_repeat = False
         self._connection.log_denial(refusal, in_transaction=self._connection.queue is not None)
         reply = replies.error(str(refusal))
         if self._is_admitted:

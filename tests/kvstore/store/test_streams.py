@@ -22,6 +22,7 @@ from tests.kvstore.alone import NOW_MS, Leader
 from tests.kvstore.gateway.test_actor import LEADER, Door, gateway_of
 from tests.kvstore.store.test_blocked_clients import Nodes
 from tests.kvstore.store.test_change_buffer import read
+from tests.kvstore.test_order import clients
 
 USABLE = Usable(version=STREAMS)
 GROUP_READ = "XREADGROUP GROUP g {} COUNT 1 BLOCK 0 STREAMS s >"
@@ -120,6 +121,15 @@ def test_a_reader_of_new_entries_misses_none_that_are_added_during_a_leader_chan
     lead(2, "XADD s 1 f v", "XADD s 2 f v")
     assert read(f"*2\r\n{door.sent[1].decode()}") == [_entry("2-0"), "PONG"]
     assert gateway.stats.counts().answered == 2
+
+
+@pytest.mark.parametrize("position", ["0", "$"])
+def test_the_timeout_of_a_read_counts_from_its_arrival(position: str) -> None:
+    stage, _, reader = clients()
+    for _ in range(2):
+        asked_at = stage.cluster.now
+        assert reader.ask(f"XREAD BLOCK 250 STREAMS s {position}", for_s=1.0) == b"*-1\r\n"
+        assert 0.24 <= reader.heard_at - asked_at < 0.3
 
 
 class Store:
