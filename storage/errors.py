@@ -4,10 +4,8 @@ import sqlite3
 from pathlib import Path
 from typing import Final
 
-_REMEDY: Final = (
-    "restore the directory from a copy that was made after the replica had stopped for the last time, "
-    "or remove it: then the replica comes back without a vote, and follows"
-)
+_RESTORE: Final = "restore the directory from a copy that was made after the replica had stopped for the last time"
+_REMOVE: Final = "remove it: then the replica comes back without a vote, and follows"
 _PRIMARY: Final = 0xFF
 _DAMAGE: Final = frozenset({sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
 """The error codes that mean corruption. `SQLITE_ERROR` is a missing table, since the statements are known to be
@@ -41,7 +39,11 @@ class DamageError(StorageError):
     @classmethod
     def of(cls, directory: Path, fault: str) -> "DamageError":
         """Build the error for `fault` in `directory`, with advice on recovery."""
-        return cls(f"{directory} is damaged: {fault}; {_REMEDY}.")
+        return cls(f"{directory} is damaged: {fault}; {_RESTORE}, or {_REMOVE}.")
+
+    def with_remedy(self, remedy: str) -> str:
+        """Return the message with `remedy` in place of removing the directory, which only `node.py` supports."""
+        return str(self).replace(_REMOVE, remedy)
 
 
 def is_full(error: sqlite3.Error) -> bool:

@@ -27,7 +27,7 @@ from server.peers.identity import FILE, Identity, IdentityFile
 from server.peers.transport import Network
 from server.process import STOP_SIGNALS, NodeOptions, NodeProcess
 from server.resources import memory_limit
-from storage import StorageError, WrongDirectoryError
+from storage import DamageError, StorageError, WrongDirectoryError
 from storage.lock import Lock
 from storage.permissions import make_private
 from trail import TrailError
@@ -60,6 +60,9 @@ def main(arguments: list[str]) -> int:
             log.say(LogMessage("warning", "start.notice", remark))
         try:
             _start(parsed, log)
+        except DamageError as error:
+            remedy = "start a node with a new directory, --join or --invitation, and --replace with this node's ID"
+            log.say(LogMessage("error", "start.failed", error.with_remedy(remedy)))
         except (ClusterError, StorageError, TrailError) as error:
             log.say(LogMessage("error", "start.failed", with_origins(str(error), settings)))
         except KeyboardInterrupt:

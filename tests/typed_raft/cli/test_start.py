@@ -13,6 +13,7 @@ from server.net.errors import ClusterError
 from server.net.tls import CREDENTIALS_DIR
 from server.peers.identity import Identity, IdentityFile
 from server.security.provider import read_password
+from storage import DamageError
 from storage.lock import Lock
 from storage.schema import DATABASE
 from tests.server.secured import credentials
@@ -111,6 +112,17 @@ def test_whoever_has_lost_a_log_hears_how_its_cluster_takes_another_node_in(way,
         credentials(papers.directory / CREDENTIALS_DIR)
     assert main([str(papers.directory)]) == 2
     assert capfd.readouterr().err.endswith(f"start the node with {way} and --replace 0001.\n")
+
+
+def test_the_advice_for_a_damaged_directory_is_to_replace_the_node(tmp_path, monkeypatch, capfd) -> None:
+    def start(*_) -> None:
+        raise DamageError.of(tmp_path, "raft.sqlite is missing")
+
+    monkeypatch.setattr("typed_raft.cli.start._start", start)
+    assert main([str(tmp_path)]) == 2
+    said = capfd.readouterr().err
+    assert "is damaged: raft.sqlite is missing; restore the directory" in said
+    assert said.endswith("and --replace with this node's ID.\n")
 
 
 @pytest.mark.parametrize("time", ["5s", "826d", "1y", "-1d", "soon"])
