@@ -39,6 +39,10 @@ class Settings:
     campaign_tries: int = 3
     """Maximum number of times a vote request is sent before the candidate waits for the next election timeout."""
 
+    tie_break: int = 0
+    """1: if two replicas with equal logs request pre-votes at the same time, the one with the lower id withdraws, which
+    avoids a split vote. 0: both campaign."""
+
     start_wait_ms: int = 1800
     """Delay before the first election, so that slow-starting peers get no messages before they have sent Hello."""
 
@@ -168,6 +172,7 @@ _RANGES: Final[dict[str, tuple[int, int]]] = {
     "heartbeat_ms": (1, 200_000),
     "campaign_retry_ms": (1, 600_000),
     "campaign_tries": (1, 100),
+    "tie_break": (0, 1),
     "start_wait_ms": (0, 600_000),
     "start_wait_per_peer_ms": (0, 60_000),
     "clock_error_percent": (0, 50),

@@ -65,6 +65,7 @@ SETTINGS: Final = replace(
     election_timeout_min_ms=ELECTION_TIMEOUT_MS,
     election_timeout_max_ms=900,
     heartbeat_ms=HEARTBEAT_MS,
+    tie_break=1,
     lease_reads=0,
     lease_max_ms=ELECTION_TIMEOUT_MS,
     start_wait_ms=0,

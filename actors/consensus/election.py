@@ -27,6 +27,8 @@ class Election:
         self._tries = 0
         self._handed_over = Term(0)
         """The latest term in which this replica campaigned because of a leadership transfer (TimeoutNow)."""
+        self._withdrew_in: Term | None = None
+        """The latest term in which this replica lost a tie-break."""
 
     # --- campaigning -------------------------------------------------------------------------------------------
 
@@ -180,6 +182,22 @@ class Election:
         core.datagrams.send(reply)
         if core.role is Role.PRE_CANDIDATE and message.term == core.term and self._log_refusal(message) is not None:
             self._retry_refused_pre_vote(message.src)
+        elif refusal is None and self._loses_tie_break(message):
+            self._withdrew_in = core.term
+            self.give_up("lost the tie-break")
+
+    def _loses_tie_break(self, message: PreVote) -> bool:
+        """Return True if this pre-candidate should withdraw in favour of another, with an equal log and a higher id.
+
+        Otherwise each would grant the other's pre-vote and then vote for itself. A replica withdraws only once per
+        term, because the other may be unable to win, for example if it receives no replies.
+        """
+        core = self._core
+        if not core.settings.tie_break or core.role is not Role.PRE_CANDIDATE or self._withdrew_in == core.term:
+            return False
+        mine = (core.term, core.log.last_index, core.log.last_term)
+        is_tie = mine == (message.term, message.last_log_index, message.last_log_term)
+        return is_tie and message.src > core.me and message.src in core.members.voting_peers
 
     def _retry_refused_pre_vote(self, voter: NodeId) -> None:
         """Request a pre-vote from `voter` again if it refused one earlier.
