@@ -151,6 +151,17 @@ class Working(Message):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Rerouted(Message):
+    """A notice that at time `at` messages to or from `node` began to use a new connection or a relay.
+
+    Earlier ones may have been lost, so a late reply is not necessarily due to load.
+    """
+
+    node: NodeId
+    at: Instant
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class PeerFeatures(Message):
     """The optional features that all members support, according to their connection handshakes.
 
@@ -175,6 +186,7 @@ GatewayMessage: TypeAlias = (
     | Skipped
     | UsersChanged
     | Working
+    | Rerouted
     | TopologyChanged
     | Rang
 )

@@ -26,6 +26,7 @@ from kvstore.session.auth import Users, hash_of
 from kvstore.wiring import DETACHABLE, ServingActors
 from messages.address import Address
 from messages.consensus import ConsensusMessage, DiskWorking, HandOver
+from messages.gateway import Rerouted
 from messages.leadership import ForSuperior, HandedOver, Leadership
 from messages.members import Configured, Founded, Known, Ruled, Survey, Surveyed, version_of
 from messages.store import Identified, PeerDisconnected
@@ -402,6 +403,7 @@ class NodeProcess:
         network.connections.is_no_evict = self._info.is_no_evict
         network.clients = requests.to(serving.to_gateway)
         network.on_disconnected = lambda node: serving.to_store.tell(PeerDisconnected(node=node))
+        network.on_rerouted = lambda node: serving.to_gateway.tell(Rerouted(node=node, at=now()))
         network.timekeeper.tell_store = serving.to_store.tell
         sources = MetricSources(
             serving=serving,

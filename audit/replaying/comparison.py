@@ -48,6 +48,7 @@ _FROM_OUTSIDE: Final = frozenset(
         "TimeOfDay",
         "Identified",
         "Working",
+        "Rerouted",
         "DiskWorking",
         "ExpectPauses",
         "ConfirmUsers",

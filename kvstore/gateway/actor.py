@@ -47,6 +47,7 @@ from messages.gateway import (
     PeerFeatures,
     Published,
     Received,
+    Rerouted,
     Seen,
     Serving,
     Settled,
@@ -70,6 +71,11 @@ Many client libraries time out after 4 s.
 WORKING_GRACE_S: Final = 3.0
 """Seconds for which request deadlines are extended after a notice that a node is busy (`Working`).
 This leaves time for replication and for writing to disk.
+"""
+
+REROUTED_S: Final = 1.0
+"""Seconds after a change of the route to the leader during which retries do not back off, even if a node is busy.
+One retry may not be enough, because the leader changes its own route a little earlier or later.
 """
 
 EXTENSION_MAX_S: Final = 300.0
@@ -162,6 +168,7 @@ class Gateway(Actor):
         self._extended_until = Instant(0.0)
         """The time until which request deadlines are extended, because a node is busy."""
         self._retry_timer = RetryTimer()
+        self._rerouted_at: Final[dict[NodeId, Instant]] = {}
         self._clock_lag_s = TICK_S
         """Maximum by which `_now` may lag the true time, in seconds; 0 while client traffic, which has a timestamp, is
         handled.
@@ -189,7 +196,7 @@ class Gateway(Actor):
                 self._serving(message)
             case LeaderHeard():
                 self._on_leader_heard(message)
-            case Rang() | Working():
+            case Rang() | Working() | Rerouted():
                 self._on_time(message)
             case _:
                 assert_never(message)
@@ -584,9 +591,11 @@ class Gateway(Actor):
 
     # --- time --------------------------------------------------------------------------------------------------
 
-    def _on_time(self, message: Rang | Working) -> None:
+    def _on_time(self, message: Rang | Working | Rerouted) -> None:
         if isinstance(message, Working):
             self._extended_until = Instant(message.at + self._working_grace_s)
+        elif isinstance(message, Rerouted):
+            self._rerouted_at[message.node] = message.at
         else:
             self._on_timer(message)
 
@@ -638,7 +647,9 @@ class Gateway(Actor):
         if self._leader is None or self._pending.oldest is None:
             return
         number, oldest = self._pending.oldest
-        if not self._retry_timer.is_due(oldest.asked_at, self._now, backs_off=self._extension_s > 0):
+        rerouted_at = self._rerouted_at.get(self._leader)
+        backs_off = self._extension_s > 0 and (rerouted_at is None or self._now >= rerouted_at + REROUTED_S)
+        if not self._retry_timer.is_due(oldest.asked_at, self._now, backs_off=backs_off):
             return
         lost = [request for number, request in self._pending.sent.items() if number > self._accepted]
         if lost:

@@ -24,6 +24,11 @@ REPORT_INTERVAL_S: Final = 0.1
 REPORT_TIMEOUT_S: Final = 0.4
 """Seconds without a reachability report after which a peer counts as not directly reachable."""
 
+STABLE_UPDATES: Final = 3
+"""Consecutive updates after which a relay counts as stable. A peer that pauses can appear to need one for a moment,
+because the other nodes notice its silence at different times.
+"""
+
 _Milliseconds: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**53), le=2**53)]
 
 
@@ -69,6 +74,8 @@ class RelayRouter:
         self._reports: dict[NodeId, tuple[Instant, ReachabilityReport] | None] = dict.fromkeys(others)
         self.via: Mapping[NodeId, NodeId] = {}
         """The relay to use for each peer that is not directly reachable."""
+        self._via_updates: Mapping[tuple[NodeId, NodeId], int] = {}
+        """For each item of `via`, the number of consecutive updates that have chosen it."""
         self.unreachable: frozenset[NodeId] = frozenset()
         """Peers from which no node receives reports, as far as this node knows."""
 
@@ -99,6 +106,7 @@ class RelayRouter:
         hears = {node: report.hears.get(node, ()) for node, report in heard.items()} | {self._me: tuple(heard)}
         known = {other: entry for report in heard.values() for other, entry in report.hears.items()} | hears
         self.via = {node: via for node in self._reports if (via := self._choose_relay(node, known)) is not None}
+        self._via_updates = {route: self._via_updates.get(route, 0) + 1 for route in self.via.items()}
         self.unreachable = frozenset(self._reports).difference(heard, *known.values())
         return REPORT_PREFIX + _encode(
             ReachabilityReport(
@@ -110,6 +118,11 @@ class RelayRouter:
                 may_pause=may_pause,
             )
         )
+
+    @property
+    def newly_relayed(self) -> list[NodeId]:
+        """The peers whose relay became stable in the latest update."""
+        return [node for (node, _), updates in self._via_updates.items() if updates == STABLE_UPDATES]
 
     def _choose_relay(self, node: NodeId, known: Mapping[NodeId, tuple[NodeId, ...]]) -> NodeId | None:
         """Return the relay for messages to `node`; None if it is reachable directly, or through no peer.

@@ -140,6 +140,8 @@ class Network:
         self._me: Final = identity.node
         self.on_link_up: Callable[[], None] = lambda: None
         """Called on a link's thread when `met` has gained a peer."""
+        self.on_rerouted: Callable[[NodeId], None] = lambda _: None
+        """Called on any thread when messages to or from a peer begin to use a new connection or a relay."""
         self._links: Mapping[Lane, Mapping[NodeId, OutboundLink]] = {lane: {} for lane in LANES}
         self._router: Final = RelayRouter(identity.node, (), me.wait_scale)
         self.clocks: Final = ClockSkewDetector(audit, log)
@@ -190,11 +192,16 @@ class Network:
             audit=self._audit,
             log=self._log if lane == "urgent" else lambda _: None,
             on_reconnect=lambda since: self._reconnect_bulk(node, since) if lane == "urgent" else None,
-            on_up=lambda: self.on_link_up() if lane == "urgent" else None,
+            on_up=lambda: self._on_up(node, lane),
         )
         if self._is_started:
             link.start()
         return link
+
+    def _on_up(self, node: NodeId, lane: Lane) -> None:
+        self.on_rerouted(node)
+        if lane == "urgent":
+            self.on_link_up()
 
     def _reconnect_bulk(self, node: NodeId, since: float) -> None:
         """Reopen the connection for large messages (bulk) to `node`, if it was opened before `since`.
@@ -339,6 +346,8 @@ class Network:
             for node, link in self._links["urgent"].items():
                 if self._dialer.understands(node, RELAY_FEATURE):
                     link.send(report)
+            for node in self._router.newly_relayed:
+                self.on_rerouted(node)
 
     def look(self) -> bool:
         """Read a bounded amount of input without blocking; returns True if any is ready for `deliver`."""
@@ -386,6 +395,7 @@ class Network:
             self._link_to((node,))
         for links in self._links.values():
             links[node].dial_now()
+        self.on_rerouted(node)
 
 
 def _size_if_many_changes(message: Outbound) -> int:

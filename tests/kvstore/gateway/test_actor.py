@@ -1,12 +1,14 @@
 """What a gateway passes on to the leader of a term, and how it numbers that."""
 
+import pytest
+
 from kvstore.gateway.actor import EXTENSION_MAX_S, REPLY_TIMEOUT_S, WORKING_GRACE_S, Gateway
 from kvstore.gateway.pending import NOT_EXECUTED, READ_LOST, RETRY_AFTER_S, UNKNOWN
 from kvstore.resp import replies
 from kvstore.session.node_port import StubNode
 from messages.batch import Answered
 from messages.forwarding import LOST
-from messages.gateway import Connected, Received, Serving, Settled, Traffic, Working
+from messages.gateway import Connected, Received, Rerouted, Serving, Settled, Traffic, Working
 from messages.ids import Instant, NodeId, Term
 from messages.timer import Rang
 from messages.wire import Answers, Forward
@@ -188,3 +190,19 @@ def test_work_does_not_extend_a_deadline_indefinitely() -> None:
 def test_a_working_leader_is_sent_a_request_again_at_doubling_intervals() -> None:
     _, wire, _, _ = waits_for_a_working_leader(30)
     assert len([forward for forward in wire.only(Forward) if forward.asked]) == len((0, 2, 4, 8, 16))
+
+
+@pytest.mark.parametrize(("rerouted", "expected"), [(LEADER, [0.5, 1.0]), (NodeId("0003"), [2.0])])
+def test_retries_do_not_back_off_just_after_the_route_to_the_leader_has_changed(
+    rerouted: NodeId, expected: list[float]
+) -> None:
+    gateway, wire, timer, _ = waits_for_a_working_leader(0)
+    gateway.on_receive(Working(at=Instant(0.0)))
+    gateway.on_receive(Rerouted(node=rerouted, at=Instant(0.25)))
+    resent_at = []
+    for at in (0.5, 1.0, 1.5, 2.0, 2.5):
+        wire.take()
+        gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(at)))
+        if any(forward.asked for forward in wire.only(Forward)):
+            resent_at.append(at)
+    assert resent_at == expected

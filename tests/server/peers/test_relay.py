@@ -60,6 +60,20 @@ def test_a_detour_is_found_before_anybody_would_campaign() -> None:
     assert told.go_on(REPORT_TIMEOUT_S + 0.3).by() == {(A, B): C, (B, A): C}
 
 
+def test_a_lasting_relay_is_reported_once() -> None:
+    told = Told().go_on(1)
+    told.cut |= {(A, B), (B, A)}
+    assert [node for _ in range(20) for node in told.go_on(0.1).nodes[A].newly_relayed] == [B]
+
+
+def test_a_peer_that_pauses_is_not_reported_as_relayed() -> None:
+    told = Told().go_on(1)
+    told.cut |= {(B, A), (B, C), (B, D)}
+    seen = [(dict(told.go_on(0.1).nodes[A].via), told.nodes[A].newly_relayed) for _ in range(20)]
+    assert any(via for via, _ in seen), "the other nodes' reports are briefly out of date"
+    assert not any(reported for _, reported in seen)
+
+
 def test_whoever_is_not_reached_or_does_not_reach_himself_helps_nobody() -> None:
     told = Told((A, B), (B, A), (A, C), (C, B)).go_on(1)
     assert told.by() == dict.fromkeys(permutations((A, B, C), 2), D)

@@ -93,6 +93,8 @@ def test_what_finds_no_way_to_a_node_goes_by_another_one(stage: Stage, monkeypat
         stage.add(Node(identity(name, members | unknown), bounds[name]))
         for name, unknown in ((A, {B: nowhere}), (B, {A: nowhere}), (C, {}))
     )
+    rerouted: list[NodeId] = []
+    one.network.on_rerouted = rerouted.append
     for node in (one, two, three):
         node.network.start()
 
@@ -105,6 +107,7 @@ def test_what_finds_no_way_to_a_node_goes_by_another_one(stage: Stage, monkeypat
     assert {decode(payload) for payload in two.payloads()} <= {pre_vote(B), pre_vote(NOBODY, term=2)}
     assert {decode(payload) for payload in three.payloads()} == {pre_vote(NOBODY, term=2)}
     assert not [event for event in one.audit.events("link.up") if event["peer"] == B]
+    stage.until(lambda: B in rerouted and rerouted.count(C) >= 4)  # the relay, and two connections in each direction
 
 
 def test_nodes_get_cluster_time_from_the_reports_of_their_peers(stage: Stage) -> None:
