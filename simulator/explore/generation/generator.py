@@ -37,6 +37,7 @@ from simulator.explore.generation.situations.small_clusters import is_small_clus
 from simulator.explore.generation.situations.split_votes import split_votes
 from simulator.explore.generation.situations.streams import has_streams, with_streams
 from simulator.explore.generation.situations.wrong_clocks import has_wrong_clocks, wrong_clocks
+from simulator.explore.generation.tie_break import with_tie_break
 from simulator.explore.generation.transfers import with_transfers
 from simulator.scenarios.config import Config, LateStart, Tests
 from simulator.scenarios.ids import replica_ids
@@ -97,7 +98,7 @@ def generate_scenario(seed: int, *, amnesia: bool = False) -> Config:
     With `amnesia`, replicas without persistent state are restarted under their old names, which violates Raft's
     assumptions.
     """
-    return with_batching(seed, _scenario(seed, amnesia=amnesia))
+    return with_tie_break(seed, with_batching(seed, _scenario(seed, amnesia=amnesia)))
 
 
 def _scenario(seed: int, *, amnesia: bool) -> Config:
