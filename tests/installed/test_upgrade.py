@@ -53,9 +53,9 @@ except ValueError:
 
 
 @cache
-def release_of(commit: str, tmp_path_factory: pytest.TempPathFactory) -> Environment:
+def release_of(commit: str, parent: Path) -> Environment:
     """The package of an earlier commit, from the repository's own history."""
-    scratch = tmp_path_factory.mktemp("older")
+    scratch = parent / f"release-{commit[:7]}"
     archive = ["git", "-C", str(ROOT), "archive", "--format=zip", commit]
     if shutil.which("git") is None or (found := subprocess.run(archive, capture_output=True, check=False)).returncode:
         pytest.skip(f"needs git, and the commit {commit[:7]}: this is no clone, or a shallow one")
@@ -110,7 +110,7 @@ def change(nodes: Nodes, some: Iterable[Node], release: Environment, clients: Ch
 def test_up_and_down_again_under_load_and_no_more_once_something_new_is_used(
     commit: str, newer: Environment, place: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    older, version = release_of(commit, tmp_path_factory), DATA_VERSIONS[commit]
+    older, version = release_of(commit, tmp_path_factory.getbasetemp()), DATA_VERSIONS[commit]
     nodes = Nodes(place)
     for node in nodes.all:
         node.program = (str(older.folder / "bin" / "typed-raft"),)
@@ -136,7 +136,7 @@ def test_up_and_down_again_under_load_and_no_more_once_something_new_is_used(
 
 def test_the_older_release_reads_nothing_that_says_a_version(tmp_path_factory: pytest.TempPathFactory) -> None:
     """However it may come by it: it would take it for what it says without one."""
-    older = release_of(OLDEST, tmp_path_factory)
+    older = release_of(OLDEST, tmp_path_factory.getbasetemp())
     raised = Configuration(members=(Member(node="0001"),), next=2, version=NEWEST)
     frame = framed(append(Entry(term=Term(1), configuration=raised)), 7)
     read = older.run("python", "-c", READS, frame.hex(), *configuration_record(raised))
