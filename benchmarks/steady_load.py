@@ -76,7 +76,7 @@ class SecureCluster(NodeGroup):
         """Create the users and the job queue."""
         with self.all[0].endpoint.connect() as client:
             for user, rules in {**USERS, "prometheus": "+info"}.items():
-                client.execute_command("ACL", "SETUSER", user, "on", f">{password}", *rules.split())  # type: ignore[no-untyped-call]  # untyped in redis-py
+                client.execute_command("ACL", "SETUSER", user, "on", f">{password}", *rules.split())
             client.xgroup_create("jobs", "workers", id=0, mkstream=True)
 
     def counters(self) -> dict[str, int]:

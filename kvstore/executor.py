@@ -16,6 +16,7 @@ from kvstore.execution import errors, field_expiry
 from kvstore.execution.blocking import RESOLVED, BlockedCommand
 from kvstore.execution.context import ExecutionContext, ScriptCallsFactory
 from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, TooLargeError, parse_integer, wrong_arity
+from kvstore.execution.missing_keys import MissingKeys
 from kvstore.execution.notifications import events, messages
 from kvstore.execution.spec import Command
 from kvstore.execution.subscriber_counts import NO_SUBSCRIBERS, REPORT, SubscriberCounts
@@ -169,8 +170,11 @@ class BatchExecutor:
         subscribers: SubscriberCounts = NO_SUBSCRIBERS,
         scripts: ScriptRunner = SIMULATED,
         replicas: int = 0,
+        missing_keys: MissingKeys | None = None,
     ) -> None:
-        self._state = ExecutionContext(keyspace, index=index, now_ms=now_ms, seed=seed, uncertainty_ms=uncertainty_ms)
+        self._state = ExecutionContext(
+            keyspace, index=index, now_ms=now_ms, seed=seed, uncertainty_ms=uncertainty_ms, missing_keys=missing_keys
+        )
         self._state.calls = _script_calls_factory(ref(self))
         self._state.is_rule = is_rule
         self._state.subscribers = subscribers

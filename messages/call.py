@@ -13,7 +13,7 @@ OLD_MAX_S: Final = 5.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Watched(Message):
-    """A key under WATCH. `number` identifies its last change at the time of the WATCH; `0` if the key did not exist."""
+    """A key under WATCH. `number` is its version at the time of the WATCH; it starts with `0` for a missing key."""
 
     db: int
     key: str

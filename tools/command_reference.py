@@ -71,7 +71,7 @@ DIFFERENCES: Final = {
         "`CHANGES` reports a field's expiry, but not its TTL.",
         "`DUMP` does not compress; a hash with field TTLs needs Redis 7.4. `RESTORE` ignores `IDLETIME` and `FREQ`. "
         "Its payload counts as one value; [import](migrating.md) larger keys.",
-        "`DBSIZE` does not count a key set with a past `EXAT` or `PXAT`.",
+        "A key set with a past `EXAT` or `PXAT` never exists, for `DBSIZE` or `WATCH`.",
         "`KEYS` and `RANDOMKEY` are briefly refused when over 10,000 keys have just expired.",
         "`KEYS **` also matches the empty key.",
         "`FLUSHALL` and `FLUSHDB` are equally fast with `SYNC` and `ASYNC`.",
@@ -91,7 +91,8 @@ DIFFERENCES: Final = {
         "`XGROUP SETID` wakes blocked consumers. It and `XGROUP DESTROY` count as changes for `WATCH`.",
     ),
     "Transactions and pub/sub": (
-        "`WATCH` compares states: it misses a key that is created and deleted again before `EXEC`.",
+        "`EXEC` also replies nil if a watched key did not exist, and the leader has changed since, or 16 MB of "
+        "other missing keys (about 75,000) have been watched.",
         "`EXEC` fails as a whole and changes nothing if a command has an internal error.",
         "`SUBSCRIBE` and its variants are not allowed in transactions.",
         "`PUBLISH` and `PUBSUB` count the subscribers of all nodes, and need a leader.",

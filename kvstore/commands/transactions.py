@@ -10,27 +10,28 @@ from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.resp import replies
 from messages.call import Call, Transaction, Watched
 
-_NO_VERSION: Final = "0"
-"""The version that `WATCH` reports for a missing key; no log entry has this index."""
-
 
 def watch(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """WATCH key [key ...]: return the keys' versions to the session, which stores them and replies `OK` to the
     client.
     """
-    return replies.simple(" ".join(_version(context, key) for key in arguments[1:])), UNCHANGED
+    missing = context.missing_keys
+    versions = (_version(context, key) or missing.watch(context.db, key, context.index) for key in arguments[1:])
+    return replies.simple(" ".join(versions)), UNCHANGED
 
 
-def _version(context: ExecutionContext, key: str) -> str:
+def _version(context: ExecutionContext, key: str) -> str | None:
+    """Return the version of a key, or None if it does not exist."""
     if context.has_field_ttls:  # the expiry of a field is a change of its key
         field_expiry.delete_oldest(context, key, field_expiry.FIELDS_MAX)
     value = context.header(key)
-    return _NO_VERSION if value is None else value.number
+    return None if value is None else value.number
 
 
 def _has_changed(context: ExecutionContext, watched: Watched) -> bool:
     context.use(watched.db, context.protocol)
-    return _version(context, watched.key) != watched.number
+    version = _version(context, watched.key) or context.missing_keys.versions.get((watched.db, watched.key))
+    return version != watched.number
 
 
 def execute_transaction(context: ExecutionContext, transaction: Transaction, execute: Callable[[Call], str]) -> str:

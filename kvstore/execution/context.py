@@ -9,6 +9,7 @@ from msgspec import UNSET, UnsetType
 
 from kvstore.execution.blocking import BlockedCommand
 from kvstore.execution.errors import WRITE_TOO_LARGE, WRONG_TYPE, CommandError, TooLargeError
+from kvstore.execution.missing_keys import MissingKeys
 from kvstore.execution.notifications import EVENTS, ChangedKey, expired, messages
 from kvstore.execution.subscriber_counts import NO_SUBSCRIBERS
 from kvstore.keyspace import records
@@ -75,8 +76,16 @@ class ExecutionContext:
     """
 
     def __init__(
-        self, keyspace: Keyspace, *, index: int, now_ms: int, seed: object = None, uncertainty_ms: int = 0
+        self,
+        keyspace: Keyspace,
+        *,
+        index: int,
+        now_ms: int,
+        seed: object = None,
+        uncertainty_ms: int = 0,
+        missing_keys: MissingKeys | None = None,
     ) -> None:
+        self.missing_keys: Final = missing_keys or MissingKeys()
         self.now_ms: Final = now_ms
         self.uncertainty_ms: Final = uncertainty_ms
         """Clock uncertainty: the true time may be up to this many milliseconds later than `now_ms`."""
@@ -473,6 +482,8 @@ class ExecutionContext:
                 size -= change_bytes((name, self._changes[name]))
         self._check_change(size)
         self.bytes = size
+        if self.missing_keys.versions:
+            self.missing_keys.note_writes(interruptible(last.items()))
         for name, content in last.items():
             self._undo_log.append((name, self._changes.get(name, UNSET)))
             self._changes[name] = content
@@ -495,6 +506,8 @@ class ExecutionContext:
         self._check_change(size)
         self.bytes = size
         self._changes[name] = content
+        if self.missing_keys.versions:
+            self.missing_keys.note_writes(((name, content),))
         if (
             isinstance(before, str) and len(before) >= EDITED_BYTES_MIN
         ):  # or a transaction of APPENDs would keep every version

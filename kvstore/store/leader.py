@@ -12,8 +12,10 @@ from structlog.typing import FilteringBoundLogger
 from actors.ports import Datagrams
 from kvstore.commands.table import may_change
 from kvstore.execution.blocking import REPLICAS, BlockedCommand
+from kvstore.execution.missing_keys import MissingKeys
 from kvstore.execution.subscriber_counts import SubscriberCounts
 from kvstore.executor import BATCH_WORK, BatchExecutor
+from kvstore.keyspace.work import interruptible
 from kvstore.lua.runner import SIMULATED, ScriptRunner
 from kvstore.resp.replies import error, null_array
 from kvstore.store.batch_wait import BatchWait
@@ -31,6 +33,7 @@ from messages.call import Call
 from messages.forwarding import LOST, WAITS
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirm, Propose, ReportDurable, Usable
+from messages.snapshot import Change
 from messages.wire import Answers, Forward
 
 BATCH_REQUESTS: Final = 10_000
@@ -123,6 +126,9 @@ class LeaderState:
         """The blocked requests, identified by gateway name and sequence number."""
         self._replica_waits: Final = ReplicaWaits[tuple[str, int]]()
         self._subscribers: Final = SubscriberCounts()
+        self._missing_keys: Final = MissingKeys()
+        self._proposed: tuple[Change, ...] = ()
+        """The changes of the batch in flight."""
         self._parked: Final[dict[tuple[str, int], AcceptedRequest]] = {}
         self._ended: Final[dict[tuple[str, int], Call]] = {}
         """The calls of blocked requests that were cancelled and whose cancellation has no reply yet."""
@@ -295,6 +301,7 @@ class LeaderState:
             subscribers=self._subscribers,
             scripts=self._scripts,
             replicas=self._records.replicas,
+            missing_keys=self._missing_keys,
         )
 
     def _read(self, requests: list[AcceptedRequest]) -> None:
@@ -452,6 +459,7 @@ class LeaderState:
         overdue = self._expiry.deletions(self._now[1], batch) if batch.bytes < BATCH_BYTES else ()
         changes, needs = batch.for_log()
         made = entries.Batch(changes=overdue + changes + self._expiry.notifications(overdue), answers=answers)
+        self._proposed = changes
         self._blocked.note_removals(made.changes)
         self._consensus.tell(Propose(term=self.term, after=after, batch=made, needs=needs, at=self._now[0]))
 
@@ -526,7 +534,9 @@ class LeaderState:
         """
         if self._in_flight is not None and index >= self._in_flight[0]:
             _, done = self._in_flight
-            self._in_flight = None
+            if self._missing_keys.versions:  # a WATCH does not see the entry in flight, which may create its key
+                self._missing_keys.note_writes(interruptible(self._proposed))
+            self._in_flight, self._proposed = None, ()
             busy_before = len(self._busy)
             self._free(done)
             self._reply(done)

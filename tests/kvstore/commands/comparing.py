@@ -104,8 +104,8 @@ def compare(real: Real, calls: list[tuple[str, ...]], protocol: str, together: i
             queued.append(words)
         if words[0].upper() != "EXEC" or theirs[0] != "*" or theirs[1] is None or mine[1] is None:
             is_equal = are_equal(words, mine, theirs) or _counts_what_is_over(words, calls[:number])
-            if not is_equal and _came_and_went(calls[:number], protocol):
-                return
+            if not is_equal and words[0].upper() == "EXEC" and theirs[1] is None and _set_expired(calls[:number]):
+                return  # for Redis, that key has existed, and the data differs from here on
             assert is_equal, (words, mine, theirs)
         else:
             assert len(mine[1]) == len(theirs[1]) == len(queued)
@@ -118,15 +118,12 @@ def compare(real: Real, calls: list[tuple[str, ...]], protocol: str, together: i
 
 def _counts_what_is_over(words: tuple[str, ...], before: list[tuple[str, ...]]) -> bool:
     """Whether Redis counts a key that was over when it was set; the table of differences has a line on that."""
+    return words[0].upper() == "DBSIZE" and _set_expired(before)
+
+
+def _set_expired(before: list[tuple[str, ...]]) -> bool:
+    """True if one of these calls is a SET with an expiry time in the past."""
     now_s = time.time()
     now = {"EXAT": now_s, "PXAT": now_s * 1000}
     ends = [option for each in before if each[0].upper() == "SET" for option in pairwise(each[3:])]
-    is_any_over = any(end.isdecimal() and int(end) < now.get(name.upper(), 0) for name, end in ends)
-    return words[0].upper() == "DBSIZE" and is_any_over
-
-
-def _came_and_went(calls: list[tuple[str, ...]], protocol: str) -> bool:
-    """Whether a key is watched that was not there; the table of differences has a line on that."""
-    ours = Ours(together=1)
-    ours.ask(b"".join(request(*words) for words in [("HELLO", protocol), *calls]))
-    return "0" in ours.watched
+    return any(end.isdecimal() and int(end) < now.get(name.upper(), 0) for name, end in ends)

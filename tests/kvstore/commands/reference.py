@@ -6,12 +6,13 @@ import shutil
 import socket
 import subprocess
 import time
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, TypeAlias
 
 import pytest
 
+from kvstore.execution.missing_keys import MissingKeys
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.session.node_port import StubNode
@@ -113,14 +114,9 @@ class Ours:
 
     def reset(self) -> None:
         """A new connection to an empty keyspace."""
-        self.keyspace = Keyspace()
+        self.keyspace, self._missing_keys = Keyspace(), MissingKeys()
         self.session = Session(id=1, node=StubNode(), in_flight_max=self._together, batch_max=self._together)
         self._index = 0
-
-    @property
-    def watched(self) -> Collection[str]:
-        """The numbers of what is watched."""
-        return self.session._connection.watched.values()
 
     def ask(self, data: bytes) -> bytes:
         """What calls are given out together is one batch."""
@@ -130,7 +126,13 @@ class Ours:
                 self.session.end_auth_delay()
             self._index += 1
             now_ms = time.time_ns() // 1_000_000
-            batch = BatchExecutor(self.keyspace, index=self._index, now_ms=now_ms, usable=Usable(version=NEWEST))
+            batch = BatchExecutor(
+                self.keyspace,
+                index=self._index,
+                now_ms=now_ms,
+                usable=Usable(version=NEWEST),
+                missing_keys=self._missing_keys,
+            )
             for number, call in calls:
                 self.session.answer(number, batch.execute(call))
             assert batch.failures == []

@@ -1,0 +1,72 @@
+"""WATCH of a key that does not exist."""
+
+import msgspec
+import pytest
+
+from kvstore.execution.missing_keys import BYTES_MAX, MissingKeys
+from messages.call import Transaction, Watched
+from tests.kvstore.alone import Leader, call
+
+EXECUTED, ABORTED = "*0\r\n", "*-1\r\n"
+
+
+def calls(text):
+    return [call(*line.split()) for line in text.split("; ") if line]
+
+
+def execute(leader, watch_reply):
+    transaction = Transaction(watched=(Watched(db=0, key="a", number=watch_reply[1:-2]),), calls=())
+    return leader.ask(msgspec.structs.replace(call("EXEC"), transaction=transaction))[0]
+
+
+@pytest.mark.parametrize("is_one_batch", [False, True])
+@pytest.mark.parametrize(
+    ("between", "reply"),
+    [
+        ("SET a 1; DEL a", ABORTED),
+        ("SADD a m; SPOP a", ABORTED),
+        ("SET a 1; FLUSHDB", ABORTED),
+        ("SET b 1; RENAME b a; RENAME a b", ABORTED),
+        ("SET a 1; DEL a; WATCH a", ABORTED),
+        ("GET a; DEL a; WATCH a", EXECUTED),
+        ("SET b 1; DEL b; FLUSHDB", EXECUTED),
+    ],
+)
+def test_exec_aborts_if_the_key_has_existed_meanwhile(between, reply, is_one_batch):
+    leader = Leader()
+    (watched,) = leader.ask(call("WATCH", "a"))
+    for batch in [calls(between)] if is_one_batch else [[each] for each in calls(between)]:
+        leader.ask(*batch)
+    assert execute(leader, watched) == reply
+
+
+@pytest.mark.parametrize("before", ["", "SET a 1; DEL a"])
+def test_a_deletion_or_expiry_before_the_watch_is_no_change(before):
+    leader = Leader(("k/0.0/a", "s1:1000:expired"))
+    *_, watched = leader.ask(*calls(before), call("WATCH", "a"))
+    assert execute(leader, watched) == EXECUTED
+
+
+def test_an_entry_in_flight_at_the_watch_may_create_the_key():
+    leader = Leader()
+    leader.take(call("SET", "a", "1"), connection=2)
+    (watched,) = leader.ask(call("WATCH", "a"))
+    assert watched.startswith("+0.")
+    assert leader.ask(call("GET", "a"), call("DEL", "a")) == ["$1\r\n1\r\n", ":1\r\n"]
+    assert execute(leader, watched) == ABORTED
+
+
+def test_a_new_leader_aborts_even_if_another_client_watches_the_key():
+    (watched,) = Leader().ask(call("WATCH", "a"))
+    successor = Leader()
+    successor.ask(call("SET", "b", "1"))
+    assert execute(successor, watched) == ABORTED
+    successor.ask(call("WATCH", "a"))
+    assert execute(successor, watched) == ABORTED
+
+
+def test_the_least_recently_watched_keys_are_dropped():
+    missing, (first, second, third) = MissingKeys(), (letter * (BYTES_MAX * 2 // 5) for letter in "abc")
+    for key in first, second, first, third:
+        missing.watch(0, key, 1)
+    assert [key[0] for _, key in missing.versions] == ["a", "c"]
