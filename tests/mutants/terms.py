@@ -17,6 +17,7 @@ TERMS: Final = (
         wrong='        if message.term == core.term or message.type == "append_accepted":\n',
         bug="A leader counts what a follower acknowledged in an earlier term.",
         shows="The follower has truncated that since, and an entry is committed that it does not have.",
+        situation="late_acknowledgements",
     ),
     Mutant(
         name="stale-leader-is-followed",

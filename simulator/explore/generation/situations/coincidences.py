@@ -22,6 +22,7 @@ from simulator.scenarios.events import (
     Restart,
     Resume,
 )
+from simulator.scenarios.ids import replica_ids
 
 _SHARE: Final = 0.06
 """Share of the seeds of situations `feud` (flapping leaders) and `laggards` (lagging followers) that are used here."""
@@ -87,12 +88,29 @@ def _replaced_writes(rng: Random) -> Iterator[AnyEvent]:
         yield Drops(time=milliseconds(at + rng.uniform(1.2, 2.0)), rate=0.0)
 
 
+def _late_acknowledgements(rng: Random) -> Iterator[AnyEvent]:
+    """Repeatedly let a leader and one follower store writes that are then overwritten, and duplicate the
+    acknowledgements. Some arrive in the next round, when the same leader may have other entries at those indexes.
+
+    The restart makes the leader forget the requests. Otherwise it would redirect them, and they would fill the indexes.
+    """
+    yield Duplicate(time=0.0, rate=1.0, max_ms=1900.0, only="append_accepted")
+    for at in (0.5, 2.1, 3.7, 5.3, 6.9, 8.5):
+        yield Flood(time=milliseconds(at - 0.1), requests=10)  # the clients learn of the leader
+        yield Flood(time=at, requests=rng.randint(30, 60))
+        yield PartLeader(time=at)
+        yield from (Restart(time=milliseconds(at + 0.2), replica=name, after_s=0.01) for name in replica_ids(5))
+        yield PartEnd(time=milliseconds(at + 1.1))
+        yield HandOver(time=milliseconds(at + 1.4))
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Coincidence:
     """The workload, faults and settings of one scripted scenario in `COINCIDENCES`."""
 
     events: Callable[[Random], Iterator[AnyEvent]]
     requests: int
+    replicas: int = 3
     lifetime: float = _LIFETIME_S
     environment: Mapping[str, str] = field(default_factory=_ENVIRONMENT.copy)
 
@@ -102,6 +120,13 @@ COINCIDENCES: Final[Mapping[str, _Coincidence]] = {
     "lost_appends": _Coincidence(events=_lost_appends, requests=200),
     "interrupted_transfer": _Coincidence(events=_interrupted_transfer, requests=80, environment=_SLOW_TRANSFER),
     "replaced_writes": _Coincidence(events=_replaced_writes, requests=20, lifetime=10.0),
+    "late_acknowledgements": _Coincidence(
+        events=_late_acknowledgements,
+        requests=20,
+        replicas=5,
+        lifetime=10.0,
+        environment={**_ENVIRONMENT, "RAFT_START_WAIT_MS": "450", "RAFT_START_WAIT_PER_PEER_MS": "0"},
+    ),
 }
 """The situations by name. All are equally likely."""
 
@@ -121,7 +146,7 @@ def arranged(seed: int, name: str, *, start_wait: float, end_wait: float, max_pa
     rng, chosen = Random(f"{seed}/arranged"), COINCIDENCES[name]
     return Config(
         lifetime=chosen.lifetime,
-        replicas=3,
+        replicas=chosen.replicas,
         requests=chosen.requests,
         mix=0.1,
         start_wait=start_wait,
