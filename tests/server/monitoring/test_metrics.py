@@ -66,7 +66,7 @@ def test_each_figure_is_explained(nodes) -> None:
     page = (ROOT / "docs" / "operations.md").read_text(encoding="utf-8")
     names = {name.partition(" ")[0] for name in seen(nodes.all[0])}
     own = {re.sub("_(bucket|count|sum)$", "", name) for name in names if not name.startswith("process_")}
-    assert [name for name in sorted(own) if f"`{name}`" not in page] == ["build_info"]
+    assert [name for name in sorted(own) if f"`{name}`" not in page] == []
 
 
 def test_info_says_what_prometheus_is_told(nodes) -> None:

@@ -120,13 +120,7 @@ COINCIDENCES: Final[Mapping[str, _Coincidence]] = {
     "lost_appends": _Coincidence(events=_lost_appends, requests=200),
     "interrupted_transfer": _Coincidence(events=_interrupted_transfer, requests=80, environment=_SLOW_TRANSFER),
     "replaced_writes": _Coincidence(events=_replaced_writes, requests=20, lifetime=10.0),
-    "late_acknowledgements": _Coincidence(
-        events=_late_acknowledgements,
-        requests=20,
-        replicas=5,
-        lifetime=10.0,
-        environment={**_ENVIRONMENT, "RAFT_START_WAIT_MS": "450", "RAFT_START_WAIT_PER_PEER_MS": "0"},
-    ),
+    "late_acknowledgements": _Coincidence(events=_late_acknowledgements, requests=20, replicas=5, lifetime=10.0),
 }
 """The situations by name. All are equally likely."""
 
