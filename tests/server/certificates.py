@@ -1,4 +1,4 @@
-"""Certificates made by the test: an authority, and what it gives to nodes."""
+"""Test certificates: a CA, and the node certificates that it issues."""
 
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -18,7 +18,7 @@ def _name(text: str) -> x509.Name:
 
 
 class Authority:
-    """Signs what a node shows; `directory` makes the files that `--tls` names."""
+    """A CA that signs node certificates; `directory` creates the files for `--tls`."""
 
     def __init__(self, name: str = "authority") -> None:
         self._name = _name(name)
@@ -56,7 +56,7 @@ class Authority:
     def directory(
         self, path: Path, since: timedelta = DAY, until: timedelta = DAY, names: tuple[str, ...] = ()
     ) -> Path:
-        """A certificate that is valid from `since` ago until `until` from now, its key, and the authority's."""
+        """Write a certificate valid from `since` ago until `until` from now, its key, and the CA certificate."""
         key = ec.generate_private_key(ec.SECP256R1())
         path.mkdir()
         (path / "authority.pem").write_bytes(self._certificate)

@@ -1,4 +1,4 @@
-"""A process that writes a file while it holds a lock, as docs/clients.md has it; now and then it sleeps for too long.
+"""A process that writes a file under the lock of docs/clients.md, and sometimes sleeps past the lock's expiry.
 
     python -m tests.server.lock_holder PORT PATH SEED {numbered,blind}
 
@@ -20,7 +20,7 @@ TOO_LONG = 0.1
 
 
 def recipe(port: int) -> dict:
-    """What the page defines, without its example."""
+    """Return the definitions in the manual's recipe, without its example."""
     page = (ROOT / "docs" / "clients.md").read_text("utf-8")
     (code,) = (each for each in re.findall(r"```python\n(.*?)```", page, re.DOTALL) if "next_token" in each)
     names = {"store": redis.Redis(port=port, decode_responses=True, retry=None, socket_timeout=6)}
@@ -29,7 +29,7 @@ def recipe(port: int) -> dict:
 
 
 def blindly(path: str, number: int, text: str | None = None) -> str:
-    """What the page warns of."""
+    """Write without checking the fencing token, as the manual warns not to."""
     with Path(path).open("a+") as file:
         file.seek(0)
         *_, last = "0 \n", *file
@@ -39,7 +39,7 @@ def blindly(path: str, number: int, text: str | None = None) -> str:
 
 
 def main(port: int, path: str, seed: str, how: str) -> None:
-    """Go on until somebody ends it."""
+    """Run until killed."""
     names, random = recipe(port), Random(seed)
     guarded = names["guarded"] if how == "numbered" else blindly
     while True:

@@ -1,4 +1,4 @@
-"""Nodes of a cluster that makes its certificates itself, on a stage: each with a folder of its own."""
+"""Test nodes of a cluster with self-managed certificates, each with its own directory."""
 
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -20,7 +20,7 @@ T = TypeVar("T")
 
 
 def meanwhile(stage: Stage, do: Callable[[], T]) -> T:
-    """What somebody else does, while the nodes take turns."""
+    """Run a function in another thread while the nodes are polled."""
     with ThreadPoolExecutor(1) as thread:
         doing = thread.submit(do)
         stage.until(doing.done)
@@ -28,7 +28,7 @@ def meanwhile(stage: Stage, do: Callable[[], T]) -> T:
 
 
 def credentials(folder: Path, first: Credentials | None = None, lasts: timedelta = LASTS) -> Credentials:
-    """Those of the first node, or of one that has what the first has."""
+    """Create the credentials of the first node, or of a node that shares its secrets."""
     made = Credentials(folder, lasts)
     made.ensure_key()
     if first is None:
@@ -40,7 +40,7 @@ def credentials(folder: Path, first: Credentials | None = None, lasts: timedelta
 
 
 class Secured:
-    """`count` members, of which each knows those that `known` gives it, or all; they do not dial yet."""
+    """`count` members that do not dial yet; each knows the members that `known` gives it, or all."""
 
     def __init__(
         self, stage: Stage, path: Path, count: int, known: Mapping[NodeId, tuple[NodeId, ...]] | None = None

@@ -1,4 +1,4 @@
-"""Networks on loopback that a test drives by hand, in the place of the core's thread."""
+"""Networks on loopback that a test polls by hand, in place of the core thread."""
 
 import socket
 import time
@@ -18,7 +18,7 @@ from server.peers.transport import TCP, Network
 from tests.actors.probes import AuditProbe, Probe
 
 GENEROUS_S = 30.0
-"""Nothing takes so long, on however busy a machine."""
+"""A timeout that only ends a hang, however busy the machine is."""
 
 PAUSE_S = 0.0005
 
@@ -28,7 +28,7 @@ def names(count: int) -> tuple[NodeId, ...]:
 
 
 def bound_to(host: str = "127.0.0.1", port: int = 0) -> socket.socket:
-    """Nobody listens there yet, and nobody else can."""
+    """Reserve a port without listening on it."""
     bound = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
     bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     bound.bind((host, port))
@@ -51,7 +51,7 @@ def identity(node: NodeId, members: Mapping[NodeId, Address], cluster: str = "c1
 
 
 class Node:
-    """A network, and what it has told."""
+    """A network, and the events that it has reported."""
 
     def __init__(
         self,
@@ -97,7 +97,7 @@ class Node:
 
 
 class Stage(ExitStack):
-    """Some nodes; all of them take turns until something holds."""
+    """Several nodes, polled in turn until a condition holds."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -105,7 +105,7 @@ class Stage(ExitStack):
         self.callback(self._close)
 
     def _close(self) -> None:
-        """The listeners first, so that whoever still dials is refused at once."""
+        """Close the listeners first, so that a dial in progress is refused at once."""
         for node in self.nodes:
             node.bound.close()
         for node in self.nodes:

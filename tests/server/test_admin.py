@@ -1,4 +1,4 @@
-"""What a node answers to who asks for members, or for a change of them."""
+"""A node's replies to membership queries and changes."""
 
 import json
 
@@ -13,8 +13,8 @@ from tests.server.stage import identity, names
 A, B, C, D = names(4)
 
 
-class Known:
-    """One node's administration: it leads, or knows who does, and hears nothing of those that are silent."""
+class AdminNode:
+    """One node's administration, with a given leader and given unreachable peers."""
 
     def __init__(self, leader=A, silent=(), learners=()) -> None:
         members = tuple(
@@ -44,22 +44,22 @@ class Known:
         ),
     ],
 )
-def test_only_those_who_vote_are_missed_and_only_when_too_few_are_left(silent, learners, missing) -> None:
-    known = Known(silent=silent, learners=learners)
+def test_only_unreachable_voters_are_reported_and_only_without_a_quorum(silent, learners, missing) -> None:
+    known = AdminNode(silent=silent, learners=learners)
     assert known.administration.missing() == known.ask("members")["missing"] == missing
 
 
 @pytest.mark.parametrize("verb", ["remove", "promote", "transfer"])
-def test_who_wants_a_change_hears_that_nobody_can_decide_it(verb) -> None:
-    said = Known(leader=B, silent=(B, C, D)).ask(verb, "0003", "a wish")
+def test_membership_change_without_a_quorum_names_the_unreachable_voters(verb) -> None:
+    said = AdminNode(leader=B, silent=(B, C, D)).ask(verb, "0003", "a wish")
     assert (said["ruling"] in {"waits", "elsewhere"}, said["leader"]) == (True, "")
     needed = "3 of 4 voters needed"
     assert said["reason"] == f"no quorum ({needed}): cannot reach 0002 and 0003 and 0004"
 
 
-def test_what_was_refused_is_asked_anew_by_who_comes_again() -> None:
-    """What was in the way may be gone by now, such as a member with the same address."""
-    known = Known()
+def test_refused_join_is_evaluated_again_on_retry() -> None:
+    """The obstacle, such as a member with the same address, may be gone by now."""
+    known = AdminNode()
     joiner = JoinRequest(disk="new", address="b:1", votes=True, replaces=None, knows=1)
 
     def join():
@@ -72,17 +72,17 @@ def test_what_was_refused_is_asked_anew_by_who_comes_again() -> None:
     assert len(known.told) == 1
 
 
-def test_nobody_is_to_lead_of_whom_nothing_is_heard() -> None:
-    said = Known(silent=(B,)).ask("transfer", "0002", "a wish")
+def test_leadership_transfer_to_an_unreachable_node_is_refused() -> None:
+    said = AdminNode(silent=(B,)).ask("transfer", "0002", "a wish")
     assert (said["ruling"], said["reason"]) == ("refused", "node 0002 is unreachable")
 
 
-def test_a_leader_that_is_not_heard_any_more_is_not_named() -> None:
-    assert [Known(leader=B, silent=silent).ask("members")["leader"] for silent in ((), (B,))] == ["0002", ""]
+def test_members_does_not_name_an_unreachable_leader() -> None:
+    assert [AdminNode(leader=B, silent=silent).ask("members")["leader"] for silent in ((), (B,))] == ["0002", ""]
 
 
-def test_nobody_says_how_far_a_node_is_that_this_leader_has_never_heard() -> None:
-    known = Known(silent=(B,))
+def test_members_shows_no_lag_for_a_node_the_leader_never_reached() -> None:
+    known = AdminNode(silent=(B,))
     others = tuple(Seen(node=node, match_index=0 if node in {B, C} else 7, silent_ms=0) for node in (B, C, D))
     known.administration.surveyed = Surveyed(last_index=9, others=others)
     assert [each["behind"] for each in known.ask("members")["members"]] == [0, None, 9, 2]

@@ -32,7 +32,7 @@ def told(policy: FailoverPolicy, observation: Observation, at: float, *, closes_
     return message
 
 
-def test_a_brief_stall_changes_nothing() -> None:
+def test_brief_peer_stall_causes_no_failover() -> None:
     policy = healthy()
     for at, observation in enumerate((seen(2, 3), seen(), seen(2, 3), seen(), seen(2), seen())):
         assert policy.observe(observation, Instant(at)) is None
@@ -52,7 +52,7 @@ def test_a_removed_member_is_announced_and_a_new_one_is_listed() -> None:
     assert (message.lost, message.returned, message.topology.others) == ((node(2),), (), (node(3), node(4)))
 
 
-def test_without_a_majority_a_node_names_none_and_dismisses_once_per_loss() -> None:
+def test_node_without_quorum_names_no_master_and_dismisses_clients_once() -> None:
     policy = healthy()
     for start in (10, 100):
         assert policy.observe(seen(2, 3), Instant(start)) is None
@@ -64,19 +64,19 @@ def test_without_a_majority_a_node_names_none_and_dismisses_once_per_loss() -> N
         assert told(policy, seen(), start + 51).topology.master == node(1)
 
 
-def test_a_node_that_starts_without_a_majority_never_names_itself_or_dismisses() -> None:
+def test_node_started_without_quorum_names_no_master_and_dismisses_no_client() -> None:
     policy = FailoverPolicy()
     assert told(policy, seen(2, 3), 0).topology.master is None
     assert policy.observe(seen(2, 3), Instant(60)) is None
 
 
-def test_the_delays_grow_with_the_election_timeout() -> None:
+def test_failover_delays_scale_with_the_election_timeout() -> None:
     policy = healthy(wait_scale=10)
     assert policy.observe(seen(2, 3), Instant(1)) is None
     assert policy.observe(seen(2, 3), Instant(1 + DISMISS_AFTER_S)) is None
 
 
-def test_a_stopping_node_names_a_reachable_voter_and_then_closes_all() -> None:
+def test_stopping_node_names_a_reachable_voter_then_closes_all_clients() -> None:
     policy, observation = healthy(), seen(2, members=(2, 3, 4), learner=3)
     policy.is_stopping = True
     message = told(policy, observation, 1)
@@ -85,7 +85,7 @@ def test_a_stopping_node_names_a_reachable_voter_and_then_closes_all() -> None:
     assert (last.lost, last.dismissal) == ((), "all")
 
 
-def test_a_single_node_that_stops_names_none() -> None:
+def test_stopping_single_node_names_no_master() -> None:
     policy = FailoverPolicy()
     policy.is_stopping = True
     topology = told(policy, seen(members=()), 0).topology

@@ -1,4 +1,4 @@
-"""A lock's holder may sleep past its end. With the number that docs/clients.md gives it, it then writes no more."""
+"""A lock holder may sleep past the expiry. The fencing token of docs/clients.md then stops its writes."""
 
 import os
 import signal
@@ -16,7 +16,7 @@ from tests.sizes import sized
 pytestmark = pytest.mark.processes
 
 ROUNDS = int(os.environ.get("FENCING_ROUNDS", "100"))
-"""So often the file is written; a machine that is busy needs a fifth of a second for each."""
+"""Number of writes to the file; each takes a fifth of a second on a busy machine."""
 
 
 @pytest.fixture(scope="module")
@@ -26,13 +26,13 @@ def nodes(tmp_path_factory):
 
 
 def written(path) -> list[tuple[int, int]]:
-    """Who has written the file, in order, and how many rounds there were by then."""
+    """Return the token and the round count of each write, in order."""
     lines = path.read_text().splitlines() if path.exists() else []
     return [(int(holder), int(rounds or 0)) for holder, _, rounds in (line.partition(" ") for line in lines)]
 
 
-def worked(nodes, path, how: str, rounds: int) -> list[tuple[int, int]]:
-    """Two processes write the file in turns, and are paused and killed, until there were so many rounds."""
+def run_writers(nodes, path, how: str, rounds: int) -> list[tuple[int, int]]:
+    """Let two processes write the file, pausing and killing them, until the given number of rounds."""
     random, until = Random(how), time.monotonic() + READY_TIMEOUT_S + rounds
 
     def begun(place) -> subprocess.Popen:
@@ -68,14 +68,14 @@ def worked(nodes, path, how: str, rounds: int) -> list[tuple[int, int]]:
     return written(path)
 
 
-def test_with_its_number_nobody_writes_whose_lock_has_run_out(nodes, tmp_path) -> None:
+def test_fencing_token_blocks_writes_after_the_lock_expired(nodes, tmp_path) -> None:
     rounds = sized(ROUNDS, sample=ROUNDS // 3)
-    lines = worked(nodes, tmp_path / "file", "numbered", rounds)
+    lines = run_writers(nodes, tmp_path / "file", "numbered", rounds)
     assert lines[-1][1] >= rounds
     assert all(before[0] <= after[0] for before, after in pairwise(lines))
     assert all(after[1] - before[1] in {0, 1} for before, after in pairwise(lines)), "no round is lost, or done twice"
 
 
-def test_without_it_this_happens(nodes, tmp_path) -> None:
-    lines = worked(nodes, tmp_path / "file", "blind", ROUNDS)
+def test_expired_lock_holder_writes_out_of_order_without_a_fencing_token(nodes, tmp_path) -> None:
+    lines = run_writers(nodes, tmp_path / "file", "blind", ROUNDS)
     assert any(before[0] > after[0] for before, after in pairwise(lines))

@@ -1,4 +1,4 @@
-"""A node that holds much does not stand still to look for what nobody refers to."""
+"""Garbage collector tuning: a node with much data does not pause for full collections."""
 
 import gc
 import weakref
@@ -8,8 +8,8 @@ import pytest
 from server import resources
 
 
-class Knot:
-    """Refers to itself, so only the collector can free it."""
+class Cycle:
+    """A reference cycle, which only the collector can free."""
 
     def __init__(self) -> None:
         self.me = self
@@ -23,7 +23,7 @@ def _as_before():
     gc.set_threshold(*thresholds)
 
 
-def test_what_is_held_is_looked_at_once() -> None:
+def test_gc_scans_long_lived_objects_only_once() -> None:
     held = [[str(number)] for number in range(10_000)]
     resources.tune_gc()
     held += [[str(number)] for number in range(10_000)]
@@ -33,20 +33,20 @@ def test_what_is_held_is_looked_at_once() -> None:
     assert len(held) == 20_000
 
 
-def test_what_refers_to_itself_is_freed_all_the_same() -> None:
+def test_gc_still_frees_new_reference_cycles() -> None:
     resources.tune_gc()
-    knot = Knot()
-    gone = weakref.ref(knot)
-    del knot
+    cycle = Cycle()
+    gone = weakref.ref(cycle)
+    del cycle
     resources.collect_recent()
     assert gone() is None
 
 
-def test_what_was_in_use_is_freed_when_everything_is_looked_at() -> None:
-    knot = Knot()
+def test_full_gc_frees_frozen_reference_cycles() -> None:
+    cycle = Cycle()
     resources.tune_gc()
-    gone = weakref.ref(knot)
-    del knot
+    gone = weakref.ref(cycle)
+    del cycle
     resources.collect_recent()
     assert gone() is not None
     resources.collect_all()

@@ -49,12 +49,12 @@ def pipe() -> Iterator[tuple[int, int]]:
     os.close(writing)
 
 
-def test_a_text_line_has_a_utc_time_and_a_level(tmp_path: Path) -> None:
+def test_text_log_line_has_a_utc_time_and_a_level(tmp_path: Path) -> None:
     line = logged(tmp_path, "text", UNREACHABLE)
     assert re.fullmatch(r"\d{4}-\d\d-\d\dT[\d:.]+Z WARNING Cannot reach node 0002: refused\.\n", line)
 
 
-def test_a_json_line_has_an_event_name_and_fields(tmp_path: Path) -> None:
+def test_json_log_line_has_an_event_name_and_fields(tmp_path: Path) -> None:
     line = json.loads(logged(tmp_path, "json", UNREACHABLE))
     assert datetime.fromisoformat(line.pop("timestamp")).utcoffset() == timedelta(0)
     assert line == {
@@ -67,7 +67,7 @@ def test_a_json_line_has_an_event_name_and_fields(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("log_format", ["text", "json"])
-def test_a_message_cannot_forge_a_line_or_fail_to_encode(log_format: Format, tmp_path: Path) -> None:
+def test_log_message_cannot_forge_a_line_or_fail_to_encode(log_format: Format, tmp_path: Path) -> None:
     line = logged(tmp_path, log_format, "a\nb \x1b[2J \udcff 100%s")
     assert (line.count("\n"), "\x1b" in line, "\\udcff 100%s" in line) == (1, False, True)
 

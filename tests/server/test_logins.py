@@ -1,4 +1,4 @@
-"""Real nodes after a restart: nobody is admitted before the users are confirmed, and `status` says what is missing."""
+"""Real nodes after a restart admit no client until the users are confirmed, and `status` says what is missing."""
 
 import base64
 import http.client

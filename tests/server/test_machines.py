@@ -1,4 +1,4 @@
-"""Three machines with TLS, made of network namespaces: what `benchmarks` plays many times, or for longer."""
+"""Three machines with TLS, made of network namespaces: short runs of the trials in `benchmarks`."""
 
 import os
 import shutil
@@ -24,8 +24,8 @@ def possible() -> None:
         pytest.skip("needs network namespaces, which this user may not make here")
 
 
-def played(scratch: Path, timeout_s: float, module: str, *options: str) -> str:
-    """What a trial with machines says that has held, and has left nothing behind."""
+def run_trial(scratch: Path, timeout_s: float, module: str, *options: str) -> str:
+    """Run a trial, check that it passed and cleaned up, and return its output."""
     done = subprocess.run(
         [sys.executable, "-m", module, *options],
         cwd=ROOT,
@@ -40,13 +40,13 @@ def played(scratch: Path, timeout_s: float, module: str, *options: str) -> str:
     return done.stdout
 
 
-def test_machines_serve_lose_nothing_and_nobody_between_them_reads_along(tmp_path) -> None:
-    said = played(
+def test_tls_cluster_across_machines_loses_no_write_and_leaks_no_plaintext(tmp_path) -> None:
+    said = run_trial(
         tmp_path, 120, "benchmarks.cluster_machines", "--rounds", "1", "--clients", "2", "--only", "kill the leader"
     )
     assert "The capture contains no key, value or password, and a certificate from another CA was rejected." in said
 
 
-def test_machines_join_by_invitations_and_renew_and_refuse_and_nobody_reads_a_secret(tmp_path) -> None:
-    said = played(tmp_path, 300, "benchmarks.invitations", "--lifetime", "20")
+def test_machines_join_by_invitation_and_renew_certificates_without_leaks(tmp_path) -> None:
+    said = run_trial(tmp_path, 300, "benchmarks.invitations", "--lifetime", "20")
     assert "No acknowledged write was lost, and no secret was captured." in said

@@ -24,7 +24,7 @@ V1 = "memory.limit_in_bytes"
         ("4:memory:/docker/not-mounted", {f"memory/{V1}": "100000000"}, 40_000_000),
     ],
 )
-def test_the_limit_is_that_of_the_cgroup_if_there_is_one(
+def test_memory_limit_is_the_cgroup_limit_if_there_is_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, own: str, limits: dict[str, str], expected: int | None
 ) -> None:
     monkeypatch.setattr(resources, "_OWN_CGROUPS", tmp_path / "own")

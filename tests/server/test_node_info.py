@@ -1,4 +1,4 @@
-"""What a node says of itself to INFO."""
+"""The node information in INFO."""
 
 from types import SimpleNamespace
 
@@ -13,7 +13,7 @@ from server.peers.identity import Identity
 from server.process import SETTINGS
 
 
-def test_info_tells_of_keys_in_each_database_and_of_other_nodes(monkeypatch) -> None:
+def test_info_reports_keys_per_database_and_the_other_nodes(monkeypatch) -> None:
     me, address, records = NodeId("0001"), Address(host="127.0.0.1", port=7001), AppliedState()
     records.keyspace.apply([("k/3.0/a", "s1::"), ("k/3.0/b", "s1:4102444800000:")])
     identity = Identity(cluster="c", node=me, members={me: address}, disks={me: "d"})

@@ -51,7 +51,7 @@ def open_to_others(directory: Path) -> list[Path]:
     return [path for path in directory.rglob("*") if stat.S_IMODE(path.stat().st_mode) & 0o077]
 
 
-def test_first_start_and_restart_in_a_directory_that_others_can_read(tmp_path: Path) -> None:
+def test_first_start_and_restart_log_events_and_keep_files_private(tmp_path: Path) -> None:
     """One test for the log, the file modes and a half-close, so that they share two starts."""
     tmp_path.chmod(0o755)
     (port,) = free_ports(1)

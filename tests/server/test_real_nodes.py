@@ -1,4 +1,4 @@
-"""Real nodes on loopback, and clients of redis-py that ask nothing twice: what happens to a node loses them nothing."""
+"""Real nodes on loopback, and redis-py clients without retries: no node failure loses a write."""
 
 import json
 import re
@@ -44,7 +44,7 @@ def unexcused(nodes):
     stalls.stop()
 
 
-def test_when_the_leader_is_killed_under_load_and_comes_back_nothing_is_lost(nodes) -> None:
+def test_leader_kill_and_restart_under_load_loses_no_write(nodes) -> None:
     with CheckedClients(nodes.all, each=2, seed=1) as clients:
         clients.wait_for_replies(100)
         leader = nodes.leader()
@@ -57,19 +57,19 @@ def test_when_the_leader_is_killed_under_load_and_comes_back_nothing_is_lost(nod
     assert nodes.failed == ()
 
 
-def test_a_node_that_was_stopped_for_long_goes_on(nodes) -> None:
+def test_node_resumes_serving_after_a_long_sigstop(nodes) -> None:
     node = nodes.all[0]
     node.signal(signal.SIGSTOP)
     time.sleep(1.2)  # longer than the process ever waits for anything
     node.signal(signal.SIGCONT)
     node.wait_until_serving()
     node.signal(signal.SIGTERM)
-    assert node.wait() == 0, "nothing else has ended it"
+    assert node.wait() == 0, "the node exits only because of SIGTERM"
     node.start()
     node.wait_until_serving()
 
 
-def test_a_leader_that_is_ended_costs_the_clients_of_others_no_error(nodes, unexcused) -> None:
+def test_graceful_leader_shutdown_causes_no_errors_at_other_nodes(nodes, unexcused) -> None:
     leader = nodes.leader()
     others = [node for node in nodes.all if node is not leader]
     with CheckedClients(others, each=2, seed=2) as clients:
@@ -84,7 +84,7 @@ def test_a_leader_that_is_ended_costs_the_clients_of_others_no_error(nodes, unex
 
 
 @pytest.mark.skipif(shutil.which("redis-benchmark") is None, reason="needs redis-benchmark")
-def test_redis_benchmark_gets_all_its_answers_though_the_leader_is_killed(nodes) -> None:
+def test_redis_benchmark_completes_although_the_leader_is_killed(nodes) -> None:
     leader = nodes.leader()
     follower = next(node for node in nodes.all if node is not leader)
     command = ("redis-benchmark", "-p", str(follower.endpoint.port), "-t", "set,incr", "-c", "50", "-n", "5000")
@@ -93,7 +93,7 @@ def test_redis_benchmark_gets_all_its_answers_though_the_leader_is_killed(nodes)
             while not client.exists("key:__rand_int__"):  # it has begun
                 assert benchmark.poll() is None
         leader.kill()
-        assert benchmark.poll() is None, "it goes on"
+        assert benchmark.poll() is None, "the benchmark is still running"
         said, _ = benchmark.communicate(timeout=300)
     assert benchmark.returncode == 0
     assert said.count("\n") == 3
@@ -102,7 +102,7 @@ def test_redis_benchmark_gets_all_its_answers_though_the_leader_is_killed(nodes)
 
 
 @pytest.mark.parametrize("how", ["closed", "stalled"])
-def test_a_follower_that_the_leader_does_not_reach_serves_by_way_of_the_third(nodes, ways, how, unexcused) -> None:
+def test_follower_cut_off_from_the_leader_serves_through_a_relay(nodes, ways, how, unexcused) -> None:
     leader = nodes.all.index(nodes.leader())
     follower = (leader + 1) % 3
     between = [(leader, follower), (follower, leader)]
@@ -118,8 +118,8 @@ def test_a_follower_that_the_leader_does_not_reach_serves_by_way_of_the_third(no
     assert list(clients.violations()) == []
 
 
-def test_the_examples_for_python_work_as_they_are_printed(nodes, tmp_path, monkeypatch, capsys) -> None:
-    """The lock is released, the file says who has written it, and changes are heard of."""
+def test_python_examples_in_the_clients_manual_run_as_printed(nodes, tmp_path, monkeypatch, capsys) -> None:
+    """The lock is released, the file names its writer, and changes are delivered."""
     page = (Path(__file__).parents[2] / "docs" / "clients.md").read_text(encoding="utf-8")
     connecting, locking, working, following = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     names: dict[str, object] = {}

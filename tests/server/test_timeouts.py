@@ -27,7 +27,7 @@ def settings_of(*arguments: str) -> Settings:
     return plan_of(parser().parse_args(["no-such-directory", *arguments])).settings
 
 
-def test_the_defaults_change_nothing() -> None:
+def test_default_timeout_options_give_the_default_settings() -> None:
     assert settings_of() == SETTINGS
 
 
@@ -78,7 +78,7 @@ def test_each_peer_process_with_other_timeouts_is_reported_once() -> None:
     assert comparison.warnings([peer("new", election_timeout_ms=2000, heartbeat_ms=400)]) == []
 
 
-def test_a_peer_stays_reachable_for_longer() -> None:
+def test_peer_reachability_timeout_scales_with_the_election_timeout() -> None:
     me, other = NodeId("0001"), NodeId("0002")
     router = RelayRouter(me, [other], wait_scale=4)
     router.receive(RelayRouter(other, [me]).update(Instant(0.0)), Instant(0.0))

@@ -1,4 +1,4 @@
-"""A node that records everything can be run again: each actor, the store and the gateway too, does what it did then."""
+"""A node with a full trail can be replayed: every actor, including store and gateway, repeats what it did."""
 
 import contextlib
 import runpy
@@ -20,7 +20,7 @@ PATIENCE_S = 30
 
 
 def asking(address, password=None):
-    """A connection, once the node listens."""
+    """Connect as soon as the node listens."""
     access, deadline = Access(password=password), time.monotonic() + PATIENCE_S
     while True:
         with contextlib.suppress(ClusterError), contextlib.closing(NodeClient(address, access)) as client:
@@ -51,7 +51,7 @@ def check_replay(directory, capsys) -> None:
 
 
 @pytest.mark.processes
-def test_a_node_that_served_redis_clients_is_run_again_from_its_trail(tmp_path, capsys) -> None:
+def test_node_that_served_redis_clients_replays_from_its_trail(tmp_path, capsys) -> None:
     with recorded_node(tmp_path, "--memory", "1") as address, contextlib.closing(asking(address)) as client:
         assert [client.ask("INCR", "n") for _ in range(20)] == list(range(1, 21))
         assert client.ask("SET", "brief", "x", "PX", "1") == "OK"

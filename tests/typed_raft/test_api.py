@@ -16,7 +16,7 @@ PUBLIC = ("actors", "asyncio", "history", "messages", "replay", "testing")
 
 
 @pytest.mark.parametrize("name", PUBLIC)
-def test_a_public_module_is_documented_and_has_all_that_it_lists(name):
+def test_public_module_is_documented_and_defines_all_its_exports(name):
     module = importlib.import_module(f"typed_raft.{name}")
     assert [each for each in module.__all__ if not hasattr(module, each)] == []
     assert not hasattr(module, "Misspelled")

@@ -34,7 +34,7 @@ def test_a_stale_read_is_explained_by_the_calls_that_it_conflicts_with():
     assert "other" not in str(raised.value)
 
 
-def test_the_example_of_the_manual_is_a_violation():
+def test_history_example_in_the_manual_is_not_linearizable():
     section = (DOCS / "python.md").read_text("utf-8").partition("## Histories")[2]
     with pytest.raises(NotLinearizableError, match="INCR n of client MainThread answered 1"):
         exec(section.split("```")[1].removeprefix("python"), {})
@@ -83,7 +83,7 @@ def test_early_expiry_is_a_violation_only_beyond_the_tolerance():
         history.check(early_expiry_s=1)
 
 
-def test_a_search_that_runs_out_of_steps_does_not_pass():
+def test_history_check_out_of_steps_raises_undecided():
     with pytest.raises(UndecidedError, match="raise steps_max"):
         serial(*(("INCR n", count) for count in range(1, 20))).check(steps_max=3)
 
@@ -103,12 +103,12 @@ def test_a_search_that_runs_out_of_steps_does_not_pass():
         ([("SADD s a", 1), ("DEL s k", 1)], "cannot mix strings and collections"),
     ],
 )
-def test_a_history_that_the_model_cannot_check_gets_no_verdict(steps, problem):
+def test_history_with_unsupported_calls_raises_value_error(steps, problem):
     with pytest.raises(ValueError, match=problem):
         serial(*steps).check()
 
 
-def test_a_block_that_forgets_the_reply_is_an_error():
+def test_record_block_without_a_reply_raises_value_error():
     with pytest.raises(ValueError, match=r"assign it to call\.reply"), History().record("GET", "k"):
         pass
 
@@ -142,7 +142,7 @@ def node():
 
 @pytest.mark.processes
 @pytest.mark.parametrize(("protocol", "decodes"), [(2, False), (3, True)])
-def test_every_supported_command_of_a_real_node_is_accepted(node, protocol, decodes):
+def test_history_of_every_supported_command_on_a_real_node_passes(node, protocol, decodes):
     history, random = History(), Random(protocol)
     with redis.Redis(node.host, node.port, protocol=protocol, decode_responses=decodes) as store:
         for _ in range(sized(4000)):

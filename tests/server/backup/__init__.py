@@ -1,1 +1,1 @@
-"""Backups: what is in one, and what is made of it."""
+"""Backups: their content, and restoring them."""

@@ -1,4 +1,4 @@
-"""What a backup holds, as a node would serve it."""
+"""Helpers that read a backup's data as a node would serve it."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""A backup leaves the machine to those who serve clients."""
+"""A backup is throttled, so that the node keeps serving clients."""
 
 import pytest
 
@@ -6,7 +6,7 @@ from server.backup import dump
 
 
 class Clock:
-    """Goes on only while somebody sleeps, or works."""
+    """A fake clock that advances only during sleep or simulated work."""
 
     def __init__(self) -> None:
         self.now = 100.0
@@ -18,7 +18,7 @@ class Clock:
         self.now += seconds
 
 
-def test_what_is_sent_comes_evenly_and_a_pause_is_not_made_up_for(monkeypatch) -> None:
+def test_backup_is_throttled_evenly_and_does_not_burst_after_a_pause(monkeypatch) -> None:
     clock = Clock()
     monkeypatch.setattr(dump, "time", clock)
     second = bytes(dump.BYTES_PER_SECOND // 10)

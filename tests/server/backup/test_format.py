@@ -1,4 +1,4 @@
-"""Whatever is wrong with a backup is noticed, and named."""
+"""Every defect of a backup file is detected and named."""
 
 import io
 
@@ -25,7 +25,7 @@ def read(data: bytes) -> list[tuple[bytes, bytes]]:
     return list(reader.rows())
 
 
-def test_what_is_written_is_read_also_over_many_blocks() -> None:
+def test_backup_round_trip_over_many_blocks() -> None:
     rows = [(b"%d" % number, b"y" * (BLOCK_BYTES // 3)) for number in range(10)]
     pieces = list(encode_backup(HEAD, rows))
     assert len(pieces) > 5
@@ -34,7 +34,7 @@ def test_what_is_written_is_read_also_over_many_blocks() -> None:
     assert read(b"".join(encode_backup(HEAD, ()))) == []
 
 
-def test_no_byte_can_change_and_none_can_be_missing() -> None:
+def test_any_changed_or_missing_byte_of_a_backup_is_detected() -> None:
     data = b"".join(encode_backup(HEAD, ROWS))
     for place in range(len(data)):
         with pytest.raises(BackupError, match="monday "):
@@ -45,7 +45,7 @@ def test_no_byte_can_change_and_none_can_be_missing() -> None:
         read(data + b"\n")
 
 
-def test_blocks_keep_their_order() -> None:
+def test_reordered_backup_blocks_are_detected() -> None:
     magic, head, *blocks, end = encode_backup(HEAD, [(b"%d" % number, b"y" * BLOCK_BYTES) for number in range(3)])
     assert len(blocks) == 3
     for wrong in ((blocks[1], blocks[0], blocks[2]), (blocks[0], blocks[2]), (blocks[0], *blocks)):
@@ -66,13 +66,13 @@ def test_blocks_keep_their_order() -> None:
         (b"".join(encode_error(BackupError("The disk is full."))), "The disk is full."),
     ],
 )
-def test_what_is_wrong_is_said(data, sentence) -> None:
+def test_invalid_backup_is_reported_with_its_cause(data, sentence) -> None:
     with pytest.raises(BackupError) as error:
         read(data)
     assert str(error.value) == sentence
 
 
-def test_who_cannot_go_on_says_why() -> None:
+def test_error_while_writing_a_backup_reaches_its_reader() -> None:
     def rows():
         yield from ROWS
         raise BackupError("The disk is broken.")

@@ -1,4 +1,4 @@
-"""What a replica has stored, read while it goes on."""
+"""A consistent image of a replica's storage, read while the replica runs."""
 
 from contextlib import closing
 
@@ -21,7 +21,7 @@ def entry(term: int, **changes: str | None) -> Entry:
 
 @pytest.fixture
 def storage(tmp_path):
-    """A snapshot of three entries, and three more behind it."""
+    """A snapshot of three entries, and three log entries after it."""
     with closing(SqliteStorage.open(tmp_path, me="0001", cluster=(), version=VERSION_OF_CLUSTERS)) as storage:
         storage.save_hard_state(2, None)
         storage.append((entry(1, a="1"), entry(1, b="ü", long=LONG), entry(1, c="3")))
@@ -42,14 +42,14 @@ def seen(directory, until: LogPosition | None = None) -> dict[str, str]:
 SNAPSHOT = {"c": "3", "long": LONG, "ö": "name"}
 
 
-def test_the_log_stands_above_the_snapshot_up_to_what_is_committed(storage, tmp_path) -> None:
+def test_image_applies_the_log_to_the_snapshot_up_to_the_commit_index(storage, tmp_path) -> None:
     assert seen(tmp_path, LogPosition(index=3, term=1)) == {**SNAPSHOT, "a": "1", "b": "ü"}
     assert seen(tmp_path, LogPosition(index=1, term=1)) == {**SNAPSHOT, "a": "1", "b": "ü"}, "the snapshot is committed"
     assert seen(tmp_path, LogPosition(index=4, term=1)) == {**SNAPSHOT, "a": "4", "b": "ü"}
     assert seen(tmp_path) == {**SNAPSHOT, "a": "6", "d": "5", "t/0000000000000005": "2"}
 
 
-def test_what_is_written_while_it_is_read_is_not_in_it(storage, tmp_path) -> None:
+def test_image_excludes_writes_made_while_it_is_read(storage, tmp_path) -> None:
     with open_image(tmp_path / "0001") as found:
         first = next(found.rows)
         storage.append((entry(2, c="7", e="8"),))
@@ -61,8 +61,8 @@ def test_what_is_written_while_it_is_read_is_not_in_it(storage, tmp_path) -> Non
     assert seen(tmp_path)["c"] == "7"
 
 
-def test_an_entry_that_was_not_committed_is_waited_for_to_go(storage, tmp_path, monkeypatch) -> None:
-    """The disk may still have what another leader has replaced."""
+def test_image_waits_until_an_uncommitted_entry_is_replaced(storage, tmp_path, monkeypatch) -> None:
+    """The disk may still hold entries that another leader has replaced."""
     looks = []
 
     def replace(_pause) -> None:
@@ -89,7 +89,7 @@ def test_an_entry_that_was_not_committed_is_waited_for_to_go(storage, tmp_path, 
         ("DELETE FROM state", "the log state is missing"),
     ],
 )
-def test_nothing_damaged_is_passed_on(storage, damage, fault, tmp_path) -> None:
+def test_image_of_damaged_storage_raises_backup_error(storage, damage, fault, tmp_path) -> None:
     storage._connection.execute(damage)
     with pytest.raises(BackupError, match=fault):
         seen(tmp_path)

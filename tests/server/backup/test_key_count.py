@@ -16,7 +16,7 @@ ROWS = [
 ]
 
 
-def test_fields_scripts_and_former_generations_are_no_keys() -> None:
+def test_key_count_excludes_fields_scripts_and_old_generations() -> None:
     for rows in (ROWS, ROWS[::-1]):
         keys = KeyCounter()
         assert (list(keys.among(rows)), keys.count) == (rows, 3)

@@ -1,4 +1,4 @@
-"""What stopped replicas have stored becomes the beginning of a new cluster."""
+"""Restoring a new cluster from the data directories of stopped replicas."""
 
 from contextlib import closing
 
@@ -20,7 +20,7 @@ MEMBERS = ("0001", "0002", "0003")
 
 
 def wrote(directory, me: str, term: int, *values: str) -> None:
-    """A replica of three whose log says these."""
+    """Create a replica of a three-node cluster whose log has these values."""
     with closing(SqliteStorage.open(directory, me=me, cluster=MEMBERS)) as storage:
         storage.save_hard_state(term, None)
         entries = (Entry(term=1, write=Write(client="0015", MID=value, key="k", value=value)) for value in values)
@@ -33,7 +33,7 @@ def began(directory) -> AppliedState:
     return records_of_replica(directory, "0001", ("0002",))
 
 
-def test_the_log_that_could_lead_a_majority_is_taken(tmp_path, capsys) -> None:
+def test_salvage_takes_the_most_up_to_date_log(tmp_path, capsys) -> None:
     wrote(tmp_path / "old", "0001", 2, "a", "b", "c", "d")
     wrote(tmp_path / "old", "0002", 3, "a", "é")
     assert main(["--from", str(tmp_path / "old"), str(tmp_path / "new")]) == 0
@@ -41,7 +41,7 @@ def test_the_log_that_could_lead_a_majority_is_taken(tmp_path, capsys) -> None:
     assert ask(began(tmp_path / "new"), "GET", "k") == "$2\r\nÃ©\r\n"
 
 
-def test_less_than_a_majority_is_taken_only_by_who_says_so(tmp_path, capsys) -> None:
+def test_salvage_from_a_minority_requires_the_incomplete_flag(tmp_path, capsys) -> None:
     wrote(tmp_path / "old", "0001", 2, "a")
     assert main(["--from", str(tmp_path / "old"), str(tmp_path / "new")]) == 2
     assert "Found only 0001 of the voters 0001, 0002, 0003," in capsys.readouterr().err
@@ -49,7 +49,7 @@ def test_less_than_a_majority_is_taken_only_by_who_says_so(tmp_path, capsys) -> 
 
 
 def changed(directory, me: str, founders: tuple[str, ...], *standings: str) -> None:
-    """A node whose log says that the members have these standings."""
+    """Create a node whose log gives the members these roles."""
     members = tuple(Member(node=f"{number:04}", standing=each) for number, each in enumerate(standings, 1))
     entry = Entry(term=2, configuration=Configuration(members=members, next=len(members) + 1))
     with closing(SqliteStorage.open(directory, me=me, cluster=founders, version=VERSION_OF_CLUSTERS)) as storage:
@@ -58,7 +58,7 @@ def changed(directory, me: str, founders: tuple[str, ...], *standings: str) -> N
         storage.sync()
 
 
-def test_a_majority_is_one_of_the_latest_members_and_the_new_cluster_has_its_own(tmp_path, capsys) -> None:
+def test_salvage_needs_a_majority_of_the_latest_configuration_and_drops_it(tmp_path, capsys) -> None:
     changed(tmp_path / "1", "0001", ("0001",), "voter", "voter", "voter", "learner")
     arguments = ["--from", str(tmp_path / "1"), str(tmp_path / "new")]
     assert main(arguments) == 2
@@ -71,7 +71,7 @@ def test_a_majority_is_one_of_the_latest_members_and_the_new_cluster_has_its_own
         assert image.configuration is None
 
 
-def test_a_snapshot_that_knows_the_members_tells_no_new_cluster_of_them(tmp_path) -> None:
+def test_salvage_omits_the_configuration_record_of_a_snapshot(tmp_path) -> None:
     configuration = Configuration(members=(Member(node="0001"), Member(node="0002")), next=3)
     records = (configuration_record(configuration), ("t/0000000000000001", "1"))
     with closing(SqliteStorage.open(tmp_path, me="0001", cluster=("0001",), version=VERSION_OF_CLUSTERS)) as storage:
@@ -84,7 +84,7 @@ def test_a_snapshot_that_knows_the_members_tells_no_new_cluster_of_them(tmp_path
         assert [name for name, _ in image.rows] == [b"t/0000000000000001"]
 
 
-def test_replicas_of_two_clusters_are_refused(tmp_path, capsys) -> None:
+def test_salvage_refuses_replicas_of_two_clusters(tmp_path, capsys) -> None:
     wrote(tmp_path / "old", "0001", 2, "a")
     with closing(SqliteStorage.open(tmp_path / "other", me="0002", cluster=("0002",))):
         pass
@@ -102,7 +102,9 @@ def test_replicas_of_two_clusters_are_refused(tmp_path, capsys) -> None:
         (["a file", "a node"], "a node already belongs to a node; use a new directory."),
     ],
 )
-def test_what_cannot_be_restored_is_refused_by_name(arguments, sentence, tmp_path, monkeypatch, capsys) -> None:
+def test_restore_refuses_an_invalid_source_or_target_with_the_reason(
+    arguments, sentence, tmp_path, monkeypatch, capsys
+) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "a file").write_text("REDIS0011 and more")
     (tmp_path / "a node").mkdir()
@@ -113,7 +115,7 @@ def test_what_cannot_be_restored_is_refused_by_name(arguments, sentence, tmp_pat
 
 
 @pytest.mark.parametrize("archive", [*CLUSTERS, *REPLICAS], ids=lambda archive: archive.name)
-def test_whatever_was_ever_stored_can_be_taken_over(archive, tmp_path) -> None:
+def test_salvage_reads_every_released_storage_format(archive, tmp_path) -> None:
     values = unpacked(archive, tmp_path)
     old = tmp_path / "node" / "data" if archive in REPLICAS else tmp_path / "node"
     assert main(["--incomplete", "--from", str(old), str(tmp_path / "new")]) == 0
@@ -122,7 +124,7 @@ def test_whatever_was_ever_stored_can_be_taken_over(archive, tmp_path) -> None:
     holds(began(tmp_path / "new"), values, scripts(tmp_path))
 
 
-def test_directories_with_the_same_backup_know_it(tmp_path) -> None:
+def test_directories_restored_from_the_same_data_share_a_fingerprint(tmp_path) -> None:
     wrote(tmp_path / "old", "0001", 2, "a")
     for name in ("one", "two"):
         assert main(["--incomplete", "--from", str(tmp_path / "old"), str(tmp_path / name)]) == 0

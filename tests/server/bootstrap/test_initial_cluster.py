@@ -1,4 +1,4 @@
-"""Nodes become a cluster in whatever order they are started, and whatever ends them in between."""
+"""Nodes bootstrap a cluster in any start order, and despite crashes."""
 
 import re
 import socket
@@ -20,7 +20,7 @@ from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, LinkRequest, PeerInfo
 from server.peers.dialer import RefusedError, dial
 from server.peers.identity import Identity, IdentityFile
-from tests.server.bootstrap.founders import Crash, Founders
+from tests.server.bootstrap.initial_members import Crash, InitialMembers
 from tests.server.secured import credentials
 from tests.server.stage import address_of, listening
 
@@ -28,13 +28,13 @@ LAST = LogPosition(index=LogIndex(1), term=Term(1))
 
 
 @pytest.fixture
-def three(tmp_path: Path) -> Iterator[Founders]:
-    with Founders(tmp_path, 3) as founders:
-        yield founders
+def three(tmp_path: Path) -> Iterator[InitialMembers]:
+    with InitialMembers(tmp_path, 3) as members:
+        yield members
 
 
 def check_agreed(identities: Sequence[Identity], addresses: Sequence[Address]) -> None:
-    """All name the same cluster and the same members; each is one of them, at its address."""
+    """Assert that all nodes agree on the cluster and its members, and that each is a member at its address."""
     assert len({each.cluster for each in identities}) == 1
     assert len({tuple(sorted(each.members.items())) for each in identities}) == 1
     assert len({tuple(sorted(each.disks.items())) for each in identities}) == 1
@@ -43,7 +43,7 @@ def check_agreed(identities: Sequence[Identity], addresses: Sequence[Address]) -
 
 
 @pytest.mark.parametrize("order", tuple(permutations(range(3))))
-def test_three_nodes_found_a_cluster_in_any_order(three: Founders, order: tuple[int, ...]) -> None:
+def test_three_nodes_bootstrap_in_any_start_order(three: InitialMembers, order: tuple[int, ...]) -> None:
     first, second, last = order
     started = {first: three.start(first)}
     three.until(lambda: three.said[first])
@@ -53,43 +53,45 @@ def test_three_nodes_found_a_cluster_in_any_order(three: Founders, order: tuple[
     started[last] = three.start(last)
     check_agreed(three.results(*(started[number] for number in range(3))), three.addresses)
     said = three.said[first]
-    assert len(said) == len(set(said)), "for whom it waits is said once, however often it is asked"
+    assert len(said) == len(set(said)), "each waiting message is logged once"
 
 
 WRITING_STEPS = 7
-"""The directory's entry; a file's content, its name, its directory; and once more the three."""
+"""Write steps: the directory entry; a file's content, name and directory; and those three again."""
 
 
 @pytest.mark.parametrize("steps", range(1, WRITING_STEPS + 1))
-def test_a_crash_behind_any_step_of_writing_changes_nothing(
-    three: Founders, monkeypatch: pytest.MonkeyPatch, steps: int
+def test_bootstrap_survives_a_crash_after_any_write_step(
+    three: InitialMembers, monkeypatch: pytest.MonkeyPatch, steps: int
 ) -> None:
     three.patch(monkeypatch)
-    crashed = three.start(0, crash_behind=steps)
+    crashed = three.start(0, crash_after=steps)
     others = three.start(1), three.start(2)
     three.until(crashed.done)
     assert isinstance(crashed.exception(), Crash)
     check_agreed(three.results(three.start(0), *others), three.addresses)
 
 
-def test_founding_writes_in_no_more_steps_than_are_tried(three: Founders, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_crash_test_covers_every_write_step_of_bootstrap(
+    three: InitialMembers, monkeypatch: pytest.MonkeyPatch
+) -> None:
     three.patch(monkeypatch)
-    started = three.start(0, crash_behind=WRITING_STEPS + 1)
+    started = three.start(0, crash_after=WRITING_STEPS + 1)
     check_agreed(three.results(started, three.start(1), three.start(2)), three.addresses)
 
 
-def test_a_node_alone_is_a_cluster_at_once_and_stays_the_same(tmp_path: Path) -> None:
-    with Founders(tmp_path, 1) as one:
+def test_single_node_bootstraps_at_once_and_keeps_its_identity(tmp_path: Path) -> None:
+    with InitialMembers(tmp_path, 1) as one:
         who = one.found(0, cluster=())
         assert (who.node, dict(who.members)) == ("0001", {"0001": one.addresses[0]})
         assert one.found(0) == who
         assert one.said == [[]]
 
 
-def test_a_node_whose_disk_is_lost_founds_no_cluster_where_its_own_one_looks_for_it(tmp_path: Path) -> None:
+def test_wiped_node_refuses_to_bootstrap_while_its_old_cluster_dials_it(tmp_path: Path) -> None:
     """Its clients would find an empty store."""
     sender = PeerInfo(cluster="c1", node=NodeId("0002"), disk="d2", process="p2", address="db2:7001")
-    with Founders(tmp_path, 1) as one:
+    with InitialMembers(tmp_path, 1) as one:
         (address,) = one.addresses
         one.bounds[0].listen()
         started = one.start(0, cluster=())
@@ -98,20 +100,18 @@ def test_a_node_whose_disk_is_lost_founds_no_cluster_where_its_own_one_looks_for
         one.until(started.done)
         sentence = f"^db2:7001 expects node 0001 of its cluster at {address}, .* add --join db2:7001 --replace 0001;"
         assert re.match(sentence, str(started.exception()))
-        assert one.found(0, cluster=()).node == "0001", "nobody looks for it any more"
+        assert one.found(0, cluster=()).node == "0001", "its old cluster no longer dials it"
 
 
 @pytest.mark.parametrize(
     "maker", [IdentityFile, lambda new: credentials(new / "secure"), lambda new: restore_into(new, LAST, (), 9)]
 )
-def test_no_other_user_of_the_machine_can_read_what_clients_store(
-    tmp_path: Path, maker: Callable[[Path], object]
-) -> None:
+def test_new_data_directory_is_accessible_only_to_its_owner(tmp_path: Path, maker: Callable[[Path], object]) -> None:
     maker(tmp_path / "new")
     assert stat.S_IMODE((tmp_path / "new").stat().st_mode) == 0o700
 
 
-def test_what_the_directory_knows_counts_and_a_new_address_is_taken(three: Founders) -> None:
+def test_restart_keeps_the_stored_identity_and_takes_a_new_address(three: InitialMembers) -> None:
     before = three.results(*map(three.start, range(3)))[1]
     three.addresses = (three.addresses[0], Address(host="127.0.0.1", port=1), three.addresses[2])
     again = three.found(1, cluster=[Address(host="127.0.0.1", port=2)])
@@ -119,7 +119,7 @@ def test_what_the_directory_knows_counts_and_a_new_address_is_taken(three: Found
     assert (again.cluster, again.node) == (before.cluster, before.node)
 
 
-def test_who_comes_with_other_addresses_is_refused_and_who_waits_goes_on_waiting(three: Founders) -> None:
+def test_bootstrap_refuses_a_node_with_another_member_list_and_keeps_waiting(three: InitialMembers) -> None:
     waiting = three.start(0)
     three.until(lambda: three.said[0])
     wrong = [three.addresses[0], three.addresses[1]]
@@ -128,7 +128,7 @@ def test_who_comes_with_other_addresses_is_refused_and_who_waits_goes_on_waiting
     check_agreed(three.results(waiting, three.start(1), three.start(2)), three.addresses)
 
 
-def test_a_new_directory_cannot_take_the_place_of_a_founder(three: Founders, tmp_path: Path) -> None:
+def test_empty_directory_cannot_replace_an_initial_member(three: InitialMembers, tmp_path: Path) -> None:
     three.results(*map(three.start, range(3)))
     three.directories[2] = tmp_path / "wiped"
     refused = three.start(2)
@@ -137,7 +137,7 @@ def test_a_new_directory_cannot_take_the_place_of_a_founder(three: Founders, tmp
     assert "is not a member's; start this node with its original data directory" in str(refused.exception())
 
 
-def test_copies_of_a_directory_are_told_apart_from_nodes(three: Founders) -> None:
+def test_bootstrap_refuses_a_copied_data_directory(three: InitialMembers) -> None:
     with pytest.raises(ClusterError, match="not in --cluster"):
         three.found(0, cluster=three.addresses[1:])
     three.directories[1].mkdir()
@@ -152,7 +152,7 @@ def test_copies_of_a_directory_are_told_apart_from_nodes(three: Founders) -> Non
     check_agreed(three.results(waiting, three.start(1), three.start(2)), three.addresses)
 
 
-def test_a_client_that_comes_before_the_cluster_is_there_is_told_to_try_again(three: Founders) -> None:
+def test_client_gets_loading_before_bootstrap_completes(three: InitialMembers) -> None:
     waiting = three.start(0)
     three.until(lambda: three.said[0])
     with socket.create_connection(three.bounds[0].getsockname()) as client:
@@ -169,7 +169,9 @@ def test_a_client_that_comes_before_the_cluster_is_there_is_told_to_try_again(th
         (b'{"format":3,"disk":"d"}', "node.json was written by a newer release; start the node with that release."),
     ],
 )
-def test_a_file_that_cannot_be_understood_is_left_alone(three: Founders, content: bytes, sentence: str) -> None:
+def test_invalid_identity_file_is_reported_and_left_unchanged(
+    three: InitialMembers, content: bytes, sentence: str
+) -> None:
     three.directories[0].mkdir()
     path = three.directories[0] / "node.json"
     path.write_bytes(content)
@@ -178,8 +180,8 @@ def test_a_file_that_cannot_be_understood_is_left_alone(three: Founders, content
     assert path.read_bytes() == content
 
 
-def test_a_cluster_begins_at_the_version_of_its_backup(tmp_path: Path) -> None:
-    """Or a release could join that knows less than is in it."""
+def test_restored_cluster_starts_at_the_data_version_of_its_backup(tmp_path: Path) -> None:
+    """Otherwise a release that cannot read the data could join."""
     restore_into(tmp_path, LogPosition(index=LogIndex(7), term=Term(1)), (), version=NEWEST)
     with listening() as bound:
         for _ in range(2):
@@ -197,7 +199,7 @@ def test_an_empty_cluster_begins_at_the_newest_version_that_all_its_nodes_suppor
 
 
 class Interrupted:
-    """A way to join a cluster that ends before anybody has answered."""
+    """A join strategy that is interrupted before any reply."""
 
     places = ()
 
@@ -205,8 +207,8 @@ class Interrupted:
         raise KeyboardInterrupt
 
 
-def test_a_directory_that_was_to_join_a_cluster_founds_none(tmp_path):
-    """Its clients would find an empty store, and who has started it believes that it is a member."""
+def test_directory_with_an_unfinished_join_does_not_bootstrap_a_cluster(tmp_path):
+    """Its clients would find an empty store, while the operator believes that it is a member."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         here = Address(host="127.0.0.1", port=listener.getsockname()[1])
 

@@ -1,1 +1,1 @@
-"""What is seen of a node, held against what it does."""
+"""A node's monitoring output, compared with what the node does."""

@@ -1,4 +1,4 @@
-"""Three real nodes with figures, for all tests of this folder."""
+"""Three real nodes with metrics endpoints, shared by the tests of this folder."""
 
 import pytest
 
@@ -17,5 +17,5 @@ def nodes(tmp_path_factory):
 
 
 def metrics_of(node: Node) -> str:
-    """Where its figures are."""
+    """Return the address of the node's metrics endpoint."""
     return node.endpoint.options[1]

@@ -19,7 +19,7 @@ def chrome() -> Iterator[Browser]:
 
 
 REFRESHES_MAX = 4
-"""The page refreshes so often in a second, and less often on a slow machine."""
+"""Page refreshes per second; a slow machine has fewer."""
 
 
 def until(chrome: Browser, expression: str, within_s: float = 60.0) -> int:
@@ -36,7 +36,7 @@ def until(chrome: Browser, expression: str, within_s: float = 60.0) -> int:
 
 
 @pytest.mark.processes
-def test_the_page_follows_a_killed_leader_and_shows_nothing_that_was_stored(nodes, chrome) -> None:
+def test_dashboard_follows_a_killed_leader_and_shows_no_stored_data(nodes, chrome) -> None:
     with nodes.leader().endpoint.connect() as client:
         pipeline = client.pipeline(transaction=False)
         for number in range(10_000):

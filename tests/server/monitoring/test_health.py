@@ -1,4 +1,4 @@
-"""When a node says that it is ready, and why not."""
+"""Readiness and liveness checks, and the reasons that they give."""
 
 import time
 from dataclasses import replace
@@ -28,7 +28,7 @@ FOLLOWS = ReadinessState(
 )
 
 
-def test_a_follower_that_hears_its_leader_is_ready() -> None:
+def test_follower_with_a_reachable_leader_is_ready() -> None:
     assert as_text(readiness(FOLLOWS)).splitlines() == [
         "[+] leader: 0002 is leader in term 3",
         "[+] log: 0 committed entries not yet applied",
@@ -47,13 +47,13 @@ def test_a_follower_that_hears_its_leader_is_ready() -> None:
         ({}, {"disk_stands_still": True}, "[-] disk: writes are stalled: the disk is full or hung"),
     ],
 )
-def test_what_keeps_clients_waiting_is_named(condition, standing, reason) -> None:
+def test_readiness_names_the_failing_check(condition, standing, reason) -> None:
     said = as_text(readiness(replace(FOLLOWS, **condition, standing=replace(FOLLOWS.standing, **standing))))
     assert [line for line in said.splitlines() if line.startswith("[-]")] == [reason]
     assert said.endswith("\nnot ok\n")
 
 
-def test_a_core_that_stands_still_is_not_alive(monkeypatch) -> None:
+def test_blocked_core_thread_fails_liveness(monkeypatch) -> None:
     monkeypatch.setattr("server.monitoring.core_query.TIMEOUT_S", 0.01)
     asked = []
 
@@ -66,7 +66,7 @@ def test_a_core_that_stands_still_is_not_alive(monkeypatch) -> None:
     assert len(asked) == 1
 
 
-def test_what_fails_while_it_looks_fails_for_who_asks_and_not_for_the_core() -> None:
+def test_core_query_error_is_raised_in_the_caller_not_the_core_thread() -> None:
     core_query = CoreQuery(lambda do: do())
     assert core_query.run(lambda: 5) == 5
     with pytest.raises(ZeroDivisionError):

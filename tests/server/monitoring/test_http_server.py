@@ -1,4 +1,4 @@
-"""The address of `--metrics`: who is answered there, and who is not."""
+"""Access control and connection limits of the `--metrics` HTTP server."""
 
 import base64
 import http.client
@@ -20,8 +20,8 @@ from tests.server.certificates import Authority
 from tests.server.stage import listening
 
 
-class Served:
-    """A server with one page, as long as a test needs it."""
+class PageServer:
+    """An HTTP server with one page, for one test."""
 
     def __init__(self, routes=None, **protection) -> None:
         listener = listening()
@@ -47,15 +47,15 @@ class Served:
 def serve(request, monkeypatch):
     monkeypatch.setattr(http_server, "SHUTDOWN_POLL_S", 0.01)
 
-    def begin(**protection) -> Served:
-        served = Served(**protection)
+    def begin(**protection) -> PageServer:
+        served = PageServer(**protection)
         request.addfinalizer(served.server.close)
         return served
 
     return begin
 
 
-def test_what_is_there_can_be_looked_at_and_not_changed(serve) -> None:
+def test_http_server_serves_only_get_and_head_of_known_paths(serve) -> None:
     served = serve()
     assert served.ask() == (200, b"seen")
     assert served.ask(method="HEAD") == (200, b"")
@@ -64,7 +64,7 @@ def test_what_is_there_can_be_looked_at_and_not_changed(serve) -> None:
     assert served.ask(method="POST")[0] == 501
 
 
-def test_a_page_from_elsewhere_cannot_have_a_browser_look_by_a_name_of_its_own(serve) -> None:
+def test_http_server_rejects_a_foreign_host_header(serve) -> None:
     served = serve()
     assert served.ask(Host="evil.example:80")[0] == 403
     assert served.ask(Host=f"localhost:{served.port}")[0] == 200
@@ -75,7 +75,7 @@ def basic(given: str) -> str:
     return f"Basic {base64.b64encode(given.encode()).decode()}"
 
 
-def test_a_password_is_asked_for_and_who_guesses_waits(serve, monkeypatch) -> None:
+def test_http_server_requires_a_password_and_delays_wrong_guesses(serve, monkeypatch) -> None:
     waits = []
     monkeypatch.setattr(auth.time, "sleep", waits.append)
     served = serve(guard=BasicAuth(lambda user, password: (user, password) == ("ann", "a:b")))
@@ -89,8 +89,8 @@ def test_a_password_is_asked_for_and_who_guesses_waits(serve, monkeypatch) -> No
     assert served.ask(Authorization="Basic ?")[0] == served.ask(Authorization="Bearer x")[0] == 401
 
 
-def test_while_many_guess_those_look_who_did_before(serve, monkeypatch) -> None:
-    """And nobody else hears whether his password is right, or guessing would be as fast as anybody asks."""
+def test_known_credentials_still_work_while_password_guesses_are_throttled(serve, monkeypatch) -> None:
+    """Other clients are not told whether their password is right, or guessing would not be throttled."""
     right, guess = {"Authorization": basic("ann:right")}, {"Authorization": basic("ann:guess")}
     passwords, over, guessing = ["right", "new"], threading.Event(), threading.Semaphore(0)
     monkeypatch.setattr(auth.time, "sleep", lambda _: (guessing.release(), over.wait(30)))
@@ -109,7 +109,7 @@ def test_while_many_guess_those_look_who_did_before(serve, monkeypatch) -> None:
     assert served.ask(Authorization=basic("ann:new"))[0] == 200
 
 
-def test_as_soon_as_a_password_is_needed_it_is_asked_for(serve) -> None:
+def test_http_server_requires_a_password_as_soon_as_one_is_set(serve) -> None:
     users = Users()
     served = serve(guard=BasicAuth(users.admits), is_open=lambda: users.allows_anonymous)
     assert served.ask()[0] == 200
@@ -117,7 +117,7 @@ def test_as_soon_as_a_password_is_needed_it_is_asked_for(serve) -> None:
     assert (served.ask()[0], served.ask(Authorization=basic("default:secret"))[0]) == (401, 200)
 
 
-def test_whoever_speaks_no_tls_where_it_is_needed_disturbs_nobody(serve, tmp_path) -> None:
+def test_plaintext_request_to_a_tls_endpoint_gets_400_and_tls_still_works(serve, tmp_path) -> None:
     tls = tls_from(Authority().directory(tmp_path / "tls"))
     served = serve(context=tls.accepting)
     assert served.ask() == (400, b"This node requires TLS: use https.\n")
@@ -149,7 +149,7 @@ def test_a_starting_node_is_live_and_not_ready(serve) -> None:
 
 
 @pytest.mark.parametrize("is_safe", [False, True])
-def test_whoever_only_holds_a_place_makes_room(serve, monkeypatch, tmp_path, is_safe) -> None:
+def test_idle_http_connection_is_evicted_at_the_connection_limit(serve, monkeypatch, tmp_path, is_safe) -> None:
     monkeypatch.setattr(http_server, "CONNECTIONS_MAX", 2)
     tls = tls_from(Authority().directory(tmp_path / "tls"))
     served = serve(context=tls.accepting if is_safe else None)
@@ -163,7 +163,7 @@ def test_whoever_only_holds_a_place_makes_room(serve, monkeypatch, tmp_path, is_
         assert silent[0].recv(1) == b""
 
 
-def test_who_comes_while_no_file_can_be_opened_takes_no_place_for_ever(monkeypatch) -> None:
+def test_closed_socket_does_not_keep_a_connection_slot(monkeypatch) -> None:
     monkeypatch.setattr(http_server, "CONNECTIONS_MAX", 1)
     places, (one, other) = http_server.ConnectionSlots(), socket.socketpair()
     with one, other:
@@ -173,7 +173,7 @@ def test_who_comes_while_no_file_can_be_opened_takes_no_place_for_ever(monkeypat
         places.leave(3)
 
 
-def test_who_is_being_answered_stays_and_the_next_one_is_closed(serve, monkeypatch) -> None:
+def test_active_http_request_is_kept_and_a_new_one_closed_at_the_limit(serve, monkeypatch) -> None:
     monkeypatch.setattr(http_server, "CONNECTIONS_MAX", 1)
     begun, over = threading.Event(), threading.Event()
 

@@ -1,4 +1,4 @@
-"""Real nodes, and what they say of themselves: each figure against what has really happened."""
+"""The metrics of real nodes, compared with what happened."""
 
 import re
 import time
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.processes
 def until(holds: Callable[[], object]) -> None:
     end = time.monotonic() + READY_TIMEOUT_S
     while not holds():
-        assert time.monotonic() < end, "it never held"
+        assert time.monotonic() < end, "the condition never became true"
         time.sleep(0.02)
 
 
@@ -30,7 +30,7 @@ def name_of(node: Node) -> str:
         return f"{client.info('raft')['node']:04}"
 
 
-def test_what_clients_do_is_counted_where_they_do_it_and_what_is_committed_where_it_is_proposed(nodes) -> None:
+def test_requests_are_counted_at_the_gateway_and_commits_at_the_leader(nodes) -> None:
     leader = nodes.leader()
     follower = next(node for node in nodes.all if node is not leader)
     with follower.endpoint.connect() as client, follower.endpoint.connect() as other:
@@ -59,17 +59,19 @@ def test_what_clients_do_is_counted_where_they_do_it_and_what_is_committed_where
     until(lambda: all(seen(node).since(before[node])["disk_entries_total"] == 20 for node in nodes.all))
     disks = [seen(node).since(before[node]) for node in nodes.all]
     assert all(disk["disk_sync_duration_seconds_count"] >= disk["disk_transactions_total"] > 0 for disk in disks)
-    assert sum(disk["disk_transactions_total"] for disk in disks) >= 2 * 20, "a majority writes each before the next"
+    assert sum(disk["disk_transactions_total"] for disk in disks) >= 2 * 20, (
+        "a majority writes each entry before the next"
+    )
 
 
-def test_each_figure_is_explained(nodes) -> None:
+def test_every_metric_is_documented(nodes) -> None:
     page = (ROOT / "docs" / "operations.md").read_text(encoding="utf-8")
     names = {name.partition(" ")[0] for name in seen(nodes.all[0])}
     own = {re.sub("_(bucket|count|sum)$", "", name) for name in names if not name.startswith("process_")}
     assert [name for name in sorted(own) if f"`{name}`" not in page] == []
 
 
-def test_info_says_what_prometheus_is_told(nodes) -> None:
+def test_info_metrics_match_the_prometheus_metrics(nodes) -> None:
     with nodes.all[0].endpoint.connect() as client:
         said, scraped = client.info("metrics"), seen(nodes.all[0])
     for name in ("server_term", "server_commit_index", "clients_connections_total", "keys", "disk_data_bytes"):
@@ -78,7 +80,7 @@ def test_info_says_what_prometheus_is_told(nodes) -> None:
     assert said["disk_sync_duration_seconds"]["count"] == scraped["disk_sync_duration_seconds_count"]
 
 
-def test_a_killed_leader_is_missed_followed_by_another_and_falls_behind(nodes) -> None:
+def test_metrics_show_a_killed_leader_its_successor_and_its_lag(nodes) -> None:
     leader, *others = sorted(nodes.all, key=lambda node: node is not nodes.leader())
     name = name_of(leader)
     before = {node: seen(node) for node in others}
@@ -102,7 +104,7 @@ def test_a_killed_leader_is_missed_followed_by_another_and_falls_behind(nodes) -
     new.kill()
     until(lambda: "[-] leader: " in http_get(metrics_of(alone), "/readyz")[1])
     assert http_get(metrics_of(alone), "/readyz")[0] == 503
-    assert http_get(metrics_of(alone), "/livez")[0] == 200, "to start it again would help nobody"
+    assert http_get(metrics_of(alone), "/livez")[0] == 200, "a restart would not help, so the node stays live"
     with alone.endpoint.connect() as client:
         assert client.info("raft")["missing"].startswith("no quorum (2 of 3 voters needed)")
     for node in (leader, new):

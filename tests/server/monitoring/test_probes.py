@@ -1,4 +1,4 @@
-"""What is measured between actors, and between clients and their gateway."""
+"""Probes that measure between actors, and between clients and their gateway."""
 
 from actors.wiring import Addresses
 from messages.batch import Batch
@@ -11,7 +11,7 @@ from server.monitoring.probes import CommitProbe, RequestProbe
 from tests.actors.probes import Probe
 
 
-def test_each_duration_is_within_all_bounds_that_are_no_less() -> None:
+def test_histogram_buckets_are_cumulative() -> None:
     durations = Histogram()
     for seconds in (0.001, 0.0011, 99.0):
         durations.observe(seconds)
@@ -26,8 +26,8 @@ def test_each_duration_is_within_all_bounds_that_are_no_less() -> None:
     assert (durations.count, durations.total_s) == (3, 99.0021)
 
 
-class Measured:
-    """A store and a Consensus that are stand-ins, with the seam between them."""
+class ProbedActors:
+    """A fake store and Consensus, with the instrumentation wrapper between them."""
 
     def __init__(self) -> None:
         self.commits, self.to = CommitProbe(), Addresses()
@@ -47,8 +47,8 @@ class Measured:
         self.to.store.tell(Apply(first=first, entries=tuple(Entry(term=term) for term in terms)))
 
 
-def test_an_entry_counts_when_it_is_committed_and_not_when_another_took_its_place() -> None:
-    measured = Measured()
+def test_commit_probe_counts_committed_entries_but_not_overwritten_ones() -> None:
+    measured = ProbedActors()
     measured.propose(term=1, after=4)
     measured.commit(4, 1)
     assert measured.commits.durations.count == 0
@@ -58,27 +58,27 @@ def test_an_entry_counts_when_it_is_committed_and_not_when_another_took_its_plac
     measured.commit(6, 2, 2)
     measured.commit(8, 2)
     assert measured.commits.durations.count == 1
-    assert (len(measured.consensus.told), len(measured.store.told)) == (2, 4), "all of it has arrived"
+    assert (len(measured.consensus.told), len(measured.store.told)) == (2, 4), "every message was forwarded"
 
 
-def test_each_leader_is_counted_once() -> None:
-    measured = Measured()
+def test_leader_change_is_counted_once_per_term() -> None:
+    measured = ProbedActors()
     for term, leader in ((1, None), (1, "0001"), (2, None), (2, "0001")):
         measured.to.store.tell(Leadership(term=term, leader=leader))
     assert measured.commits.leaders_seen == 2
 
 
-def test_a_client_waits_from_what_it_sends_until_it_is_answered() -> None:
+def test_request_latency_is_measured_from_request_to_reply() -> None:
     sent, gateway = [], Probe()
 
-    class Door:
+    class FakeConnections:
         def send(self, connection, data) -> None:
             sent.append((connection, data))
 
         def close(self, connection) -> None:
             sent.append((connection, None))
 
-    turns = RequestProbe(Door()).to(gateway)
+    turns = RequestProbe(FakeConnections()).to(gateway)
     events = (Connected(connection=1, address=""), Received(connection=1, data=b"a"), Received(connection=2, data=b"b"))
     turns.tell(Traffic(events=events, at=0.0))
     turns.tell(Traffic(events=(Received(connection=1, data=b"c"), Disconnected(connection=2)), at=0.0))

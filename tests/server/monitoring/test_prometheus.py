@@ -1,4 +1,4 @@
-"""The dashboard and the alarms, against a real Prometheus."""
+"""The dashboard and the alerts, against a real Prometheus."""
 
 import json
 import re
@@ -24,7 +24,7 @@ def expressions() -> dict[str, str]:
 
 
 @pytest.mark.skipif(not is_installed(), reason="needs prometheus")
-def test_every_panel_of_the_dashboard_and_every_alarm_finds_its_figures(nodes, tmp_path) -> None:
+def test_every_dashboard_panel_and_alert_finds_its_metrics(nodes, tmp_path) -> None:
     targets = [metrics_of(node) for node in nodes.all]
     alarms = (ROOT / "deploy" / "alerts.yml").read_text(encoding="utf-8")
     missing = {**expressions(), **{name: name for name in re.findall(r"typed_raft_\w+", alarms)}}
@@ -40,7 +40,7 @@ def test_every_panel_of_the_dashboard_and_every_alarm_finds_its_figures(nodes, t
 
 
 @pytest.mark.skipif(not is_installed(), reason="needs promtool")
-def test_the_alarms_are_rules_of_prometheus_and_it_is_said_what_to_do() -> None:
+def test_alerts_are_valid_prometheus_rules_and_documented() -> None:
     checked = subprocess.run(
         ["promtool", "check", "rules", ROOT / "deploy" / "alerts.yml"], capture_output=True, check=False
     )

@@ -1,4 +1,4 @@
-"""What a node can tell others to be its address, and where it listens."""
+"""A node's advertised address and its listening address."""
 
 import socket
 
@@ -14,7 +14,7 @@ from tests.server.stage import address_of, listening
 @pytest.mark.parametrize(
     ("text", "host"), [("db1:7001", "db1"), ("10.0.0.1:7001", "10.0.0.1"), ("[::1]:7001", "::1"), ("DB1:7001", "db1")]
 )
-def test_an_address_is_a_host_and_a_port(text: str, host: str) -> None:
+def test_address_parses_as_host_and_port(text: str, host: str) -> None:
     assert Address.parse(text) == Address(host=host, port=7001)
     assert str(Address.parse(text)) == text.lower()
 
@@ -26,26 +26,26 @@ def test_an_address_is_a_host_and_a_port(text: str, host: str) -> None:
         *("a b:1", "a,b:1", "a/b:1", "\x1b[2J:1", "a" * 254 + ":1"),
     ],
 )
-def test_what_is_no_address_is_refused(text: str) -> None:
+def test_invalid_address_is_rejected(text: str) -> None:
     with pytest.raises(ClusterError, match="is not a valid address; use HOST:PORT"):
         Address.parse(text)
 
 
 @pytest.mark.parametrize("host", ["db1", "10.0.0.1", "fd00::1"])
-def test_nothing_is_said_in_clear_between_machines(host: str) -> None:
+def test_non_loopback_address_requires_tls(host: str) -> None:
     with pytest.raises(ClusterError, match="traffic would be unencrypted; pass --tls a directory"):
         check_protected(Address(host=host, port=7001), None)
     check_protected(Address(host="127.0.0.1", port=7001), None)
 
 
 @pytest.mark.parametrize("host", ["0.0.0.0", "::"])
-def test_where_to_listen_is_no_address_for_others(host: str) -> None:
+def test_wildcard_address_cannot_be_advertised(host: str) -> None:
     with pytest.raises(ClusterError, match="is a wildcard address, which other nodes cannot connect to"):
         check_advertised(Address(host=host, port=7001), ())
 
 
 @pytest.mark.parametrize("hosts", [("127.0.0.1", "db2"), ("db1", "localhost"), ("::1", "10.0.0.1")])
-def test_loopback_is_no_address_for_nodes_on_other_machines(hosts: tuple[str, str]) -> None:
+def test_loopback_address_cannot_be_advertised_to_other_machines(hosts: tuple[str, str]) -> None:
     here, there = (Address(host=host, port=7001) for host in hosts)
     with pytest.raises(ClusterError, match=r"is a loopback address, but .* is on another machine"):
         check_advertised(here, (here, there))
@@ -58,16 +58,16 @@ def test_nodes_of_one_machine_may_use_loopback() -> None:
 
 
 @pytest.mark.parametrize(("host", "own"), [("127.0.0.1", "127.0.0.1"), ("::1", "::1")])
-def test_a_machine_is_where_it_is_seen_from_another(host: str, own: str) -> None:
+def test_local_address_is_the_one_that_routes_to_the_peer(host: str, own: str) -> None:
     assert local_address_towards(Address(host=host, port=7001), 7009) == Address(host=own, port=7009)
 
 
-def test_who_cannot_find_out_where_his_machine_is_is_asked() -> None:
+def test_unknown_local_address_asks_for_the_address_option() -> None:
     with pytest.raises(ClusterError, match=r"; or set this node's address with --address\.$"):
         local_address_towards(Address(host="a" * 64, port=7001), 7001)
 
 
-def test_a_taken_port_is_refused_in_a_sentence() -> None:
+def test_port_in_use_is_reported_with_the_option_to_change() -> None:
     with listening() as other:
         taken = address_of(other)
         for place, option in ((None, "--address"), (taken, "--listen")):
@@ -84,13 +84,13 @@ def test_a_node_listens_at_its_own_address(host: str) -> None:
         assert client.getpeername() == bound.getsockname()
 
 
-def test_a_node_may_listen_elsewhere_than_others_look_for_it() -> None:
+def test_listen_address_may_differ_from_the_advertised_address() -> None:
     with listening() as forwarder, listen(address_of(forwarder), Address(host="127.0.0.1", port=0)) as bound:
         assert bound.getsockname()[1] != forwarder.getsockname()[1]
 
 
-def test_who_comes_is_named_by_the_address_that_he_has() -> None:
-    """On a socket for both, IPv4 looks like IPv6."""
+def test_ipv4_peer_of_a_dual_stack_socket_is_shown_as_ipv4() -> None:
+    """A dual-stack socket reports IPv4 peers as IPv6 addresses."""
     with (
         socket.create_server(("", 0), family=socket.AF_INET6, dualstack_ipv6=True) as bound,
         socket.create_connection(("127.0.0.1", bound.getsockname()[1])) as client,

@@ -1,4 +1,4 @@
-"""What clients may do to a node, and to one another: not much."""
+"""Limits that protect a node, and its other clients, from a client."""
 
 import resource
 import socket
@@ -47,7 +47,7 @@ def read_all(stream: socket.socket) -> bytes:
     return b"".join(iter(lambda: stream.recv(1_000_000), b""))
 
 
-def test_who_never_reads_is_closed_and_harms_nobody_else(stage: Stage) -> None:
+def test_client_over_the_output_buffer_limit_is_closed_alone(stage: Stage) -> None:
     node = stage.alone(ClientLimits(unread_bytes_max=10_000_000))
     deaf, other = client(stage, node), client(stage, node)
     stage.until(lambda: len(connected(node)) == 2)
@@ -61,7 +61,7 @@ def test_who_never_reads_is_closed_and_harms_nobody_else(stage: Stage) -> None:
     assert len(read_all(deaf)) < 20_000_000
 
 
-def test_together_those_who_do_not_read_take_no_more_than_is_allowed(stage: Stage) -> None:
+def test_total_output_buffer_limit_closes_the_largest_client(stage: Stage) -> None:
     node = stage.alone(ClientLimits(unread_total_bytes_max=20_000_000))
     for _ in range(3):
         client(stage, node)
@@ -71,7 +71,7 @@ def test_together_those_who_do_not_read_take_no_more_than_is_allowed(stage: Stag
     connections.send(1, b"x" * 5_000_000)
     connections.send(3, b"x" * 10_000_000)
     node.turn()
-    assert gone(node) == [2], "the one for whom most waits"
+    assert gone(node) == [2], "the client with the most unread output"
 
 
 def test_a_client_with_no_evict_is_closed_last(stage: Stage) -> None:
@@ -88,7 +88,7 @@ def test_a_client_with_no_evict_is_closed_last(stage: Stage) -> None:
     assert connections.state(2).output_bytes > 10_000_000
 
 
-def test_together_those_whose_requests_are_never_whole_take_no_more_than_is_allowed(stage: Stage) -> None:
+def test_total_input_buffer_limit_closes_the_largest_client(stage: Stage) -> None:
     node = stage.alone(ClientLimits(unanswered_total_bytes_max=1_000_000))
     greedy, modest = client(stage, node), client(stage, node)
     stage.until(lambda: len(connected(node)) == 2)
@@ -99,15 +99,15 @@ def test_together_those_whose_requests_are_never_whole_take_no_more_than_is_allo
     node.network.connections.send(1, b"+OK\r\n")
     greedy.sendall(b"x" * 600_000)
     stage.until(lambda: len(received(node, 1)) > 1_200_000)
-    assert gone(node) == [], "what was answered counts no more"
+    assert gone(node) == [], "requests with a reply no longer count"
     greedy.sendall(b"x" * 400_000)
     stage.until(lambda: bool(gone(node)))
     assert gone(node) == [1]
     assert [event["reason"] for event in node.audit.events("client.closed")] == ["unanswered"]
 
 
-def test_who_has_read_much_is_told_of(stage: Stage) -> None:
-    """The session waits for that before it works on."""
+def test_gateway_is_notified_when_a_large_output_has_drained(stage: Stage) -> None:
+    """The session waits for this before it handles further requests."""
     node = stage.alone()
     reader = client(stage, node)
     stage.until(lambda: len(connected(node)) == 1)
@@ -128,7 +128,7 @@ def test_who_has_read_much_is_told_of(stage: Stage) -> None:
         assert told() == count
 
 
-def test_a_large_answer_reaches_a_slow_reader_whole_and_in_order(stage: Stage) -> None:
+def test_large_reply_reaches_a_slow_reader_whole_and_in_order(stage: Stage) -> None:
     node = stage.alone()
     slow = client(stage, node)
     stage.until(lambda: connected(node))
@@ -142,7 +142,7 @@ def test_a_large_answer_reaches_a_slow_reader_whole_and_in_order(stage: Stage) -
     assert read == answer + b"+OK\r\n"
 
 
-def test_who_is_closed_reads_his_last_answer_though_he_had_said_more(stage: Stage) -> None:
+def test_closed_client_gets_its_last_reply_despite_unread_input(stage: Stage) -> None:
     node = stage.alone()
     stream = client(stage, node)
     stage.until(lambda: connected(node))
@@ -160,7 +160,7 @@ def test_who_is_closed_reads_his_last_answer_though_he_had_said_more(stage: Stag
     stage.until(lambda: gone(node) == [2])
 
 
-def test_who_is_held_notices_that_he_is_not_read(stage: Stage) -> None:
+def test_paused_client_is_not_read_until_resumed(stage: Stage) -> None:
     node = stage.alone()
     stream = client(stage, node, b"a")
     stage.until(lambda: connected(node))
@@ -173,7 +173,7 @@ def test_who_is_held_notices_that_he_is_not_read(stage: Stage) -> None:
     stage.until(lambda: received(node, 1) == b"ab")
 
 
-def test_a_thousand_clients_come_and_go(stage: Stage) -> None:
+def test_a_thousand_clients_connect_and_disconnect(stage: Stage) -> None:
     node = stage.alone()
     for count in range(100, 1100, 100):
         streams = [client(stage, node) for _ in range(100)]
@@ -189,7 +189,7 @@ def has_seen(node: Node, which: Callable[[Node], list[int]], count: int) -> bool
     return len(which(node)) == count
 
 
-def test_one_client_too_many_is_told_so_and_other_nodes_are_let_in(stage: Stage) -> None:
+def test_client_limit_rejects_a_client_but_admits_peers(stage: Stage) -> None:
     node = stage.alone(ClientLimits(clients_max=2))
     for _ in range(2):
         client(stage, node)
@@ -199,7 +199,7 @@ def test_one_client_too_many_is_told_so_and_other_nodes_are_let_in(stage: Stage)
     founder = BootstrapRequest(disk="d", address="db2:7001", cluster=("db2:7001",))
     answer = read_all_meanwhile(stage, client(stage, node, encode_hello(founder)))
     assert b'"type":"founded"' in answer
-    assert read_all_meanwhile(stage, silent[0]) == b"", "who has never said anything makes room"
+    assert read_all_meanwhile(stage, silent[0]) == b"", "a connection that has sent nothing is evicted"
     assert connected(node) == [1, 2]
 
 
@@ -210,7 +210,7 @@ def read_all_meanwhile(stage: Stage, stream: socket.socket) -> bytes:
     return read.result()
 
 
-def test_who_is_idle_for_too_long_is_closed(stage: Stage) -> None:
+def test_idle_client_is_closed_after_the_timeout(stage: Stage) -> None:
     node = stage.alone(ClientLimits(idle_s=60))
     stream = client(stage, node)
     stage.until(lambda: connected(node))
@@ -221,7 +221,7 @@ def test_who_is_idle_for_too_long_is_closed(stage: Stage) -> None:
     stage.until(lambda: gone(node) == [1])
 
 
-def test_who_does_not_take_his_leave_is_let_go(stage: Stage) -> None:
+def test_closed_client_is_dropped_after_the_linger_time(stage: Stage) -> None:
     node = stage.alone()
     stream = client(stage, node)
     stage.until(lambda: connected(node))
@@ -232,7 +232,7 @@ def test_who_does_not_take_his_leave_is_let_go(stage: Stage) -> None:
         stream.sendall(b"still here" * 10_000_000)
 
 
-def test_a_node_without_room_for_one_more_file_goes_on_and_lets_them_in_later(stage: Stage) -> None:
+def test_node_out_of_file_descriptors_accepts_clients_later(stage: Stage) -> None:
     node = stage.alone()
     first = client(stage, node)
     stage.until(lambda: connected(node))

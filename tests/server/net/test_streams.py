@@ -1,4 +1,4 @@
-"""Bytes are cut into frames wherever the network has cut them."""
+"""Frames are reassembled wherever the network has split the bytes."""
 
 import pytest
 
@@ -11,25 +11,25 @@ STREAM = b"".join(map(frame, PAYLOADS))
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 4, 5, 7, 400, len(STREAM)])
-def test_frames_come_out_whole_however_they_were_cut(size: int) -> None:
+def test_frames_are_reassembled_from_chunks_of_any_size(size: int) -> None:
     frames = FrameReader(1000)
     pieces = [STREAM[begin : begin + size] for begin in range(0, len(STREAM), size)]
     assert [payload for piece in pieces for payload in frames.receive(piece)] == PAYLOADS
 
 
-def test_frames_come_out_whole_when_cut_once_at_any_byte() -> None:
+def test_frames_are_reassembled_when_split_at_any_byte() -> None:
     for at in range(len(STREAM) + 1):
         frames = FrameReader(1000)
         assert [*frames.receive(STREAM[:at]), *frames.receive(STREAM[at:])] == PAYLOADS
 
 
-def test_a_length_above_the_limit_is_refused_before_anything_else_comes() -> None:
+def test_oversized_frame_is_rejected_at_its_length_prefix() -> None:
     assert FrameReader(400).receive(frame(b"x" * 400)) == [b"x" * 400]
     with pytest.raises(FrameError, match="a frame of 401 bytes exceeds the limit of 400"):
         FrameReader(400).receive((401).to_bytes(4, "big"))
 
 
-def test_a_first_frame_may_come_a_byte_at_a_time() -> None:
+def test_hello_may_arrive_one_byte_at_a_time() -> None:
     said = BootstrapRequest(disk="d", address="db1:7001", cluster=("db1:7001",))
     first = HelloReader()
     *before, last = [first.receive(bytes([byte])) for byte in encode_hello(said)]
@@ -46,7 +46,7 @@ def test_a_first_frame_may_come_a_byte_at_a_time() -> None:
         (MAGIC + b"\x7f\0\0\0", "a frame of 2130706432 bytes exceeds the limit"),
     ],
 )
-def test_who_speaks_another_language_is_told_apart(said: bytes, wrong: str) -> None:
+def test_hello_reader_rejects_another_protocol(said: bytes, wrong: str) -> None:
     with pytest.raises(ClusterError, match=wrong):
         HelloReader().receive(said)
 
@@ -54,11 +54,11 @@ def test_who_speaks_another_language_is_told_apart(said: bytes, wrong: str) -> N
 @pytest.mark.parametrize(
     "payload", [b"", b"{}", b"\xff", b'{"type":"song"}', b'{"type":"link","lane":"slow"}', b"[" * 9999]
 )
-def test_a_first_frame_that_says_nothing_known_is_refused(payload: bytes) -> None:
+def test_malformed_hello_is_rejected(payload: bytes) -> None:
     with pytest.raises(ClusterError, match="malformed handshake: "):
         decode_hello(payload)
 
 
-def test_what_later_versions_say_beyond_this_one_is_ignored() -> None:
+def test_unknown_hello_fields_of_later_versions_are_ignored() -> None:
     later = b'{"type":"founder","protocol":[1,7],"disk":"d","address":"a:1","cluster":["a:1"],"mood":{"good":true}}'
     assert decode_hello(later) == BootstrapRequest(protocol=(1, 7), disk="d", address="a:1", cluster=("a:1",))

@@ -1,4 +1,4 @@
-"""With TLS, nodes show each other certificates of one authority, and clients need none."""
+"""With TLS, nodes present certificates of one CA to each other, and clients need none."""
 
 import socket
 import ssl
@@ -18,7 +18,7 @@ from server.net.errors import ClusterError
 from server.net.hello import TLS_FIRST_BYTE, LinkRequest, PeerInfo, Refusal, exchange_hello
 from server.net.tls import Tls, tls_from
 from server.peers import outbound
-from tests.server.bootstrap.founders import Founders
+from tests.server.bootstrap.initial_members import InitialMembers
 from tests.server.certificates import DAY, Authority
 from tests.server.stage import Node, Stage, address_of, identity, listening, names
 
@@ -54,9 +54,7 @@ def pair(stage: Stage, one: Tls | None, two: Tls | None) -> tuple[Node, Node]:
     return first, second
 
 
-def test_nodes_with_certificates_of_one_authority_are_linked(
-    stage: Stage, authority: Authority, tmp_path: Path
-) -> None:
+def test_nodes_with_certificates_of_one_ca_connect(stage: Stage, authority: Authority, tmp_path: Path) -> None:
     one, two = pair(stage, *(tls_from(authority.directory(tmp_path / name)) for name in ("a", "b")))
     stage.until(lambda: len(one.audit.events("link.up") + two.audit.events("link.up")) == 4)
     one.network.send(SMALL)
@@ -64,9 +62,7 @@ def test_nodes_with_certificates_of_one_authority_are_linked(
     assert len(two.payloads()) == 1
 
 
-def test_a_node_of_another_authority_is_refused_on_both_sides(
-    stage: Stage, authority: Authority, tmp_path: Path
-) -> None:
+def test_node_with_another_ca_is_refused_on_both_sides(stage: Stage, authority: Authority, tmp_path: Path) -> None:
     other = Authority("other")
     one, two = pair(stage, tls_from(authority.directory(tmp_path / "a")), tls_from(other.directory(tmp_path / "b")))
     wrong = "its certificate was not issued by the CA in authority.pem"
@@ -91,7 +87,7 @@ def test_a_node_of_another_authority_is_refused_on_both_sides(
         ),
     ],
 )
-def test_a_certificate_at_the_wrong_time_is_refused_on_both_sides(
+def test_certificate_outside_its_validity_is_refused_on_both_sides(
     stage: Stage,
     authority: Authority,
     tmp_path: Path,
@@ -109,7 +105,7 @@ def test_a_certificate_at_the_wrong_time_is_refused_on_both_sides(
     assert one.audit.events("link.up") == two.audit.events("link.up") == []
 
 
-def test_nodes_with_and_without_tls_say_what_is_wrong(stage: Stage, authority: Authority, tmp_path: Path) -> None:
+def test_tls_and_plaintext_nodes_both_log_the_mismatch(stage: Stage, authority: Authority, tmp_path: Path) -> None:
     safe, in_clear = pair(stage, tls_from(authority.directory(tmp_path / "a")), None)
     stage.until(lambda: len(safe.said) >= 2 and len(in_clear.said) >= 2)
     assert any(": the peer does not use TLS, but this node requires it" in said for said in safe.said)
@@ -126,7 +122,7 @@ def safe(stage: Stage, authority: Authority, tmp_path: Path) -> Node:
 
 
 def client(stage: Stage, node: Node, authority: Path) -> ssl.SSLSocket:
-    """Who trusts the authority, and shows nothing."""
+    """Connect a client that trusts the CA and has no certificate."""
     context = ssl.create_default_context(cafile=authority / "authority.pem")
     context.check_hostname = False
     stream = socket.create_connection(node.bound.getsockname(), timeout=30)
@@ -151,7 +147,7 @@ def test_a_client_needs_no_certificate(stage: Stage, safe: Node, tmp_path: Path)
     assert read.result() == answer + b"+PONG\r\n"
 
 
-def test_a_node_that_shows_no_certificate_is_refused(stage: Stage, safe: Node, tmp_path: Path) -> None:
+def test_peer_without_a_certificate_is_refused(stage: Stage, safe: Node, tmp_path: Path) -> None:
     me = PeerInfo(cluster="c1", node=B, disk="disk of 0002", process="p", address="db2:7001")
     stream = client(stage, safe, tmp_path / "a")
     with ThreadPoolExecutor(1) as thread:
@@ -160,21 +156,21 @@ def test_a_node_that_shows_no_certificate_is_refused(stage: Stage, safe: Node, t
     assert reply.result() == Refusal(reason="nodes must present a certificate, but the peer presented none")
 
 
-def test_a_client_that_speaks_in_clear_is_told_so(stage: Stage, safe: Node) -> None:
+def test_plaintext_client_of_a_tls_node_gets_an_error_reply(stage: Stage, safe: Node) -> None:
     with socket.create_connection(safe.bound.getsockname()) as stream:
         stream.sendall(b"PING\r\n")
         stage.until(lambda: safe.said)
         assert stream.recv(100) == b"-ERR this node speaks TLS only\r\n"
 
 
-def test_a_cluster_is_founded_over_tls(authority: Authority, tmp_path: Path) -> None:
-    with Founders(tmp_path, 2, tls_from(authority.directory(tmp_path / "tls"))) as two:
+def test_cluster_bootstraps_over_tls(authority: Authority, tmp_path: Path) -> None:
+    with InitialMembers(tmp_path, 2, tls_from(authority.directory(tmp_path / "tls"))) as two:
         one, other = two.results(two.start(0), two.start(1))
         assert one.cluster == other.cluster
 
 
-def test_who_has_no_certificate_of_theirs_cannot_read_what_nodes_say(authority: Authority, tmp_path: Path) -> None:
-    """A certificate that only looks right was signed by another authority of the same name."""
+def test_certificate_of_another_ca_with_the_same_name_is_refused(authority: Authority, tmp_path: Path) -> None:
+    """The certificate looks right, but another CA of the same name signed it."""
     directory = authority.directory(tmp_path / "a")
     (directory / "authority.pem").write_bytes((Authority().directory(tmp_path / "b") / "authority.pem").read_bytes())
     with pytest.raises(ClusterError, match=r"node\.pem: this certificate "):
@@ -188,7 +184,7 @@ def test_who_has_no_certificate_of_theirs_cannot_read_what_nodes_say(authority: 
         (-DAY, 2 * DAY, "this certificate is not valid yet"),
     ],
 )
-def test_a_certificate_at_the_wrong_time_is_refused_at_the_start(
+def test_certificate_outside_its_validity_is_refused_at_startup(
     authority: Authority, tmp_path: Path, since: timedelta, until: timedelta, sentence: str
 ) -> None:
     with pytest.raises(ClusterError, match=sentence):
@@ -204,7 +200,7 @@ def test_a_certificate_at_the_wrong_time_is_refused_at_the_start(
         ("node.pem", "node.key", "has no valid certificate in node.pem, or no valid key in node.key."),
     ],
 )
-def test_a_file_that_is_of_no_use_is_named(
+def test_missing_or_mismatched_tls_file_is_named_in_the_error(
     authority: Authority, tmp_path: Path, file: str, other: str | None, sentence: str
 ) -> None:
     directory, foreign = authority.directory(tmp_path / "a"), authority.directory(tmp_path / "b")
@@ -216,7 +212,7 @@ def test_a_file_that_is_of_no_use_is_named(
 
 
 @pytest.mark.parametrize("how", ["close_notify", "tcp"])
-def test_replies_are_sent_after_a_half_close(how: str, stage: Stage, safe: Node, tmp_path: Path) -> None:
+def test_tls_replies_are_sent_after_a_half_close(how: str, stage: Stage, safe: Node, tmp_path: Path) -> None:
     stream = client(stage, safe, tmp_path / "a")
     stream.sendall(b"PING\r\n")
     if how == "tcp":

@@ -49,7 +49,7 @@ def test_a_kubernetes_secret_with_a_chain_is_accepted(chained) -> None:
         ("utf-16", "is UTF-16 text"),
     ],
 )
-def test_other_forms_are_refused_with_their_cause(chained, form, cause) -> None:
+def test_unsupported_certificate_files_are_refused_with_the_cause(chained, form, cause) -> None:
     folder, root, middle, node = chained
     loaded = [x509.load_pem_x509_certificate(node)]
     forms = {

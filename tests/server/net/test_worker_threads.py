@@ -5,7 +5,7 @@ import socket
 from server.net.worker_threads import WorkerThreads
 
 
-def test_an_unexpected_error_is_logged_and_closes_the_connection(caplog) -> None:
+def test_worker_thread_error_is_logged_and_closes_the_connection(caplog) -> None:
     ours, theirs = socket.socketpair()
     workers = WorkerThreads("backup", lambda _stream, _asked: 1 / 0)
     workers._handle(ours, None)

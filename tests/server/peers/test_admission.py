@@ -1,4 +1,4 @@
-"""Who does not belong here is refused, and both sides can say why."""
+"""A peer that is not a member is refused, and both sides log the reason."""
 
 import socket
 from collections.abc import Iterator
@@ -42,7 +42,7 @@ def node(stage: Stage) -> Node:
 
 
 def greet(stage: Stage, node: Node, greeting: Hello) -> HelloReply:
-    """Dial it, and let it answer meanwhile; the connection stays open until the test ends."""
+    """Dial the node while it runs; the connection stays open until the test ends."""
     stream = stage.enter_context(socket.create_connection(node.bound.getsockname()))
     with ThreadPoolExecutor(1) as thread:
         reply = thread.submit(exchange_hello, stream, greeting)
@@ -50,7 +50,7 @@ def greet(stage: Stage, node: Node, greeting: Hello) -> HelloReply:
     return reply.result()
 
 
-def test_who_belongs_here_is_welcome(stage: Stage, node: Node) -> None:
+def test_member_of_the_cluster_is_admitted(stage: Stage, node: Node) -> None:
     reply = greet(stage, node, LinkRequest(sender=OTHER, to=A, lane="urgent"))
     assert isinstance(reply, Welcome)
     assert (reply.sender.node, reply.sender.cluster, reply.sender.address) == (A, "c1", str(address_of(node.bound)))
@@ -78,7 +78,7 @@ def test_who_belongs_here_is_welcome(stage: Stage, node: Node) -> None:
         ({"address": "nowhere"}, "'nowhere' is not a valid address"),
     ],
 )
-def test_who_does_not_is_refused_and_both_sides_know_why(
+def test_non_member_is_refused_and_both_sides_get_the_reason(
     stage: Stage, node: Node, change: dict[str, object], sentence: str
 ) -> None:
     reply = greet(stage, node, LinkRequest(sender=msgspec.structs.replace(OTHER, **change), to=A, lane="urgent"))
@@ -88,12 +88,10 @@ def test_who_does_not_is_refused_and_both_sides_know_why(
     assert [said for said in node.said if sentence in said] == node.said != []
 
 
-def test_a_directory_that_was_removed_cannot_join_again_also_after_a_restart(
-    stage: Stage, node: Node, tmp_path: Path
-) -> None:
-    """Its process may not have heard yet that it had been admitted, and still ask for that."""
+def test_removed_node_cannot_rejoin_even_after_a_restart(stage: Stage, node: Node, tmp_path: Path) -> None:
+    """Its process may not yet know that it was admitted, and still be asking to join."""
     joiner = JoinRequest(disk="disk of 0002", address="db2:7001")
-    assert greet(stage, node, joiner) == Refusal(reason="db2:7001 cannot join here"), "nobody can, in this test"
+    assert greet(stage, node, joiner) == Refusal(reason="db2:7001 cannot join here"), "no node can join in this test"
     alone = Configuration(members=(Member(node=A, disk="disk of 0001", address=str(address_of(node.bound))),), next=3)
     node.network.configure(alone)
     refusal = Refusal(reason="node 0002 was removed; to join again, start with a new data directory")
@@ -115,17 +113,17 @@ def test_a_directory_that_was_removed_cannot_join_again_also_after_a_restart(
         ({"disk": "d" * 33}, "malformed handshake"),
     ],
 )
-def test_nobody_joins_whom_the_log_could_not_name(
+def test_join_with_an_invalid_address_or_disk_id_is_refused(
     stage: Stage, node: Node, change: dict[str, str], sentence: str
 ) -> None:
-    """All members would stop at that entry, now and whenever they were started again."""
+    """All members would stop at that log entry, now and after every restart."""
     joiner = msgspec.structs.replace(JoinRequest(disk="new", address="db9:7001"), **change)
     reply = greet(stage, node, joiner)
     assert isinstance(reply, Refusal)
     assert sentence in reply.reason
 
 
-def test_a_link_on_which_too_much_is_announced_is_closed(stage: Stage, node: Node) -> None:
+def test_peer_connection_announcing_an_oversized_frame_is_closed(stage: Stage, node: Node) -> None:
     stream = stage.enter_context(socket.create_connection(node.bound.getsockname()))
     with ThreadPoolExecutor(1) as thread:
         stage.until(thread.submit(exchange_hello, stream, LinkRequest(sender=OTHER, to=A, lane="urgent")).done)
@@ -136,13 +134,13 @@ def test_a_link_on_which_too_much_is_announced_is_closed(stage: Stage, node: Nod
     assert node.said == ["Refused a connection from 0002: a frame of 4294967295 bytes exceeds the limit of 67108864."]
 
 
-def test_a_refusal_is_told_once_however_often_somebody_comes(stage: Stage, node: Node) -> None:
+def test_repeated_refusal_of_a_peer_is_logged_once(stage: Stage, node: Node) -> None:
     stranger = LinkRequest(sender=msgspec.structs.replace(OTHER, cluster="c2"), to=A, lane="urgent")
     assert greet(stage, node, stranger) == greet(stage, node, stranger)
     assert len(node.said) == len(node.audit.events("link.refused")) == 1
 
 
-def test_two_processes_with_the_same_directory_are_not_let_in_together(stage: Stage, node: Node) -> None:
+def test_second_process_with_a_copied_data_directory_is_refused(stage: Stage, node: Node) -> None:
     assert isinstance(greet(stage, node, LinkRequest(sender=OTHER, to=A, lane="urgent")), Welcome)
     copy = msgspec.structs.replace(OTHER, process="q", address="db9:7001")
     reply = greet(stage, node, LinkRequest(sender=copy, to=A, lane="urgent"))
@@ -151,10 +149,10 @@ def test_two_processes_with_the_same_directory_are_not_let_in_together(stage: St
     assert isinstance(greet(stage, node, LinkRequest(sender=OTHER, to=A, lane="bulk")), Welcome)
 
 
-def test_a_node_whose_machine_was_switched_off_is_soon_let_in_again(
+def test_restarted_peer_is_admitted_once_its_old_connections_time_out(
     stage: Stage, node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Its old connections are still open, and nobody speaks there any more."""
+    """After a power loss its old connections are still open, but idle."""
     at = [100.0]
     monkeypatch.setattr(listener, "now", lambda: at[0])
     greet(stage, node, LinkRequest(sender=OTHER, to=A, lane="urgent"))
@@ -165,7 +163,7 @@ def test_a_node_whose_machine_was_switched_off_is_soon_let_in_again(
     assert isinstance(greet(stage, node, again), Welcome)
 
 
-def test_nodes_of_two_clusters_both_say_what_is_wrong(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_nodes_of_different_clusters_both_log_the_mismatch(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(outbound, "OUTAGE_LOG_DELAY_S", 0)
     bounds = listening(), listening()
     members = {A: address_of(bounds[0]), B: address_of(bounds[1])}
@@ -179,7 +177,7 @@ def test_nodes_of_two_clusters_both_say_what_is_wrong(stage: Stage, monkeypatch:
     assert f": {wrong}" in two.said[0]
 
 
-def test_who_does_not_know_the_data_is_refused_even_if_it_was_welcome_before(stage: Stage, node: Node) -> None:
+def test_peer_with_too_old_a_data_version_is_refused_even_if_admitted_before(stage: Stage, node: Node) -> None:
     older = LinkRequest(sender=msgspec.structs.replace(OTHER, features=(MEMBERS,), knows=9), to=A, lane="urgent")
     assert isinstance(greet(stage, node, older), Welcome)
     known = node.network.registry.identity.last_configuration

@@ -1,4 +1,4 @@
-"""Clocks that differ are logged once, a late report is no difference, and the store gets cluster time."""
+"""Clock skew is logged once, a delayed report is not skew, and the store gets cluster time."""
 
 import pytest
 
@@ -11,8 +11,8 @@ from tests.server.stage import names
 A, B = names(2)
 
 
-class Heard:
-    """The clocks as a node sees them that hears others after some milliseconds."""
+class SkewSampler:
+    """A clock skew detector whose samples arrive with given delays."""
 
     def __init__(self) -> None:
         self.said: list[str] = []
@@ -27,29 +27,29 @@ class Heard:
 
 
 @pytest.mark.parametrize(("ahead_ms", "how"), [(3000, "3.0 s ahead of"), (-1500, "1.5 s behind")])
-def test_a_clock_that_differs_by_more_than_a_second_is_told_of_once(ahead_ms, how) -> None:
-    heard = Heard()
+def test_clock_skew_over_a_second_is_logged_once(ahead_ms, how) -> None:
+    sampler = SkewSampler()
     for _ in range(3):
-        heard.hear(A, 999)
-        heard.hear(B, ahead_ms, delays_ms=(0, 700))
-    assert heard.said == [f"The clock of node 0002 is {how} this node's; synchronize the machines' clocks."]
-    assert len(heard.audit.events("clock.differs")) == 1
-    assert heard.clocks.ahead_ms == {B: ahead_ms}
-    heard.hear(B, 0)
-    assert heard.clocks.ahead_ms == {}
+        sampler.hear(A, 999)
+        sampler.hear(B, ahead_ms, delays_ms=(0, 700))
+    assert sampler.said == [f"The clock of node 0002 is {how} this node's; synchronize the machines' clocks."]
+    assert len(sampler.audit.events("clock.differs")) == 1
+    assert sampler.clocks.ahead_ms == {B: ahead_ms}
+    sampler.hear(B, 0)
+    assert sampler.clocks.ahead_ms == {}
 
 
-def test_a_node_that_was_stopped_for_a_while_has_no_other_clock() -> None:
-    heard = Heard()
-    heard.hear(A, 0, delays_ms=(5000, 4000, 3000, 1))
-    assert (heard.said, heard.clocks.ahead_ms) == ([], {})
+def test_delayed_samples_of_a_paused_node_are_not_clock_skew() -> None:
+    sampler = SkewSampler()
+    sampler.hear(A, 0, delays_ms=(5000, 4000, 3000, 1))
+    assert (sampler.said, sampler.clocks.ahead_ms) == ([], {})
 
 
-def test_releases_that_do_not_say_the_time_are_not_judged() -> None:
-    heard = Heard()
+def test_peers_that_send_no_time_are_not_checked_for_skew() -> None:
+    sampler = SkewSampler()
     for _ in range(SAMPLES):
-        heard.clocks.sample(A, 0, heard.now)
-    assert heard.said == []
+        sampler.clocks.sample(A, 0, sampler.now)
+    assert sampler.said == []
 
 
 def test_the_operator_is_told_when_cluster_time_is_uncertain_agreed_and_stepped(monkeypatch) -> None:

@@ -6,7 +6,7 @@ from server.net.hello import SUBSCRIBER_COUNTS
 from server.peers.features import FeatureTracker
 
 
-def test_counts_are_off_until_each_old_member_is_upgraded_or_removed() -> None:
+def test_subscriber_counts_are_off_until_old_members_are_upgraded_or_removed() -> None:
     tracker, told = FeatureTracker(), []
     tracker.tell_gateway = lambda message: told.append(message.count_subscribers)
     tracker.met(SimpleNamespace(node="0003", features=(SUBSCRIBER_COUNTS,)))

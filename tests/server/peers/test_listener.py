@@ -1,4 +1,4 @@
-"""Sending can make news, too, as when a client turns out to be gone: nobody waits for the network behind that."""
+"""The listener's poll loop: pending events, such as a disconnect found while sending, and backpressure."""
 
 import select
 import socket
@@ -11,7 +11,7 @@ from server.net.clients import ClientLimits
 from server.peers.listener import Listener
 
 
-def test_what_is_there_already_is_not_waited_for():
+def test_poll_returns_at_once_when_events_are_pending():
     unused = {name: Mock() for name in ("handler", "on_linked", "audit", "log")}
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,
@@ -27,7 +27,7 @@ def test_what_is_there_already_is_not_waited_for():
     assert not wake.called
 
 
-def test_clients_are_left_alone_while_the_gateway_is_busy():
+def test_clients_are_not_read_while_the_gateway_is_busy():
     unused = {name: Mock() for name in ("handler", "on_linked", "audit", "log")}
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,

@@ -1,4 +1,4 @@
-"""What happens to the links between nodes when one of them is gone, slow, moved, or large."""
+"""Outbound peer connections when a peer is down, slow or moved, or a message is large."""
 
 import socket
 import time
@@ -53,7 +53,7 @@ def test_a_large_message_delays_no_small_one(stage: Stage) -> None:
     assert [decode(payload, framing) for payload in two.payloads()] == [SMALL, large]
 
 
-def test_what_is_larger_than_a_frame_may_be_is_not_sent(stage: Stage) -> None:
+def test_message_over_the_frame_limit_is_not_sent(stage: Stage) -> None:
     one, two = stage.cluster(2, framing=Framing(frame_bytes_max=1000))
     one.network.send(append(1000))
     one.network.send(SMALL)
@@ -62,7 +62,7 @@ def test_what_is_larger_than_a_frame_may_be_is_not_sent(stage: Stage) -> None:
     assert len(one.audit.events("datagram.unsent")) == 1
 
 
-def test_a_node_that_comes_back_is_linked_again_and_its_absence_is_told_once(
+def test_returning_peer_is_reconnected_and_its_outage_logged_once(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(outbound, "OUTAGE_LOG_DELAY_S", 0.2)
@@ -79,7 +79,7 @@ def test_a_node_that_comes_back_is_linked_again_and_its_absence_is_told_once(
     stage.until(lambda: len(one.audit.events("link.up")) == 4)
     one.network.send(SMALL)
     stage.until(again.payloads)
-    assert dials <= 4, "each of two connections tells at most that it was closed, and that nobody listens"
+    assert dials <= 4, "each of two connections reports at most one close and one refusal"
     assert one.said[-1] == "Connected to node 0002."
 
 
@@ -98,11 +98,11 @@ def test_nodes_find_each_other_when_all_of_their_addresses_have_changed(stage: S
     stage.until(nodes[1].payloads)
     assert nodes[2].payloads() == []
     there = {name: address_of(bound) for name, bound in bounds.items()}
-    assert nodes[0].kept[-1].members == {**there, A: nowhere}, "its own address is not the network's to change"
+    assert nodes[0].kept[-1].members == {**there, A: nowhere}, "the network must not change the node's own address"
 
 
 class Wire:
-    """One end of a link, and what connects it."""
+    """An outbound link, and the sockets that it connects to."""
 
     def __init__(self) -> None:
         self.audit = AuditProbe()
@@ -121,7 +121,7 @@ class Wire:
         stage.until(lambda: self.audit.events(event))
 
 
-def test_a_full_queue_loses_the_newest_and_says_so_once(stage: Stage) -> None:
+def test_full_send_queue_drops_the_newest_message_and_logs_once(stage: Stage) -> None:
     wire = Wire()
     wire.link.start()
     stage.callback(wire.link.close)
@@ -146,7 +146,7 @@ def test_a_full_queue_loses_the_newest_and_says_so_once(stage: Stage) -> None:
     end.close()
 
 
-def test_who_takes_nothing_any_more_is_dialled_anew(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_peer_that_stops_reading_is_redialed(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(outbound, "IDLE_TIMEOUT_S", 0.1)
     monkeypatch.setattr(outbound, "KEEPALIVE_INTERVAL_S", 0.05)
     wire = Wire()
@@ -161,8 +161,8 @@ def test_who_takes_nothing_any_more_is_dialled_anew(stage: Stage, monkeypatch: p
         end.close()
 
 
-def test_where_one_connection_was_lost_the_other_one_is_made_anew_too(stage: Stage) -> None:
-    """All was lost on both; but on one for large messages, nobody would notice for seconds."""
+def test_loss_of_one_lane_also_reconnects_the_other(stage: Stage) -> None:
+    """Both connections were lost, but on the bulk lane that would go unnoticed for seconds."""
     one, _ = stage.cluster(2)
     stage.until(lambda: len(one.audit.events("link.up")) == 2)
     one.network._links["urgent"][B].reconnect_if_older(time.monotonic())
@@ -171,7 +171,7 @@ def test_where_one_connection_was_lost_the_other_one_is_made_anew_too(stage: Sta
     assert lost == ["urgent", "bulk"]
 
 
-def test_a_connection_that_was_made_since_is_kept(stage: Stage) -> None:
+def test_reconnect_keeps_a_connection_newer_than_the_failure(stage: Stage) -> None:
     before = time.monotonic()
     one, _ = stage.cluster(2)
     stage.until(lambda: len(one.audit.events("link.up")) == 2)
@@ -181,9 +181,7 @@ def test_a_connection_that_was_made_since_is_kept(stage: Stage) -> None:
     assert one.audit.events("link.down") == []
 
 
-def test_who_is_linked_hears_a_sign_of_life_though_there_is_nothing_to_say(
-    stage: Stage, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_idle_link_sends_keepalives(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(outbound, "KEEPALIVE_INTERVAL_S", 0.01)
     wire = Wire()
     wire.link.start()
@@ -193,7 +191,7 @@ def test_who_is_linked_hears_a_sign_of_life_though_there_is_nothing_to_say(
         assert end.recv(4) == end.recv(4) == frame(b"")
 
 
-def test_messages_are_lost_while_nobody_is_linked_and_not_kept_for_later(stage: Stage) -> None:
+def test_messages_sent_while_disconnected_are_dropped(stage: Stage) -> None:
     wire = Wire()
     wire.link.send(frame(b"early"))
     wire.link.start()
@@ -208,7 +206,7 @@ def test_messages_are_lost_while_nobody_is_linked_and_not_kept_for_later(stage: 
     wire.ends[1].close()
 
 
-def test_people_hear_nothing_of_a_node_that_is_soon_back(stage: Stage) -> None:
+def test_brief_peer_outage_is_not_logged(stage: Stage) -> None:
     wire = Wire()
     wire.link.start()
     stage.callback(wire.link.close)

@@ -54,8 +54,10 @@ def test_large_messages_of_any_bytes_arrive_in_order(stage: Stage) -> None:
     assert heard(two) == sent
 
 
-def test_who_sends_a_large_message_does_not_write_it(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-    """That is the core's thread, or the log store's, and others wait for it."""
+def test_large_message_is_encoded_on_the_link_thread_not_the_senders(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The sender is the core thread or the log store's, and others wait for it."""
     writers = []
     framed = transport.framed
 
@@ -71,7 +73,7 @@ def test_who_sends_a_large_message_does_not_write_it(stage: Stage, monkeypatch: 
     assert writers == [threading.current_thread().name, f"link {B} bulk"]
 
 
-def test_what_finds_no_room_is_lost(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_large_messages_beyond_the_queue_limit_are_dropped(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(transport, "QUEUE_BYTES_MAX", {"urgent": 1000, "bulk": 1_000_000})
     one, two = stage.cluster(2)
     for number in range(1, 50):
@@ -81,8 +83,8 @@ def test_what_finds_no_room_is_lost(stage: Stage, monkeypatch: pytest.MonkeyPatc
     assert len(two.payloads()) < 49
 
 
-def test_a_node_that_knows_of_no_attachments_is_sent_json(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It is of an earlier version, and is restarted last."""
+def test_peer_without_the_attachments_feature_is_sent_json(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It runs an earlier release, and is upgraded last."""
     one, two = stage.cluster(2)
     monkeypatch.setattr(one.network._dialer, "understands", lambda _, feature: feature != ATTACHMENTS)
     one.network.send(append(100_000))

@@ -30,7 +30,7 @@ def pre_vote(dst: NodeId, term: int = 1) -> PreVote:
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "::1"])
-def test_a_message_to_everybody_reaches_all_others(stage: Stage, host: str) -> None:
+def test_broadcast_reaches_all_other_nodes(stage: Stage, host: str) -> None:
     one, two, three = stage.cluster(3, host=host)
     one.network.send(pre_vote(NOBODY))
     stage.until(lambda: two.payloads() and three.payloads())
@@ -41,7 +41,7 @@ def test_a_message_to_everybody_reaches_all_others(stage: Stage, host: str) -> N
 
 
 @pytest.mark.parametrize("best", [poller.poller, poller.SelectorPoller])
-def test_a_client_speaks_on_the_same_port(
+def test_clients_use_the_same_port_as_peers(
     stage: Stage, monkeypatch: pytest.MonkeyPatch, best: Callable[[], poller.Poller]
 ) -> None:
     for module in (listener, clients):
@@ -66,7 +66,7 @@ def test_a_client_speaks_on_the_same_port(
     assert node.events()[3] == Disconnected(connection=1, half_closed=True)
 
 
-def test_a_node_is_found_where_a_third_one_is_linked_to_it(stage: Stage) -> None:
+def test_peer_address_is_learned_from_a_third_node(stage: Stage) -> None:
     gone = listening()
     nowhere = address_of(gone)
     gone.close()
@@ -79,10 +79,10 @@ def test_a_node_is_found_where_a_third_one_is_linked_to_it(stage: Stage) -> None
     for node in nodes:
         node.network.start()
     stage.until(lambda: nodes[0].kept and all(nodes[0].network.linked().values()))
-    assert nodes[0].kept[-1].members == members, "and it is looked for there when this one starts again"
+    assert nodes[0].kept[-1].members == members, "the address is stored for the next start"
 
 
-def test_what_finds_no_way_to_a_node_goes_by_another_one(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_message_to_an_unreachable_peer_is_relayed(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(InboundConnections, "linked", {})  # nobody says where the others are
     gone = listening()
     nowhere = address_of(gone)

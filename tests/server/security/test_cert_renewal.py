@@ -1,4 +1,4 @@
-"""New certificates are shown while a node runs, whoever makes them."""
+"""A running node presents new certificates, self-managed or external."""
 
 import os
 import socket
@@ -37,7 +37,7 @@ def visit(stage: Stage, cluster: Secured) -> ssl.SSLSocket:
     return stage.enter_context(meanwhile(stage, dial))
 
 
-def test_who_comes_sees_the_new_certificate_and_who_was_there_stays(stage: Stage, tmp_path: Path) -> None:
+def test_new_clients_see_a_renewed_certificate_and_old_ones_stay_connected(stage: Stage, tmp_path: Path) -> None:
     cluster = Secured(stage, tmp_path, 2)
     made, said = cluster.credentials[A], []
     moved = Address(host="db9", port=7001)
@@ -53,7 +53,7 @@ def test_who_comes_sees_the_new_certificate_and_who_was_there_stays(stage: Stage
     stage.until(cluster.nodes[A].events)
 
 
-def test_nodes_go_on_dialling_one_another_with_new_certificates(stage: Stage, tmp_path: Path) -> None:
+def test_peers_connect_with_renewed_certificates(stage: Stage, tmp_path: Path) -> None:
     cluster = Secured(stage, tmp_path, 2)
     for name, made in cluster.credentials.items():
         made.renew(Address(host="db9", port=7001))
@@ -69,7 +69,7 @@ def files(tmp_path: Path) -> Path:
     return Authority().directory(tmp_path / "tls")
 
 
-def test_files_of_ones_own_authority_are_reload_when_they_were_replaced(files: Path, tmp_path: Path) -> None:
+def test_replaced_external_certificate_files_are_reloaded(files: Path, tmp_path: Path) -> None:
     said: list[str] = []
     tls = tls_from(files)
     reloader, accepting = CertificateReloader(files, tls, said.append), tls.accepting
@@ -78,7 +78,7 @@ def test_files_of_ones_own_authority_are_reload_when_they_were_replaced(files: P
     assert said == []
     (files / "node.key").write_bytes((other / "node.key").read_bytes())
     reloader.check()
-    assert said == [], "whoever replaces them has perhaps not finished"
+    assert said == [], "the replacement may not be complete yet"
     reloader.check()
     reloader.check()
     wrong = f"{files / 'node.key'} does not match {files / 'node.pem'}."
@@ -87,12 +87,12 @@ def test_files_of_ones_own_authority_are_reload_when_they_were_replaced(files: P
         (files / name).write_bytes((other / name).read_bytes())
     reloader.check()
     assert said[1:] == [f"Reloaded {files / 'node.pem'}: new connections use the new certificate."]
-    assert tls.accepting is accepting, "whoever has it shows what is new all the same"
+    assert tls.accepting is accepting, "the existing context presents the new certificate"
     assert shown(tls) == ssl.PEM_cert_to_DER_cert((other / "node.pem").read_text("ascii"))
 
 
 def shown(tls: Tls) -> bytes | None:
-    """The certificate that those see who come."""
+    """Return the certificate that a new client sees."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     up, down = ssl.MemoryBIO(), ssl.MemoryBIO()

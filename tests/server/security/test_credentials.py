@@ -1,4 +1,4 @@
-"""The certificates that a cluster makes itself: who has which key, whom clients trust, and when a new one is due."""
+"""Self-managed certificates: keys, client trust and renewal."""
 
 import ssl
 import stat
@@ -19,7 +19,7 @@ HERE = Address(host="db1", port=7001)
 
 
 class Calendar(datetime):
-    """The date, moved by as much as a test likes."""
+    """A date that the test can shift."""
 
     later = timedelta()
 
@@ -39,19 +39,19 @@ def shown(made: Credentials) -> bytes:
     return ssl.PEM_cert_to_DER_cert((made.folder / CERTIFICATE).read_text("ascii"))
 
 
-def test_a_directory_is_named_after_its_key_and_its_certificate_says_so(tmp_path: Path) -> None:
+def test_disk_id_derives_from_the_node_key_and_is_in_its_certificate(tmp_path: Path) -> None:
     made = credentials(tmp_path / "tls")
     assert owner_of(shown(made)) == made.disk == disk_of((made.folder / "node.key").read_bytes())
     assert verify_proof(made.proof) == made.disk
 
 
 @pytest.mark.parametrize("certificate", [b"", b"0\x80", b"0\x03\x02\x01\x01", b"no certificate"])
-def test_a_certificate_that_cannot_be_read_ends_no_node(certificate: bytes) -> None:
+def test_unparsable_peer_certificate_raises_cluster_error(certificate: bytes) -> None:
     with pytest.raises(ClusterError, match=r"^cannot parse the peer's certificate$"):
         owner_of(certificate)
 
 
-def test_nobody_can_show_a_key_that_he_does_not_have() -> None:
+def test_forged_proof_of_key_possession_is_rejected() -> None:
     mine, other = proof_of(new_key()).splitlines(), proof_of(new_key()).splitlines()
     for forged in ("", "no request", "\n".join([*mine[:-2], *other[-2:]])):
         with pytest.raises(ClusterError, match=r"^invalid proof of key possession$"):
@@ -59,7 +59,7 @@ def test_nobody_can_show_a_key_that_he_does_not_have() -> None:
 
 
 @pytest.mark.parametrize("host", ["db1", "localhost", "127.0.0.1", "::1", "db1.example", "10.0.0.1"])
-def test_clients_trust_a_node_under_each_of_its_names_as_strictly_as_python_can(tmp_path: Path, host: str) -> None:
+def test_certificate_passes_strict_verification_for_each_node_name(tmp_path: Path, host: str) -> None:
     made = Credentials(tmp_path / "tls", LASTS, ("db1.example", "10.0.0.1"))
     made.ensure_key()
     made.create_secrets(None)
@@ -91,7 +91,7 @@ def test_a_certificate_is_renewed_when_a_third_of_its_time_is_left(
     assert owner_of(shown(made)) == made.disk
 
 
-def test_a_node_that_was_away_for_years_signs_itself_a_certificate_when_it_starts(
+def test_expired_certificate_is_renewed_at_startup(
     tmp_path: Path, calendar: type[Calendar], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(calendar, "later", timedelta(days=-3 * 365))
@@ -110,14 +110,14 @@ def test_a_node_that_moves_gets_a_certificate_for_its_new_address(tmp_path: Path
     assert b"db9" in shown(made)
 
 
-def test_secrets_can_be_read_by_their_owner_alone(tmp_path: Path) -> None:
+def test_secret_files_are_readable_only_by_their_owner(tmp_path: Path) -> None:
     made = credentials(tmp_path / "tls")
     modes = {path.name: stat.S_IMODE(path.stat().st_mode) & 0o077 for path in made.folder.iterdir()}
     assert {name for name, others in modes.items() if not others} == {"authority.key", "node.key", "password"}
     assert len(modes) == 5
 
 
-def test_who_was_removed_keeps_nothing_that_others_have_and_can_still_be_started(tmp_path: Path) -> None:
+def test_removed_node_discards_cluster_secrets_and_can_still_start(tmp_path: Path) -> None:
     made = credentials(tmp_path / "tls")
     made.discard_secrets()
     assert made.password != b"open sesame"
@@ -128,15 +128,15 @@ def test_who_was_removed_keeps_nothing_that_others_have_and_can_still_be_started
 
 
 @pytest.mark.parametrize("content", [b"", b"\n"])
-def test_an_empty_file_lets_nobody_in(tmp_path: Path, content: bytes) -> None:
-    """Whoever replaces it may find the disk full."""
+def test_empty_password_file_is_an_error(tmp_path: Path, content: bytes) -> None:
+    """A full disk can leave the file empty when it is replaced."""
     made = credentials(tmp_path / "tls")
     (made.folder / "password").write_bytes(content)
     with pytest.raises(ClusterError, match=r"password is empty; it must contain the password\.$"):
         _ = made.password
 
 
-def test_files_of_two_authorities_are_noticed(tmp_path: Path) -> None:
+def test_ca_key_that_does_not_match_the_ca_certificate_is_reported(tmp_path: Path) -> None:
     made = credentials(tmp_path / "tls")
     (made.folder / "authority.pem").write_bytes(new_authority(new_key()))
     with pytest.raises(
@@ -153,7 +153,7 @@ def test_files_of_two_authorities_are_noticed(tmp_path: Path) -> None:
         ("authority.pem", "authority.pem: it contains no certificate."),
     ],
 )
-def test_a_file_that_is_damaged_is_named(tmp_path: Path, name: str, sentence: str) -> None:
+def test_damaged_credential_file_is_named_in_the_error(tmp_path: Path, name: str, sentence: str) -> None:
     made = credentials(tmp_path / "tls")
     (made.folder / name).write_text("-----BEGIN PRIVATE KEY-----\nno\n-----END PRIVATE KEY-----\n")
     with pytest.raises(ClusterError) as refused:
@@ -161,7 +161,7 @@ def test_a_file_that_is_damaged_is_named(tmp_path: Path, name: str, sentence: st
     assert str(refused.value) == f"Cannot use {made.folder}/{sentence}"
 
 
-def test_an_authority_takes_the_place_of_another_while_clients_trust_both(tmp_path: Path) -> None:
+def test_ca_can_be_rotated_while_clients_trust_both(tmp_path: Path) -> None:
     made = credentials(tmp_path / "tls")
     old = (made.folder / "authority.pem").read_bytes()
     key = new_key()

@@ -1,4 +1,4 @@
-"""An invitation is good once, for an hour, and only at the process that has made it."""
+"""An invitation is valid once, for an hour, and only at the process that issued it."""
 
 from dataclasses import replace
 
@@ -30,23 +30,23 @@ def made(clock: Clock) -> IssuedInvitations:
 
 
 @pytest.mark.parametrize("text", ["{}", "typed-raft start data --invitation {}\n", "Run this:\n... {} \r\n"])
-def test_an_invitation_is_read_from_all_that_was_printed(text: str) -> None:
+def test_invitation_is_parsed_from_the_whole_printed_text(text: str) -> None:
     assert Invitation.parse(text.format(INVITATION)) == INVITATION
 
 
-def test_the_fingerprint_of_the_authority_can_be_read_in_it() -> None:
+def test_invitation_shows_the_ca_fingerprint() -> None:
     assert f"db1:7001/{'0a' * 32}/" in str(INVITATION)
 
 
 @pytest.mark.parametrize(
     "text", ["", " ", "db1:7001", str(INVITATION)[:-1], f"{INVITATION}x", str(INVITATION).replace("0a", "0A", 1)]
 )
-def test_what_is_not_whole_is_no_invitation(text: str) -> None:
+def test_incomplete_invitation_is_rejected(text: str) -> None:
     with pytest.raises(ClusterError, match=r"^Invalid invitation: pass the whole line that `typed-raft invite`"):
         Invitation.parse(text)
 
 
-def test_an_invitation_is_good_for_one_directory_which_may_ask_again(made: IssuedInvitations, clock: Clock) -> None:
+def test_invitation_is_valid_for_one_directory_which_may_retry(made: IssuedInvitations, clock: Clock) -> None:
     secret = made.make()
     made.use(secret, "one")
     made.use(secret, "one")
@@ -65,13 +65,13 @@ def test_an_invitation_expires_after_an_hour(made: IssuedInvitations, clock: Clo
         made.use(late, "two")
 
 
-def test_no_invitation_outlives_the_process_that_has_made_it(made: IssuedInvitations) -> None:
+def test_invitation_is_invalid_after_the_issuer_restarts(made: IssuedInvitations) -> None:
     with pytest.raises(ClusterError, match="unknown invitation: this node has restarted since, or did not issue it"):
         IssuedInvitations().use(made.make(), "one")
 
 
 @pytest.mark.parametrize(("host", "lines"), [("db1", 1), ("127.0.0.1", 2)])
-def test_who_invites_to_where_no_other_machine_comes_is_told_so(host, lines, monkeypatch, capsys) -> None:
+def test_invite_warns_about_a_loopback_address(host, lines, monkeypatch, capsys) -> None:
     invitation = str(replace(INVITATION, address=Address(host=host, port=7001)))
     monkeypatch.setattr("typed_raft.cli.invite.raft_command", lambda *_: {"invitation": invitation})
     assert main([f"{host}:7001"]) == 0
@@ -81,7 +81,7 @@ def test_who_invites_to_where_no_other_machine_comes_is_told_so(host, lines, mon
     assert ("127.0.0.1:7001 is reachable only from this machine. To let others join" in said.err) == (lines == 2)
 
 
-def test_when_too_many_are_made_the_oldest_is_forgotten(made: IssuedInvitations) -> None:
+def test_oldest_invitation_is_dropped_at_the_limit(made: IssuedInvitations) -> None:
     oldest, *others = (made.make() for _ in range(REMEMBERED_MAX + 1))
     with pytest.raises(ClusterError, match="unknown invitation"):
         made.use(oldest, "one")

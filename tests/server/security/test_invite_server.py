@@ -1,4 +1,4 @@
-"""Who was invited becomes a member, and has what members have; who was not hears why, and so does the other side."""
+"""An invited node becomes a member and gets the cluster's secrets; a refusal is explained on both sides."""
 
 import errno
 import json
@@ -47,8 +47,8 @@ def stage() -> Iterator[Stage]:
         yield stage
 
 
-class Seen(InviteServer):
-    """Keeps what newcomers have said."""
+class RequestRecorder(InviteServer):
+    """Records the requests of joining nodes."""
 
     heard: list[InvitedJoinRequest]
 
@@ -58,7 +58,7 @@ class Seen(InviteServer):
 
 
 class Host:
-    """The members, of which each invites; `answers` are what the first one's Consensus says to joiners, one by one."""
+    """Members that issue invitations; `answers` are the replies of the first one's Consensus to join requests."""
 
     def __init__(self, stage: Stage, path: Path) -> None:
         self.stage = stage
@@ -72,7 +72,7 @@ class Host:
     def _hosting(self, name: str) -> InviteServer:
         node, tls = self.cluster.nodes[name], self.cluster.tls[name]
         address, made = self.cluster.members[name], self.cluster.credentials[name]
-        found = Seen(address, made, tls, self.join, lambda: node.network.registry.identity)
+        found = RequestRecorder(address, made, tls, self.join, lambda: node.network.registry.identity)
         found.heard = self.heard
         node.network.set_request_handlers(lambda *_: None, invite_handler(found, node.network.refused))
         return found
@@ -94,7 +94,7 @@ class Host:
         return made
 
     def enters(self, invitation: Invitation, made: Credentials | None = None) -> tuple[Identity, list[str]]:
-        """Who it is then, and what it has told people meanwhile."""
+        """Join, and return the new identity and the log lines."""
         made, said = made or self.newcomer(), []
         entrant = JoiningNode(disk=made.disk, address=NEW, listener=self.cluster.bounds[A], tls=None, log=said.append)
         return meanwhile(
@@ -102,7 +102,7 @@ class Host:
         ), said
 
     def refuses(self, invitation: Invitation, name: str = A) -> str:
-        """Why; both sides say the same."""
+        """Return the reason of the refusal, which both sides must agree on."""
         with pytest.raises(ClusterError) as refused:
             self.enters(invitation, self.newcomer("refused"))
         node = self.cluster.nodes[name]
@@ -118,7 +118,7 @@ def host(stage: Stage, tmp_path: Path) -> Host:
     return Host(stage, tmp_path)
 
 
-def test_who_was_invited_becomes_a_member_with_all_that_members_have(host: Host) -> None:
+def test_invited_node_becomes_a_member_and_gets_the_cluster_secrets(host: Host) -> None:
     host.answers.insert(0, lambda _: RetryLater(reason="a majority is to store it"))
     made = host.newcomer()
     who, said = host.enters(host.invites(), made)
@@ -130,8 +130,8 @@ def test_who_was_invited_becomes_a_member_with_all_that_members_have(host: Host)
     assert [each.disk for each in host.asked] == [made.disk] * 2
 
 
-def test_a_member_that_does_not_lead_asks_the_leader_for_whom_it_has_invited(host: Host, stage: Stage) -> None:
-    """The leader takes a member's word, and nobody else's."""
+def test_follower_forwards_an_invited_join_to_the_leader(host: Host, stage: Stage) -> None:
+    """The leader accepts such a request only from a member."""
     leader = host.cluster.members[B]
     host.answers = [lambda _: RetryLater(reason="elsewhere", leader=str(leader))]
     host.cluster.nodes[B].network.admission._join = host.takes_in
@@ -141,7 +141,7 @@ def test_a_member_that_does_not_lead_asks_the_leader_for_whom_it_has_invited(hos
     assert host.refuses(host.invites()) == f"{leader} refused the connection: 0009 is no member."
 
 
-def test_who_asks_again_after_a_crash_gets_all_again_and_nobody_else_does(host: Host) -> None:
+def test_invitation_can_be_reused_after_a_crash_only_by_the_same_node(host: Host) -> None:
     invitation, made = host.invites(), host.newcomer()
     host.enters(invitation, made)
     host.enters(invitation, made)
@@ -153,13 +153,13 @@ def test_an_invitation_that_has_expired_is_refused(host: Host, monkeypatch: pyte
     assert host.refuses(host.invites()).startswith("the invitation has expired; each is valid for")
 
 
-def test_who_asks_another_member_hears_which_one_it_has_to_be(host: Host) -> None:
+def test_invitation_used_at_another_member_names_its_issuer(host: Host) -> None:
     elsewhere = replace(host.invites(B), address=host.cluster.members[A])
     expected = f"the invitation was issued by node 0002: only {host.cluster.members[B]} accepts it."
     assert host.refuses(elsewhere) == expected
 
 
-def test_an_invitation_of_another_cluster_is_refused_and_its_secret_is_not_said(host: Host) -> None:
+def test_invitation_of_another_cluster_is_refused_without_sending_its_secret(host: Host) -> None:
     foreign = replace(host.invites(), host="0" * 32)
     assert host.refuses(foreign).startswith("the invitation was not issued by a member of the cluster of ")
     assert [each.secret for each in host.heard] == [""]
@@ -168,7 +168,7 @@ def test_an_invitation_of_another_cluster_is_refused_and_its_secret_is_not_said(
 @pytest.mark.parametrize(
     ("ahead_s", "differs"), [(-7200, "2 hours behind"), (32_000_000, "370 days ahead of"), (601, "10 minutes ahead of")]
 )
-def test_a_machine_whose_clock_is_wrong_is_refused(
+def test_invited_node_with_clock_skew_is_refused(
     host: Host, monkeypatch: pytest.MonkeyPatch, ahead_s: float, differs: str
 ) -> None:
     monkeypatch.setattr(invite_server, "time", SimpleNamespace(time=lambda: time.time() - ahead_s))
@@ -176,7 +176,9 @@ def test_a_machine_whose_clock_is_wrong_is_refused(
     assert host.refuses(host.invites()) == f"the clock of {NEW} is {differs} that of {there}; synchronize both clocks."
 
 
-def test_what_strangers_say_steers_no_terminal(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_control_characters_from_a_joining_node_are_escaped_in_the_log(
+    host: Host, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(invite_server, "time", SimpleNamespace(time=lambda: 0))
     made, node = host.newcomer(), host.cluster.nodes[A]
     invited = JoinByInvitation(invitation=host.invites(), credentials=made)
@@ -190,14 +192,14 @@ def test_what_strangers_say_steers_no_terminal(host: Host, monkeypatch: pytest.M
 
 
 @pytest.mark.parametrize("change", [{"unix_s": 10**400}, {"unix_s": -1}, {"address": "a" * 301}, {"proof": 1}])
-def test_what_no_newcomer_would_say_is_refused(host: Host, change: dict[str, object]) -> None:
+def test_malformed_invited_join_request_is_rejected(host: Host, change: dict[str, object]) -> None:
     right = InvitedJoinRequest(host="", secret="", proof="", unix_s=0, address=str(NEW))
     wrong = json.dumps({"type": "newcomer", **msgspec.to_builtins(right), **change}).encode()
     with pytest.raises(ClusterError, match="malformed handshake"):
         decode_hello(wrong)
 
 
-def test_who_was_removed_ends_also_where_the_disk_is_full(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_removed_node_deletes_the_ca_key_even_on_a_full_disk(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     def is_full(*_: object) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
@@ -206,12 +208,12 @@ def test_who_was_removed_ends_also_where_the_disk_is_full(host: Host, monkeypatc
     assert not (host.cluster.credentials[A].folder / "authority.key").exists()
 
 
-def test_an_authority_that_is_not_the_one_of_the_invitation_is_not_taken(host: Host) -> None:
+def test_ca_that_does_not_match_the_invitation_is_rejected(host: Host) -> None:
     with pytest.raises(ClusterError, match="sent a CA certificate that does not match the invitation"):
         host.enters(replace(host.invites(), authority="0" * 64))
 
 
-def test_a_cluster_with_files_of_another_authority_invites_nobody(host: Host) -> None:
+def test_cluster_with_an_external_ca_issues_no_invitations(host: Host) -> None:
     node = host.cluster.nodes[A]
     node.network.set_request_handlers(lambda *_: None, invite_handler(NoInviteService(), node.network.refused))
     assert host.refuses(host.invites()) == f"{NEW} has an invitation from another cluster; this one issues none."

@@ -1,4 +1,4 @@
-"""Where a cluster makes its certificates itself, a member is known by its key, which no certificate can replace."""
+"""With self-managed certificates a member is identified by its key, not by a valid certificate alone."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -33,8 +33,8 @@ def sender(node: NodeId, disk: str) -> PeerInfo:
     return PeerInfo(cluster="c1", node=node, disk=disk, process="p", address="db9:7001", features=("members",))
 
 
-class Stranger:
-    """Somebody who has the authority's key, and so a certificate that is in order, for a key that is no member's."""
+class UnknownPeer:
+    """A peer with the CA key, and so a valid certificate, for a key that belongs to no member."""
 
     def __init__(self, stage: Stage, cluster: Secured, path: Path) -> None:
         made = credentials(path / "stranger", cluster.credentials[A])
@@ -44,7 +44,7 @@ class Stranger:
         self.disk = made.disk
 
     def says(self, greeting: LinkRequest | BootstrapRequest | JoinRequest) -> object:
-        """The answer; whoever answers at first that he asks others is asked again."""
+        """Return the reply, retrying while the node checks with other members."""
         while True:
             reply = self._asked(greeting)
             if "is asking the other members whether" not in str(reply):
@@ -62,7 +62,7 @@ class Stranger:
         return reply
 
 
-def test_members_are_linked(stage: Stage, tmp_path: Path) -> None:
+def test_members_with_known_keys_connect(stage: Stage, tmp_path: Path) -> None:
     one, two = Secured(stage, tmp_path, 2).nodes.values()
     one.network.start()
     two.network.start()
@@ -70,10 +70,10 @@ def test_members_are_linked(stage: Stage, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("node", [B, NodeId("0009")])
-def test_who_has_the_authoritys_key_is_no_member_by_that(stage: Stage, tmp_path: Path, node: NodeId) -> None:
-    """Neither under a member's name, nor as one who is newer than all that is known here."""
+def test_valid_certificate_with_an_unknown_key_is_refused_as_a_peer(stage: Stage, tmp_path: Path, node: NodeId) -> None:
+    """It passes neither as a known member nor as one that joined more recently."""
     cluster = Secured(stage, tmp_path, 2)
-    stranger = Stranger(stage, cluster, tmp_path)
+    stranger = UnknownPeer(stage, cluster, tmp_path)
     disks = {stranger.disk, cluster.credentials[B].disk}
     said = [stranger.says(LinkRequest(sender=sender(node, disk), to=A, lane="urgent")) for disk in disks]
     assert all(isinstance(each, str) and " refused the connection: " in each for each in said)
@@ -84,26 +84,26 @@ def test_who_has_the_authoritys_key_is_no_member_by_that(stage: Stage, tmp_path:
 @pytest.mark.parametrize(
     "greeting", [BootstrapRequest(disk="d", address="db9:7001", cluster=()), JoinRequest(disk="d", address="db9:7001")]
 )
-def test_he_learns_nothing_and_cannot_join(
+def test_peer_with_an_unknown_key_cannot_query_or_join_the_cluster(
     stage: Stage, tmp_path: Path, greeting: BootstrapRequest | JoinRequest
 ) -> None:
     cluster = Secured(stage, tmp_path, 2)
     invite = f"typed-raft invite {cluster.members[A]}"
     wrong = f"db9:7001 presented a key that belongs to no member; `{invite}` prints the command to join"
-    assert str(Stranger(stage, cluster, tmp_path).says(greeting)).endswith(wrong)
+    assert str(UnknownPeer(stage, cluster, tmp_path).says(greeting)).endswith(wrong)
     (said,) = cluster.nodes[A].said
     assert wrong in said
 
 
-def test_a_node_that_is_alone_knows_that_nobody_else_is_a_member(stage: Stage, tmp_path: Path) -> None:
+def test_single_node_refuses_a_join_with_an_unknown_key(stage: Stage, tmp_path: Path) -> None:
     cluster = Secured(stage, tmp_path, 1)
     joiner = JoinRequest(disk="d", address="db9:7001")
-    assert "presented a key that belongs to no member" in str(Stranger(stage, cluster, tmp_path).says(joiner))
+    assert "presented a key that belongs to no member" in str(UnknownPeer(stage, cluster, tmp_path).says(joiner))
 
 
-def test_a_node_speaks_with_nobody_who_only_has_the_address_of_a_member(stage: Stage, tmp_path: Path) -> None:
+def test_node_refuses_a_server_with_an_unknown_key_at_a_members_address(stage: Stage, tmp_path: Path) -> None:
     cluster = Secured(stage, tmp_path, 2)
-    Stranger(stage, cluster, tmp_path)
+    UnknownPeer(stage, cluster, tmp_path)
     for name in ("node.key", "node.pem"):
         (cluster.credentials[B].folder / name).write_bytes((tmp_path / "stranger" / name).read_bytes())
     cluster.tls[B].reload()
@@ -113,7 +113,7 @@ def test_a_node_speaks_with_nobody_who_only_has_the_address_of_a_member(stage: S
     assert one.said[0].endswith(f"{cluster.members[B]}: the server's key does not belong to any known member.")
 
 
-def test_who_was_removed_is_refused_at_once(stage: Stage, tmp_path: Path) -> None:
+def test_removed_peer_is_refused_at_once(stage: Stage, tmp_path: Path) -> None:
     cluster = Secured(stage, tmp_path, 2)
     one, two = cluster.nodes.values()
     one.network.start()
@@ -132,8 +132,8 @@ def test_who_was_removed_is_refused_at_once(stage: Stage, tmp_path: Path) -> Non
     )
 
 
-def test_a_member_of_which_a_node_has_not_heard_is_let_in_on_the_word_of_another(stage: Stage, tmp_path: Path) -> None:
-    """It was away while others joined, and the newest may lead now."""
+def test_unknown_member_is_admitted_when_another_member_confirms_it(stage: Stage, tmp_path: Path) -> None:
+    """The node was down while others joined, and the newest may be the leader now."""
     one, _, three = Secured(stage, tmp_path, 3, known={A: (A, B)}).nodes.values()
     three.network.start()
     stage.until(lambda: len(three.audit.events("link.up")) == 4)

@@ -1,4 +1,4 @@
-"""A backup of a cluster that runs, and new clusters that begin with it."""
+"""Backup of a running cluster, and new clusters restored from it."""
 
 import subprocess
 import sys
@@ -40,7 +40,7 @@ def node(tmp_path_factory):
 
 
 @pytest.mark.processes
-def test_a_backup_has_all_that_was_acknowledged_and_transactions_as_a_whole(node: Node, tmp_path) -> None:
+def test_backup_contains_every_acknowledged_write_and_only_whole_transactions(node: Node, tmp_path) -> None:
     files = ("--tls", node.directory.parent / "tls" / "authority.pem", "--password-file")
     is_over, written = threading.Event(), []
 
@@ -86,7 +86,7 @@ def test_a_backup_has_all_that_was_acknowledged_and_transactions_as_a_whole(node
 
 
 @pytest.mark.processes
-def test_a_new_cluster_of_three_begins_with_it(node: Node, tmp_path) -> None:
+def test_three_node_cluster_starts_from_a_restored_backup(node: Node, tmp_path) -> None:
     with node.endpoint.connect() as client:
         client.set("greeting", "hello")
         old, count = client.info("raft")["cluster"], client.dbsize()
@@ -110,7 +110,7 @@ def test_a_new_cluster_of_three_begins_with_it(node: Node, tmp_path) -> None:
 
 
 @pytest.mark.processes
-def test_a_node_without_tls_gives_one_that_is_whole(tmp_path) -> None:
+def test_backup_of_a_node_without_tls_is_complete(tmp_path) -> None:
     with Nodes(tmp_path, [Endpoint(port=free_ports(1)[0])]) as nodes:
         (node,) = nodes.all
         with node.endpoint.connect() as client:
@@ -120,18 +120,18 @@ def test_a_node_without_tls_gives_one_that_is_whole(tmp_path) -> None:
         assert (code, ": 40 keys, " in said) == (0, True), said
         records = records_in(tmp_path / "backup")
         assert ask(records, "GET", "39") == f"$100000\r\n{'x' * 100_000}\r\n"
-        assert run("backup", node.name, tmp_path / "another")[0] == 0, "it can be asked again"
+        assert run("backup", node.name, tmp_path / "another")[0] == 0, "a second backup succeeds"
 
 
-def test_nodes_that_begin_with_different_things_found_no_cluster() -> None:
-    """Else those that begin with nothing could elect one of them, and what was restored would be gone."""
+def test_nodes_with_different_initial_data_refuse_to_bootstrap() -> None:
+    """Otherwise the empty nodes could elect one of themselves, and the restored data would be lost."""
     me = BootstrapRequest(disk="1", address="a:1", cluster=("a:1", "b:1"), restored="5.1")
     other = BootstrapRequest(disk="2", address="b:1", cluster=("a:1", "b:1"))
     assert "have different initial data; restore the same backup" in str(_objection(me, "b:1", other, {}))
 
 
 @pytest.mark.processes
-def test_users_have_passwords_and_rights_of_their_own(node: Node, tmp_path) -> None:
+def test_cli_commands_enforce_acl_passwords_and_permissions(node: Node, tmp_path) -> None:
     with node.endpoint.connect() as client:
         client.set("greeting", "hello")
         client.acl_setuser(
@@ -145,7 +145,7 @@ def test_users_have_passwords_and_rights_of_their_own(node: Node, tmp_path) -> N
     begun = time.monotonic()
     with pytest.raises(redis.AuthenticationError, match="invalid username-password pair"):
         replace(ann, access={**ann.access, "password": "guess"}).connect()
-    assert time.monotonic() - begun >= 0.5, "who guesses waits"
+    assert time.monotonic() - begun >= 0.5, "a wrong password is delayed"
     (tmp_path / "password").write_text("schlüssel", encoding="utf-8")
     files = ("--tls", node.directory.parent / "tls" / "authority.pem", "--password-file", tmp_path / "password")
     code, said = run("backup", node.name, tmp_path / "backup", "--user", "ann", *files)

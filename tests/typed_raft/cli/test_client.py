@@ -1,4 +1,4 @@
-"""What `typed-raft status` says when a node cannot be asked."""
+"""Errors of the CLI's client when a node cannot be queried."""
 
 import socket
 import ssl
@@ -20,7 +20,7 @@ from typed_raft.cli.members import raft_command
 
 @contextmanager
 def answering(answer: bytes) -> Iterator[Address]:
-    """Somebody who says that to whoever comes first, whatever he wants."""
+    """A server that sends a fixed reply to its first connection."""
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def run() -> None:
@@ -37,7 +37,7 @@ def answering(answer: bytes) -> Iterator[Address]:
         thread.join()
 
 
-def test_who_speaks_in_clear_with_a_node_that_has_tls_is_told_what_to_give() -> None:
+def test_plaintext_client_of_a_tls_node_is_told_to_use_tls() -> None:
     with (
         answering(b"-ERR this node speaks TLS only\r\n") as address,
         closing(NodeClient(address, Access())) as asking,
@@ -46,8 +46,8 @@ def test_who_speaks_in_clear_with_a_node_that_has_tls_is_told_what_to_give() -> 
         asking.ask("INFO")
 
 
-def test_whoever_speaks_another_protocol_is_no_node() -> None:
-    """Such as a node's own figures for Prometheus."""
+def test_server_with_another_protocol_is_reported_as_not_a_node() -> None:
+    """For example, a node's metrics endpoint."""
     with (
         answering(b"HTTP/1.1 400 Bad Request\r\n\r\n") as address,
         closing(NodeClient(address, Access())) as asking,
@@ -56,7 +56,7 @@ def test_whoever_speaks_another_protocol_is_no_node() -> None:
         asking.ask("INFO")
 
 
-def test_a_node_that_waits_for_its_cluster_says_so() -> None:
+def test_loading_reply_is_reported_as_node_not_ready() -> None:
     with (
         answering(LOADING) as address,
         closing(NodeClient(address, Access())) as asking,
@@ -65,14 +65,14 @@ def test_a_node_that_waits_for_its_cluster_says_so() -> None:
         asking.ask("DBSIZE")
 
 
-def test_a_user_who_may_not_change_members_is_told_so() -> None:
+def test_noperm_reply_to_a_membership_change_is_reported_as_permission_denied() -> None:
     refusal = b"-NOPERM this user has no permissions to run the 'raft|remove' command\r\n"
     sentence = r"Permission denied by .*:\d+: user default may not run RAFT REMOVE\.$"
     with answering(refusal) as address, pytest.raises(ClusterError, match=sentence):
         raft_command(address, Access(), "remove", "0002")
 
 
-def test_who_speaks_tls_with_a_node_that_has_none_is_told_so(tmp_path) -> None:
+def test_tls_client_of_a_plaintext_node_is_told_to_omit_tls(tmp_path) -> None:
     access = Access(authority=Authority().directory(tmp_path / "a") / "authority.pem")
     sentence = "does not use TLS: omit --tls"
     with answering(b"-ERR unknown command\r\n") as address, pytest.raises(ClusterError, match=sentence):
@@ -80,7 +80,7 @@ def test_who_speaks_tls_with_a_node_that_has_none_is_told_so(tmp_path) -> None:
 
 
 @pytest.mark.parametrize("dialled", ["db1", "10.0.0.9"])
-def test_a_certificate_of_another_machine_is_told_in_a_sentence(dialled, tmp_path) -> None:
+def test_certificate_host_name_mismatch_is_explained(dialled, tmp_path) -> None:
     files = Authority().directory(tmp_path / "a", names=("db2",))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(files / "node.pem", files / "node.key")
@@ -99,7 +99,7 @@ def test_a_certificate_of_another_machine_is_told_in_a_sentence(dialled, tmp_pat
 
 
 @pytest.mark.parametrize(("name", "sentence"), [("no", "Cannot read .*no: no such"), ("x", "x contains no cert")])
-def test_a_file_that_is_of_no_use_is_named(name, sentence, tmp_path) -> None:
+def test_unusable_ca_file_is_named_in_the_error(name, sentence, tmp_path) -> None:
     (tmp_path / "x").write_text("x")
     with pytest.raises(ClusterError, match=sentence):
         NodeClient(Address(host="127.0.0.1", port=1), Access(authority=tmp_path / name))

@@ -66,7 +66,7 @@ def test_flags_override_variables_which_override_the_file(monkeypatch) -> None:
         TEXT.replace('"db1:7001,db2:7001"', '["db1:7001", "db2:7001"]'),
     ],
 )
-def test_files_are_read_as_editors_save_them(content) -> None:
+def test_config_file_is_read_in_any_encoding_and_line_ending(content) -> None:
     assert read(content) == parser().parse_args([*FILE, *FLAGS])
 
 
@@ -90,14 +90,14 @@ def test_files_are_read_as_editors_save_them(content) -> None:
         ("# \xfc".encode("latin-1"), "save the file as UTF-8"),
     ],
 )
-def test_an_error_names_file_line_and_cause(line, cause) -> None:
+def test_config_error_names_file_line_and_cause(line, cause) -> None:
     with pytest.raises(ClusterError) as raised:
         read(b'log-format = "json"\r\n\r\n' + (line.encode() if isinstance(line, str) else line) + b"\r\n")
     assert str(raised.value).startswith("node.toml:3: ")
     assert cause in str(raised.value)
 
 
-def test_paths_are_relative_to_the_file(tmp_path, monkeypatch) -> None:
+def test_config_paths_are_relative_to_the_config_file(tmp_path, monkeypatch) -> None:
     (tmp_path / "etc").mkdir()
     (tmp_path / "etc" / "node.toml").write_text('directory = "/data"\ntls = "keys"\n')
     monkeypatch.setenv("TYPED_RAFT_CONFIG", "etc/node.toml")

@@ -1,4 +1,4 @@
-"""The demo tells a true story: three real processes, of which the leader is killed and comes back."""
+"""The demo reports what happens to three real processes, whose leader is killed and restarted."""
 
 import re
 import signal
@@ -19,13 +19,13 @@ from typed_raft.cli.status import ClusterStatus, NodeStatus
 
 
 def free_port() -> int:
-    """Where nobody listens now."""
+    """Return an unused port."""
     with socket.create_server(("127.0.0.1", 0)) as held:
         return held.getsockname()[1]
 
 
 @pytest.mark.processes
-def test_the_leader_is_killed_and_nothing_is_lost(capfd) -> None:
+def test_demo_kills_the_leader_and_loses_no_increment(capfd) -> None:
     assert demo.main(["--once"]) == 0
     said = capfd.readouterr().out
     assert "Killed the leader" in said
@@ -39,7 +39,7 @@ ADDRESSES = tuple(Address(host="127.0.0.1", port=port) for port in (1, 2, 3))
 
 
 def status(*applied: int | None) -> ClusterStatus:
-    """A serving cluster whose nodes have applied so much; None stands for a node that does not reply."""
+    """A serving cluster with these applied indexes; None stands for a node that does not reply."""
     nodes = tuple(
         NodeStatus(node=str(at.port), address=str(at), applied_index=index or 0, trouble="" if index else "away")
         for at, index in zip(ADDRESSES, applied, strict=True)
@@ -47,7 +47,7 @@ def status(*applied: int | None) -> ClusterStatus:
     return ClusterStatus(cluster="c", leader="2", serves=True, nodes=nodes)
 
 
-def test_a_node_has_caught_up_only_when_it_replies_and_has_applied_what_the_others_had(tmp_path, monkeypatch) -> None:
+def test_demo_waits_until_the_restarted_node_replies_and_has_caught_up(tmp_path, monkeypatch) -> None:
     seen = [status(None, 40, 40), status(5, 50, 49), status(None, 55, 55), status(49, 60, 60), status(50, 70, 70)]
     monkeypatch.setattr(demo, "status_of", lambda *_: seen.pop(0))
     demo._catch_up(demo.Nodes(tmp_path, ADDRESSES), ADDRESSES[0], ADDRESSES[1])
@@ -55,7 +55,7 @@ def test_a_node_has_caught_up_only_when_it_replies_and_has_applied_what_the_othe
 
 
 @pytest.mark.parametrize(("value", "held"), [("7", True), ("6", False), (None, False)])
-def test_the_verdict_rests_on_a_value_and_not_on_an_error_reply(value, held, tmp_path, monkeypatch) -> None:
+def test_demo_retries_an_error_reply_before_judging_the_counter(value, held, tmp_path, monkeypatch) -> None:
     replies = [hiredis.ReplyError("UNAVAILABLE no leader"), value]
     monkeypatch.setattr(
         demo, "NodeClient", lambda *_: SimpleNamespace(ask=lambda *_: replies.pop(0), close=lambda: None)
@@ -67,7 +67,7 @@ def test_the_verdict_rests_on_a_value_and_not_on_an_error_reply(value, held, tmp
 
 
 @pytest.mark.processes
-def test_a_node_that_fails_ends_the_wait_at_once(tmp_path) -> None:
+def test_demo_stops_waiting_as_soon_as_a_node_exits(tmp_path) -> None:
     nodes = demo.Nodes(tmp_path, ADDRESSES)
     nodes.start(ADDRESSES[0], "--no-such-option")
     with pytest.raises(ClusterError, match="stopped with exit code 2"):
@@ -75,7 +75,7 @@ def test_a_node_that_fails_ends_the_wait_at_once(tmp_path) -> None:
     nodes.stop()
 
 
-def test_a_story_that_is_broken_off_has_not_shown_anything(monkeypatch) -> None:
+def test_interrupted_demo_exits_with_130(monkeypatch) -> None:
     def interrupted(nodes) -> bool:
         raise KeyboardInterrupt
 
@@ -83,7 +83,7 @@ def test_a_story_that_is_broken_off_has_not_shown_anything(monkeypatch) -> None:
     assert demo.main(["--once"]) == 130
 
 
-def test_a_node_is_named_that_still_runs(tmp_path) -> None:
+def test_demo_suggests_a_node_that_is_still_running(tmp_path) -> None:
     """With --grow, the first one was removed."""
     nodes = demo.Nodes(tmp_path, ADDRESSES)
     nodes._processes.update({each: SimpleNamespace(is_running=each == ADDRESSES[1]) for each in ADDRESSES})
@@ -92,7 +92,7 @@ def test_a_node_is_named_that_still_runs(tmp_path) -> None:
 
 @pytest.mark.processes
 @pytest.mark.parametrize("ending", [signal.SIGTERM, signal.SIGHUP])
-def test_whoever_ends_it_ends_its_nodes_too(ending, tmp_path, monkeypatch):
+def test_signal_to_the_demo_also_stops_its_nodes(ending, tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     before = signal.signal(ending, signal.SIG_DFL)  # under `nohup`, it would inherit that SIGHUP is ignored
     demo = subprocess.Popen([sys.executable, "-m", "typed_raft", "demo"], cwd=ROOT, stdout=subprocess.PIPE)

@@ -18,12 +18,12 @@ def _without_a_cluster(tmp_path, monkeypatch) -> None:
 
 
 @pytest.mark.parametrize("source", ["old-host:6379", "127.0.0.1:6379/2", "[::1]:6379"])
-def test_an_address_without_a_scheme_gets_the_url_as_a_hint(source, capfd) -> None:
+def test_import_source_without_a_scheme_gets_a_url_hint(source, capfd) -> None:
     assert import_.main([source, "127.0.0.1:7001"]) == 2
     assert capfd.readouterr().err == f"There is no file {source}; for a running server, use redis://{source}.\n"
 
 
-def test_a_file_may_be_named_like_an_address(capfd) -> None:
+def test_import_accepts_a_file_named_like_an_address(capfd) -> None:
     Path("dump-12:30").touch()
     import_.main(["dump-12:30", "127.0.0.1:7001"])
     assert capfd.readouterr().err == "The source was accepted.\n"

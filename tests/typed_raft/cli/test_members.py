@@ -1,4 +1,4 @@
-"""The procedures of docs/cluster.md with real nodes: growing, replacing, removing, handing over, moving."""
+"""The procedures of docs/cluster.md on real nodes: add, replace, remove, transfer leadership, change address."""
 
 import signal
 
@@ -12,7 +12,7 @@ from typed_raft.cli import members, recover
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory):
-    """Three, of which two have joined; what one test leaves behind, the next one goes on with."""
+    """Three nodes, two of which have joined. Each test continues from the state that the previous one left."""
     with GrowingCluster(tmp_path_factory.mktemp("cluster")) as nodes:
         for number in (2, 3):
             node = nodes.start("--join", nodes.all[0].name)
@@ -29,7 +29,7 @@ def said(capfd, command, *arguments: str) -> tuple[int, str]:
 
 
 @pytest.mark.processes
-def test_another_node_leads_when_it_is_told_to_and_clients_hear_no_error(nodes, capfd) -> None:
+def test_leadership_transfer_causes_no_client_errors(nodes, capfd) -> None:
     first, second, third = nodes.all
     with CheckedClients([first, third], each=2, seed=1) as clients:
         clients.wait_for_replies(50)
@@ -40,7 +40,7 @@ def test_another_node_leads_when_it_is_told_to_and_clients_hear_no_error(nodes, 
 
 
 @pytest.mark.processes
-def test_a_node_that_is_lost_is_replaced_and_ends_when_it_comes_back(nodes) -> None:
+def test_replaced_node_shuts_down_when_it_comes_back(nodes) -> None:
     first, second, _ = nodes.all
     second.kill()
     fourth = nodes.joined("--replace", "0002")
@@ -52,10 +52,12 @@ def test_a_node_that_is_lost_is_replaced_and_ends_when_it_comes_back(nodes) -> N
 
 
 @pytest.mark.processes
-def test_one_is_removed_with_a_sentence_and_its_process_ends(nodes, capfd) -> None:
+def test_remove_reports_the_result_and_the_removed_node_exits(nodes, capfd) -> None:
     first, _, third, _ = nodes.all
     assert said(capfd, members.transfer, first.name, "0003")[0] == 0
-    assert said(capfd, members.remove, third.name, "0003")[0] == 0, "the one that leads was asked, and has gone"
+    assert said(capfd, members.remove, third.name, "0003")[0] == 0, (
+        "the leader received the request, and removed itself"
+    )
     assert third.wait() == 0
     assert "Node 0003 was removed from the cluster and is shutting down." in third.output
     assert said(capfd, members.remove, first.name, "0003") == (0, "Node 0003 was removed from the cluster.\n")
@@ -86,7 +88,7 @@ def test_promote_reports_whether_the_node_was_a_voter_before(standing, text, mon
     assert said(capfd, members.promote, "127.0.0.1:7001", "0002") == (0, text)
 
 
-def test_who_stops_waiting_hears_that_it_may_still_be_done(monkeypatch, capfd) -> None:
+def test_interrupted_remove_warns_that_the_change_may_still_complete(monkeypatch, capfd) -> None:
     def interrupted(*_) -> None:
         raise KeyboardInterrupt
 
@@ -96,7 +98,7 @@ def test_who_stops_waiting_hears_that_it_may_still_be_done(monkeypatch, capfd) -
 
 
 @pytest.mark.processes
-def test_a_learner_with_a_mistyped_address_is_seen_and_taken_back(nodes, capfd, tmp_path) -> None:
+def test_learner_with_a_mistyped_address_is_listed_and_can_be_removed(nodes, capfd, tmp_path) -> None:
     first = nodes.all[0]
     (wrong,) = free_ports(1)
     listens = nodes._places[len(nodes.all)].advertised
@@ -108,7 +110,7 @@ def test_a_learner_with_a_mistyped_address_is_seen_and_taken_back(nodes, capfd, 
 
 
 @pytest.mark.processes
-def test_all_move_at_once_and_find_one_another_by_way_of_one(nodes) -> None:
+def test_cluster_survives_a_change_of_all_addresses_given_one_peer(nodes) -> None:
     first, fourth = nodes.all[0], nodes.all[3]
     with first.endpoint.connect() as client:
         client.set("kept", "here")
@@ -127,12 +129,12 @@ def test_all_move_at_once_and_find_one_another_by_way_of_one(nodes) -> None:
 
 
 @pytest.mark.processes
-def test_when_a_majority_is_lost_one_directory_begins_a_new_cluster(nodes, capfd) -> None:
+def test_recover_starts_a_new_cluster_from_one_directory_after_quorum_loss(nodes, capfd) -> None:
     lost, left = nodes.all[0], nodes.all[3]
     assert said(capfd, recover.main, str(left.directory))[1].endswith(": the node is already running.\n")
     for node in (lost, left):
         node.kill()
-    assert said(capfd, recover.main, str(left.directory))[0] == 1, "it only says what would be lost"
+    assert said(capfd, recover.main, str(left.directory))[0] == 1, "it only reports what would be lost"
     assert said(capfd, recover.main, str(left.directory), "--yes")[0] == 0
     left.start()
     left.wait_until_serving()

@@ -1,4 +1,4 @@
-"""What `typed-raft start` cannot do it says in a sentence, before anything is made."""
+"""`typed-raft start` rejects invalid options with a one-line error, before it creates anything."""
 
 import errno
 import socket
@@ -25,7 +25,7 @@ INVITATION = f"db1:7001/{'0a' * 32}/{'A' * 43}"
 
 
 @pytest.mark.parametrize("amount", ["0", "-5", "1.5", "much", "²", "9" * 30])
-def test_an_amount_of_memory_is_a_whole_number_above_none(amount, tmp_path, capsys) -> None:
+def test_memory_option_must_be_a_positive_integer(amount, tmp_path, capsys) -> None:
     with pytest.raises(SystemExit) as refused:
         main([str(tmp_path / "new"), f"--memory={amount}"])
     assert refused.value.code == 2
@@ -62,7 +62,7 @@ def test_an_amount_of_memory_is_a_whole_number_above_none(amount, tmp_path, caps
         (["--learner"], "--learner and --replace require --join or an invitation."),
     ],
 )
-def test_a_start_that_cannot_be_is_refused_with_the_reason(arguments, sentence, tmp_path, capfd) -> None:
+def test_invalid_start_options_are_refused_with_the_reason(arguments, sentence, tmp_path, capfd) -> None:
     assert main([str(tmp_path / "new"), *arguments]) == 2
     said = capfd.readouterr().err
     assert sentence in said
@@ -70,7 +70,7 @@ def test_a_start_that_cannot_be_is_refused_with_the_reason(arguments, sentence, 
     assert not (tmp_path / "new").exists()
 
 
-def test_the_folder_of_a_nodes_database_becomes_no_cluster_of_its_own(tmp_path) -> None:
+def test_start_refuses_a_subdirectory_of_a_data_directory(tmp_path) -> None:
     inner = IdentityFile(tmp_path / "data").directory / "0001"
     inner.mkdir()
     (inner / DATABASE).touch()
@@ -78,7 +78,7 @@ def test_the_folder_of_a_nodes_database_becomes_no_cluster_of_its_own(tmp_path) 
         plan_of(parser().parse_args([str(inner)]))
 
 
-def test_a_cluster_that_was_begun_without_certificates_of_its_own_stays_so(tmp_path, capfd) -> None:
+def test_cluster_created_without_secure_cannot_be_restarted_with_it(tmp_path, capfd) -> None:
     here = Address(host="127.0.0.1", port=7001)
     papers = IdentityFile(tmp_path / "data")
     papers.save(
@@ -96,15 +96,15 @@ def test_a_cluster_that_was_begun_without_certificates_of_its_own_stays_so(tmp_p
         (["--tls", "x"], "do not use --tls."),
     ],
 )
-def test_keys_that_belong_to_no_cluster_found_none_by_themselves(way, sentence, tmp_path, capfd) -> None:
-    """Who was invited, and ended before he was a member, must not begin another cluster."""
+def test_credentials_without_a_cluster_do_not_bootstrap_a_new_one(way, sentence, tmp_path, capfd) -> None:
+    """An invited node that stopped before it became a member must not bootstrap another cluster."""
     credentials(tmp_path / "data" / CREDENTIALS_DIR)
     assert main([str(tmp_path / "data"), *way]) == 2
     assert capfd.readouterr().err.endswith(f"{sentence}\n")
 
 
 @pytest.mark.parametrize("way", ["--join", "--invitation"])
-def test_whoever_has_lost_a_log_hears_how_its_cluster_takes_another_node_in(way, tmp_path, capfd) -> None:
+def test_node_with_a_lost_log_is_told_how_to_rejoin_with_replace(way, tmp_path, capfd) -> None:
     papers = IdentityFile(tmp_path / "data")
     here = Address(host="127.0.0.1", port=7001)
     papers.save(Identity(cluster="c", node="0001", members={"0001": here}, disks={"0001": papers.disk}))
@@ -126,13 +126,13 @@ def test_the_advice_for_a_damaged_directory_is_to_replace_the_node(tmp_path, mon
 
 
 @pytest.mark.parametrize("time", ["5s", "826d", "1y", "-1d", "soon"])
-def test_a_certificate_lasts_for_a_time_that_clients_accept(time, tmp_path, capsys) -> None:
+def test_certificate_lifetime_out_of_range_is_rejected(time, tmp_path, capsys) -> None:
     with pytest.raises(SystemExit):
         main([str(tmp_path / "new"), f"--certificate-lifetime={time}"])
     assert f"'{time}' must be a duration from 10s to 825d, such as 12h or 30d" in capsys.readouterr().err
 
 
-def test_a_password_is_read_as_editors_save_it(tmp_path) -> None:
+def test_password_file_is_read_in_any_encoding_and_line_ending(tmp_path) -> None:
     file = tmp_path / "password"
     for encoding in ("utf-8", "utf-8-sig", "utf-16"):
         file.write_bytes("schlüssel\r\n".encode(encoding))
@@ -146,14 +146,14 @@ def test_reads_use_leases_only_on_request(arguments, lease_reads, tmp_path) -> N
     assert _options(parsed, plan_of(parsed), None).settings.lease_reads == lease_reads
 
 
-def test_a_file_is_no_directory(tmp_path, capfd) -> None:
+def test_start_refuses_a_file_as_data_directory(tmp_path, capfd) -> None:
     file = tmp_path / "app.py"
     file.touch()
     assert main([str(file)]) == 2
     assert capfd.readouterr().err.endswith(f"Z ERROR   {file} is a file, not a directory.\n")
 
 
-def test_what_was_meant_otherwise_is_told(tmp_path, monkeypatch) -> None:
+def test_start_warns_about_ignored_options_and_variables(tmp_path, monkeypatch) -> None:
     def told(*arguments) -> list[str]:
         return list(option_warnings(plan_of(parser().parse_args([str(tmp_path), *arguments]))))
 
@@ -182,8 +182,8 @@ def test_what_was_meant_otherwise_is_told(tmp_path, monkeypatch) -> None:
     assert told()[0].startswith("Ignoring RAFT_HARTBEAT_MS:")
 
 
-def test_a_directory_of_another_user_is_named(tmp_path, monkeypatch, capfd) -> None:
-    """As when the first start was by root, and the next is by a service. Root itself may read all."""
+def test_unreadable_data_directory_is_reported_as_permission_denied(tmp_path, monkeypatch, capfd) -> None:
+    """For example, root started the node first and a service user starts it next. Root can read everything."""
 
     def denied(path, **_) -> None:
         raise PermissionError(errno.EACCES, "Permission denied", str(path))
@@ -195,7 +195,7 @@ def test_a_directory_of_another_user_is_named(tmp_path, monkeypatch, capfd) -> N
     )
 
 
-def test_a_port_for_figures_that_is_taken_is_told_with_its_option(tmp_path, capfd) -> None:
+def test_metrics_port_in_use_is_reported_with_its_option(tmp_path, capfd) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         assert main([str(tmp_path / "new"), "--metrics", f"127.0.0.1:{port}"]) == 2
@@ -205,7 +205,7 @@ def test_a_port_for_figures_that_is_taken_is_told_with_its_option(tmp_path, capf
     )
 
 
-def test_a_node_that_runs_already_is_named_before_its_own_port_is(tmp_path) -> None:
+def test_locked_data_directory_is_reported_as_already_running(tmp_path) -> None:
     check_stopped(tmp_path / "0001", NodeId("0001"))
     held = Lock(tmp_path, NodeId("0001"))
     with pytest.raises(ClusterError, match=r"is in use by process \d+, replica 0001: the node is already running\.$"):

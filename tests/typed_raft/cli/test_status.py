@@ -1,4 +1,4 @@
-"""What `typed-raft status` makes of what nodes say."""
+"""The output of `typed-raft status` for given node replies."""
 
 import hiredis
 import pytest
@@ -10,7 +10,7 @@ NODES = {"0001": "127.0.0.1:7001", "0002": "127.0.0.1:7002", "0003": "127.0.0.1:
 
 
 class Node:
-    """Stands for the connection to one node; that of a leader who was killed shows only while a read is waited for."""
+    """A fake connection to one node. A killed leader's connection fails only while a read is pending."""
 
     serves = True
     killed: str | None = None
@@ -50,7 +50,7 @@ def said(monkeypatch, capsys):
     return run
 
 
-def test_a_leader_that_was_killed_is_not_named(said) -> None:
+def test_status_does_not_name_a_killed_leader(said) -> None:
     assert said()[1][0] == "cluster c1c1c1c1: leader 0003, available"
     code, lines = said(killed="0003")
     assert (code, lines[0]) == (0, "cluster c1c1c1c1: leader 0001, available")
@@ -58,19 +58,19 @@ def test_a_leader_that_was_killed_is_not_named(said) -> None:
     assert "redis.Sentinel([('127.0.0.1', 7001), ('127.0.0.1', 7002), ('127.0.0.1', 7003)]" in lines[-1]
 
 
-def test_where_nobody_can_lead_the_reason_is_told(said) -> None:
+def test_status_without_a_leader_gives_the_reason(said) -> None:
     how = {"killed": "0003", "serves": False, "more": "missing:cannot reach 0003\r\n"}
     assert said(**how)[1][0] == "cluster c1c1c1c1: no leader, unavailable: cannot reach 0003"
     how["more"] = ""
     assert said(**how) == (1, ["cluster c1c1c1c1: no leader, unavailable", *said(**how)[1][1:]])
 
 
-def test_a_user_who_may_not_know_is_told_so(said) -> None:
+def test_status_reports_a_noperm_reply_to_info(said) -> None:
     code, (sentence,) = said(refuses=True)
     assert (code, sentence[:30]) == (2, "The node rejected INFO: NOPERM")
 
 
-def test_clocks_that_differ_are_told_of(said) -> None:
+def test_status_reports_clock_skew(said) -> None:
     _, lines = said(more="clocks_ahead_ms:0002=3100,0003=-1500\r\n")
     assert lines[-3:-1] == [
         "The clock of node 0002 is 3.1 s ahead of that of the queried node.",

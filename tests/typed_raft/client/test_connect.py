@@ -87,7 +87,7 @@ def stage(request):
         node.server_close()
 
 
-def test_dead_frozen_and_isolated_nodes_are_skipped(stage):
+def test_connect_skips_dead_frozen_and_isolated_nodes(stage):
     scripts = {"ROLE": SILENCE}, {"ROLE": b"*1\r\n+slave\r\n"}, {"AUTH": UNAVAILABLE}, {"INCRBY": ONE}
     with reserved_ports(1) as (dead,):
         store = stage.connect(*scripts, before=[f"127.0.0.1:{dead}"], password="secret", failover_timeout_s=60)
@@ -95,7 +95,7 @@ def test_dead_frozen_and_isolated_nodes_are_skipped(stage):
     assert stage.counts("INCRBY") == [0, 0, 0, 1]
 
 
-def test_without_any_node_nothing_is_sent(stage):
+def test_client_raises_unavailable_and_sends_nothing_if_no_node_serves(stage):
     store = stage.connect({"ROLE": b"*1\r\n+slave\r\n"}, failover_timeout_s=0.2)
     with pytest.raises(UnavailableError, match=r"^UNAVAILABLE no node is available"):
         stage(store.incr("n"))
@@ -184,7 +184,7 @@ def test_the_blocking_time_is_read_from_the_command(command, seconds):
 
 
 @pytest.mark.parametrize("addresses", [[], "db1", "db1:port", "redis://db1:7001", ("db1", 7001), ["db1:70000"]])
-def test_a_wrong_address_is_refused(addresses):
+def test_connect_rejects_an_invalid_address(addresses):
     with pytest.raises(ValueError, match="address"):
         typed_raft.connect(addresses)
 
@@ -200,7 +200,7 @@ def test_options_and_clients_that_would_break_the_guarantees_are_refused():
 
 @pytest.mark.processes
 @pytest.mark.parametrize("use", ["from typed_raft import connect", "import typed_raft.asyncio"])
-def test_a_missing_library_is_explained(use):
+def test_missing_redis_package_is_reported_with_the_install_command(use):
     program = f"import sys; sys.modules['redis'] = None; {use}"
     ended = subprocess.run([sys.executable, "-c", program], cwd=ROOT, text=True, capture_output=True, check=False)
     assert "pip install 'typed-raft[client]'" in ended.stderr.splitlines()[-1]

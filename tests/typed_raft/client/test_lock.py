@@ -46,7 +46,7 @@ def faults(*names):
 
 
 @virtual
-async def test_waiters_are_woken_in_order_and_send_only_renewals_meanwhile(server):
+async def test_lock_waiters_wake_in_order_and_send_only_renewals_meanwhile(server):
     holder, clients = await acquire(VirtualClient(server)), [VirtualClient(server) for _ in range(4)]
     waiters = [await waiting(client) for client in clients]
     await asyncio.sleep(3 * TTL_S)
@@ -63,7 +63,7 @@ async def test_waiters_are_woken_in_order_and_send_only_renewals_meanwhile(serve
 
 @pytest.mark.parametrize("last_reply", [None, "slow reply"])
 @virtual
-async def test_a_holder_that_is_cut_off_learns_of_the_loss_before_its_successor_starts(server, last_reply):
+async def test_partitioned_lock_holder_learns_of_the_loss_before_its_successor_starts(server, last_reply):
     client = VirtualClient(server, functools.partial(next, iter([None, last_reply]), "unavailable"))
     holder, waiter = await acquire(client), await waiting(VirtualClient(server))
     assert not await holder.wait_lost(TTL_S)
@@ -86,7 +86,7 @@ async def test_a_former_holder_cannot_renew_or_release_its_successors_lease(serv
 
 @pytest.mark.parametrize("fault", ["lost", "delayed", "unavailable"])
 @virtual
-async def test_an_acquisition_with_a_failed_request_is_resolved_and_stays_released(server, fault):
+async def test_lock_is_acquired_despite_a_failed_request_and_stays_released(server, fault):
     holder = await acquire(VirtualClient(server, faults(fault)), timeout_s=0.5)
     assert holder.token == 1
     await holder.release()
@@ -96,7 +96,7 @@ async def test_an_acquisition_with_a_failed_request_is_resolved_and_stays_releas
 
 @pytest.mark.parametrize("timeout_s", [0, 4])
 @virtual
-async def test_a_timeout_leaves_nothing_behind(server, timeout_s):
+async def test_lock_timeout_leaves_no_keys_or_queue_entry(server, timeout_s):
     await acquire(VirtualClient(server))
     keys, began = server.run("KEYS", "*"), now()
     with pytest.raises(LockTimeoutError):
@@ -107,7 +107,7 @@ async def test_a_timeout_leaves_nothing_behind(server, timeout_s):
 
 @pytest.mark.parametrize("after_s", [0.005, 0.015, 0.025, 1])
 @virtual
-async def test_a_waiter_that_is_cancelled_twice_leaves_the_queue(server, after_s):
+async def test_lock_waiter_cancelled_twice_leaves_the_queue(server, after_s):
     await acquire(VirtualClient(server))
     waiter = asyncio.create_task(acquire(VirtualClient(server)))
     for pause_s in (after_s, 0.001):

@@ -36,7 +36,7 @@ def cluster(shared):
     return shared
 
 
-def test_an_election_a_watch_and_a_subscriber_outlive_their_node(cluster):
+def test_election_watch_and_subscriber_survive_the_loss_of_their_node(cluster):
     leader, stop = cluster.leader(), threading.Event()
     with typed_raft.connect([leader.address, *cluster.addresses], decode_responses=True, **USER) as store:
         first, second = (typed_raft.Election(store, "app:election", ttl_s=TTL_S) for _ in range(2))
@@ -97,7 +97,7 @@ def test_tasks_share_a_lock_and_a_cancelled_one_leaves_the_queue(cluster):
     asyncio.run(asyncio.wait_for(main(), 120))
 
 
-def test_the_example_of_the_manual_works(cluster, capsys):
+def test_client_example_in_the_manual_runs(cluster, capsys):
     code = re.search(r"```python\n(.*?)```", (DOCS / "python.md").read_text("utf-8"), re.DOTALL)[1]
     code = re.sub(r"connect\(\[.*\]", f"connect({cluster.addresses}, password={cluster.password!r}", code)
     exec(f"{code}    break\nstore.close()", {})

@@ -106,7 +106,7 @@ def new_cluster(monkeypatch):
 
 @pytest.mark.sweep
 @pytest.mark.parametrize(("executes", "replaces"), [(False, False), (True, False), (True, True)])
-def test_the_data_arrives_once_whichever_request_has_an_unknown_outcome(new_cluster, executes, replaces):
+def test_import_writes_data_once_whichever_request_has_an_unknown_outcome(new_cluster, executes, replaces):
     for number in itertools.count(1):
         cluster = new_cluster()
         cluster.fault_at, cluster.executes = number, executes
@@ -150,7 +150,7 @@ def test_an_import_that_is_killed_anywhere_leaves_whole_keys_and_can_run_again(n
         "XACK stream g 1-0",
     ],
 )
-def test_a_key_that_differs_is_overwritten_only_on_request(new_cluster, db, change):
+def test_import_overwrites_a_differing_key_only_on_request(new_cluster, db, change):
     cluster = new_cluster()
     cluster.run(data())
     cluster.connect()
@@ -164,7 +164,7 @@ def test_a_key_that_differs_is_overwritten_only_on_request(new_cluster, db, chan
 
 
 @pytest.mark.parametrize(("db", "name"), [(0, "plain"), (0, "ttl"), (0, "list"), (1, "list")])
-def test_a_key_that_appears_after_the_check_is_not_overwritten(new_cluster, db, name):
+def test_import_does_not_overwrite_a_key_created_after_its_check(new_cluster, db, name):
     cluster = new_cluster()
 
     def write_theirs() -> None:
@@ -199,7 +199,7 @@ def test_unsupported_keys_are_named_before_anything_is_written(new_cluster):
     assert cluster.contents() == normalized(data())
 
 
-def test_data_beyond_the_memory_limit_is_refused(new_cluster):
+def test_import_beyond_the_memory_limit_is_refused(new_cluster):
     cluster = new_cluster()
     cluster.memory = "maxmemory:1000000\nused_memory:999000"
     with pytest.raises(RefusedError, match=r"--memory is 1\.0 MB"):

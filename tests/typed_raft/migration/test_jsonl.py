@@ -23,7 +23,7 @@ def read(data: bytes) -> list[Key | Library]:
 
 @settings(max_examples=sized(200), deadline=None)
 @given(KEYS)
-def test_what_is_written_is_read_back(keys):
+def test_jsonl_round_trip_preserves_keys_and_libraries(keys):
     contents = [Library("#!lua name=a\n"), *keys]
     assert read(b"".join(encode_lines(contents))) == contents
 
@@ -45,7 +45,7 @@ def test_a_large_value_takes_several_lines_and_must_be_complete():
         *(TEXT.replace('"db":1', f'"db":{number}').encode() for number in ("1.0", '"1"')),
     ],
 )
-def test_a_file_is_read_as_editors_save_it(data):
+def test_jsonl_is_read_in_any_encoding_and_line_ending(data):
     assert read(data) == [
         Key(0, "\xc3\xa9", None, Value("string", [("a\xe2\x80\xa8b",)])),
         Key(1, "h", None, Value("hash", [("n", "7")])),
@@ -66,7 +66,7 @@ def test_a_file_is_read_as_editors_save_it(data):
         (b'{"key":"b","type":"stream","value":[{"id":"0-0","fields":["f","v"]}]}', "needs a higher ID"),
     ],
 )
-def test_a_defect_is_reported_with_its_line(line, message):
+def test_invalid_jsonl_is_reported_with_its_line_number(line, message):
     with pytest.raises(InputError, match=f"^file, line 3: .*{message}"):
         read(b'{"key":"a","value":""}\n\n' + line)
 
@@ -74,6 +74,6 @@ def test_a_defect_is_reported_with_its_line(line, message):
 @pytest.mark.parametrize(
     ("data", "message"), [(b"\x1f\x8b", "compressed"), (b"typed-raft backup 1", "restore"), (b"x", "neither")]
 )
-def test_another_kind_of_file_is_named(data, message):
+def test_file_of_another_format_is_identified_in_the_error(data, message):
     with pytest.raises(InputError, match=message):
         read(data)

@@ -110,7 +110,7 @@ def state_of(client: redis.Redis) -> list[object]:
 
 
 @pytest.mark.skipif(VERSION < (7,), reason="an export needs Redis 7")
-def test_redis_has_the_same_digest_after_the_way_there_and_back(node: Node, run, tmp_path) -> None:
+def test_import_and_export_round_trip_keeps_the_redis_digest(node: Node, run, tmp_path) -> None:
     with real_redis(tmp_path / "old", "--list-compress-depth", "1") as (client, _):
         populate(client)
         client.save()
@@ -161,7 +161,7 @@ def test_a_running_server_is_imported_and_its_password_is_never_shown(node: Node
         assert abs(client.pexpiretime("a") - FAR) < 10_000
 
 
-def test_a_restricted_user_is_refused_before_the_first_write(node: Node, run, tmp_path, monkeypatch) -> None:
+def test_import_by_a_restricted_user_is_refused_before_the_first_write(node: Node, run, tmp_path, monkeypatch) -> None:
     lines = [{"key": "app:a", "value": "1"}, {"key": "app:b", "type": "list", "value": list(range(3000))}]
     (tmp_path / "ours").write_text("\n".join(map(json.dumps, lines)))
     (tmp_path / "all").write_text("\n".join(map(json.dumps, [*lines, {"key": "other", "value": "1"}])))

@@ -41,7 +41,7 @@ def cluster(shared):
 
 @pytest.mark.processes
 @pytest.mark.parametrize("end", [LocalNode.kill, LocalNode.stop])
-def test_an_ended_leader_refuses_connections_and_restarts_with_its_data(cluster, end):
+def test_stopped_leader_refuses_connections_and_restarts_with_its_data(cluster, end):
     old = cluster.leader()
     with client(old) as store:
         count = store.incr("n")
@@ -62,7 +62,7 @@ def test_an_ended_leader_refuses_connections_and_restarts_with_its_data(cluster,
     [(LocalNode.pause, LocalNode.resume), (lambda node: node.cut_off(from_clients=True), LocalNode.heal)],
     ids=["pause", "cut_off"],
 )
-def test_a_silenced_leader_is_replaced_and_replies_only_after_the_repair(cluster, fault, repair):
+def test_unreachable_leader_is_replaced_and_replies_only_after_the_repair(cluster, fault, repair):
     old = cluster.leader()
     fault(old)
     with socket.create_connection((old.host, old.port), timeout=30) as waiting:
@@ -120,7 +120,7 @@ with LocalCluster(1, directory=sys.argv[1]) as cluster:
 
 
 @pytest.mark.processes
-def test_a_paused_node_and_the_relay_end_when_their_owner_is_killed_although_it_has_forked(tmp_path):
+def test_local_cluster_processes_exit_when_their_forked_owner_is_killed(tmp_path):
     command = [sys.executable, "-c", OWNER, str(tmp_path)]
     with subprocess.Popen(command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as owner:
         used = [int(port) for port in owner.stdout.readline().split()]
@@ -142,7 +142,7 @@ def test_failing(raft_cluster):
 
 
 @pytest.mark.processes
-def test_the_plugin_is_lazy_and_shows_the_logs_of_a_failed_test(tmp_path):
+def test_pytest_plugin_is_lazy_and_shows_the_logs_of_a_failed_test(tmp_path):
     (tmp_path / "test_failing.py").write_text(FAILING)
     command = [sys.executable, "-m", "pytest", "--strict-markers", "-p", "typed_raft.pytest_plugin", str(tmp_path)]
     variables = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTHONPATH": str(ROOT)}
@@ -155,12 +155,12 @@ def test_the_plugin_is_lazy_and_shows_the_logs_of_a_failed_test(tmp_path):
     ("arguments", "problem"),
     [({"size": 0}, "at least one node"), ({"options": ["--tls=x"]}, "--tls"), ({"options": "--learner"}, "sequence")],
 )
-def test_wrong_arguments_are_refused_at_once(arguments, problem):
+def test_local_cluster_rejects_invalid_arguments(arguments, problem):
     with pytest.raises((ValueError, TypeError), match=problem):
         LocalCluster(**arguments)
 
 
-def test_a_cluster_that_was_not_entered_says_so():
+def test_local_cluster_raises_if_used_before_it_is_started():
     with pytest.raises(LocalClusterError, match="not running"):
         LocalCluster().leader()
 

@@ -1,4 +1,4 @@
-"""Founders of a cluster on loopback: directories that can be started, ended by a crash, and started again."""
+"""Initial members of a cluster on loopback, which can be started, crashed and restarted."""
 
 import os
 import threading
@@ -17,18 +17,18 @@ from tests.server.stage import Node, Stage, address_of, bound_to
 
 
 class Crash(BaseException):
-    """The process ends here."""
+    """A simulated crash of the process."""
 
 
 class Crashes(threading.local):
-    """Ends a founder behind one of its steps of writing; each thread counts its own."""
+    """Crashes a node after a given number of write steps, counted per thread."""
 
     def __init__(self) -> None:
         self.steps_left = 0
         """0: it is not ended."""
 
     def patch(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        """Count what makes anything durable, or visible."""
+        """Count each call that makes data durable or visible."""
         for name in ("fsync", "replace"):
             monkeypatch.setattr(os, name, partial(self._step, getattr(os, name)))
 
@@ -40,8 +40,8 @@ class Crashes(threading.local):
                 raise Crash
 
 
-class Founders(Stage):
-    """Each has a directory and an address; who has founded a cluster answers the others as a node does."""
+class InitialMembers(Stage):
+    """Nodes with a directory and an address each. After bootstrap, each replies to the others as a node does."""
 
     def __init__(self, directory: Path, count: int, tls: Tls | None = None) -> None:
         super().__init__()
@@ -57,7 +57,7 @@ class Founders(Stage):
         self.patch = self._crashes.patch
 
     def found(self, number: int, cluster: Sequence[Address] | None = None) -> Identity:
-        """What the process does first, in the test's own thread."""
+        """Run the bootstrap in the test's own thread."""
         self.bounds[number].listen()
         return bootstrap_node(
             self.directories[number],
@@ -68,13 +68,13 @@ class Founders(Stage):
             log=self.said[number].append,
         )
 
-    def start(self, number: int, cluster: Sequence[Address] | None = None, crash_behind: int = 0) -> "Future[Identity]":
-        """The same in a thread; with `crash_behind`, it ends when it has written so many steps."""
+    def start(self, number: int, cluster: Sequence[Address] | None = None, crash_after: int = 0) -> "Future[Identity]":
+        """Run the bootstrap in a thread; with `crash_after`, crash after that many write steps."""
 
         result: Future[Identity] = Future()
 
         def run() -> None:
-            self._crashes.steps_left = crash_behind
+            self._crashes.steps_left = crash_after
             try:
                 result.set_result(self.found(number, cluster))
             except BaseException as error:  # noqa: BLE001  # the test looks at it
@@ -85,7 +85,7 @@ class Founders(Stage):
         return result
 
     def turn(self) -> None:
-        """Who has founded a cluster answers the others."""
+        """Let the bootstrapped nodes reply to the others."""
         for each in [each for each in self._started if each.done()]:
             self._started.remove(each)
             if each.exception() is None:
@@ -95,6 +95,6 @@ class Founders(Stage):
         super().turn()
 
     def results(self, *started: "Future[Identity]") -> list[Identity]:
-        """Wait until all have founded their cluster."""
+        """Wait until all nodes have finished the bootstrap."""
         self.until(lambda: all(each.done() for each in started))
         return [each.result() for each in started]
