@@ -83,12 +83,12 @@ class RequestDeduplicator:
         for number in [each for each in self._blocked_replies if each <= settled and each not in waiting]:
             self._drop_blocked_reply(number)
 
-    def answered(self, number: int, answer: str) -> None:
+    def cache_reply(self, number: int, answer: str) -> None:
         """Cache a reply until it is acknowledged. A repeated notice that a request is blocked needs no caching."""
         if number > self._settled:
             self._answers[number] = answer
 
-    def given(self, number: int, answer: str) -> None:
+    def cache_blocked_reply(self, number: int, answer: str) -> None:
         """Cache the final reply to a request that was blocked, as in BLPOP.
 
         It needs a separate cache, because the gateway acknowledged this sequence number when it learned of the block.
@@ -105,6 +105,6 @@ class RequestDeduplicator:
         """Return True if no reply is cached for this formerly blocked request."""
         return number not in self._blocked_replies
 
-    def answers(self) -> tuple[tuple[int, str], ...]:
+    def cached_replies(self) -> tuple[tuple[int, str], ...]:
         """Return all cached replies, which may not have arrived, in the order of their sequence numbers."""
         return tuple(sorted((self._answers | self._blocked_replies).items()))

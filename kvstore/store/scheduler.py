@@ -16,10 +16,14 @@ Client: TypeAlias = tuple[str, int]
 class AcceptedRequest(msgspec.Struct, frozen=True, kw_only=True, eq=False):
     """A request that has passed deduplication, with its gateway, its sequence number and its client."""
 
-    asker: RequestDeduplicator
+    gateway: RequestDeduplicator
     number: int
     asked: Asked
     client: Client
+
+
+Executed: TypeAlias = tuple[AcceptedRequest, str]
+"""An executed request and its reply."""
 
 
 class Backlogs:
@@ -58,6 +62,8 @@ class Scheduler:
         self.arrivals: Final[deque[AcceptedRequest]] = deque()
         self.backlogs: Final = Backlogs()
         self._queues: Final = self.backlogs.queues
+        self.busy: Final[dict[Client, int]] = {}
+        """By client, the number of its requests that are waiting or in the entry in flight."""
         self._replied: Final[dict[Client, tuple[int, int]]] = {}
         """By client with a backlog: the total size of its replies so far, and the sequence number of the last request
         that counts towards this total.
@@ -66,11 +72,25 @@ class Scheduler:
     def add(self, request: AcceptedRequest) -> None:
         """Queue a request behind the other requests of its client."""
         self._queues.get(request.client, self.arrivals).append(request)
+        self.busy[request.client] = self.busy.get(request.client, 0) + 1
 
     def put_back(self, requests: Sequence[AcceptedRequest]) -> None:
         """Queue requests, in order, before the other requests of their clients."""
         for request in reversed(requests):
             self._queues.get(request.client, self.arrivals).appendleft(request)
+        self.occupy(requests)
+
+    def occupy(self, requests: Iterable[AcceptedRequest]) -> None:
+        """Count requests in `busy`, so that later reads of their clients wait for them."""
+        for request in requests:
+            self.busy[request.client] = self.busy.get(request.client, 0) + 1
+
+    def release(self, done: list[Executed]) -> None:
+        """Stop counting executed requests in `busy`."""
+        busy = self.busy
+        for request, _ in done:
+            if others := busy.pop(request.client) - 1:
+                busy[request.client] = others
 
     def defer(self, clients: Collection[Client]) -> None:
         """Move the waiting requests of these clients from `arrivals` to `backlogs`."""
@@ -91,7 +111,7 @@ class Scheduler:
 
         The limit on a client's replies would not bound memory if the total were reset with every batch.
         """
-        for client, asker in {request.client: request.asker for request in served}.items():
-            _, last = self._replied.pop(client, (0, asker.taken))
+        for client, gateway in {request.client: request.gateway for request in served}.items():
+            _, last = self._replied.pop(client, (0, gateway.taken))
             if client in sizes and client in self._queues and self._queues[client][0].number <= last:
                 self._replied[client] = sizes[client], last

@@ -119,7 +119,7 @@ def answered(batches, overtaken_times) -> dict[int, str]:
             leader.led.overtaken(leader.records.last_applied)
             leader.led.applied(leader.records.last_applied)
         leader.commit()
-    assert not leader.led._busy
+    assert not leader.led._waiting.busy
     return dict(answer for message in leader.wire.take() for answer in message.answers)
 
 

@@ -62,9 +62,9 @@ WAITING: Final = (
     ),
     Mutant(
         name="time-is-over-though-something-was-given",
-        file=_TERM,
-        right="        return WAITS if call is None else null_array(call.protocol)\n",
-        wrong="        return null_array(2)\n",
+        file="kvstore/store/blocked_requests.py",
+        right="            return WAITS\n",
+        wrong="            return null_array(2)\n",
         bug="Whose time is over hears that there was nothing, even if something was taken for him.",
         shows="An element is gone, and nobody has it.",
     ),

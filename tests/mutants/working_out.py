@@ -37,7 +37,7 @@ WORKING_OUT: Final = (
     Mutant(
         name="reads-overtake-writes",
         file=_TERM,
-        right="if client in self._busy or ",
+        right="if client in busy or ",
         wrong="if ",
         bug="Reads are served at once, also those of clients that have asked for a write before.",
         shows="In a pipeline, a client writes and reads, and gets what was there before.",
@@ -59,8 +59,8 @@ WORKING_OUT: Final = (
     Mutant(
         name="next-batch-on-the-old-state",
         file=_TERM,
-        right="(arrivals or self._blocked.has_ready) and self._in_flight is None and self._turn_after is None:\n",
-        wrong="(arrivals or self._blocked.has_ready) and self._turn_after is None:\n",
+        right=" and self._in_flight is None and not self._turns.is_paused:\n            self._execute_batch",
+        wrong=" and not self._turns.is_paused:\n            self._execute_batch",
         bug="The next batch is worked out before the last one is committed, and so on an old state.",
         shows="The log has gone on, so nothing comes of it, and its clients wait for nothing.",
     ),
@@ -109,7 +109,7 @@ WORKING_OUT: Final = (
     ),
     Mutant(
         name="entry-tells-half-of-what-was-done",
-        file="kvstore/store/leader.py",
+        file="kvstore/store/reply_sender.py",
         right="        for request, answer in done\n",
         wrong="        for request, answer in done[::2]\n",
         bug="An entry does not tell of all requests that were done in it.",
@@ -118,8 +118,8 @@ WORKING_OUT: Final = (
     Mutant(
         name="answers-for-the-node-before",
         file=_TERM,
-        right="            by_gateway[request.asker].append((request.number, answer))\n",
-        wrong="            by_gateway[done[0][0].asker].append((request.number, answer))\n",
+        right="            by_gateway[request.gateway].append((request.number, answer))\n",
+        wrong="            by_gateway[done[0][0].gateway].append((request.number, answer))\n",
         bug="All answers of a batch go to the node that asked first.",
         shows="Two nodes ask at the same time, and clients of one get answers to those of the other, or none.",
     ),

@@ -1,7 +1,7 @@
 """Who waits for something to take is served in the order of asking, once, and not any more once he has gone."""
 
 from kvstore.gateway.actor import BLOCKED_REPORT_INTERVAL_S, REPLY_TIMEOUT_S
-from kvstore.store.leader import GATEWAY_TIMEOUT_S
+from kvstore.store.blocked_requests import GATEWAY_TIMEOUT_S
 from messages.batch import Answered
 from messages.call import Call
 from messages.entry import Entry

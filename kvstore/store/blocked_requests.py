@@ -1,0 +1,85 @@
+"""The leader's blocked requests, from blocking to their final reply: data, enough replicas, or a cancellation."""
+
+from collections.abc import Callable, Iterator
+from typing import Final, TypeAlias
+
+from msgspec import UNSET
+
+from kvstore.executor import BatchExecutor
+from kvstore.resp.replies import error, null_array
+from kvstore.store.blocked_clients import BlockedClients
+from kvstore.store.deduplication import RequestDeduplicator
+from kvstore.store.replica_waits import ReplicaWaits
+from kvstore.store.reply_sender import Reply
+from kvstore.store.scheduler import AcceptedRequest, Executed
+from messages.call import Call
+from messages.forwarding import LOST, WAITS
+from messages.ids import Instant, LogIndex
+from messages.wire import Forward
+
+GATEWAY_TIMEOUT_S: Final = 3.0
+"""Seconds without a message from a gateway after which its blocked clients are skipped, as they may be gone."""
+
+RequestId: TypeAlias = tuple[str, int]
+"""The name of a gateway, and the sequence number of one of its requests."""
+
+
+class BlockedRequests:
+    """The requests of one term that have blocked. `queues` orders them by key; `replica_waits` counts for `WAIT`."""
+
+    def __init__(self) -> None:
+        self.queues: Final = BlockedClients[RequestId]()
+        self.replica_waits: Final = ReplicaWaits[RequestId]()
+        self.requests: Final[dict[RequestId, AcceptedRequest]] = {}
+        """The requests without a final reply, including those whose reply is not committed yet."""
+        self._cancelled: Final[dict[RequestId, Call]] = {}
+        """The calls of cancelled requests whose cancellation has no reply yet."""
+
+    def serve(self, batch: BatchExecutor, now: Instant, has_capacity: Callable[[], bool]) -> Iterator[Executed]:
+        """Execute the requests whose keys now have data, if their gateways are reachable."""
+
+        def is_reachable(request_id: RequestId) -> bool:
+            return now - self.requests[request_id].gateway.last_contact_at <= GATEWAY_TIMEOUT_S
+
+        return ((self.requests[each], reply) for each, reply in self.queues.serve(batch, is_reachable, has_capacity))
+
+    def count_replicas(self, durable_indexes: tuple[LogIndex, ...], last_applied: LogIndex) -> Iterator[Executed]:
+        """Yield the `WAIT` requests that now have enough replicas, with their replies."""
+        for request_id in self.replica_waits.update(durable_indexes, last_applied):
+            if self.queues.leave(request_id) is not None and (reply := self.replica_waits.reply(request_id)):
+                yield self.requests[request_id], reply
+
+    def note_contact(self, gateway: RequestDeduplicator, at: Instant) -> Iterator[AcceptedRequest]:
+        """Record contact with a gateway. If it had timed out, yield its requests, which were skipped, for a retry."""
+        had_timed_out, gateway.last_contact_at = at - gateway.last_contact_at > GATEWAY_TIMEOUT_S, at
+        for request_id, request in self.requests.items() if had_timed_out else ():
+            if request.gateway is gateway and self.queues.leave(request_id) is not None:
+                yield request  # it stays in `requests` until it is answered, or its reply would count as lost
+
+    def lost_replies(self, gateway: RequestDeduplicator, forward: Forward) -> Iterator[Reply]:
+        """Yield a `LOST` error for each request that the gateway waits for, but whose reply has left the cache."""
+        for number in () if forward.waiting is UNSET else forward.waiting:
+            if number <= forward.settled and (gateway.name, number) not in self.requests and gateway.has_lost(number):
+                yield number, error(LOST)
+
+    def cancel(self, request_id: RequestId) -> str:
+        """Stop serving a request after a timeout or disconnect, and return the reply to the cancellation.
+
+        That is null, or the count of a `WAIT`. If the request was already served, it is the marker `WAITS`, which the
+        gateway ignores. Repeated calls are harmless.
+        """
+        call = self.queues.leave(request_id) or self._cancelled.get(request_id)
+        if call is None:
+            return WAITS
+        self._cancelled[request_id] = call
+        return self.replica_waits.reply(request_id) or null_array(call.protocol)
+
+    def finish(self, request: AcceptedRequest, reply: str) -> bool:
+        """Cache the final reply of a blocked request, if `request` is one or cancels one; return True if it is one."""
+        number = request.number if request.asked.ends is UNSET else request.asked.ends
+        self._cancelled.pop((request.gateway.name, number), None)
+        self.replica_waits.forget((request.gateway.name, number))
+        if self.requests.pop((request.gateway.name, number), None) is None:
+            return False
+        request.gateway.cache_blocked_reply(number, reply)
+        return request.asked.ends is UNSET

@@ -1,0 +1,47 @@
+"""Fairness between clients: the pause after a full batch, and the alternation between backlogs and new requests."""
+
+from collections.abc import Callable
+from typing import Final
+
+from messages.ids import Instant
+
+PAUSE_S: Final = 0.001
+"""Pause after a full batch, in seconds, in which the requests that arrived meanwhile reach the store."""
+
+
+class Turns:
+    """The leader's decision when the batch after a full one starts, and which queue of the `Scheduler` it serves."""
+
+    def __init__(self, wake_by: Callable[[Instant], None]) -> None:
+        self._wake_by: Final = wake_by
+        self.is_paused = False
+        self.holds_reads = False
+        """True during the pause after a full batch of reads: new reads are then queued instead of executed at once."""
+        self._confirmation = 0
+        """The number of the last leadership confirmation that was requested before the pause."""
+        self._ends_at: Instant | None = None
+        self._was_backlogs_turn = True
+
+    def pause(self, now: Instant, last_confirmation: int) -> None:
+        """Hold the next batch back until the replies so far are sent and waiting messages are handled."""
+        if not self.is_paused:
+            self.is_paused, self._confirmation, self._ends_at = True, last_confirmation, None
+            self._wake_by(now)
+
+    def end_pause(self, now: Instant, first_unconfirmed: int | None) -> bool:
+        """End the pause and return True if it is over. It starts with the first call after its reads are confirmed."""
+        if not self.is_paused or (first_unconfirmed is not None and first_unconfirmed <= self._confirmation):
+            return False
+        if self._ends_at is None:
+            self._ends_at = Instant(now + PAUSE_S)
+        if now < self._ends_at:
+            self._wake_by(self._ends_at)
+            return False
+        self.is_paused = self.holds_reads = False
+        return True
+
+    def choose_backlogs(self, last_confirmation: int, *, has_arrivals: bool) -> bool:
+        """Return True if the backlogs get the next turn: every other one, or each if no other client was active."""
+        has_others = has_arrivals or last_confirmation > self._confirmation
+        self._was_backlogs_turn = not (self._was_backlogs_turn and has_others)
+        return self._was_backlogs_turn
