@@ -31,6 +31,16 @@ _HELLO_FIRST: Final = (
     "option can be used to authenticate the client and select the RESP protocol version at the same time"
 )
 
+SETS_MODE: Final = frozenset(
+    {
+        *("auth", "hello", "select", "multi", "reset", "quit", "client|reply", "monitor"),
+        *("subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe"),
+    }
+)
+"""Commands that change what later requests mean, or what the client receives. If one fails in an outage, the connection
+is closed: these commands cannot fail that way in Redis, so clients go on without checking the reply.
+"""
+
 
 @dataclass(slots=True, kw_only=True)
 class Connection:
@@ -82,6 +92,8 @@ class Connection:
     """Number of channels and patterns that this client is subscribed to."""
     watched: dict[tuple[int, str], str] = field(default_factory=dict)
     """By database and key, the version (the number of its last change) that a key had at the time of WATCH."""
+    has_failed_watch: bool = False
+    """True if a WATCH has failed where it cannot in Redis, so that the next EXEC must not execute."""
 
     def reset(self) -> None:
         """Restore the state of a new connection, as RESET does; the library name and version are kept."""
@@ -97,7 +109,7 @@ class Connection:
     def forget_transaction(self) -> None:
         """Discard the queued commands and the watched keys."""
         self.queue, self.transaction_bytes, self.is_aborted, self.watched = None, 0, False, {}
-        self.confirms_exec = False
+        self.confirms_exec = self.has_failed_watch = False
 
     def authenticate(self, user: str, password: str) -> None:
         """Log the client in as `user`, or raise `CommandError` if the password is wrong."""
@@ -335,7 +347,7 @@ def discard(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa:
 
 def unwatch(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
     """Handle UNWATCH: stop watching all keys."""
-    connection.watched, connection.transaction_bytes = {}, 0
+    connection.watched, connection.transaction_bytes, connection.has_failed_watch = {}, 0, False
     return OK
 
 

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 from kvstore.commands.admin.acl_users import UNCONFIRMED
 from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command
-from kvstore.session.connection import Connection
+from kvstore.session.connection import SETS_MODE, Connection
 
 ALWAYS_CONFIRMED: Final = frozenset({"auth", "hello", "raft|invite", "acl|dryrun", "sync"})
 """Commands for which the leader must confirm the ACL users to be up to date, even after a confirmed login.
@@ -32,9 +32,6 @@ They reveal no data, and the RAFT commands among them take effect only on a lead
 """
 
 _ABOUT_OTHER_CLIENTS: Final = frozenset({"client|kill", "client|list", "client|unblock"})
-
-_SETS_MODE: Final = frozenset({"hello", "select", "multi", "reset", "quit"})
-"""Commands whose rejection closes the connection, because requests pipelined after them would change their meaning."""
 
 
 class PendingError(Exception):
@@ -81,7 +78,7 @@ class LoginGate:
             self.pending = Pending(position, received, is_diagnostic)
             raise PendingError
         if not is_diagnostic:
-            connection.is_closing = command.name in _SETS_MODE
+            connection.is_closing = connection.is_closing or command.name in SETS_MODE
             raise CommandError(self._error or UNCONFIRMED)
         connection.check_login(is_final=False)
 

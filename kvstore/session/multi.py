@@ -9,7 +9,7 @@ from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower
 from kvstore.session import pubsub
-from kvstore.session.connection import Connection
+from kvstore.session.connection import SETS_MODE, Connection
 from kvstore.session.diagnostics.commands import sets_only_this_node
 from kvstore.session.local_commands import LOCAL_HANDLERS
 from messages.call import Call, Transaction, Watched
@@ -28,6 +28,9 @@ _NOT_ALLOWED: Final = frozenset(
 executes, and its reply travels to the leader and into the log; so it may neither affect others nor depend on a clock.
 """
 _ABORTED: Final = "EXECABORT Transaction discarded because of previous errors."
+_WATCH_FAILED: Final = "EXECABORT Transaction discarded because of: an earlier WATCH on this connection failed"
+_ALWAYS_CHANGED: Final = Watched(db=0, key="", number="failed")
+"""A version that no key has. It stands for the keys of a failed WATCH, so that the leader replies nil."""
 
 
 def enqueue(connection: Connection, name: str, arguments: tuple[str, ...]) -> str:
@@ -55,7 +58,11 @@ def watch(connection: Connection, arguments: tuple[str, ...]) -> None:
     if connection.queue is not None:
         raise CommandError("ERR WATCH inside MULTI is not allowed")
     new = {key for key in arguments[1:] if (connection.db, key) not in connection.watched}
-    _add_bytes(connection, sum(call_bytes((key,)) for key in new))
+    try:
+        _add_bytes(connection, sum(call_bytes((key,)) for key in new))
+    except CommandError:
+        connection.has_failed_watch = True
+        raise
 
 
 def _add_bytes(connection: Connection, size: int) -> None:
@@ -74,11 +81,16 @@ def abort_transaction(connection: Connection, name: str, refusal: CommandError) 
 
     If the rejected command is EXEC, the transaction is discarded.
     """
+    is_outage = str(refusal).startswith("UNAVAILABLE")
     if ascii_lower(name) == "exec":
+        if is_outage and any(find(queued).name in SETS_MODE for queued in connection.queue or ()):
+            connection.is_closing = True
         connection.forget_transaction()
-        if str(refusal).startswith("UNAVAILABLE"):
+        if is_outage:
             return refusal
         return CommandError(f"EXECABORT Transaction discarded because of: {str(refusal).removeprefix('ERR ')}")
+    if is_outage and ascii_lower(name) == "watch":
+        connection.has_failed_watch = True
     connection.is_aborted = connection.queue is not None
     return refusal
 
@@ -86,14 +98,19 @@ def abort_transaction(connection: Connection, name: str, refusal: CommandError) 
 def build_exec_call(connection: Connection) -> tuple[Call, Connection]:
     """End the transaction. Return the call for the leader, and the connection state that applies if the call
     executes.
+
+    After a failed WATCH, nothing is executed. A client that watches other keys gets nil, which it retries. Any other
+    client gets an error: it may have the connection from a pool, and not expect nil.
     """
     queue, watched, is_aborted = connection.queue, connection.watched, connection.is_aborted
-    size = connection.transaction_bytes
+    size, has_failed_watch = connection.transaction_bytes, connection.has_failed_watch
     if queue is None:
         raise CommandError("ERR EXEC without MULTI")
     connection.forget_transaction()
     if is_aborted:
         raise CommandError(_ABORTED)
+    if has_failed_watch and not watched:
+        raise CommandError(_WATCH_FAILED)
     after = copy(connection)
     calls: list[Call | str] = []
     for arguments in queue:
@@ -102,7 +119,7 @@ def build_exec_call(connection: Connection) -> tuple[Call, Connection]:
         _check_size(size)
         calls.append(part)
     keys = tuple(Watched(db=db, key=key, number=number) for (db, key), number in watched.items())
-    transaction = Transaction(watched=keys, calls=tuple(calls))
+    transaction = Transaction(watched=(_ALWAYS_CHANGED,) if has_failed_watch else keys, calls=tuple(calls))
     call = Call(
         db=connection.db,
         protocol=connection.protocol,
@@ -131,12 +148,18 @@ def was_executed(answer: str) -> bool:
     return answer.startswith("*") and answer != replies.null_array(2)
 
 
+def failed_in_outage(answer: str) -> bool:
+    """Return True if the reply is an error that the lack of a leader has caused."""
+    return answer.startswith(("-UNAVAILABLE", "-UNKNOWN"))
+
+
 def record_watched(connection: Connection, arguments: tuple[str, ...], db: int, answer: str) -> str:
     """Record the key versions from the leader's reply to WATCH, and return the reply for the client.
 
     A key that is already watched keeps its first version.
     """
     if answer[0] != "+":
+        connection.has_failed_watch = True
         return answer
     for key, number in zip(arguments[1:], answer[1:-2].split(" "), strict=True):
         connection.watched.setdefault((db, key), number)

@@ -508,6 +508,8 @@ class Session:
                 after.is_closing = self._connection.is_closing
                 after.is_confirmed = after.is_confirmed and self._connection.is_confirmed
                 self._connection = after
+            elif multi.failed_in_outage(answer):
+                self.kill()  # the following requests would run in another database, or as another user
             return answer
 
         if after != self._connection:
@@ -581,6 +583,7 @@ class Session:
         """
         if self.has_failed_auth and not self.gate.is_current(self._position):
             refusal = CommandError("; ".join(filter(None, (UNCONFIRMED, self._connection.node.missing()))))
+            self._connection.is_closing = True  # the following requests would run as the previous user
         self._connection.has_failed_auth = self.is_repeat = False
         self._connection.log_denial(refusal, in_transaction=self._connection.queue is not None)
         reply = replies.error(str(refusal))
