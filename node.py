@@ -67,13 +67,13 @@ from typing import Never, TextIO, cast
 
 from structlog.typing import EventDict
 
-from actors.clock import now
-from actors.logical_clock import LogicalClock
 from actors.ports import Storage
-from actors.runtime import ThreadRuntime
+from actors.runtime.clock import now
+from actors.runtime.logical_clock import LogicalClock
+from actors.runtime.threads import ThreadRuntime
+from actors.runtime.udp import UdpDatagrams, bound_socket, note_small_buffers
 from actors.settings import Settings, SettingsError, described, seed_from, settings_from
 from actors.storage import MemoryStorage
-from actors.udp import UdpDatagrams, bound_socket, note_small_buffers
 from actors.wiring import Replica, wire
 from messages.consensus import Restored, RestoredChunk
 from messages.ids import NOBODY, NodeId

@@ -1,1 +1,9 @@
-"""The Raft actors, one module or package each, with their I/O ports and the runtime that runs them."""
+"""The Raft actors: `consensus`, `election_timer`, `log_store`, `replicator`, `socket_reader` and `state_machine`.
+
+`wiring` connects them, and `ports` defines their I/O. Their helpers are in `replication` and `snapshots`, and the
+threads, timers and sockets that run them are in `runtime`.
+"""
+
+from util.moved_modules import keep_old_paths
+
+keep_old_paths(__name__)

@@ -9,7 +9,7 @@ from pykka._actor import ActorInbox
 from pykka.messages import _ActorStop
 
 if TYPE_CHECKING:
-    from actors.typed_ref import TypedRef
+    from actors.runtime.typed_ref import TypedRef
 
 
 class Actor(pykka.ThreadingActor):

@@ -4,8 +4,8 @@ from random import Random
 from typing import Final, assert_never
 
 from actors.actor import Actor
-from actors.alarm import Alarm
 from actors.ports import Timer
+from actors.runtime.alarm import Alarm
 from actors.settings import Settings
 from messages.address import Address
 from messages.consensus import ElectionTimeout

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from itertools import takewhile
 from typing import Final
 
-from actors.snapshot import (
+from actors.snapshots.records import (
     REMEMBERED,
     AppliedWrite,
     Image,

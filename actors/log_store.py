@@ -6,10 +6,10 @@ from typing import Final, assert_never
 from structlog.typing import FilteringBoundLogger
 
 from actors.actor import Actor
-from actors.batch import fitting
 from actors.ports import Datagrams, DiskFullError, Storage
+from actors.replication.batch import fitting
 from actors.settings import Settings
-from actors.snapshots import Snapshots
+from actors.snapshots.store import Snapshots
 from messages.address import Address
 from messages.consensus import Appended, HardStateSaved
 from messages.ids import NodeId, Term

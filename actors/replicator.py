@@ -5,12 +5,12 @@ from typing import Final, assert_never
 from structlog.typing import FilteringBoundLogger
 
 from actors.actor import Actor
-from actors.alarm import Alarm
-from actors.batch import fitting
 from actors.ports import Datagrams, Timer
-from actors.progress import Position, Progress
+from actors.replication.batch import fitting
+from actors.replication.progress import Position, Progress
+from actors.runtime.alarm import Alarm
 from actors.settings import Settings
-from actors.snapshot_sender import SnapshotSender
+from actors.snapshots.sender import SnapshotSender
 from messages.address import Address
 from messages.consensus import AnswerOverdue, HeartbeatDue
 from messages.entry import Entry

@@ -10,10 +10,10 @@ from structlog.typing import FilteringBoundLogger
 
 from actors.actor import Actor
 from actors.key_values import KeyValues
-from actors.log_compaction import is_snapshot_due
 from actors.ports import Clients
 from actors.settings import Settings
-from actors.snapshot import Image
+from actors.snapshots.log_compaction import is_snapshot_due
+from actors.snapshots.records import Image
 from messages.address import Address
 from messages.entry import Entry
 from messages.ids import LogIndex, NodeId

@@ -12,9 +12,9 @@ from actors.consensus.serving import ToStore
 from actors.election_timer import ElectionTimer
 from actors.log_store import LogStore
 from actors.ports import Clients, Datagrams, Storage
+from actors.replication.registry import ReplicatorRegistry
 from actors.replicator import Replicator
-from actors.replicator_registry import ReplicatorRegistry
-from actors.runtime import Runtime
+from actors.runtime.threads import Runtime
 from actors.settings import Settings
 from actors.socket_reader import SocketReader
 from actors.state_machine import StateMachine

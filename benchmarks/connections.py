@@ -13,8 +13,8 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import Final
 
-from actors.clock import now
-from actors.logical_clock import LogicalClock
+from actors.runtime.clock import now
+from actors.runtime.logical_clock import LogicalClock
 from benchmarks.support.command_line import benchmark_parser
 from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session

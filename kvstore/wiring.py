@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Final
 
-from actors.runtime import Runtime
+from actors.runtime.threads import Runtime
 from actors.wiring import Addresses, Replica
 from kvstore.gateway.actor import Gateway
 from kvstore.gateway.ports import Connections

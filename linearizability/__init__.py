@@ -24,12 +24,13 @@ store, implement `Model`.
 from linearizability.check import Operation, Violation, check
 from linearizability.commands import Commands
 from linearizability.counters import Miscount, miscount
-from linearizability.deeds import ERROR
-from linearizability.draws import with_draws
+from linearizability.expiry import CHANGED, Lifetimes, with_ends
 from linearizability.explanation import Unexplained
-from linearizability.judge import Undecided, judge
-from linearizability.lifetimes import CHANGED, Lifetimes, with_ends
+from linearizability.model_check import Undecided, judge
+from linearizability.random_pops import with_draws
 from linearizability.requests import ANYTHING, Action, Model, Request
+from linearizability.strings import ERROR
+from util.moved_modules import keep_old_paths
 
 __all__ = [
     "ANYTHING",
@@ -51,3 +52,5 @@ __all__ = [
     "with_draws",
     "with_ends",
 ]
+
+keep_old_paths(__name__)

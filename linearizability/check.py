@@ -12,8 +12,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from linearizability.minimize import needed, shown
 from linearizability.register_search import INITIAL_VALUE, Operation, dead_end, has_linearization
-from linearizability.shortening import needed, shown
 
 __all__ = ["Operation", "Violation", "check"]
 

@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Literal
 
-from linearizability.answered_texts import AnsweredTexts, text
-from linearizability.deeds import UNKNOWN, Count, Deed, Held, add, append, get, set_to
+from linearizability.observed_values import AnsweredTexts, text
 from linearizability.requests import Action, Request, Values
+from linearizability.strings import UNKNOWN, Count, Deed, Held, add, append, get, set_to
 
 OK = b"OK"
 

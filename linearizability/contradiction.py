@@ -6,9 +6,9 @@ import math
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from linearizability.minimize import needed
 from linearizability.requests import ANYTHING, Action, Model, Request, Values
 from linearizability.search import Search
-from linearizability.shortening import needed
 
 _CONCURRENT_MAX = 16
 """Maximum number of replies examined from the point where the search got stuck: the wrong one may come later."""

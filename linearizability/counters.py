@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from linearizability.deeds import ERROR
+from linearizability.minimize import shown
 from linearizability.requests import Request
-from linearizability.shortening import shown
+from linearizability.strings import ERROR
 
 _SIGNS = {"INCR": 1, "INCRBY": 1, "DECR": -1, "DECRBY": -1}
 

@@ -7,8 +7,8 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
 
+from linearizability.minimize import shown
 from linearizability.requests import Model, Request
-from linearizability.shortening import shown
 
 _SHOWN_REQUESTS = 8
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Final, TypeAlias
 
-from linearizability.due import AllOf, SomeOf
+from linearizability.matchers import AllOf, SomeOf
 
 Fields: TypeAlias = dict[bytes, bytes]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Final, TypeAlias
 
-from linearizability.deeds import ERROR
+from linearizability.strings import ERROR
 
 Words: TypeAlias = list[bytes]
 

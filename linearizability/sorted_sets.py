@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Sequence
 from typing import Final, TypeAlias
 
-from linearizability.due import AllOf, Score, Scored, SomeOf
+from linearizability.matchers import AllOf, Score, Scored, SomeOf
 
 Scores: TypeAlias = dict[bytes, float]
 

@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple, TypeAlias
 
-from linearizability.answered_texts import text
-from linearizability.deeds import ERROR, UNKNOWN
-from linearizability.due import InTurn, Satisfies, is_said
+from linearizability.matchers import InTurn, Satisfies, is_said
+from linearizability.observed_values import text
+from linearizability.strings import ERROR, UNKNOWN
 
 MARK: Final = "XMARK"
 """A pseudo-command, `("XMARK", key, name)`: a blocking XREAD resolves `$`, and keeps that position under a unique name.

@@ -8,9 +8,9 @@ import re
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Final
 
-from linearizability.answered_texts import text
-from linearizability.holdings import TYPED_COMMANDS, keys_of
-from linearizability.lifetimes import command_keys
+from linearizability.expiry import command_keys
+from linearizability.observed_values import text
+from linearizability.typed_values import TYPED_COMMANDS, keys_of
 
 _FORMS: Final = {
     "GET INCR DECR PERSIST HGETALL HKEYS HVALS HLEN SMEMBERS SCARD LPOP RPOP LLEN ZCARD ZPOPMIN ZPOPMAX": "key",

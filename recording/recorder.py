@@ -4,7 +4,7 @@ import threading
 from collections.abc import Callable
 from typing import Final, Protocol, TypeAlias
 
-from actors.logical_clock import LogicalClock
+from actors.runtime.logical_clock import LogicalClock
 from messages.ids import Instant
 from messages.socket_reader import Datagrams
 from trail.records import Did, Payloads, Took

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Final, Generic, ParamSpec, Protocol, TypeAlias, TypeVar
 
 from actors.ports import Timer
-from actors.runtime import Receives, Runtime
+from actors.runtime.threads import Receives, Runtime
 from messages.address import Address
 from messages.socket_reader import Datagrams
 from messages.timer import Rang

@@ -6,8 +6,8 @@ from collections.abc import Callable, Collection, Mapping
 from itertools import count
 from typing import Final, TypeAlias
 
-from actors.clock import now
 from actors.consensus.quorum import majority
+from actors.runtime.clock import now
 from messages.consensus import HandOver
 from messages.ids import Instant, NodeId, Term
 from messages.members import (

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from actors.clock import now
+from actors.runtime.clock import now
 from kvstore.resp import replies
 from kvstore.wiring import ServingActors
 from messages.gateway import ConfirmUsers

@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable
 from typing import Final, Never
 
-from actors.clock import now
+from actors.runtime.clock import now
 from kvstore.wiring import ServingActors
 from messages.topology import NodeAddress
 from server.failover import FailoverPolicy, Observation

@@ -10,8 +10,8 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Final, TypeVar
 
-from actors.clock import now
-from actors.handover import DetachableActor
+from actors.runtime.clock import now
+from actors.runtime.standby import DetachableActor
 from actors.settings import Settings
 from kvstore.execution.notifications import EVENTS
 from kvstore.keyspace.records import DATABASES

@@ -17,8 +17,8 @@ from typing import Final, Never, assert_never
 from msgspec import UNSET
 from structlog.typing import EventDict, FilteringBoundLogger
 
-from actors.clock import now
-from actors.logical_clock import LogicalClock
+from actors.runtime.clock import now
+from actors.runtime.logical_clock import LogicalClock
 from actors.settings import CLUSTER, Settings
 from actors.wiring import Replica, wire
 from kvstore.lua.runner import TIME_LIMIT_MS

@@ -8,7 +8,7 @@ from heapq import merge
 from itertools import chain, islice
 from typing import Final
 
-from actors.interruptible import AT_ONCE, interruptible, sorted_names
+from actors.runtime.interruptible import AT_ONCE, interruptible, sorted_names
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change, Record
 from storage.checksum import RecordsChecksum

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final, Self
 
 from actors.ports import DiskFullError
-from actors.snapshot import configuration_in
+from actors.snapshots.records import configuration_in
 from messages.consensus import Restored, RestoredChunk
 from messages.entry import Entry, version_in
 from messages.ids import DiskId, LogIndex, NodeId, Term

@@ -43,14 +43,14 @@ IMPURE_MODULES = frozenset(
     {"asyncio", "datetime", "multiprocessing", "os", "secrets", "socket", "subprocess", "threading", "time", "uuid"}
 )
 PORTS: Mapping[str, frozenset[str]] = {
-    "actors/clock.py": frozenset({"time"}),
-    "actors/core_inbox.py": frozenset({"socket"}),
-    "actors/handover.py": frozenset({"get", "socket", "threading", "time"}),
-    "actors/intake.py": frozenset({"socket"}),
-    "actors/logical_clock.py": frozenset({"threading"}),
-    "actors/runtime.py": frozenset({"ActorRegistry", "socket"}),
-    "actors/timers.py": frozenset({"threading"}),
-    "actors/udp.py": frozenset({"socket"}),
+    "actors/runtime/clock.py": frozenset({"time"}),
+    "actors/runtime/core_inbox.py": frozenset({"socket"}),
+    "actors/runtime/standby.py": frozenset({"get", "socket", "threading", "time"}),
+    "actors/runtime/intake.py": frozenset({"socket"}),
+    "actors/runtime/logical_clock.py": frozenset({"threading"}),
+    "actors/runtime/threads.py": frozenset({"ActorRegistry", "socket"}),
+    "actors/runtime/timers.py": frozenset({"threading"}),
+    "actors/runtime/udp.py": frozenset({"socket"}),
 }
 """The modules that touch the world on behalf of the actors, and with what."""
 

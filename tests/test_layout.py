@@ -45,7 +45,7 @@ def test_imports_point_one_way() -> None:
 @pytest.mark.parametrize(
     ("path", "text"),
     [
-        ("messages/bad.py", "from actors.runtime import now"),
+        ("messages/bad.py", "from actors.runtime.threads import now"),
         ("actors/bad.py", "import simulator.run.run"),
         ("actors/bad.py", "from node import main"),
         ("actors/bad.py", "def late():\n    from trail import Trail"),

@@ -10,7 +10,7 @@ from enum import Enum
 from typing import Final, TypeAlias
 
 from linearizability import Lifetimes, Request, Undecided, Unexplained, judge, with_ends
-from linearizability.judge import STEPS_MAX
+from linearizability.model_check import STEPS_MAX
 from linearizability.supported import check_key_types, normalized_command, normalized_reply
 
 __all__ = ["Call", "History", "NotLinearizableError", "UndecidedError"]

@@ -1,5 +1,5 @@
 """Replay of recorded messages against one actor, as used by the tests that `typed-raft audit extract` generates."""
 
-from audit.stage import ActorStage, Doings
+from audit.replaying.stage import ActorStage, Doings
 
 __all__ = ["ActorStage", "Doings"]

@@ -8,8 +8,8 @@ from structlog.typing import FilteringBoundLogger
 from actors.consensus.log import Log
 from actors.consensus.members import Members
 from actors.consensus.role import Role
-from actors.payload_timeout import excess_characters, extra_timeout_s
 from actors.ports import Clients, Datagrams
+from actors.replication.payload_timeout import excess_characters, extra_timeout_s
 from actors.settings import Settings
 from messages.address import Address
 from messages.consensus import HardStateSaved, Restored

@@ -5,7 +5,7 @@ from typing import Final, TypeAlias
 
 from actors.consensus.core import Core
 from actors.consensus.following import Following
-from actors.snapshot import configuration_in, terms_in, writes_in
+from actors.snapshots.records import configuration_in, terms_in, writes_in
 from messages.address import Address
 from messages.codec import records_checksum
 from messages.ids import Instant, LogIndex, NodeId, Term

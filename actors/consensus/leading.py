@@ -3,7 +3,6 @@
 from collections.abc import Mapping
 from typing import Final
 
-from actors.batch import is_one_batch
 from actors.consensus.announcing import append_entries, confirmation_request, heartbeat, lead
 from actors.consensus.core import Core
 from actors.consensus.followers import Followers
@@ -12,7 +11,8 @@ from actors.consensus.lease import Lease
 from actors.consensus.loss_estimator import LossEstimator
 from actors.consensus.requests import Requests
 from actors.consensus.role import Role
-from actors.payload_timeout import estimated_characters
+from actors.replication.batch import is_one_batch
+from actors.replication.payload_timeout import estimated_characters
 from messages.address import Address
 from messages.consensus import AnswerOverdue, HeartbeatDue
 from messages.entry import Entry, no_op

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 
 from msgspec import UNSET, UnsetType
 
-from actors.round_trip import RoundTrip
+from actors.replication.round_trip import RoundTrip
 from messages.ids import Instant, NodeId
 
 _SUCCESS_TARGET: Final = 0.75

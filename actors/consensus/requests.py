@@ -6,7 +6,7 @@ from typing import Final
 from msgspec import UNSET, Struct
 
 from actors.consensus.core import Core
-from actors.snapshot import REMEMBERED
+from actors.snapshots.records import REMEMBERED
 from messages.address import Address
 from messages.codec import entry_bytes, entry_bytes_bound
 from messages.entry import Entry, Write

@@ -7,7 +7,7 @@ from typing import Final, Generic, ParamSpec, TypeVar
 import msgspec
 
 from actors.ports import DiskFullError, Timer
-from actors.runtime import Receives
+from actors.runtime.threads import Receives
 from actors.settings import Settings
 from actors.storage import MemoryStorage, SyncedMemoryStorage
 from actors.wiring import Application, Replica, wire

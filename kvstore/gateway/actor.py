@@ -7,8 +7,8 @@ from msgspec import UNSET, UnsetType
 from structlog.typing import FilteringBoundLogger
 
 from actors.actor import Actor
-from actors.alarm import Alarm
 from actors.ports import Datagrams, Timer
+from actors.runtime.alarm import Alarm
 from kvstore.execution.subscriber_counts import REPORT_INTERVAL_S
 from kvstore.gateway.auth_delay import AuthDelay
 from kvstore.gateway.failover import ClientFailover

@@ -8,10 +8,10 @@ from msgspec import UNSET
 from structlog.typing import FilteringBoundLogger
 
 from actors.actor import Actor
-from actors.alarm import Alarm
-from actors.log_compaction import is_snapshot_due
 from actors.ports import Datagrams, Timer
+from actors.runtime.alarm import Alarm
 from actors.settings import Settings
+from actors.snapshots.log_compaction import is_snapshot_due
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.keyspace.records import MESSAGE, SHARD_MESSAGE
 from kvstore.lua.runner import ScriptRunner

@@ -5,7 +5,7 @@ from typing import Final
 
 from msgspec import UNSET
 
-from actors.snapshot import configuration_in, configuration_record, term_record, terms_in
+from actors.snapshots.records import configuration_in, configuration_record, term_record, terms_in
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import EDIT, KEY, MESSAGE
 from messages.entry import Entry

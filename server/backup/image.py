@@ -15,7 +15,7 @@ from typing import Final
 
 from msgspec import UNSET
 
-from actors.snapshot import CONFIGURATION, configuration_in, term_record
+from actors.snapshots.records import CONFIGURATION, configuration_in, term_record
 from kvstore.keyspace.edits import apply_edit
 from kvstore.keyspace.records import EDIT, KEY
 from messages.entry import Entry

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from actors.key_values import KeyValues
-from actors.snapshot import Image, term_record
+from actors.snapshots.records import Image, term_record
 from kvstore.keyspace.records import STRING, prefix
 from messages.entry import Entry
 from messages.ids import LogIndex, Term

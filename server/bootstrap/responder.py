@@ -6,7 +6,7 @@ from collections.abc import Callable
 from types import TracebackType
 from typing import Final
 
-from actors.clock import now
+from actors.runtime.clock import now
 from messages.gateway import Received
 from server.net.clients import ClientLimits
 from server.net.hello import HELLO_BYTES_MAX, BootstrapRequest, Hello, HelloReply, LinkRequest, Refusal

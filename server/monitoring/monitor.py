@@ -7,11 +7,11 @@ from typing import Final, ParamSpec, TypeVar
 
 import msgspec
 
-from actors.clock import now
 from actors.consensus.actor import Consensus
 from actors.consensus.status import RaftStatus, raft_status
-from actors.handover import HandoverRuntime
-from actors.runtime import Receives
+from actors.runtime.clock import now
+from actors.runtime.standby import StandbyRuntime
+from actors.runtime.threads import Receives
 from actors.settings import Settings
 from messages.address import Address
 from messages.ids import NodeId
@@ -26,7 +26,7 @@ P = ParamSpec("P")
 M = TypeVar("M")
 
 
-class MonitoredRuntime(HandoverRuntime):
+class MonitoredRuntime(StandbyRuntime):
     """A threaded runtime that keeps a reference to the Consensus actor, so that its Raft status can be read."""
 
     consensus: Consensus

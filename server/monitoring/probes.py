@@ -7,9 +7,9 @@ from collections.abc import Callable
 from copy import copy
 from typing import Final
 
-from actors.clock import now
 from actors.ports import DiskFullError
-from actors.runtime import Runtime
+from actors.runtime.clock import now
+from actors.runtime.threads import Runtime
 from actors.wiring import Addresses, Application, Replica
 from kvstore.gateway.ports import Connections
 from messages.address import Address, Forward

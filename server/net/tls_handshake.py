@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from actors.clock import now
+from actors.runtime.clock import now
 from messages.ids import Instant
 from server.net.hello import MAGIC, TLS_FIRST_BYTE, Refusal, encode_hello
 from server.net.poller import READ, WRITE, poller

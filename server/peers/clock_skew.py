@@ -7,7 +7,7 @@ from typing import Final
 
 from structlog.typing import FilteringBoundLogger
 
-from actors.clock import now
+from actors.runtime.clock import now
 from kvstore.cluster_clock import ClusterClock, step_ms
 from messages.ids import Instant, NodeId
 from messages.members import Configuration

@@ -6,7 +6,7 @@ from typing import Final
 
 from structlog.typing import FilteringBoundLogger
 
-from actors.clock import now
+from actors.runtime.clock import now
 from messages.ids import Instant, NodeId
 from server.net.acceptor import Acceptor
 from server.net.address import Address

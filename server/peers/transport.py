@@ -9,8 +9,8 @@ from typing import Final
 from msgspec import UNSET
 from structlog.typing import FilteringBoundLogger
 
-from actors.clock import now
-from actors.logical_clock import LogicalClock
+from actors.runtime.clock import now
+from actors.runtime.logical_clock import LogicalClock
 from kvstore.activity import Activity
 from messages import address as mailboxes
 from messages.attachments import long_characters

@@ -20,7 +20,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Final
 
-from actors.clock import now
+from actors.runtime.clock import now
 from server.net.address import Address
 from server.net.errors import ClusterError
 

@@ -14,7 +14,7 @@ import structlog
 
 from actors.consensus import Consensus
 from actors.ports import Timer
-from actors.runtime import Receives
+from actors.runtime.threads import Receives
 from actors.settings import Settings
 from actors.state_machine import StateMachine
 from actors.storage import MemoryStorage

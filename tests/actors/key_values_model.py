@@ -5,8 +5,8 @@ from random import Random
 from typing import Final, TypeAlias
 
 from actors.key_values import KeyValues
-from actors.snapshot import AppliedWrite, remembered_mid, terms_in, values_in, writes_in
-from actors.snapshot import Image as SnapshotImage
+from actors.snapshots.records import AppliedWrite, remembered_mid, terms_in, values_in, writes_in
+from actors.snapshots.records import Image as SnapshotImage
 from messages.entry import Entry
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change, Record

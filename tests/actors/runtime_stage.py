@@ -8,9 +8,9 @@ from collections.abc import Iterator
 import pytest
 
 from actors.actor import Actor
-from actors.logical_clock import LogicalClock
-from actors.runtime import ThreadRuntime
-from actors.udp import bound_socket
+from actors.runtime.logical_clock import LogicalClock
+from actors.runtime.threads import ThreadRuntime
+from actors.runtime.udp import bound_socket
 from messages.address import Address
 from messages.timer import Rang
 

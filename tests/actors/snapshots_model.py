@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from actors.settings import Settings
-from actors.snapshots import Snapshots
+from actors.snapshots.store import Snapshots
 from actors.storage import MemoryStorage
 from messages.ids import LogIndex, NodeId, Term
 from messages.log_store import ReadChunk, SaveSnapshot
@@ -16,7 +16,7 @@ from tests.actors.samples import index, puts
 
 PEERS: Final = tuple(NodeId(f"000{number}") for number in (1, 2, 3))
 PATIENCE: Final = {"HELD_BACK_MAX": 6, "HELD_BACK_ENTRIES_MAX": 12, "PATIENCE": 2, "PATIENCE_ENTRIES": 4}
-"""What is patched into `actors.snapshot_readers`."""
+"""What is patched into `actors.snapshots.readers`."""
 
 
 class AsTheyCame(MemoryStorage):

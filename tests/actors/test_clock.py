@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from actors.clock import now
+from actors.runtime.clock import now
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="its clocks are told apart here")

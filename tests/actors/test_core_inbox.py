@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterator
 import pytest
 from pykka._envelope import Envelope
 
-from actors import intake
-from actors.clock import now
-from actors.core_inbox import CoreInbox
-from actors.logical_clock import LogicalClock
-from actors.runtime import Mailbox
-from actors.udp import bound_socket
+from actors.runtime import intake
+from actors.runtime.clock import now
+from actors.runtime.core_inbox import CoreInbox
+from actors.runtime.logical_clock import LogicalClock
+from actors.runtime.threads import Mailbox
+from actors.runtime.udp import bound_socket
 from messages.address import Address
 from messages.codec import stamped
 from messages.consensus import ElectionTimeout

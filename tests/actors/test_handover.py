@@ -9,10 +9,10 @@ from dataclasses import replace
 import pytest
 
 from actors.actor import Actor
-from actors.handover import HandoverRuntime
-from actors.logical_clock import LogicalClock
-from actors.udp import bound_socket
-from actors.watchdog import WatchdogLimits
+from actors.runtime.logical_clock import LogicalClock
+from actors.runtime.standby import StandbyRuntime
+from actors.runtime.udp import bound_socket
+from actors.runtime.watchdog import WatchdogLimits
 from messages.socket_reader import Datagrams
 
 HANG_S = 60.0
@@ -47,7 +47,7 @@ class Stage:
         self.bound = bound_socket()
         self.seen: queue.SimpleQueue[object] = queue.SimpleQueue()
         self.release = threading.Event()
-        self.runtime = runtime = HandoverRuntime(
+        self.runtime = runtime = StandbyRuntime(
             bound=self.bound,
             clock=LogicalClock(),
             fail_stop=self.seen.put,

@@ -8,7 +8,7 @@ from typing import Final
 import pytest
 
 from actors.key_values import WRITES_TOGETHER, KeyValues
-from actors.snapshot import REMEMBERED, writes_in
+from actors.snapshots.records import REMEMBERED, writes_in
 from messages.entry import Entry, Write, no_op
 from messages.ids import ClientId, RequestId, Term
 from messages.snapshot import Change

@@ -11,8 +11,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from actors.key_values import KeyValues
-from actors.snapshot import Image as SnapshotImage
-from actors.snapshot import writes_in
+from actors.snapshots.records import Image as SnapshotImage
+from actors.snapshots.records import writes_in
 from messages.entry import Entry, Write
 from messages.ids import ClientId, LogIndex, RequestId, Term
 from tests.actors.key_values_model import Image, Model, changed, meaning, restored

@@ -2,7 +2,7 @@
 
 import tracemalloc
 
-from actors.log_size import LogSize
+from actors.snapshots.log_size import LogSize
 from messages.entry import Entry, Write
 from messages.ids import ClientId, LogIndex, RequestId, Term
 

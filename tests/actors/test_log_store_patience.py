@@ -19,7 +19,7 @@ def beginning(monkeypatch: pytest.MonkeyPatch, settings: Settings) -> Store:
         "PATIENCE": 2,
         "PATIENCE_ENTRIES": 4,
     }.items():
-        monkeypatch.setattr(f"actors.snapshot_readers.{name}", value)
+        monkeypatch.setattr(f"actors.snapshots.readers.{name}", value)
     store = Store(settings)
     store.append(0, puts(1, 60))
     store.snapshot(10, *RECORDS)

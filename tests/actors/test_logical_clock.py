@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from actors.logical_clock import CREDIBLE, JUMP_MAX, LogicalClock
+from actors.runtime.logical_clock import CREDIBLE, JUMP_MAX, LogicalClock
 
 LARGEST_STAMP = 10**16 - 1
 """No stamp that is read at all is larger."""

@@ -9,10 +9,10 @@ from dataclasses import replace
 
 import pytest
 
-from actors.clock import now
+from actors.runtime.clock import now
+from actors.runtime.udp import UdpDatagrams
 from actors.settings import Settings
 from actors.storage import MemoryStorage
-from actors.udp import UdpDatagrams
 from actors.wiring import Replica, wire
 from messages.codec import stamped
 from messages.ids import NodeId

@@ -1,6 +1,6 @@
 """The sizes by which timeouts are extended for large entries."""
 
-from actors.payload_timeout import ORDINARY_CHANGES, SAMPLED_CHANGES, estimated_characters, weight_of
+from actors.replication.payload_timeout import ORDINARY_CHANGES, SAMPLED_CHANGES, estimated_characters, weight_of
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.ids import Term

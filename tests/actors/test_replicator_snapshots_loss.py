@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from actors.transfer import RESENT_AT_ONCE_MAX
+from actors.snapshots.transfer import RESENT_AT_ONCE_MAX
 from messages.consensus import AnswerOverdue, HeartbeatDue
 from messages.wire import InstallSnapshot
 from tests.actors.replicator_stage import SETTINGS, shape

@@ -6,12 +6,12 @@ from typing import Final
 
 import pytest
 
-from actors.clock import now
-from actors.logical_clock import LogicalClock
-from actors.runtime import ThreadRuntime
+from actors.runtime.clock import now
+from actors.runtime.logical_clock import LogicalClock
+from actors.runtime.threads import ThreadRuntime
+from actors.runtime.udp import bound_socket
 from actors.settings import CLUSTER
 from actors.storage import MemoryStorage
-from actors.udp import bound_socket
 from actors.wiring import Replica, wire
 from messages.codec import encode, stamp_of, stamped
 from messages.framing import Framing

@@ -2,9 +2,9 @@
 
 import pytest
 
-from actors import snapshots
 from actors.settings import Settings
-from actors.snapshots import Snapshots
+from actors.snapshots import store as snapshots
+from actors.snapshots.store import Snapshots
 from actors.storage import MemoryStorage
 from messages.log_store import SaveSnapshot
 from tests.actors.probes import AuditProbe

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from actors.snapshot_readers import (
+from actors.snapshots.readers import (
     HELD_BACK_ENTRIES_MAX,
     HELD_BACK_MAX,
     IDLE_BYTES_MAX,

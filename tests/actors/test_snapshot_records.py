@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from actors.snapshot import (
+from actors.snapshots.records import (
     AppliedWrite,
     remembered_mid,
     term_record,

@@ -21,8 +21,8 @@ Step = Callable[[Library], None]
 def _impatient() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         for name, value in PATIENCE.items():
-            patch.setattr(f"actors.snapshot_readers.{name}", value)
-        patch.setattr("actors.snapshots._PAGE", 3)
+            patch.setattr(f"actors.snapshots.readers.{name}", value)
+        patch.setattr("actors.snapshots.store._PAGE", 3)
         yield
 
 

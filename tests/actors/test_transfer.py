@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from actors.transfer import RESENT_AT_ONCE_MAX, SnapshotTransfer
+from actors.snapshots.transfer import RESENT_AT_ONCE_MAX, SnapshotTransfer
 from messages.codec import records_checksum
 from messages.ids import Term
 from messages.replicator import ChunkTaken

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from actors.logical_clock import LogicalClock
-from actors.udp import RECEIVE_BUFFER_BYTES, UdpDatagrams, bound_socket, note_small_buffers
+from actors.runtime.logical_clock import LogicalClock
+from actors.runtime.udp import RECEIVE_BUFFER_BYTES, UdpDatagrams, bound_socket, note_small_buffers
 from messages.codec import encode, stamp_of, stamped
 from messages.ids import NOBODY, RequestId
 from messages.wire import GetOk, Hello

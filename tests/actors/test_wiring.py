@@ -9,7 +9,7 @@ from actors.consensus import Consensus
 from actors.election_timer import ElectionTimer
 from actors.log_store import LogStore
 from actors.replicator import Replicator
-from actors.runtime import Receives
+from actors.runtime.threads import Receives
 from actors.settings import Settings
 from actors.socket_reader import SocketReader
 from actors.state_machine import StateMachine

@@ -10,7 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from actors.logical_clock import LogicalClock
+from actors.runtime.logical_clock import LogicalClock
 from actors.settings import Settings
 from actors.wiring import Replica
 from messages.codec import stamp_of

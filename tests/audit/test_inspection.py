@@ -7,8 +7,8 @@ from random import Random
 
 import pytest
 
-from actors.alarm import Alarm
-from actors.progress import Position, Progress
+from actors.replication.progress import Position, Progress
+from actors.runtime.alarm import Alarm
 from actors.settings import Settings
 from actors.state_machine import StateMachine
 from audit.replaying.inspection import Plain, leaves, state_of

@@ -63,12 +63,15 @@ print(*{name.partition(".")[0] for name, file in files.items() if pathlib.Path(f
 """
 
 THROUGH_HOUSE = """
-import actors.wiring
+import actors.clock, actors.wiring, linearizability
+from actors.staff import Replicators
+from linearizability.judge import judge
 from messages.wire import Put
 from audit.stage import ActorStage
 import typed_raft.replay
 from typed_raft._internal.messages import wire
 assert Put is wire.Put and ActorStage is typed_raft.replay.ActorStage and actors.wiring.Replica
+assert Replicators is actors.wiring.ReplicatorRegistry and judge is linearizability.judge and actors.clock.now
 """
 
 

@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from actors.snapshot import configuration_record
+from actors.snapshots.records import configuration_record
 from benchmarks.support.checked_clients import CheckedClients
 from benchmarks.support.nodes import Node, Nodes, until
 from messages.codec import framed
@@ -41,7 +41,7 @@ ROOM_BYTES = 500_000_000
 READS = """
 import sys, typed_raft
 sys.path.insert(0, str(typed_raft.HOUSE))
-from actors.snapshot import configuration_in
+from actors.snapshots.records import configuration_in
 from messages.codec import Rejection, decode
 from messages.framing import Framing
 assert isinstance(decode(bytes.fromhex(sys.argv[1]), Framing(frame_bytes_max=10**6)), Rejection)

@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from actors.key_values import WRITES_TOGETHER
-from actors.snapshot import AppliedWrite, remembered_mid, term_record, value_name, writes_record
+from actors.snapshots.records import AppliedWrite, remembered_mid, term_record, value_name, writes_record
 from messages.attachments import LONG
 from messages.codec import (
     DATAGRAM_BYTES_MAX,

@@ -44,7 +44,7 @@ SENDING: Final = (
     ),
     Mutant(
         name="going-along-forgets-an-entry",
-        file="actors/progress.py",
+        file="actors/replication/progress.py",
         right="        self.prev = self.resumption()\n        self._in_flight.clear()\n",
         wrong="        self.accepted(self.prev)\n",
         bug="What is probably lost counts as received when the next entries are sent.",

@@ -7,7 +7,7 @@ from typing import Final
 from tests.mutants.mutant import Mutant
 
 _KEY_VALUES: Final = "actors/key_values.py"
-_SNAPSHOTS: Final = "actors/snapshots.py"
+_SNAPSHOTS: Final = "actors/snapshots/store.py"
 _STORAGE: Final = "actors/storage.py"
 
 SNAPSHOTS: Final = (
@@ -131,7 +131,7 @@ SNAPSHOTS: Final = (
     ),
     Mutant(
         name="open-transfer-survives-a-new-term",
-        file="actors/snapshot_sender.py",
+        file="actors/snapshots/sender.py",
         right="        self._term = term\n        self._end()\n",
         wrong="        self._term = term\n",
         bug="A transfer of an earlier term goes on in a later one.",
@@ -142,7 +142,7 @@ SNAPSHOTS: Final = (
 TRANSFERS: Final = (
     Mutant(
         name="pause-never-ends",
-        file="actors/snapshot_sender.py",
+        file="actors/snapshots/sender.py",
         right="self.goes_on_at is not None and now >= self.goes_on_at:",
         wrong="self.goes_on_at is not None and self._is_reading:",
         bug="After the pause behind a part of a snapshot, the next one is not read.",
@@ -150,7 +150,7 @@ TRANSFERS: Final = (
     ),
     Mutant(
         name="silent-peer-never-gets-the-rest",
-        file="actors/snapshot_sender.py",
+        file="actors/snapshots/sender.py",
         right="        if transfer is not None and transfer.is_waiting and not self._is_reading:\n",
         wrong="        if transfer is not None and transfer.is_waiting and self._is_reading:\n",
         bug="A peer that was silent for long in the middle of a snapshot never gets the rest of it.",
@@ -159,7 +159,7 @@ TRANSFERS: Final = (
     ),
     Mutant(
         name="transfer-never-ends",
-        file="actors/snapshot_sender.py",
+        file="actors/snapshots/sender.py",
         right="match_index >= self._transfer.last_included:",
         wrong="match_index > self._transfer.last_included:",
         bug="A transfer is over only when the peer has more than the snapshot.",
@@ -167,7 +167,7 @@ TRANSFERS: Final = (
     ),
     Mutant(
         name="next-part-begins-too-late",
-        file="actors/snapshot_sender.py",
+        file="actors/snapshots/sender.py",
         right="self._read_next(transfer, transfer.end, transfer.chunk.records[-1][0], now)",
         wrong="self._read_next(transfer, transfer.end + 1, transfer.chunk.records[-1][0], now)",
         bug="A record between two parts of a snapshot is left out.",

@@ -8,7 +8,7 @@ from tests.mutants.mutant import Mutant
 
 _FOLLOWERS: Final = "actors/consensus/followers.py"
 _LEADING: Final = "actors/consensus/leading.py"
-_PROGRESS: Final = "actors/progress.py"
+_PROGRESS: Final = "actors/replication/progress.py"
 _REPLICATOR: Final = "actors/replicator.py"
 
 THRIFT: Final = (

@@ -55,7 +55,7 @@ TIMERS: Final = (
     ),
     Mutant(
         name="alarm-is-set-once",
-        file="actors/alarm.py",
+        file="actors/runtime/alarm.py",
         right="        self._due = None\n        return True\n",
         wrong="        return True\n",
         bug="An alarm that has rung is not set again for a later time.",

@@ -43,7 +43,7 @@ WORK: Final = (
     ),
     Mutant(
         name="stuck-store-keeps-its-leadership",
-        file="actors/watchdog.py",
+        file="actors/runtime/watchdog.py",
         right="        if blocked_s >= self.blocked_s:\n",
         wrong="        if False:\n",
         bug="A store that is blocked counts as busy, so its node goes on sending heartbeats.",

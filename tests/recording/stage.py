@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Final
 
 from actors.actor import Actor
-from actors.logical_clock import LogicalClock
+from actors.runtime.logical_clock import LogicalClock
 from messages.address import Address
 from messages.ids import Instant
 from messages.socket_reader import Datagrams

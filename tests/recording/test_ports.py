@@ -7,9 +7,9 @@ from itertools import pairwise
 
 import pytest
 
-from actors.logical_clock import LogicalClock
+from actors.runtime.logical_clock import LogicalClock
+from actors.runtime.udp import UdpDatagrams, bound_socket
 from actors.storage import MemoryStorage, SyncedMemoryStorage
-from actors.udp import UdpDatagrams, bound_socket
 from messages.codec import stamp_of
 from messages.ids import NOBODY, NodeId, Term
 from messages.snapshot import Change

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from actors.clock import now
-from actors.udp import UdpDatagrams
+from actors.runtime.clock import now
+from actors.runtime.udp import UdpDatagrams
 from messages.address import Forward
 from messages.codec import stamped
 from messages.ids import NOBODY

@@ -13,7 +13,7 @@ import pytest
 from msgspec import UNSET
 
 from actors.key_values import KeyValues
-from actors.snapshot import Image
+from actors.snapshots.records import Image
 from audit.__main__ import main
 from kvstore.executor import BatchExecutor
 from kvstore.store.state import AppliedState

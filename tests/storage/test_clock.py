@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from actors.logical_clock import LogicalClock
+from actors.runtime.logical_clock import LogicalClock
 from storage.clock import BLOCK, CLOCK, ClockBound
 
 

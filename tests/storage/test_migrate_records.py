@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from msgspec import UNSET
 
-from actors.snapshot import configuration_record
+from actors.snapshots.records import configuration_record
 from messages.batch import Answered, Batch
 from messages.entry import Entry
 from messages.ids import Term

@@ -15,8 +15,8 @@ from typing import Final
 import pytest
 from hypothesis import given, settings
 
-from actors.interruptible import AT_ONCE
 from actors.ports import DiskFullError
+from actors.runtime.interruptible import AT_ONCE
 from messages.ids import DiskId, LogIndex, Term
 from messages.snapshot import Change
 from storage import SqliteStorage

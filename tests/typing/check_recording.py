@@ -7,11 +7,11 @@ from random import Random
 
 from actors.election_timer import ElectionTimer
 from actors.ports import Datagrams, Storage, Timer
-from actors.runtime import Runtime, ThreadRuntime
+from actors.runtime.threads import Runtime, ThreadRuntime
+from actors.runtime.udp import UdpDatagrams
 from actors.settings import Settings
 from actors.socket_reader import SocketReader
 from actors.state_machine import StateMachine
-from actors.udp import UdpDatagrams
 from messages.address import Address
 from messages.consensus import ElectionTimeout, Start
 from messages.election_timer import ElectionTimerMessage, Reset

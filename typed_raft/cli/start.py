@@ -12,7 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Never
 
-from actors.logical_clock import LogicalClock
+from actors.runtime.logical_clock import LogicalClock
 from messages.ids import NodeId
 from server.backup.restore import RESTORED, adopt_restored
 from server.bootstrap.initial_cluster import bootstrap_node

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from actors.snapshot_readers import HELD_BACK_ENTRIES_MAX, HELD_BACK_MAX
+from actors.snapshots.readers import HELD_BACK_ENTRIES_MAX, HELD_BACK_MAX
 from kvstore.store.actor import Store
 from messages.log_store import SaveSnapshot
 from messages.state_machine import Apply

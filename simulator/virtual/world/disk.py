@@ -10,8 +10,8 @@ from typing import Final
 
 import msgspec
 
-from actors.logical_clock import LogicalClock
 from actors.ports import DiskFullError
+from actors.runtime.logical_clock import LogicalClock
 from messages.consensus import Restored, RestoredChunk
 from messages.entry import Entry
 from messages.ids import DiskId, LogIndex, NodeId, Term

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from typing import Final, Generic, TypeVar
 
-from actors.runtime import Receives
+from actors.runtime.threads import Receives
 from simulator.virtual.world.process import Process
 
 M = TypeVar("M")

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Final, ParamSpec, TypeVar
 
 from actors.ports import Timer
-from actors.runtime import Receives
+from actors.runtime.threads import Receives
 from actors.state_machine import StateMachine
 from kvstore.store.actor import Store
 from messages.address import Address

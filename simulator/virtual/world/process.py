@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from actors.logical_clock import LogicalClock
+from actors.runtime.logical_clock import LogicalClock
 from actors.state_machine import StateMachine
 from kvstore.store.actor import Store
 from messages.ids import Instant, LogIndex, NodeId

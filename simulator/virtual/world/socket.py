@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import deque
 from typing import Final
 
-from actors.intake import DATAGRAMS_AT_ONCE
-from actors.runtime import Receives
+from actors.runtime.intake import DATAGRAMS_AT_ONCE
+from actors.runtime.threads import Receives
 from messages.codec import stamp_of
 from messages.socket_reader import Datagrams
 from simulator.virtual.world.process import Process

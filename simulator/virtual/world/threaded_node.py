@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, Generic, ParamSpec, TypeVar
 
-from actors.runtime import Receives
-from actors.watchdog import WatchdogLimits
+from actors.runtime.threads import Receives
+from actors.runtime.watchdog import WatchdogLimits
 from kvstore.keyspace.work import WORK
 from kvstore.wiring import DETACHABLE
 from messages.address import Address
@@ -48,7 +48,7 @@ class _Handler:
 
 
 class ThreadedNode(Node):
-    """A node that models the threads of `actors.handover`, where several actors share one thread, the core loop.
+    """A node that models the threads of `actors.runtime.standby`, where several actors share one thread, the core loop.
 
     The store or the gateway handles a message at once, but its output is held back for the simulated duration of the
     work, and it handles nothing else meanwhile. The loop is blocked too, until the watchdog detaches the actor (if it

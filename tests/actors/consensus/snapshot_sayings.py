@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from actors.snapshot import term_record, value_name
+from actors.snapshots.records import term_record, value_name
 from messages.codec import records_checksum
 from messages.consensus import Restored, RestoredChunk
 from messages.entry import Entry

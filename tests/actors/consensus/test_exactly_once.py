@@ -7,7 +7,7 @@ from typing import Final
 import pytest
 from msgspec import UNSET
 
-from actors.snapshot import REMEMBERED
+from actors.snapshots.records import REMEMBERED
 from messages.state_machine import Read
 from messages.wire import Fail, PutOk
 from tests.actors.consensus.driver import Replica, campaigns, fates, forget, is_elected, leader

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from actors.consensus.role import Role
-from actors.snapshot import configuration_record, term_record
+from actors.snapshots.records import configuration_record, term_record
 from messages.consensus import Restored, RestoredChunk
 from messages.entry import Entry
 from messages.ids import Instant, LogIndex, NodeId, Term

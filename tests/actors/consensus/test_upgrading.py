@@ -6,7 +6,7 @@ import pytest
 
 from actors.consensus.role import Role
 from actors.consensus.serving import ToStore
-from actors.snapshot import configuration_in, configuration_record
+from actors.snapshots.records import configuration_in, configuration_record
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.ids import Instant, LogIndex, NodeId, Term

@@ -257,7 +257,7 @@ FAULTS: Final = (
     ),
     Fault(
         name="entries are dropped that no snapshot includes",
-        file="actors/snapshots.py",
+        file="actors/snapshots/store.py",
         right="first = max(storage.first_index(), self._readers.kept_from(keep_from))",
         wrong="first = LogIndex(index + 2)",
         seed=1,
@@ -269,7 +269,7 @@ FAULTS: Final = (
     ),
     Fault(
         name="the storage loses the last record of a leader's snapshot",
-        file="actors/snapshots.py",
+        file="actors/snapshots/store.py",
         right="tuple(self._staged.items())",
         wrong="tuple(self._staged.items())[:-1]",
         seed=1,

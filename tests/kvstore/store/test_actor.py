@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from actors.settings import CLUSTER
-from actors.snapshot import term_record
+from actors.snapshots.records import term_record
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.gateway import Serving, Skipped

@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from actors.snapshot import configuration_record
+from actors.snapshots.records import configuration_record
 from kvstore.store.state import AppliedState
 from messages.entry import Entry, Write
 from messages.members import Configuration, Member

@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 
-from actors.clock import now
+from actors.runtime.clock import now
 from kvstore.session.backpressure import UNREAD_MAX
 from messages.gateway import Connected, Disconnected, Received
 from messages.ids import Instant

@@ -8,7 +8,7 @@ from typing import Final
 
 import pytest
 
-from actors.intake import DATAGRAMS_AT_ONCE
+from actors.runtime.intake import DATAGRAMS_AT_ONCE
 from messages.codec import stamped
 from messages.ids import Instant
 from messages.socket_reader import Datagrams

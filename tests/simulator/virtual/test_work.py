@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from actors.watchdog import WatchdogLimits
+from actors.runtime.watchdog import WatchdogLimits
 from simulator.explore.generation.generator import CORRECTNESS_ONLY
 from simulator.explore.shrinking.shrinking import shrink
 from simulator.scenarios.config import Config, Redis

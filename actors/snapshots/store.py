@@ -6,12 +6,12 @@ from typing import Final, NamedTuple
 
 from structlog.typing import FilteringBoundLogger
 
-from actors.interruptible import interruptible
-from actors.log_compaction import first_index_to_keep
-from actors.log_size import LogSize
 from actors.ports import Storage
+from actors.runtime.interruptible import interruptible
 from actors.settings import Settings
-from actors.snapshot_readers import SnapshotReaders
+from actors.snapshots.log_compaction import first_index_to_keep
+from actors.snapshots.log_size import LogSize
+from actors.snapshots.readers import SnapshotReaders
 from messages.codec import record_bytes
 from messages.ids import LogIndex, NodeId, Term
 from messages.log_store import ReadChunk, SaveSnapshot

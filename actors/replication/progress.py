@@ -5,8 +5,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from actors.payload_timeout import excess_characters, extra_timeout_s, weight_of
-from actors.round_trip import RoundTrip
+from actors.replication.payload_timeout import excess_characters, extra_timeout_s, weight_of
+from actors.replication.round_trip import RoundTrip
 from actors.settings import Settings
 from messages.entry import Entry
 from messages.ids import Instant, LogIndex, Term

@@ -78,6 +78,3 @@ class SnapshotTransfer:
 
     def _is_same_snapshot(self, message: ChunkTaken) -> bool:
         return message.last_included_index == self.last_included
-
-
-Transfer = SnapshotTransfer  # deprecated name

@@ -13,11 +13,11 @@ from pykka._actor import ActorInbox
 from pykka._envelope import Envelope
 
 from actors.actor import Actor
-from actors.core_inbox import CoreInbox
-from actors.intake import Intake
-from actors.logical_clock import LogicalClock
 from actors.ports import Timer
-from actors.timers import ThreadTimer, TimerThread
+from actors.runtime.core_inbox import CoreInbox
+from actors.runtime.intake import Intake
+from actors.runtime.logical_clock import LogicalClock
+from actors.runtime.timers import ThreadTimer, TimerThread
 from messages.address import Address
 from messages.socket_reader import Datagrams
 from messages.timer import Rang

@@ -5,8 +5,8 @@ import socket
 from collections.abc import Callable
 from typing import Final, Protocol
 
-from actors.clock import now
-from actors.logical_clock import LogicalClock
+from actors.runtime.clock import now
+from actors.runtime.logical_clock import LogicalClock
 from messages.codec import DATAGRAM_BYTES_MAX, stamp_of
 from messages.socket_reader import Datagrams
 

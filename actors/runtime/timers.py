@@ -6,7 +6,7 @@ from collections.abc import Callable
 from itertools import count
 from typing import Final
 
-from actors.clock import now
+from actors.runtime.clock import now
 from messages.address import Address
 from messages.ids import Instant
 from messages.timer import Rang

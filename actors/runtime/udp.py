@@ -5,7 +5,7 @@ from typing import Final
 
 from structlog.typing import FilteringBoundLogger
 
-from actors.logical_clock import LogicalClock
+from actors.runtime.logical_clock import LogicalClock
 from messages.codec import DATAGRAM_BYTES_MAX, encode, stamped
 from messages.wire import Outbound
 

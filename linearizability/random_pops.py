@@ -11,7 +11,7 @@ from dataclasses import replace
 from itertools import combinations, product
 from typing import Final
 
-from linearizability.answered_texts import text
+from linearizability.observed_values import text
 from linearizability.requests import Request
 from linearizability.sets import TAKES
 

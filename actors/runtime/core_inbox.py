@@ -8,8 +8,8 @@ from typing import Final
 from pykka._actor import ActorInbox
 from pykka._envelope import Envelope
 
-from actors.intake import DATAGRAMS_AT_ONCE, Intake, UdpIntake
-from actors.logical_clock import LogicalClock
+from actors.runtime.intake import DATAGRAMS_AT_ONCE, Intake, UdpIntake
+from actors.runtime.logical_clock import LogicalClock
 from messages.consensus import ElectionTimeout
 from messages.socket_reader import Datagrams
 

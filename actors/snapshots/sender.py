@@ -5,9 +5,9 @@ from typing import Final
 from structlog.typing import FilteringBoundLogger
 
 from actors.ports import Datagrams
-from actors.progress import Progress
+from actors.replication.progress import Progress
 from actors.settings import Settings
-from actors.transfer import SnapshotTransfer
+from actors.snapshots.transfer import SnapshotTransfer
 from messages.address import Address
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.log_store import ReadChunk

@@ -1,10 +1,10 @@
 """Log compaction policy: when to take a snapshot, and which entries to discard after it (Raft §7, thesis §5.1).
 
-The state machine takes the snapshot; `actors.snapshots` stores it and discards the entries.
+The state machine takes the snapshot; `actors.snapshots.store` stores it and discards the entries.
 """
 
-from actors.log_size import LogSize
 from actors.settings import Settings
+from actors.snapshots.log_size import LogSize
 from messages.ids import LogIndex
 
 

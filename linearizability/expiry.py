@@ -11,13 +11,13 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Final, TypeAlias
 
-from linearizability.answered_texts import text
 from linearizability.commands import Commands, deeds_of, plain_answer
-from linearizability.deeds import UNKNOWN
-from linearizability.draws import DRAWN
-from linearizability.holdings import ONLY_READING, TYPED_COMMANDS, Life, explains, keys_of
+from linearizability.observed_values import text
+from linearizability.random_pops import DRAWN
 from linearizability.requests import ANYTHING, Action, Request, Values
 from linearizability.streams import added_fields, had_no_effect, revealed_ids
+from linearizability.strings import UNKNOWN
+from linearizability.typed_values import ONLY_READING, TYPED_COMMANDS, Life, explains, keys_of
 
 ENDS: Final = "ENDS"
 """A pseudo-command, `("ENDS", key, ttl_id)`: the key expires."""

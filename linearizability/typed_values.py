@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, Final, NamedTuple, TypeAlias
 
-from linearizability.deeds import ERROR, UNKNOWN
-from linearizability.due import AllOf, InTurn, Score, in_pairs, is_said, scanned
 from linearizability.hashes import CHANGE_HASHES, ON_HASHES, TELL_PAIRS
 from linearizability.lists import CHANGE_LISTS, ON_LISTS
+from linearizability.matchers import AllOf, InTurn, Score, in_pairs, is_said, scanned
 from linearizability.sets import CHANGE_SETS, COMBINED, IMPOSSIBLE, ON_SETS, STORED
 from linearizability.sorted_sets import CHANGE_SORTED_SETS, ON_SORTED_SETS, STORE_SORTED
 from linearizability.streams import CHANGE_STREAMS, ON_STREAMS, Stream, run_on_stream, stream_key
+from linearizability.strings import ERROR, UNKNOWN
 
 
 class Hash(frozenset[tuple[bytes, bytes]]):

@@ -16,12 +16,12 @@ from concurrent.futures import Future
 from functools import partial
 from typing import Any, Final, Never, ParamSpec, TypeVar
 
-from actors.clock import now
-from actors.core_inbox import CoreInbox
-from actors.intake import Intake
-from actors.logical_clock import LogicalClock
-from actors.runtime import Mailbox, Receives, ThreadRuntime
-from actors.watchdog import WatchdogLimits
+from actors.runtime.clock import now
+from actors.runtime.core_inbox import CoreInbox
+from actors.runtime.intake import Intake
+from actors.runtime.logical_clock import LogicalClock
+from actors.runtime.threads import Mailbox, Receives, ThreadRuntime
+from actors.runtime.watchdog import WatchdogLimits
 from messages.address import Address
 from messages.ids import Instant
 
@@ -215,7 +215,7 @@ class WatchedActor:
             self._meter = _CpuMeter(self._thread)
 
 
-class HandoverRuntime(ThreadRuntime):
+class StandbyRuntime(ThreadRuntime):
     """A threaded runtime in which the actors named in `detachable` cannot delay the others on the core loop.
 
     The progress of the actors named in `watched`, which have threads of their own, is only reported.
