@@ -46,7 +46,9 @@ class Call(Struct, frozen=True, kw_only=True):
     transaction: Transaction | None = None
     """The queued commands that EXEC executes."""
     may_be_old: bool | UnsetType = UNSET
-    """True if the receiving node may reply from its own applied state (a stale read), as after READONLY."""
+    """True if the receiving node may reply from its own applied state (a stale read), as after READONLY.
+    False if it may not yet, but must keep its staleness bound current, because later reads of this client may.
+    """
     user: str | UnsetType = UNSET
     """The client's user name, unless it is `default`. The executing node checks this user's permissions."""
 

@@ -315,7 +315,8 @@ class Gateway(Actor):
             else:
                 session.blocks_from = now + late_s
                 self._alarm.ring_by(requests[-1].wait(waits_ms, late_s, self.reply_timeout_s))
-        if requests and requests[0].call.may_be_old and not session.has_unanswered_before(requests[0].number):
+        is_readonly = bool(requests) and requests[0].call.may_be_old is not UNSET
+        if is_readonly and not session.has_unanswered_before(requests[0].number):
             self._read_locally(requests, due)
         else:
             self._pending.unsent.extend(requests)

@@ -68,7 +68,7 @@ class StaleReads:
         shown = self._shown.setdefault(connection, self.newest)
         while self._marks and self._marks[0].asked_at < now - OLD_MAX_S:
             self._marks.popleft()
-        if not self._marks or any(request.call.may_be_old is UNSET for request in requests):
+        if not self._marks or not all(request.call.may_be_old is True for request in requests):
             return None
         mark = self._marks[0]
         self.reading_locally[connection] = requests

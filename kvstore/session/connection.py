@@ -77,6 +77,8 @@ class Connection:
     is_no_touch: bool = False
     allows_stale_reads: bool = False
     """True after READONLY: this node may serve reads from its own, possibly stale, state."""
+    has_used_master: bool = False
+    """True if this node has been the named master at or after the client's READONLY."""
     queue: list[tuple[str, ...]] | None = None
     """The commands queued since MULTI; None outside a transaction."""
     transaction_bytes: int = 0
@@ -110,6 +112,22 @@ class Connection:
         """Discard the queued commands and the watched keys."""
         self.queue, self.transaction_bytes, self.is_aborted, self.watched = None, 0, False, {}
         self.confirms_exec = self.has_failed_watch = False
+
+    def limit_stale_reads(self, command: Command) -> None:
+        """Take note of a command that follows READONLY.
+
+        Cluster clients send READONLY on every connection, because a Redis master ignores it. So at the named master it
+        applies only while the node has no majority, and a write ends it: no client writes to a replica.
+        """
+        if self.discovery.is_named_master:
+            self.has_used_master = True
+            self.allows_stale_reads = not ("write" in command.flags or command.may_write)
+
+    def may_be_stale(self, command: Command) -> bool | UnsetType:
+        """Return the value of `Call.may_be_old` for a command."""
+        if not self.allows_stale_reads or "readonly" not in command.flags or command.may_write:
+            return UNSET
+        return not (self.has_used_master and self.discovery.has_master)
 
     def authenticate(self, user: str, password: str) -> None:
         """Log the client in as `user`, or raise `CommandError` if the password is wrong."""
@@ -313,8 +331,8 @@ def reset(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: A
 
 
 def readonly(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
-    """Handle READONLY: allow stale reads, which this node serves locally."""
-    connection.allows_stale_reads = True
+    """Handle READONLY: allow stale reads, which this node serves locally (see `Connection.limit_stale_reads`)."""
+    connection.allows_stale_reads, connection.has_used_master = True, connection.discovery.is_named_master
     return OK
 
 
@@ -378,9 +396,6 @@ def client_setinfo(connection: Connection, arguments: tuple[str, ...]) -> str:
     match option:
         case "lib-name":
             connection.library = _printable(arguments[3], option)
-            if connection.library.startswith("node-redis"):
-                # Its Cluster client greets replicas with READONLY, and keeps the connection when one becomes master.
-                connection.allows_stale_reads = False
         case "lib-ver":
             connection.library_version = _printable(arguments[3], option)
         case _:

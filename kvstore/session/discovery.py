@@ -68,6 +68,16 @@ class Discovery:
         """Return a node's id in Redis' form, 40 hexadecimal digits. It is the same on every node."""
         return hashlib.sha256(f"{self._known().cluster} {node.node}".encode()).hexdigest()[:40]
 
+    @property
+    def has_master(self) -> bool:
+        """True if this node has a master to name."""
+        return self._topology is not None and self._topology.master is not None
+
+    @property
+    def is_named_master(self) -> bool:
+        """True if Sentinel and Cluster clients are sent to this node."""
+        return self._topology is not None and self._topology.master == self._topology.me
+
     # --- ROLE and INFO -----------------------------------------------------------------------------------------
 
     @property
@@ -190,8 +200,7 @@ class Discovery:
 
     def cluster_info(self, protocol: Protocol) -> str:
         """CLUSTER INFO."""
-        topology = self._topology
-        is_ok = topology is not None and topology.master is not None
+        topology, is_ok = self._topology, self.has_master
         fields = {
             "state": "ok" if is_ok else "fail",
             "slots_assigned": SLOTS,

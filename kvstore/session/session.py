@@ -440,13 +440,11 @@ class Session:
                 self._awaited = number, lambda answer: answer  # the next request may log in as the changed user
             if "blocking" in command.flags and blocking.may_block(arguments):
                 return self._begin_blocking(number, arguments)
-            is_read = "readonly" in command.flags and not command.may_write
-            may_be_old = True if connection.allows_stale_reads and is_read else UNSET
             return Call(
                 db=connection.db,
                 protocol=connection.protocol,
                 arguments=arguments,
-                may_be_old=may_be_old,
+                may_be_old=connection.may_be_stale(command),
                 user=connection.call_user,
             )
         return None
@@ -497,6 +495,8 @@ class Session:
                 pubsub.check(connection, command.name)
         except CommandError as refusal:
             raise multi.abort_transaction(connection, arguments[0], refusal) from None
+        if connection.allows_stale_reads:
+            connection.limit_stale_reads(command)
         return command
 
     def _begin_transaction(self, number: int) -> Call:

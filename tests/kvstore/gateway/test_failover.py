@@ -161,12 +161,3 @@ def test_a_node_is_drained_after_the_last_reply() -> None:
     assert (follower.replies(1), follower.gateway.failover.is_drained) == (["OK", "closed"], False)
     follower.wait(REPLY_TIMEOUT_S)
     assert follower.gateway.failover.is_drained
-
-
-@pytest.mark.parametrize(("library", "flags"), [("node-redis", "N"), ("ioredis", "r")])
-def test_readonly_in_the_handshake_of_node_redis_enables_no_stale_reads(library: str, flags: str) -> None:
-    follower = Node()
-    follower.send("READONLY", f"CLIENT SETINFO LIB-NAME {library}")
-    assert f" flags={flags} " in follower.ask("CLIENT INFO")
-    follower.send("READONLY")
-    assert " flags=r " in follower.ask("CLIENT INFO")
