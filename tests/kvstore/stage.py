@@ -1,5 +1,4 @@
-"""Whole clusters that serve clients of the Redis protocol, in virtual time: real actors, a network that loses, cuts and
-repeats, and clients that speak over connections which may break at any moment."""
+"""Whole clusters that serve Redis clients in virtual time, with real actors and an unreliable network."""
 
 from collections import Counter
 from dataclasses import replace
@@ -18,14 +17,14 @@ from messages.store import TimeOfDay
 from tests.actors.cluster import Cluster
 
 PAUSE_S: Final = 0.05
-"""A client thinks for so long at most before it asks again."""
+"""Maximum pause of a client between two commands, in seconds."""
 
 FRAMING: Final = Framing(frame_bytes_max=64_000_000)
 UNIX_MS: Final = 1_767_225_600_000
 
 
-class Door:
-    """The port Connections of one node: what it sends arrives at its client a little later."""
+class DelayedConnections:
+    """The `Connections` port of one node. Replies reach their client in order, after a short random delay."""
 
     def __init__(self, stage, node) -> None:
         self._stage = stage
@@ -57,7 +56,9 @@ class Stage:
         self.random = self.cluster.random
 
     def _wire(self, node, replica, *, started_at):
-        application = ServingActors(process=f"{replica.me}.1", connections=Door(self, node), node=StubNode())
+        application = ServingActors(
+            process=f"{replica.me}.1", connections=DelayedConnections(self, node), node=StubNode()
+        )
 
         def build(runtime, replica, to) -> None:
             application(runtime, replica, to)
@@ -68,7 +69,7 @@ class Stage:
         return consensus
 
     def connect(self, client, name) -> int:
-        """A connection of its own for each time."""
+        """Open a new connection from the client to that node, and return its ID."""
         self._connections += 1
         self.clients[self._connections] = client
         client.node = self.cluster.nodes[name]
@@ -86,15 +87,15 @@ class Stage:
             self.gateways[name].tell(Traffic(events=(event,), at=node.now()))
 
     def leader(self):
-        """Who leads the newest term."""
+        """Return the running node that leads the highest term."""
         alive = [node for node in self.cluster.nodes.values() if not node.is_dead]
         return max(alive, key=lambda node: (node.consensus._core.role == "leader", node.consensus._core.term))
 
 
 class Client:
-    """Asks one thing after another, notes when it asked and was answered, and goes elsewhere when its node is gone.
+    """Sends random commands one at a time and records their history.
 
-    What it asks is drawn from `commands`; it never asks again what it has no answer to.
+    It reconnects after a timeout, and never retries.
     """
 
     def __init__(self, stage: Stage, name: str, *, until_s: float, gives_up_s: float = 6.0) -> None:
@@ -102,7 +103,7 @@ class Client:
         self.latest = 0.0
         self.history: list[Operation] = []
         self.counts: Counter[str] = Counter()
-        """Increments that were acknowledged, and those of which nobody knows."""
+        """The number of commands by kind and outcome, such as `incr OK` or `incr UNKNOWN`."""
         self._stage = stage
         self._name = name
         self._until_s = until_s
@@ -113,7 +114,7 @@ class Client:
         self._reader = hiredis.Reader(encoding="latin-1")
 
     def begin(self, name=None) -> None:
-        """Connect to that node, or to any that lives, and ask."""
+        """Connect to that node, or to any running one, and send the first command."""
         self._stage.disconnect(self._connection)
         alive = [name for name, node in self._stage.cluster.nodes.items() if not node.is_dead]
         self._connection = self._stage.connect(self, name or self._stage.random.choice(alive))
@@ -137,7 +138,7 @@ class Client:
         cluster.at(cluster.now + self._gives_up_s, lambda: self._gives_up(number))
 
     def breaks(self) -> None:
-        """Its connection breaks, whatever it waits for."""
+        """Break the connection if a command is pending."""
         if self._asked is not None:
             self._gives_up(self._asked[0])
 

@@ -34,7 +34,7 @@ class Node:
         self.activity.reported(report, START)
 
 
-def test_own_work_extends_deadlines_while_it_lasts_and_only_with_a_leader() -> None:
+def test_busy_node_extends_request_deadlines_only_while_it_is_busy_and_has_a_leader() -> None:
     node = Node()
     assert node.window(0.0) == [Working(at=START)]
     assert node.window() == []
@@ -45,13 +45,13 @@ def test_own_work_extends_deadlines_while_it_lasts_and_only_with_a_leader() -> N
     ("peer", "hears", "sent"),
     [(LEADER, (ME,), [ON, Working(at=START)]), (LEADER, (), []), (OTHER, (ME,), [Working(at=START)]), (OTHER, (), [])],
 )
-def test_only_the_work_of_a_peer_that_hears_this_node_counts(peer, hears, sent) -> None:
+def test_work_of_a_peer_extends_request_deadlines_only_if_the_peer_hears_this_node(peer, hears, sent) -> None:
     node = Node()
     node.hears(peer, may_pause=True, hears=hears)
     assert node.window() == sent
 
 
-def test_pauses_are_expected_for_a_while_after_large_work() -> None:
+def test_elections_tolerate_pauses_for_a_while_after_heavy_work() -> None:
     node = Node()
     assert ON in node.window(LARGE_WORK_CPU_S)
     assert node.window(at=START + LARGE_WORK_LASTS_S - 0.1) == []

@@ -1,9 +1,9 @@
-"""What is refused for its size leaves nothing behind, and what is left over does not pile up."""
+"""A command refused for its size changes nothing, and deleted data does not accumulate."""
 
-from tests.kvstore.alone import Leader, call
+from tests.kvstore.single_leader import Leader, call
 
 
-def test_a_command_whose_events_are_too_much_changes_nothing(monkeypatch) -> None:
+def test_command_whose_notifications_exceed_the_size_limit_changes_nothing(monkeypatch) -> None:
     monkeypatch.setattr("kvstore.execution.context.PART_BYTES_MAX", 5_000)
     leader = Leader()
     leader.ask(call("CONFIG", "SET", "notify-keyspace-events", "KEA"))
@@ -12,7 +12,7 @@ def test_a_command_whose_events_are_too_much_changes_nothing(monkeypatch) -> Non
     assert (before, count) == ("+OK\r\n", ":1\r\n")
 
 
-def test_a_large_set_that_is_replaced_again_and_again_leaves_the_disk_as_fast(monkeypatch) -> None:
+def test_repeatedly_replaced_large_set_does_not_accumulate_on_disk(monkeypatch) -> None:
     monkeypatch.setattr("kvstore.keyspace.lazy_free.SORTED_AT_ONCE", 100)
     leader, disk = Leader(), {}
     leader.ask(call("SADD", "source", *map(str, range(3_000))))

@@ -88,7 +88,9 @@ def agreed(voters: str) -> Machines:
         ("abc", "bc", "a"),
     ],
 )
-def test_clocks_that_are_no_majority_do_not_move_the_time(voters: str, down: str, wrong: str, error_s: float) -> None:
+def test_minority_of_wrong_clocks_does_not_move_cluster_time(
+    voters: str, down: str, wrong: str, error_s: float
+) -> None:
     machines = agreed(voters)
     for name in down:
         del machines.up[name]
@@ -101,7 +103,7 @@ def test_clocks_that_are_no_majority_do_not_move_the_time(voters: str, down: str
 
 @EITHER_WAY
 @pytest.mark.parametrize(("voters", "stepped"), [("abc", "ab"), ("ab", "ab"), ("a", "a")])
-def test_the_time_follows_a_majority(voters: str, stepped: str, error_s: float) -> None:
+def test_cluster_time_follows_a_majority_of_clocks(voters: str, stepped: str, error_s: float) -> None:
     machines = agreed(voters)
     for name in stepped:
         machines.up[name].wall_s = error_s
@@ -110,7 +112,7 @@ def test_the_time_follows_a_majority(voters: str, stepped: str, error_s: float) 
 
 
 @EITHER_WAY
-def test_a_node_that_restarts_with_a_wrong_clock_takes_the_time_of_the_only_other(error_s: float) -> None:
+def test_node_that_restarts_with_a_wrong_clock_takes_the_time_of_its_only_peer(error_s: float) -> None:
     machines = agreed("abc")
     del machines.up["c"]
     machines.start("a", error_s)
@@ -120,7 +122,7 @@ def test_a_node_that_restarts_with_a_wrong_clock_takes_the_time_of_the_only_othe
 
 
 @EITHER_WAY
-def test_a_bare_majority_that_starts_in_disagreement_has_a_range_until_another_voter_decides(error_s: float) -> None:
+def test_cluster_time_is_a_range_while_a_bare_majority_disagrees_until_another_voter_decides(error_s: float) -> None:
     machines = Machines("abc", a=error_s, b=0)
     machines.run(5)
     del machines.up["b"]
@@ -135,7 +137,7 @@ def test_a_bare_majority_that_starts_in_disagreement_has_a_range_until_another_v
 
 
 @pytest.mark.parametrize("down", ["", "c"])
-def test_a_node_whose_clocks_stood_still_catches_up_with_the_first_reports(down: str) -> None:
+def test_node_whose_clocks_were_paused_catches_up_with_the_first_clock_reports(down: str) -> None:
     machines = agreed("abc")
     paused = machines.up.pop("a")
     machines.up.pop(down, None)
@@ -147,7 +149,7 @@ def test_a_node_whose_clocks_stood_still_catches_up_with_the_first_reports(down:
     machines.assert_time()
 
 
-def test_reports_that_queued_up_while_a_process_was_stopped_do_not_step_it_back() -> None:
+def test_clock_reports_queued_while_a_process_was_stopped_do_not_step_its_time_back() -> None:
     machines = agreed("abc")
     for _ in range(3):
         machines.now += 10
@@ -158,14 +160,14 @@ def test_reports_that_queued_up_while_a_process_was_stopped_do_not_step_it_back(
 
 
 @EITHER_WAY
-def test_peers_that_report_only_their_wall_clock_count(error_s: float) -> None:
+def test_peers_that_report_only_their_wall_clock_count_for_cluster_time(error_s: float) -> None:
     machines = Machines("abc", a=error_s, b=0, c=0)
     machines.up["b"].is_old_release = machines.up["c"].is_old_release = True
     machines.run(0.2)
     machines.assert_time()
 
 
-def test_only_the_clocks_of_the_current_voters_count() -> None:
+def test_cluster_time_uses_only_the_clocks_of_current_voters() -> None:
     machines = agreed("abc")
     machines.up["a"].wall_s = HOUR_S
     machines.start("d", HOUR_S)
@@ -178,7 +180,7 @@ def test_only_the_clocks_of_the_current_voters_count() -> None:
     machines.assert_time(HOUR_S)
 
 
-def test_the_store_gets_one_message_a_second_while_nothing_changes() -> None:
+def test_store_gets_one_time_update_per_second_while_clocks_are_steady() -> None:
     machines = agreed("abc")
     told = set()
     for _ in range(100):

@@ -1,4 +1,4 @@
-"""Clients of the Redis protocol see one copy of the data, and nothing happens twice, whatever happens to the nodes."""
+"""Redis clients see linearizable data, and no command is executed twice, whatever happens to the nodes."""
 
 from collections import Counter
 from itertools import cycle
@@ -14,8 +14,8 @@ CLIENTS = 6
 UNTIL_S = 12.0
 
 
-def played(stage: Stage) -> tuple[Counter[str], list]:
-    """Let clients ask, and then the cluster come to rest."""
+def run_clients(stage: Stage) -> tuple[Counter[str], list]:
+    """Run the clients, and then let the cluster settle."""
     clients = [Client(stage, f"c{number}", until_s=UNTIL_S) for number in range(CLIENTS)]
     for client, name in zip(clients, cycle(stage.cluster.nodes)):
         stage.cluster.at(3.0, lambda client=client, name=name: client.begin(name))
@@ -25,12 +25,12 @@ def played(stage: Stage) -> tuple[Counter[str], list]:
     return counts, [operation for client in clients for operation in client.history]
 
 
-def judged(stage: Stage, counts: Counter[str], history: list) -> None:
+def check_history(stage: Stage, counts: Counter[str], history: list) -> None:
     assert check(history) is None
     done, unknown = counts["incr OK"], counts["incr UNKNOWN"]
     records = [store_of(node).records for node in stage.cluster.nodes.values() if not node.is_dead]
     values = {records.keyspace.content("k/0.0/count") for records in records}
-    assert len(values) == 1, "all that live have the same"
+    assert len(values) == 1, "the running nodes have different values"
     value = int(str(values.pop()).rpartition(":")[2])
     assert done <= value <= done + unknown
 
@@ -40,29 +40,29 @@ def store_of(node):
 
 
 @pytest.mark.parametrize("seed", range(sized(3)))
-def test_a_cluster_serves_at_any_node(seed) -> None:
+def test_every_node_of_a_cluster_serves_clients(seed) -> None:
     stage = Stage(seed)
-    counts, history = played(stage)
-    judged(stage, counts, history)
+    counts, history = run_clients(stage)
+    check_history(stage, counts, history)
     assert set(counts) == {"set OK", "get OK", "incr OK"}
     assert counts.total() > 1500
 
 
 @pytest.mark.parametrize("seed", range(sized(8)))
-def test_when_the_leader_dies_nothing_is_lost_or_done_twice(seed) -> None:
+def test_no_write_is_lost_or_duplicated_when_the_leader_crashes(seed) -> None:
     stage = Stage(seed)
 
     def kill() -> None:
         stage.leader().is_dead = True
 
     stage.cluster.at(6.0, kill)
-    counts, history = played(stage)
-    judged(stage, counts, history)
+    counts, history = run_clients(stage)
+    check_history(stage, counts, history)
     assert counts["set OK"] > 300
 
 
 @pytest.mark.parametrize("seed", range(sized(8)))
-def test_over_a_network_that_loses_repeats_and_cuts(seed) -> None:
+def test_history_is_linearizable_under_message_loss_duplication_and_partitions(seed) -> None:
     stage = Stage(seed)
     cluster = stage.cluster
     cluster.loss, cluster.duplication, cluster.delay_max_s = 0.05, 0.05, 0.02
@@ -79,14 +79,14 @@ def test_over_a_network_that_loses_repeats_and_cuts(seed) -> None:
         cluster.at(second + 2.5, heal)
     for number in range(20):
         cluster.at(4 + number * 0.37, lambda: stage.random.choice(stage.clients_to_break).breaks())
-    counts, history = played(stage)
-    judged(stage, counts, history)
+    counts, history = run_clients(stage)
+    check_history(stage, counts, history)
     assert counts["set OK"] > 50
 
 
 @pytest.mark.parametrize("seed", range(sized(8)))
-def test_when_leaders_stand_still_and_go_on_nothing_is_done_twice(seed) -> None:
-    """Who led hears at once that his last entry was committed, and that somebody else leads."""
+def test_no_write_is_duplicated_when_leaders_pause_and_resume(seed) -> None:
+    """The old leader learns in one message that its last entry was committed and that another node leads."""
     stage = Stage(seed)
     stage.cluster.delay_max_s = 0.02
 
@@ -95,13 +95,13 @@ def test_when_leaders_stand_still_and_go_on_nothing_is_done_twice(seed) -> None:
 
     for number in range(5):
         stage.cluster.at(4 + 1.6 * number, stop)
-    counts, history = played(stage)
-    judged(stage, counts, history)
+    counts, history = run_clients(stage)
+    check_history(stage, counts, history)
     assert counts["set OK"] > 150
 
 
-def test_what_is_lost_on_its_way_to_the_leader_is_sent_again() -> None:
-    """Else the leader would wait for it, and take nothing more from that node in its term."""
+def test_request_lost_on_its_way_to_the_leader_is_resent() -> None:
+    """Otherwise the leader would wait for it, and accept no later request of that gateway in its term."""
     stage = Stage(1)
     cluster = stage.cluster
     client = Client(stage, "c", until_s=8.0)
@@ -121,7 +121,7 @@ def test_what_is_lost_on_its_way_to_the_leader_is_sent_again() -> None:
 
 
 @pytest.mark.parametrize("seed", range(sized(4)))
-def test_an_answer_that_is_lost_is_given_again_though_others_arrive(seed) -> None:
+def test_lost_reply_is_resent_even_though_later_replies_arrive(seed) -> None:
     stage = Stage(seed)
     cluster, sent, lost = stage.cluster, stage.cluster.sent, []
 
@@ -132,7 +132,7 @@ def test_an_answer_that_is_lost_is_given_again_though_others_arrive(seed) -> Non
             sent(node, message, datagram)
 
     cluster.sent = lose
-    counts, history = played(stage)
-    judged(stage, counts, history)
+    counts, history = run_clients(stage)
+    check_history(stage, counts, history)
     assert len(lost) == 5
     assert set(counts) == {"set OK", "get OK", "incr OK"}

@@ -7,7 +7,7 @@ from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.work import BYTES_PER_UNIT
 from messages.sizes import PART_BYTES_MAX
-from tests.kvstore.alone import call
+from tests.kvstore.single_leader import call
 
 MB = "x" * 1_000_000
 
@@ -43,7 +43,7 @@ def refusal(keyspace: Keyspace, *words: str) -> tuple[str, int]:
         ("EVAL return(('x'):rep(1e9)) 0", "ERR script exceeded its memory limit"),
     ],
 )
-def test_a_size_that_follows_from_the_arguments_is_refused_at_once(keyspace, command: str, error: str) -> None:
+def test_size_that_follows_from_the_arguments_is_refused_before_execution(keyspace, command: str, error: str) -> None:
     text, work = refusal(keyspace, *command.split())
     assert text.startswith(error)
     assert work < 100
@@ -52,7 +52,7 @@ def test_a_size_that_follows_from_the_arguments_is_refused_at_once(keyspace, com
 @pytest.mark.parametrize(
     "words", [("MGET", *["v"] * 1000), ("HMGET", "h", *["f"] * 1000), ("SRANDMEMBER", "mixed", "-6000000")]
 )
-def test_any_other_reply_is_abandoned_when_it_reaches_the_limit(keyspace, words: tuple[str, ...]) -> None:
+def test_reply_of_unpredictable_size_is_abandoned_when_it_reaches_the_limit(keyspace, words: tuple[str, ...]) -> None:
     text, work = refusal(keyspace, *words)
     assert text == REPLY_TOO_LARGE
     assert work < 3 * PART_BYTES_MAX // BYTES_PER_UNIT

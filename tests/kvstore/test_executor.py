@@ -1,4 +1,4 @@
-"""What a batch says, refuses, and survives."""
+"""The batch executor's replies, limits and handling of internal errors."""
 
 import gc
 import weakref
@@ -17,7 +17,7 @@ def call(command: str) -> Call:
     return Call(db=0, protocol=2, arguments=tuple(command.split()))
 
 
-def test_beyond_the_limit_what_grows_is_refused_and_all_else_goes_on() -> None:
+def test_memory_limit_refuses_commands_that_grow_data_and_allows_all_others() -> None:
     keyspace = Keyspace()
     keyspace.apply([("k/0.0/a", "s1::" + "x" * 1000)])
     batch = BatchExecutor(keyspace, index=2, now_ms=1, memory_max=1000)
@@ -61,7 +61,7 @@ def test_a_bug_in_a_transaction_undoes_what_it_has_changed(monkeypatch: pytest.M
     assert len(batch.failures) == 1
 
 
-def test_a_transaction_that_grows_is_refused_as_a_whole_when_there_is_no_room() -> None:
+def test_transaction_that_grows_data_is_refused_as_a_whole_at_the_memory_limit() -> None:
     keyspace = Keyspace()
     keyspace.apply([("k/0.0/a", "s1::" + "x" * 1000)])
     batch = BatchExecutor(keyspace, index=2, now_ms=1, memory_max=1000)
@@ -81,7 +81,7 @@ def test_a_transaction_does_nothing_when_a_watched_key_has_expired() -> None:
     assert BatchExecutor(keyspace, index=2, now_ms=5000).execute(transaction("GET a", watched=watched)) == "*-1\r\n"
 
 
-def test_what_two_entries_leave_of_a_key_never_has_the_same_number() -> None:
+def test_each_entry_that_rewrites_a_key_gives_it_a_new_watch_version() -> None:
     keyspace, numbers = Keyspace(), []
     entries = ("SET a 1",), ("SET a 2", "SET a 1"), ("DEL a", "SET a 1"), ("FLUSHDB", "SET a 1")
     for index, commands in enumerate(entries):
@@ -99,15 +99,15 @@ def test_keys_and_values_that_are_too_long_are_refused() -> None:
     assert batch.execute(call("SET " + "k" * 65536 + " 1")) == "+OK\r\n"
 
 
-def test_every_command_is_worked_out_by_one_function() -> None:
-    """In a batch, or by the node that is asked; a command with subcommands may answer only through these."""
+def test_every_command_has_exactly_one_handler() -> None:
+    """The handler runs in a batch or locally; a container command may have handlers only for its subcommands."""
     rows = [row for command in COMMANDS.values() for row in (command, *command.subcommands)]
     own = {row.name for row in rows if row.run is None and (not row.subcommands or row.arity == -1)}
     assert own - {"exec", "sync"} == set(LOCAL_HANDLERS), "the session itself handles those two"
 
 
-def test_a_batch_is_freed_as_soon_as_nobody_refers_to_it() -> None:
-    """Else the garbage collector would have to look for it, while everybody waits."""
+def test_batch_is_freed_without_the_cycle_collector() -> None:
+    """A cycle would need a garbage collection, which pauses all clients."""
     batch = BatchExecutor(Keyspace(), index=1, now_ms=1)
     batch.execute(Call(db=0, protocol=2, arguments=("EVAL", "return redis.call('SET', 'a', 'b')", "0")))
     there = weakref.ref(batch)

@@ -15,8 +15,8 @@ from messages.state_machine import Apply
 from messages.store import Cursor, Follow
 from messages.timer import Rang
 from tests.actors.probes import FakeTimer, Wire
-from tests.kvstore.alone import store_of
-from tests.kvstore.gateway.test_actor import Door, gateway_of
+from tests.kvstore.gateway.test_actor import ConnectionsProbe, gateway_of
+from tests.kvstore.single_leader import store_of
 
 
 def operations(action, *arguments) -> int:
@@ -38,13 +38,13 @@ def operations(action, *arguments) -> int:
 
 
 def gateway_with(lines, timer=None):
-    door = Door()
-    gateway = gateway_of(Wire(), timer or FakeTimer(), door)
+    connections = ConnectionsProbe()
+    gateway = gateway_of(Wire(), timer or FakeTimer(), connections)
     gateway.on_receive(PeerFeatures(count_subscribers=False))  # subscriptions are confirmed without a leader
     for client, line in enumerate(lines, 1):
         events = (Connected(connection=client, address=""), Received(connection=client, data=f"{line}\r\n".encode()))
         gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
-    return gateway, door
+    return gateway, connections
 
 
 @pytest.mark.parametrize("line", ["SUBSCRIBE c{}", "PSUBSCRIBE c{}:*", "PSUBSCRIBE *:{}", "PSUBSCRIBE new?:*:{}"])
@@ -53,7 +53,7 @@ def gateway_with(lines, timer=None):
     [Published(messages=(("news", "x"),)), Traffic(events=(Disconnected(connection=2),), at=Instant(0.0))],
     ids=["publish", "disconnect"],
 )
-def test_other_subscriptions_cost_nothing(line, message) -> None:
+def test_unrelated_subscriptions_add_no_work_to_a_publish_or_disconnect(line, message) -> None:
     few, many = (gateway_with(line.format(1000 + each) for each in range(count))[0] for count in (10, 100))
     gateway_with([line.format(1000)])[0].on_receive(message)  # fills the cache of the `re` module
     assert operations(many.on_receive, message) <= operations(few.on_receive, message)
@@ -97,7 +97,7 @@ def test_idle_watchers_cost_nothing_until_their_key_changes(cursor) -> None:
     assert costs[0] == costs[1]
 
 
-def test_the_pattern_index_finds_what_trying_each_pattern_finds() -> None:
+def test_pattern_index_finds_the_same_subscriptions_as_matching_each_pattern() -> None:
     patterns = ["".join(each) for length in range(5) for each in product("ab*?[]\\", repeat=length)]
     index = PatternIndex()
     for pattern in patterns:

@@ -1,4 +1,4 @@
-"""A client that asks for much at once gets no more than it can be sent; nobody else is refused anything."""
+"""The replies to one client's pipeline are bounded in size, and other clients are not affected."""
 
 from actors.settings import CLUSTER
 from kvstore.store.leader import CLIENT_REPLY_CHARACTERS_MAX, REPLIES_TOO_LONG
@@ -8,7 +8,7 @@ from tests.kvstore.stage import Stage
 
 
 class Reader:
-    """Keeps what it is sent."""
+    """A client that counts the bytes and the errors that it receives."""
 
     def __init__(self) -> None:
         self.node = None
@@ -23,15 +23,14 @@ class Reader:
 
 
 def prepare(stage: Stage, reader: Reader, connection: int, *words: str) -> None:
-    """Let it write, and then hear so many short answers that it may ask several things at once."""
+    """Send a write, and then enough short requests to open the session's window for pipelining."""
     for data in (request(*words), request("GET", "none") * 100):
         stage.tell("0000", Received(connection=connection, data=data))
         stage.cluster.run(3)
     reader.size = 0
 
 
-def test_a_client_that_reads_much_at_once_is_given_all_of_it_one_after_the_other() -> None:
-    """Together it is too long an answer, so it is asked for one by one."""
+def test_pipeline_whose_combined_reply_is_too_long_gets_all_replies_one_by_one() -> None:
     stage, greedy = Stage(1, 1, CLUSTER), Reader()
     connection, value = stage.connect(greedy, "0000"), "v" * 8_000_000
     prepare(stage, greedy, connection, "SET", "large", value)
@@ -43,7 +42,7 @@ def test_a_client_that_reads_much_at_once_is_given_all_of_it_one_after_the_other
     assert (greedy.size, greedy.refusals) == (7 * (len(value) + frame) + len(b"$-1\r\n"), 0)
 
 
-def test_a_client_that_asks_for_much_at_once_is_refused_the_rest() -> None:
+def test_pipeline_beyond_the_reply_size_limit_gets_errors_without_affecting_other_clients() -> None:
     stage, greedy, other = Stage(1, 1, CLUSTER), Reader(), Reader()
     connection, another = stage.connect(greedy, "0000"), stage.connect(other, "0000")
     value = "v" * 8_000_000

@@ -1,4 +1,4 @@
-"""What clients hear is in the order, and by the clock, in which it happened; and no gap stays untold."""
+"""Clients see events in the order and at the times at which they happened, and every gap is reported."""
 
 from dataclasses import replace
 
@@ -10,14 +10,14 @@ from messages.forwarding import Asked
 from messages.gateway import Received
 from messages.ids import Instant
 from messages.wire import Forward
-from tests.kvstore.alone import NOW_MS, Leader, call
 from tests.kvstore.commands.reference import replies
 from tests.kvstore.gateway.test_stale_reads import followers
+from tests.kvstore.single_leader import NOW_MS, Leader, call
 from tests.kvstore.stage import Stage
 
 
 class Client:
-    """Of one node of a stage."""
+    """A client of one node of a `Stage`."""
 
     latest = 0.0
 
@@ -39,21 +39,21 @@ class Client:
 
 
 def clients(**settings) -> tuple[Stage, Client, Client]:
-    """One of the leader, and one of a follower."""
+    """Return a stage, a client of its leader, and a client of a follower."""
     stage = Stage(0, settings=replace(CLUSTER, **settings))
     stage.cluster.run(4.0)
     return stage, Client(stage, stage.leader().name), Client(stage, followers(stage)[0])
 
 
 @pytest.mark.parametrize("waited_s", [0.55, 0.88])
-def test_a_key_that_is_set_behind_a_wait_lasts_from_then_on(waited_s) -> None:
+def test_ttl_of_a_set_pipelined_after_a_blocking_pop_starts_when_the_pop_returns(waited_s) -> None:
     _, waiter, other = clients()
     waiter.ask("BLPOP q 0", "SET lock me PX 700", for_s=waited_s)
     other.ask("RPUSH q x", for_s=0.03)
     assert int(other.ask("PTTL lock")[1:]) >= 660
 
 
-def test_a_wait_behind_another_takes_as_long_as_it_was_told_to() -> None:
+def test_second_pipelined_blocking_command_waits_for_its_full_timeout() -> None:
     stage, other, waiter = clients()
     waiter.ask("BLPOP q 0", "BLPOP r 1", for_s=0.9)
     pushed_at = stage.cluster.now
@@ -62,12 +62,12 @@ def test_a_wait_behind_another_takes_as_long_as_it_was_told_to() -> None:
     assert 1.0 <= waiter.heard_at - pushed_at < 1.3
 
 
-def test_a_client_listens_only_when_all_before_is_answered() -> None:
+def test_subscription_starts_only_after_all_earlier_replies() -> None:
     _, client, _ = clients()
     assert client.ask("PUBLISH c x", "SUBSCRIBE c") == b":0\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n"
 
 
-def test_who_listens_is_hung_up_on_when_a_snapshot_takes_the_place_of_messages() -> None:
+def test_subscriber_is_disconnected_when_a_snapshot_skips_published_messages() -> None:
     stage, writer, listener = clients(snapshot_entries=5, snapshot_margin=0)
     cluster, lonely = stage.cluster, followers(stage)[0]
     bystander = Client(stage, lonely)
@@ -96,7 +96,7 @@ def test_who_listens_is_hung_up_on_when_a_snapshot_takes_the_place_of_messages()
         (["SADD second new"], [b"set"]),
     ],
 )
-def test_who_follows_the_changes_hears_that_what_a_key_had_is_gone(asked, types) -> None:
+def test_change_feed_reports_that_the_old_members_of_a_replaced_key_are_gone(asked, types) -> None:
     _, writer, watcher = clients()
     writer.ask("SADD s old", "SADD t new")
     since = int(writer.ask("CHANGES $").split()[1][1:])
@@ -106,7 +106,7 @@ def test_who_follows_the_changes_hears_that_what_a_key_had_is_gone(asked, types)
 
 
 def answered(batches, overtaken_times) -> dict[int, str]:
-    """Each line is a connection and its command; a change of members takes the place of each batch so often."""
+    """Execute lines of a connection and its command, while a membership change displaces each batch that many times."""
     leader, first = Leader(), 1
     for lines in batches:
         asked = tuple(Asked(connection=int(line[0]), call=call(*line.split()[1:])) for line in lines)
@@ -132,12 +132,12 @@ def answered(batches, overtaken_times) -> dict[int, str]:
         [["1 BLPOP q 0", "2 BLPOP r q 0", "3 BLPOP r 0"], ["4 RPUSH q x"], ["4 RPUSH r y"], ["4 RPUSH r z"]],
     ],
 )
-def test_a_batch_that_is_worked_out_anew_is_answered_the_same(batches, times) -> None:
+def test_batch_executed_again_after_a_membership_change_gives_the_same_replies(batches, times) -> None:
     assert answered(batches, times) == answered(batches, 0)
 
 
 @pytest.mark.parametrize("times", [0, 1])
-def test_who_finds_no_room_in_an_entry_is_served_before_all_others_by_the_next(times, monkeypatch) -> None:
+def test_blocked_clients_left_over_from_a_full_entry_are_served_first_in_the_next(times, monkeypatch) -> None:
     waiting = [f"{connection} BLMOVE q work LEFT RIGHT 0" for connection in range(5)]
     batches = [[*waiting, "5 BLPOP work 0"], ["8 RPUSH q a b c d e f", "9 LPOP q"]]
     in_one_entry = answered(batches, 0)

@@ -1,4 +1,4 @@
-"""What is published at one node is heard at every node, in the order of the log."""
+"""A message published at one node is delivered at every node, in log order."""
 
 from kvstore.store.state import AppliedState
 from messages.batch import Batch
@@ -7,11 +7,11 @@ from messages.gateway import Connected, PeerFeatures, Published, Received, Traff
 from messages.ids import Instant
 from messages.state_machine import Apply
 from tests.actors.probes import FakeTimer, Wire
-from tests.kvstore.alone import Leader, call, store_of
-from tests.kvstore.gateway.test_actor import Door, gateway_of
+from tests.kvstore.gateway.test_actor import ConnectionsProbe, gateway_of
+from tests.kvstore.single_leader import Leader, call, store_of
 
 
-def test_a_message_is_in_the_entry_behind_all_changes_and_in_no_snapshot() -> None:
+def test_published_message_follows_all_changes_in_its_entry_and_is_in_no_snapshot() -> None:
     leader = Leader()
     leader.ask(call("PUBLISH", "a/b", "1"), call("SET", "x", "1"), call("PUBLISH", "a/b", "2"))
     (entry,) = leader.entries
@@ -22,7 +22,7 @@ def test_a_message_is_in_the_entry_behind_all_changes_and_in_no_snapshot() -> No
     assert [name for name, _ in records.take_changes() if not name.startswith("t/")] == ["k/0.0/x"]
 
 
-def test_a_store_tells_its_gateway_what_was_said_in_an_entry() -> None:
+def test_store_passes_the_published_messages_of_an_entry_to_its_gateway() -> None:
     store, gateway = store_of(("k/0.0/a", "s1::x"))
     gateway.take()
     changes = (("k/0.0/a", "s2::x"), ("p/0/a/b", "1"), ("p/1/c", "2"))
@@ -30,31 +30,31 @@ def test_a_store_tells_its_gateway_what_was_said_in_an_entry() -> None:
     assert gateway.take() == [Published(messages=(("a/b", "1"), ("c", "2")))]
 
 
-def test_only_those_who_listen_are_told() -> None:
-    door = Door()
-    gateway = gateway_of(Wire(), FakeTimer(), door)
+def test_published_message_reaches_only_its_subscribers() -> None:
+    connections = ConnectionsProbe()
+    gateway = gateway_of(Wire(), FakeTimer(), connections)
     gateway.on_receive(PeerFeatures(count_subscribers=False))  # subscriptions are confirmed without a leader
     for client, words in ((1, b"SUBSCRIBE a\r\n"), (2, b"PSUBSCRIBE [ab]\r\n"), (3, b"PING\r\n")):
         events = (Connected(connection=client, address=""), Received(connection=client, data=words))
         gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
-    door.sent.clear()
+    connections.sent.clear()
     gateway.on_receive(Published(messages=(("a", "1"), ("b", "2"))))
-    assert door.sent == {
+    assert connections.sent == {
         1: b"*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$1\r\n1\r\n",
         2: b"*4\r\n$8\r\npmessage\r\n$4\r\n[ab]\r\n$1\r\na\r\n$1\r\n1\r\n"
         b"*4\r\n$8\r\npmessage\r\n$4\r\n[ab]\r\n$1\r\nb\r\n$1\r\n2\r\n",
     }
 
 
-def test_who_may_not_listen_any_more_has_to_leave() -> None:
-    door = Door()
-    gateway = gateway_of(Wire(), FakeTimer(), door)
+def test_subscriber_that_loses_channel_permission_is_disconnected() -> None:
+    connections = ConnectionsProbe()
+    gateway = gateway_of(Wire(), FakeTimer(), connections)
     gateway.on_receive(PeerFeatures(count_subscribers=False))  # subscriptions are confirmed without a leader
     gateway.on_receive(UsersChanged(users=(("ann", "on nopass ~* &a &b +@all"),)))
     for client, words in ((1, b"SUBSCRIBE a b\r\n"), (2, b"PSUBSCRIBE b\r\n"), (3, b"PING\r\n")):
         events = (Connected(connection=client, address=""), Received(connection=client, data=b"AUTH ann x\r\n" + words))
         gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
     gateway.on_receive(UsersChanged(users=(("ann", "on nopass ~* &b +@all"),)))
-    assert [client for client, said in door.sent.items() if said.endswith(b"closed")] == [1]
+    assert [client for client, said in connections.sent.items() if said.endswith(b"closed")] == [1]
     gateway.on_receive(UsersChanged(users=()))
-    assert [client for client, said in door.sent.items() if said.endswith(b"closed")] == [1, 2, 3]
+    assert [client for client, said in connections.sent.items() if said.endswith(b"closed")] == [1, 2, 3]

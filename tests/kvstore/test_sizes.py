@@ -1,4 +1,4 @@
-"""Whatever clients ask at once, change and are answered fits into messages between nodes, or would never arrive."""
+"""Requests, changes and replies always fit into peer messages; a larger message would never arrive."""
 
 import pytest
 
@@ -10,7 +10,7 @@ from messages.ids import Instant
 from messages.store import Look
 from messages.wire import AppendEntries, Forward
 from server.peers.transport import TCP
-from tests.kvstore.alone import NOW_MS, Leader, call, store_of
+from tests.kvstore.single_leader import NOW_MS, Leader, call, store_of
 
 WORST = "\x01" * 1_000
 """JSON takes six bytes for each of these characters; they are too few to be attached."""
@@ -50,14 +50,14 @@ def refused(answer: str) -> bool:
     ],
     ids=["short values", "long values", "answers that are kept in the log"],
 )
-def test_requests_that_come_together_fill_as_many_entries_as_they_need(calls) -> None:
+def test_large_concurrent_requests_are_split_over_several_entries(calls) -> None:
     leader = Leader()
     assert not any(map(refused, leader.ask(*calls)))
     assert len(leader.entries) > 1
     assert max(frame_bytes(appended(entry)) for entry in leader.entries) < TCP.frame_bytes_max
 
 
-def test_what_changes_too_much_at_once_is_refused_whole() -> None:
+def test_request_that_changes_too_much_for_one_entry_is_refused_as_a_whole() -> None:
     leader = Leader()
     texts = [text for number in range(8_500) for text in (f"key {number}", WORST)]
     as_one = Transaction(watched=(), calls=(call("SET", "a", "1"), call("MSET", *texts)))
@@ -73,7 +73,7 @@ def test_what_changes_too_much_at_once_is_refused_whole() -> None:
 
 
 @pytest.mark.sweep
-def test_a_string_that_grows_in_a_transaction_counts_as_it_is_in_the_end() -> None:
+def test_string_appended_to_in_a_transaction_counts_only_with_its_final_size() -> None:
     leader = Leader()
     part = "v" * 80_000
     calls = tuple(call("APPEND", "a", part) for _ in range(100))
@@ -81,14 +81,14 @@ def test_a_string_that_grows_in_a_transaction_counts_as_it_is_in_the_end() -> No
     assert answer.endswith(":8000000\r\n")
 
 
-def test_answers_leave_in_as_many_messages_as_they_need() -> None:
+def test_large_replies_are_split_over_several_peer_messages() -> None:
     leader = Leader(("k/0.0/a", f"s1::{LONGEST}"), ("k/0.0/b", f"s1::{WORST}"))
     answers = leader.ask(*[call("GET", "a")] * 7) + leader.ask(*[call("GET", "b")] * 12_000)
     assert [len(answer) > len(WORST) for answer in answers] == [True] * 12_007
     assert max(map(frame_bytes, leader.said)) < TCP.frame_bytes_max
 
 
-def test_who_misses_much_hears_the_oldest_first() -> None:
+def test_leader_resends_the_oldest_unacknowledged_large_reply_first() -> None:
     leader = Leader(("k/0.0/a", f"s1::{LONGEST}"))
     leader.ask(*[call("GET", "a")] * 7)
     question = {"src": "0002", "dst": "0001", "leader": "0001", "asker": "p", "term": 1, "first": 1, "asked": ()}
@@ -101,7 +101,7 @@ def test_who_misses_much_hears_the_oldest_first() -> None:
     assert heard == [[1], [1], [2], [7], []]
 
 
-def test_an_answer_that_is_too_long_is_refused_before_it_is_made() -> None:
+def test_oversized_reply_is_refused_before_it_is_built() -> None:
     leader = Leader(("k/0.0/a", f"s1::{LONGEST}"))
     reads = Transaction(watched=(), calls=(call("SET", "b", "1"), *[call("GET", "a")] * 6))
     answers = leader.ask(
@@ -115,7 +115,7 @@ def test_an_answer_that_is_too_long_is_refused_before_it_is_made() -> None:
 
 
 @pytest.mark.sweep
-def test_keys_with_long_names_run_out_in_as_many_entries_as_they_need() -> None:
+def test_expiry_of_keys_with_long_names_is_split_over_several_entries() -> None:
     names = [f"k/0.0/{number}{chr(1) * 60_000}" for number in range(1_000)]
     leader = Leader(*((name, "s1:1000:x") for name in names))
     while leader.led.expire(Instant(1.0), NOW_MS):
@@ -125,7 +125,7 @@ def test_keys_with_long_names_run_out_in_as_many_entries_as_they_need() -> None:
     assert max(frame_bytes(appended(entry)) for entry in leader.entries) < TCP.frame_bytes_max
 
 
-def test_a_node_leaves_old_reads_to_the_leader_whose_answers_no_client_could_be_sent() -> None:
+def test_stale_reads_with_oversized_replies_are_left_to_the_leader() -> None:
     store, gateway = store_of(("k/0.0/a", f"s1::{LONGEST}"))
     for count in (7, 100):
         reads = tuple(call("GET", "a") for _ in range(count))

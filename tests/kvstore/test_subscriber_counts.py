@@ -47,7 +47,7 @@ def reports(monkeypatch) -> list[tuple[str, ...]]:
     return taken
 
 
-def test_all_commands_count_the_subscribers_of_all_nodes() -> None:
+def test_publish_and_pubsub_count_the_subscribers_of_all_nodes() -> None:
     stage, first, second, asker = cluster()
     first.ask("SUBSCRIBE c d", "PSUBSCRIBE c*")
     second.ask("SUBSCRIBE c", "PSUBSCRIBE c* x*")
@@ -61,7 +61,7 @@ def test_all_commands_count_the_subscribers_of_all_nodes() -> None:
 
 
 @pytest.mark.parametrize(("line", "count"), [("SUBSCRIBE c", 1), ("UNSUBSCRIBE d", 0)])
-def test_a_confirmation_waits_until_the_leader_counts_the_change(line, count) -> None:
+def test_subscription_is_confirmed_only_after_the_leader_counts_it(line, count) -> None:
     stage, _, subscriber, asker = cluster()
     subscriber.ask("SUBSCRIBE d")
     stage.cluster.cut = {(subscriber.node.name, stage.leader().name)}
@@ -72,7 +72,7 @@ def test_a_confirmation_waits_until_the_leader_counts_the_change(line, count) ->
     assert until_reply(stage, asker, f"PUBLISH {line[-1]} x") == b":%d\r\n" % count
 
 
-def test_a_pipeline_counts_its_own_subscription() -> None:
+def test_publish_counts_a_subscription_made_earlier_in_the_same_pipeline() -> None:
     _, _, client, _ = cluster()
     client.ask("HELLO 3")
     assert client.ask("SUBSCRIBE c", "PUBSUB NUMSUB c").endswith(NUMSUB % 1)
@@ -92,7 +92,7 @@ def test_the_subscribers_of_a_node_that_is_cut_off_count_again_when_it_is_back()
 
 @pytest.mark.parametrize("line", ["PUBLISH c x", f'EVAL "{SCRIPT}" 0', f"EVALSHA {sha1hex(SCRIPT)} 0"])
 @pytest.mark.parametrize("seed", [0, 1])
-def test_the_first_request_to_a_new_leader_counts_the_surviving_nodes(seed, line) -> None:
+def test_first_request_to_a_new_leader_counts_the_subscribers_of_the_surviving_nodes(seed, line) -> None:
     stage, lost, *others = cluster(seed)
     lost.ask(f'SCRIPT LOAD "{SCRIPT}"')
     askers = [Client(stage, each.node.name) for each in others]
@@ -105,7 +105,7 @@ def test_the_first_request_to_a_new_leader_counts_the_surviving_nodes(seed, line
     assert [each.heard for each in askers] == [b":2\r\n"] * 2
 
 
-def test_reports_are_bounded_and_incremental_and_end_with_the_last_subscriber(reports, monkeypatch) -> None:
+def test_subscriber_reports_are_bounded_and_incremental_and_end_with_the_last_subscriber(reports, monkeypatch) -> None:
     monkeypatch.setattr(subscription_reports, "REPORT_NAMES", 2)
     stage, asker, subscriber, _ = cluster()
     assert reports == []
@@ -118,7 +118,7 @@ def test_reports_are_bounded_and_incremental_and_end_with_the_last_subscriber(re
     assert (reports, asker.ask("PUBSUB CHANNELS")) == ([], b"*0\r\n")
 
 
-def test_each_node_counts_its_own_while_a_member_is_of_an_older_release(reports) -> None:
+def test_each_node_counts_only_its_own_subscribers_while_a_member_is_of_an_older_release(reports) -> None:
     stage, remote, subscriber, _ = cluster()
     local = Client(stage, subscriber.node.name)
     for gateway in stage.gateways.values():
@@ -134,7 +134,7 @@ def test_each_node_counts_its_own_while_a_member_is_of_an_older_release(reports)
     assert remote.ask("PUBLISH c x") == b":1\r\n"
 
 
-def test_a_stall_of_the_leader_does_not_count_as_silence() -> None:
+def test_stall_of_the_leader_does_not_expire_the_subscriber_counts_of_other_nodes() -> None:
     counts = SubscriberCounts()
     counts.take(report_call("p", [("sc", 1)], is_first=True).arguments)
     counts.tick(10 * subscriber_counts.SILENCE_MAX_S)
@@ -162,7 +162,7 @@ def test_shard_channels_are_separate_and_span_the_cluster() -> None:
     assert asker.ask("PUBSUB SHARDCHANNELS") == b"*0\r\n"
 
 
-def test_an_older_leader_reads_the_count_of_a_shard_channel_as_zero() -> None:
+def test_older_leader_reads_the_subscriber_count_of_a_shard_channel_as_zero() -> None:
     arguments = report_call("p", [("hc:1", 2)], is_first=True).arguments
     counts = SubscriberCounts()
     counts.take(arguments)

@@ -1,4 +1,4 @@
-"""A command that came with a newer version of the data: used when all nodes know it, while clients ask for more."""
+"""A command that needs a newer data version becomes available, under load, once all nodes support it."""
 
 from dataclasses import replace
 
@@ -11,7 +11,7 @@ from messages.gateway import Received
 from messages.members import Configuration, Founded, Known, Member, version_of
 from messages.versions import FIRST, NEWEST
 from tests.kvstore.stage import Stage
-from tests.kvstore.test_clusters import judged, played
+from tests.kvstore.test_clusters import check_history, run_clients
 from tests.sizes import sized
 
 NEWSET = Command(
@@ -25,7 +25,7 @@ def _newset(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 class Mixed(Stage):
-    """Nodes that tell one another what they know, as their processes do; `knows` says it."""
+    """Nodes that report the data version they support to each other; `knows` has it for each node."""
 
     def __init__(self, seed: int) -> None:
         self.knows = {}
@@ -45,8 +45,8 @@ class Mixed(Stage):
         self.cluster.at(self.cluster.now + 1, self._tell)
 
 
-class Asking:
-    """One client that asks one thing at a time, and notes what it hears."""
+class SequentialClient:
+    """A client that sends one request at a time, and records the replies."""
 
     latest = 0.0
 
@@ -68,9 +68,9 @@ class Asking:
 
 
 @pytest.mark.parametrize("seed", range(sized(4)))
-def test_it_is_refused_while_one_node_is_older_and_then_raises_the_version_before_it_is_used(seed: int) -> None:
+def test_new_command_is_refused_while_a_node_is_older_and_then_raises_the_data_version_first(seed: int) -> None:
     stage = Mixed(seed)
-    asking, old, seen = Asking(stage), [], []
+    asking, old, seen = SequentialClient(stage), [], []
 
     def versions() -> set[int]:
         return {version_of(node.consensus._core.configuration) for node in stage.cluster.nodes.values()}
@@ -86,7 +86,7 @@ def test_it_is_refused_while_one_node_is_older_and_then_raises_the_version_befor
     stage.cluster.at(6.0, lambda: stage.knows.update({old[0]: NEWEST}))
     stage.cluster.at(8.0, lambda: asking.ask("NEWSET", "key", "late"))
     stage.cluster.at(9.0, lambda: asking.ask("GET", "key"))
-    judged(stage, *played(stage))
+    check_history(stage, *run_clients(stage))
     refusal, *others = asking.heard
     assert refusal.startswith(
         f"ERR 'newset' is too new for a node of this cluster: node {old[0]} at {old[0]}:7001 knows"

@@ -6,7 +6,7 @@ from tests.kvstore.test_subscriber_counts import cluster, cut_off
 
 
 @pytest.mark.parametrize(("line", "reply"), [("WAIT 2 0", b":2\r\n"), ("WAITAOF 1 2 0", b"*2\r\n:1\r\n:2\r\n")])
-def test_a_request_for_all_replicas_waits_for_the_one_that_lacks_the_write(line: str, reply: bytes) -> None:
+def test_wait_for_all_replicas_blocks_until_the_lagging_one_has_the_write(line: str, reply: bytes) -> None:
     stage, _, client, lagging = cluster()
     assert client.ask("SET k 1", line, for_s=0.3) == b"+OK\r\n" + reply
     cut_off(stage, lagging.node.name)
@@ -16,7 +16,7 @@ def test_a_request_for_all_replicas_waits_for_the_one_that_lacks_the_write(line:
     assert client.heard.endswith(reply)
 
 
-def test_the_timeout_ends_the_wait_with_the_known_number() -> None:
+def test_wait_returns_the_known_number_of_replicas_at_its_timeout() -> None:
     stage, _, client, lagging = cluster()
     assert client.ask("WAIT 3 500", for_s=0.45) == b""
     stage.cluster.run(0.2)
@@ -25,7 +25,7 @@ def test_the_timeout_ends_the_wait_with_the_known_number() -> None:
     assert client.ask("SET k 1", "WAIT 2 200", "GET k", for_s=0.5) == b"+OK\r\n:1\r\n$1\r\n1\r\n"
 
 
-def test_a_wait_continues_under_the_next_leader() -> None:
+def test_wait_command_continues_under_the_next_leader() -> None:
     stage, old, client, _ = cluster()
     assert client.ask("WAIT 3 4000", for_s=0.3) == b""
     cut_off(stage, old.node.name)
@@ -33,7 +33,7 @@ def test_a_wait_continues_under_the_next_leader() -> None:
     assert client.heard == b":1\r\n"
 
 
-def test_transactions_and_scripts_report_a_majority_without_blocking() -> None:
+def test_wait_in_a_transaction_or_script_reports_a_majority_without_blocking() -> None:
     _, _, client, _ = cluster()
     assert client.ask("MULTI", "WAIT 9 0", "EXEC").endswith(b"*1\r\n:1\r\n")
     assert client.ask("EVAL \"return redis.call('wait',9,0)\" 0") == b":1\r\n"

@@ -1,4 +1,4 @@
-"""What must be equal in the answers of two servers, and by how much times may differ."""
+"""Comparison of our replies with those of Redis, with a tolerance for times."""
 
 import os
 import re
@@ -9,7 +9,7 @@ from tests.kvstore.commands.reference import VERSION, Ours, Real, Reply, replies
 from tests.sizes import sized
 
 COMMANDS_IN_ALL = int(os.environ.get("REDIS_COMMANDS", sized(5000)))
-"""So many are drawn of all commands together, and at most as many of clients that wait, half in each protocol."""
+"""The number of generated commands of all groups, and the maximum for blocking ones; half are in each protocol."""
 
 _DOUBLE = re.compile(rb"-?\d+(\.\d+)?(e[+-]\d+)?")
 _DENIAL = re.compile(
@@ -18,26 +18,23 @@ _DENIAL = re.compile(
 )
 
 SCANS = {"SCAN": 1, "HSCAN": 2, "SSCAN": 2, "ZSCAN": 2}
-"""Commands that go through something, and which argument is the cursor."""
+"""The scan commands, and the position of the cursor among their arguments."""
 UNORDERED = frozenset({"KEYS", "HKEYS", "HVALS", "SMEMBERS", "SINTER", "SUNION", "SDIFF", "SPOP", *SCANS})
-"""Commands whose answers have an order of their own on every server."""
+"""Commands whose replies have a server-specific order."""
 IN_PAIRS = frozenset({"HGETALL", "HSCAN", "ZSCAN"})
-"""Those of them whose parts are names, each with what belongs to it."""
+"""The unordered commands whose replies consist of pairs."""
 OF_TIME = {"TTL": 10, "PTTL": 10_000, "EXPIRETIME": 10, "PEXPIRETIME": 10_000}
-"""Commands whose answers depend on the moment, and by how much at most while a test runs."""
+"""Commands whose replies depend on the time, and the tolerance for each."""
 DRAWN = frozenset({"HRANDFIELD", "SRANDMEMBER", "ZRANDMEMBER"})
-"""Commands of whose answers only the kind and the length are the same."""
+"""Commands with random replies, of which only the type and the length are compared."""
 OF_CHANCE = frozenset({"RANDOMKEY", "TIME", "OBJECT"})
-"""Commands of whose answers only the kind is the same; how a string is kept has a test of its own.
-
-So it is with SCAN from anywhere but the beginning: cursors mean something only to the server that gave them.
-"""
+"""Commands of whose replies only the type is compared, as for a SCAN that continues from a server-specific cursor."""
 OF_THE_NODE = frozenset({"CLIENT", "COMMAND", "CONFIG", "HELLO", "INFO"})
-"""Commands that say what servers do not have in common; but what they refuse is the same."""
+"""Commands whose replies describe the server itself; only their errors are compared."""
 
 
 def are_equal(words: tuple[str, ...], mine: Reply, theirs: Reply) -> bool:
-    """Whether both say the same to one command."""
+    """Return whether the two replies to one command are equivalent."""
     return _differ_by_time_alone(words, mine, theirs) or _comparable(words, mine) == _comparable(words, theirs)
 
 
@@ -77,7 +74,7 @@ def with_plain_doubles(reply: Reply) -> Reply:
 
 
 def _in_any_order(name: str, parts: tuple[Reply, ...]) -> list[object]:
-    """The parts of an answer, or pairs of them, as a set that may have some twice."""
+    """Return the elements of a reply, or pairs of them, as a multiset."""
     return sorted(zip(parts[::2], parts[1::2], strict=True) if name in IN_PAIRS else parts)
 
 
@@ -92,7 +89,7 @@ def _differ_by_time_alone(words: tuple[str, ...], mine: Reply, theirs: Reply) ->
 
 
 def compare(real: Real, calls: list[tuple[str, ...]], protocol: str, together: int = 25) -> None:
-    """Send both the same, and hold the answers against each other; ours works out so many calls `together` at most."""
+    """Send both servers the same calls and compare the replies. Ours executes at most `together` calls per batch."""
     ours = Ours(together=together)
     real.reset()
     data = b"".join(request(*words) for words in [("HELLO", protocol), *calls])
@@ -103,21 +100,21 @@ def compare(real: Real, calls: list[tuple[str, ...]], protocol: str, together: i
         if theirs == ("+", b"QUEUED"):
             queued.append(words)
         if words[0].upper() != "EXEC" or theirs[0] != "*" or theirs[1] is None or mine[1] is None:
-            is_equal = are_equal(words, mine, theirs) or _counts_what_is_over(words, calls[:number])
+            is_equal = are_equal(words, mine, theirs) or _counts_expired_key(words, calls[:number])
             if not is_equal and words[0].upper() == "EXEC" and theirs[1] is None and _set_expired(calls[:number]):
                 return  # for Redis, that key has existed, and the data differs from here on
             assert is_equal, (words, mine, theirs)
         else:
             assert len(mine[1]) == len(theirs[1]) == len(queued)
             for part, my_part, their_part in zip(queued, mine[1], theirs[1], strict=True):
-                is_equal = are_equal(part, my_part, their_part) or _counts_what_is_over(part, calls[:number])
+                is_equal = are_equal(part, my_part, their_part) or _counts_expired_key(part, calls[:number])
                 assert is_equal, (part, my_part, their_part)
         if words[0].upper() in {"EXEC", "DISCARD", "RESET"} and theirs != ("+", b"QUEUED"):
             queued = []
 
 
-def _counts_what_is_over(words: tuple[str, ...], before: list[tuple[str, ...]]) -> bool:
-    """Whether Redis counts a key that was over when it was set; the table of differences has a line on that."""
+def _counts_expired_key(words: tuple[str, ...], before: list[tuple[str, ...]]) -> bool:
+    """Return whether Redis counts a key that was set with a past expiry time: a documented difference."""
     return words[0].upper() == "DBSIZE" and _set_expired(before)
 
 

@@ -1,4 +1,4 @@
-"""The Redis that this one is compared with."""
+"""The fixture that starts the reference Redis."""
 
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,4 +1,4 @@
-"""A real Redis and ours, which are sent the same bytes."""
+"""A real Redis and our server, behind one interface, so that both can be sent the same bytes."""
 
 import os
 import re
@@ -25,7 +25,7 @@ SERVER = os.environ.get("REDIS_SERVER") or shutil.which("redis-server")
 _LIMIT_S = 60
 
 Reply: TypeAlias = tuple[str, Any]
-"""The first character says the type; parts of an aggregate are replies themselves, and None is nothing at all."""
+"""The type's first character, and the value: the elements of an aggregate are replies, and None is nil."""
 
 
 def _read_version() -> tuple[int, ...]:
@@ -46,13 +46,13 @@ def needs_redis(*version: int) -> pytest.MarkDecorator:
 
 
 def request(*words: str | bytes) -> bytes:
-    """As client libraries write it."""
+    """Encode a command as client libraries do."""
     parts = [word.encode("latin-1") if isinstance(word, str) else word for word in words]
     return b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(part), part) for part in parts)
 
 
 def replies(data: bytes) -> list[Reply]:
-    """All that a server has sent, taken apart; two are equal only if their bytes are."""
+    """Parse all replies of a server. Two parsed replies are equal only if their bytes are."""
     found, at = [], 0
     while at < len(data):
         reply, at = _reply(data, at)
@@ -97,7 +97,7 @@ class Real:
         self.ask(request("FLUSHALL"))
 
     def ask(self, data: bytes) -> bytes:
-        """All that comes back on a new connection; nothing follows, so the server closes it behind the last answer."""
+        """Send the data on a new connection, half-close it, and return all replies."""
         self.close()
         self._connect()
         self._socket.sendall(data)
@@ -106,7 +106,7 @@ class Real:
 
 
 class Ours:
-    """The same, of the pieces that a node is made of."""
+    """The interface of `Real`, built from our session, executor and keyspace."""
 
     def __init__(self, *, together: int = 10_000) -> None:
         self._together = together
@@ -119,7 +119,7 @@ class Ours:
         self._index = 0
 
     def ask(self, data: bytes) -> bytes:
-        """What calls are given out together is one batch."""
+        """Send the data and return all replies. Calls that the session releases together form one batch."""
         self.session.receive(data)
         while (calls := self.session.calls()) or self.session.should_pause_reading:
             if self.session.has_failed_auth:
@@ -141,7 +141,7 @@ class Ours:
 
 
 def started(folder: Path, *options: str) -> Iterator[Path]:
-    """A server on a socket in `folder`, without a port and without files, as long as it is needed."""
+    """Run a Redis server on a Unix socket in `folder`, without a TCP port or persistence."""
     assert SERVER is not None
     path = folder / "socket"
     command = [SERVER, "--port", "0", "--unixsocket", str(path), "--save", "", "--dir", str(folder), *options]

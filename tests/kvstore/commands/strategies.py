@@ -1,4 +1,4 @@
-"""Commands as hypothesis draws them: keys, values and options that meet again and again."""
+"""Hypothesis strategies for commands, over few keys, values and options so that they collide often."""
 
 from hypothesis import strategies as st
 
@@ -17,7 +17,7 @@ FLOATS = st.sampled_from(
     ["0.1", "-0.2", "1e17", "3.0e-2", "1e-17", "10.5", "x", "nan", "-inf", ".5", "5.", "1e5000", "1e-5000"]
 )
 FAR = st.sampled_from(["4102444800", "4102444805", "4102444800000", "1", "0", "-5", "x", "9223372036854775807"])
-"""Deadlines in seconds or milliseconds since 1970, in the year 2100 or beyond, or long over."""
+"""Expiry times in Unix seconds or milliseconds: in the year 2100 or later, or long past."""
 NOT_SO_FAR = st.sampled_from(["100000", "0", "-1", "x", "9223372036854775807", "9223372036854775"])
 DATABASES = st.sampled_from(["0", "1", "0", "1", "16", "-1", "x", "2147483648"])
 PATTERNS = st.sampled_from(["*", "a*", "?", "[ab]", "[^a]", "[b-a]*", "\\*", "k*1", "*\0*", "[", "[a", "\xff*", ""])
@@ -88,7 +88,7 @@ LOOKS = st.one_of(
     call("OBJECT", st.just("ENCODING"), KEYS),
     call("MGET", KEYS, KEYS),
 )
-"""What depends on chance or time, or is different where the table of differences says so."""
+"""Commands that depend on randomness or time, or that have a documented difference."""
 
 DATA = st.one_of(
     call("GET", KEYS),
@@ -136,9 +136,9 @@ NOT_ANYHOW |= {"monitor", "save", "bgsave", "lastsave"}  # they change the serve
 NOT_ANYHOW |= {"dump", "sync", "replconf"}  # payloads differ for equal values, and there is no replication
 NOT_ANYHOW |= {"pfcount", "sort", "sort_ro"}  # see `DERIVED` in strategies_derived.py
 ANSWERED_PIECEMEAL = {"subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe"}
-"""What has an answer for each argument."""
+"""Commands with one reply for each argument."""
 WAITING = {name for name, command in COMMANDS.items() if "blocking" in command.flags} | ANSWERED_PIECEMEAL
-"""Nothing that follows on the same connection may be answered; they have tests of their own."""
+"""Blocking commands, which hold back later replies on their connection; they have separate tests."""
 ANYHOW = st.tuples(
     st.sampled_from(sorted({*COMMANDS, "nothing"} - NOT_ANYHOW - WAITING)),
     st.lists(HANDED, max_size=4),

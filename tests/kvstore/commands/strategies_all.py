@@ -1,4 +1,4 @@
-"""All commands together, as hypothesis draws them."""
+"""A Hypothesis strategy for all commands together."""
 
 from hypothesis import strategies as st
 

@@ -1,11 +1,11 @@
-"""Commands on hashes and sets as hypothesis draws them; chance decides nothing that would make two servers differ."""
+"""Hypothesis strategies for hash and set commands, limited to those whose replies are deterministic."""
 
 from hypothesis import strategies as st
 
 from tests.kvstore.commands.strategies import FLOATS, KEYS, NUMBERS, PATTERNS, TEXTS, call, optional, several, word
 
 MEMBERS = st.sampled_from(["a", "b", "c", "1", "2", "-7", "", "\xff\0", "a/b", "x" * 65])
-"""Fields and members; of those that Redis keeps in several ways."""
+"""Fields and members for which Redis uses different encodings."""
 FEW = st.lists(MEMBERS, min_size=1, max_size=4)
 COUNTS = st.sampled_from(["0", "1", "2", "-1", "-3", "1000", "x", "-9223372036854775808", "9223372036854775807"])
 WHOLE = st.just("COUNT"), st.just("1000")
@@ -75,4 +75,4 @@ SETS = st.one_of(
 
 COLLECTIONS = st.one_of(HASHES, SETS)
 ONE_TAKEN = st.tuples(KEYS, MEMBERS).map(taken_apart)
-"""SPOP of what is alone, and so no matter of chance."""
+"""SPOP of the only member, which is deterministic."""

@@ -1,4 +1,4 @@
-"""Commands on lists as hypothesis draws them."""
+"""Hypothesis strategies for list commands."""
 
 from hypothesis import strategies as st
 

@@ -1,4 +1,4 @@
-"""Scripts as hypothesis draws them: they call commands, turn answers over, fail, and return all sorts of things."""
+"""Hypothesis strategies for Lua scripts that call commands, convert replies, fail, and return values of each type."""
 
 from hypothesis import strategies as st
 
@@ -14,7 +14,7 @@ FRACTION, DOUBLE = ("0.1", "@") if VERSION >= (7, 2) else ("0.5", "2.5")
 
 
 def quoted(text: str) -> str:
-    """A text of any bytes, as Lua reads it."""
+    """Return arbitrary bytes as a Lua string literal."""
     return (
         '"'
         + "".join(f"\\{ord(letter):03}" if letter in '"\\' or not " " <= letter <= "~" else letter for letter in text)
@@ -27,7 +27,7 @@ def called(how: str, words: tuple[str, ...]) -> str:
 
 
 BEFORE = st.one_of(call("SET", KEYS, TEXTS), call("HSET", KEYS, MEMBERS, TEXTS), call("SADD", KEYS, MEMBERS))
-"""What may be there when a script begins."""
+"""Commands that create data before a script runs."""
 
 CALLS = st.tuples(
     st.sampled_from(["call", "pcall", "pcall"]),
@@ -70,7 +70,7 @@ STATEMENTS = st.sampled_from(
 
 @st.composite
 def scripts(draw: st.DrawFn) -> str:
-    """A few statements, and what is returned."""
+    """Generate a few statements and a return value."""
 
     def filled(form: str, depth: int) -> str:
         first, *rest = form.split("@")

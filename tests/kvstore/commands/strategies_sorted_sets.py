@@ -1,4 +1,4 @@
-"""Commands on sorted sets as hypothesis draws them."""
+"""Hypothesis strategies for sorted set commands."""
 
 from hypothesis import strategies as st
 
@@ -102,4 +102,4 @@ def by_name(members: list[str], words: tuple[str, ...], score: str) -> list[tupl
 
 
 ALL_OF_ONE_SCORE = st.builds(by_name, st.lists(MEMBERS, min_size=1, max_size=6), BY_NAME, GOOD)
-"""Ranges of names mean nothing where scores differ, in Redis as here."""
+"""Lexicographic ranges are unspecified unless all scores are equal."""

@@ -24,7 +24,7 @@ CASES = (
 @pytest.mark.processes
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @pytest.mark.parametrize("case", CASES)
-def test_replies_equal_those_of_redis(real: Real, case: str, protocol: str) -> None:
+def test_admin_commands_reply_as_in_redis(real: Real, case: str, protocol: str) -> None:
     real.reset()
     ours, requests = Ours(), [request("HELLO", protocol), *(request(*line.split()) for line in case.split(";"))]
     mine = b""
@@ -36,13 +36,13 @@ def test_replies_equal_those_of_redis(real: Real, case: str, protocol: str) -> N
 
 
 @pytest.mark.parametrize("write", ["SET k value", "HSET k a 1 b 22", "ZADD k 1 a 2 bb", "RPUSH k a bb", "XADD k 1 a b"])
-def test_memory_usage_is_the_share_of_used_memory(write: str) -> None:
+def test_memory_usage_of_a_key_equals_its_share_of_used_memory(write: str) -> None:
     ours = Ours()
     _, uncommitted = replies(ours.ask(request(*write.split()) + request("MEMORY", "USAGE", "k")))
     assert [uncommitted] == replies(ours.ask(request("MEMORY", "USAGE", "k"))) == [(":", b"%d" % ours.keyspace.bytes)]
 
 
-def test_generated_passwords_differ_and_have_the_requested_length() -> None:
+def test_acl_genpass_returns_distinct_passwords_of_the_requested_length() -> None:
     data = request("ACL", "GENPASS") * 2 + request("ACL", "GENPASS", "5")
     first, second, short = (text for _, text in replies(Ours().ask(data)))
     assert (len(first), len(short)) == (64, 2)

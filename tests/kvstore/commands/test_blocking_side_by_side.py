@@ -1,4 +1,4 @@
-"""Who waits is served as by Redis: by the same push, in the same order, and with the same answer."""
+"""Blocked clients are served as in Redis: by the same push, in the same order, and with the same reply."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ pytestmark = pytest.mark.processes
 
 CLIENTS = range(4)
 LENGTH = 12
-"""A dialogue of all clients has about so many commands."""
+"""The approximate number of commands in one dialogue of all clients."""
 Step = tuple[int, list[tuple[str, ...]]]
 
 
 class RealClients:
-    """Several connections to a Redis, of which some may wait."""
+    """Several connections to a Redis, some of which may be blocked."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -49,12 +49,12 @@ class RealClients:
             each.close()
 
     def ask(self, client: int, data: bytes) -> dict[int, bytes]:
-        """Send something; what everybody has heard by the time that it is done."""
+        """Send a request, and return what each client has received once it is executed."""
         self._sockets[client].sendall(data)
         return self._heard()
 
     def leave(self, client: int) -> None:
-        """Go, and come back as somebody else."""
+        """Disconnect, and reconnect as a new client."""
         self._sockets[client].close()
         self._sockets[client] = self._connected()
         self._heard()
@@ -75,7 +75,7 @@ class RealClients:
 
 
 class OurClients:
-    """The same, of the pieces that a leader and its gateways are made of."""
+    """The interface of `RealClients`, built from our leader and sessions."""
 
     def __init__(self) -> None:
         self._keyspace = Keyspace()
@@ -89,7 +89,7 @@ class OurClients:
         return Session(id=client, node=StubNode(), subscriptions=self._subscriptions)
 
     def ask(self, client: int, data: bytes) -> dict[int, bytes]:
-        """What a client asks at once is one batch, unless it has to wait."""
+        """Send a pipeline, which is one batch unless it blocks."""
         self._sessions[client].receive(data)
         asking = {client}
         while asking:
@@ -187,8 +187,8 @@ STEPS: st.SearchStrategy[list[Step]] = st.lists(
     suppress_health_check=WITH_FIXTURES,
 )
 @given(steps=STEPS)
-def test_those_who_wait_are_answered_as_by_redis(real: Real, protocol: str, steps: list[Step]) -> None:
-    """Whoever has nothing to ask leaves, and another one comes."""
+def test_blocked_clients_are_served_as_in_redis(real: Real, protocol: str, steps: list[Step]) -> None:
+    """A step without a command disconnects its client, and a new one connects."""
     compare(real, protocol, steps)
 
 
@@ -197,12 +197,12 @@ def test_those_who_wait_are_answered_as_by_redis(real: Real, protocol: str, step
 @given(
     steps=st.lists(st.tuples(st.sampled_from(CLIENTS), LISTENING.map(lambda call: [call]) | st.just([])), max_size=25)
 )
-def test_those_who_listen_hear_what_they_hear_from_redis(real: Real, protocol: str, steps: list[Step]) -> None:
+def test_subscribers_receive_the_same_messages_as_in_redis(real: Real, protocol: str, steps: list[Step]) -> None:
     compare(real, protocol, steps)
 
 
 UNORDERED = [[("UNSUBSCRIBE",)], [("PUNSUBSCRIBE",)]]
-"""Who names none leaves all of them, in an order that every server has for itself; so are patterns served."""
+"""UNSUBSCRIBE without arguments replies in a server-specific order, as do matching patterns."""
 
 
 def in_any_order(said: dict[int, bytes]) -> Iterator[tuple[int, list[bytes]]]:

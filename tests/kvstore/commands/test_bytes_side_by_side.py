@@ -1,4 +1,4 @@
-"""Bytes that no client library would send are taken, or refused, as Redis does it."""
+"""Input that no client library would send is accepted or rejected as in Redis."""
 
 import pytest
 from hypothesis import example, given, settings
@@ -34,7 +34,7 @@ PIECES = st.one_of(
 
 
 _LONGEST = b" (maximum %d bytes)" % Limits().argument_bytes_max
-"""Redis does not say so."""
+"""The suffix that our error has, and that of Redis lacks."""
 
 
 @pytest.mark.processes
@@ -44,6 +44,6 @@ _LONGEST = b" (maximum %d bytes)" % Limits().argument_bytes_max
 @example(pieces=[request("ECHO", "\r\n$4\r\n"), b"*1\r\n+PING\r\n"])
 @example(pieces=[request("PING"), b"~1\r\n$4\r\nPING\r\n"])
 @example(pieces=[request("PING"), b"|1\r\n$1\r\na\r\n$1\r\nb\r\n", request("PING")])
-def test_bytes_are_read_as_redis_reads_them(real: Real, pieces: list[bytes]) -> None:
+def test_malformed_requests_are_parsed_or_rejected_as_in_redis(real: Real, pieces: list[bytes]) -> None:
     data = b"".join(pieces)
     assert Ours().ask(data).replace(_LONGEST, b"") == real.ask(data)

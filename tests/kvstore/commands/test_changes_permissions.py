@@ -1,4 +1,4 @@
-"""Who may read only some keys hears of no others by following the changes."""
+"""The change feed respects the key patterns that a user may read."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from kvstore.execution.errors import CommandError
 
 
 def may(keys: str, *options: str) -> bool:
-    """Whether a user with these patterns may follow the changes so."""
+    """Return whether a user with these key patterns may send CHANGES with these arguments."""
     call = ("CHANGES", "0", *options)
     try:
         Permissions(f"on nopass {keys} resetchannels +@all").check(find(call), call)
@@ -18,7 +18,7 @@ def may(keys: str, *options: str) -> bool:
 
 
 @pytest.mark.parametrize("keys", ["~user:*", "%R~user:*", "~a ~user:*"])
-def test_a_prefix_may_be_followed_that_may_be_read(keys: str) -> None:
+def test_changes_is_allowed_only_for_a_prefix_that_the_user_may_read(keys: str) -> None:
     assert may(keys, "PREFIX", "user:")
     assert may(keys, "PREFIX", "user:ann")
     assert not may(keys)
@@ -27,10 +27,10 @@ def test_a_prefix_may_be_followed_that_may_be_read(keys: str) -> None:
 
 
 @pytest.mark.parametrize("keys", ["resetkeys", "~user:1", "%W~user:*", "~u?er:*", "~[u]ser:*", "~*:*"])
-def test_what_allows_no_whole_prefix_allows_no_following(keys: str) -> None:
+def test_changes_is_denied_if_no_read_pattern_covers_the_whole_prefix(keys: str) -> None:
     assert not may(keys, "PREFIX", "user:")
 
 
-def test_who_may_read_all_may_follow_all() -> None:
+def test_user_that_may_read_all_keys_may_follow_all_changes() -> None:
     assert may("~*")
     assert may("%R~*")

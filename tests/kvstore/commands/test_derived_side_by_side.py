@@ -14,11 +14,11 @@ from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import VALUE_BYTES_MAX
 from messages.leadership import Usable
 from messages.versions import NEWEST
-from tests.kvstore.alone import call
 from tests.kvstore.commands.comparing import compare
 from tests.kvstore.commands.reference import Real
 from tests.kvstore.commands.strategies import KEYS
 from tests.kvstore.commands.strategies_derived import GROUPS, HYPERLOGLOG_WRITES
+from tests.kvstore.single_leader import call
 from tests.sizes import sized
 from tests.speed import WITH_FIXTURES
 
@@ -30,7 +30,7 @@ DENSE_HEADER = "HYLL\0" + "\0" * 10 + "\x80"
 @pytest.mark.parametrize("group", GROUPS)
 @settings(max_examples=sized(200), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(data=st.data(), protocol=st.sampled_from("23"), together=st.integers(1, 25))
-def test_replies_equal_those_of_redis(
+def test_bitmap_hyperloglog_geo_sort_and_lcs_commands_reply_as_in_redis(
     real: Real, group: str, data: st.DataObject, protocol: str, together: int
 ) -> None:
     other_type = data.draw(st.lists(st.tuples(st.just("RPUSH"), KEYS, st.just("v")), max_size=1))
@@ -67,7 +67,7 @@ def test_a_foreign_or_corrupt_hyperloglog_is_treated_as_in_redis(real: Real, val
 
 
 @pytest.mark.processes
-def test_searches_among_many_places_find_what_redis_finds(real: Real) -> None:
+def test_geo_searches_over_many_members_match_redis(real: Real) -> None:
     rng = Random(1)
 
     def position() -> tuple[str, str]:
@@ -82,7 +82,7 @@ def test_searches_among_many_places_find_what_redis_finds(real: Real) -> None:
 
 
 @pytest.mark.processes
-def test_bits_are_found_in_a_long_string_and_ttls_are_kept(real: Real) -> None:
+def test_bit_commands_work_on_a_long_string_and_keep_its_ttl(real: Real) -> None:
     calls = [("SET", "a", "\0" * 3000 + "\x10" + "\xff" * 3000, "EX", "9999"), ("BITPOS", "a", "1", "3", "-1", "BIT")]
     calls += [("BITPOS", "a", "0", "3001"), ("BITCOUNT", "a"), ("SETBIT", "a", "99999", "1"), ("TTL", "a")]
     calls += [("PFADD", "b"), ("EXPIRE", "b", "9999"), ("PFADD", "b", "x"), ("PFMERGE", "b"), ("TTL", "b")]
@@ -115,7 +115,7 @@ def test_a_bit_set_in_a_large_string_is_logged_as_a_small_edit(line: str) -> Non
     ],
     ids=lambda each: each if isinstance(each, str) else each[0],
 )
-def test_a_command_past_its_limit_is_refused_before_the_work(words: tuple[str, ...], error: str) -> None:
+def test_a_command_past_its_size_limit_is_refused_before_it_executes(words: tuple[str, ...], error: str) -> None:
     batch = BatchExecutor(Keyspace(), index=1, now_ms=1)
     batch.execute(call("SET", "long", "x" * (LCS_BYTES_MAX + 1)))
     batch.execute(call("RPUSH", "list", *["1"] * 1000))

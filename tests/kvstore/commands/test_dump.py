@@ -46,7 +46,7 @@ def test_a_restored_value_is_dumped_unchanged(value):
 @pytest.mark.processes
 @settings(max_examples=sized(200), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(REDIS_7_VALUES)
-def test_a_value_survives_the_way_to_redis_and_back(real: Real, value):
+def test_dump_payload_survives_a_round_trip_through_redis(real: Real, value):
     lengths = {len(word) for item in value.items for word in item}
     assume(VERSION < (8, 8) or value.type != "stream" or lengths.isdisjoint(AMBIGUOUS_LENGTHS))
     ours = Ours()
@@ -75,7 +75,7 @@ def test_expired_fields_are_not_restored():
     assert ask(ours, "EXISTS", "k") == b"0"
 
 
-def test_a_value_beyond_a_limit_is_refused(monkeypatch):
+def test_restore_refuses_a_value_beyond_a_size_limit(monkeypatch):
     ours = Ours()
     assert b"member of 65,537 bytes" in restore(ours, "set", [("x" * 65_537,)])
     assert b"the module type" in ask(ours, "RESTORE", "k", "0", seal_payload(b"\x07\x01\0"))
@@ -85,7 +85,7 @@ def test_a_value_beyond_a_limit_is_refused(monkeypatch):
     assert restore(ours, "list", [("x" * 100,)] * 10, "REPLACE").startswith(b"ERR write is too large")
 
 
-def test_a_payload_is_refused_before_it_inflates_without_bound():
+def test_restore_refuses_a_payload_that_would_decompress_without_bound():
     repeats = 2**20 // 264
     compressed = b"\0a" + b"\xe0\xff\0" * repeats
     element = b"\xc3" + encode_length(len(compressed)) + encode_length(1 + 264 * repeats) + compressed
@@ -93,7 +93,7 @@ def test_a_payload_is_refused_before_it_inflates_without_bound():
     assert reply == b"ERR payload exceeds 33554432 bytes after decompression"
 
 
-def test_restore_is_notified():
+def test_restore_sends_a_keyspace_notification():
     ours = Ours()
     ours.ask(request("CONFIG", "SET", "notify-keyspace-events", "Eg"))
     published = []

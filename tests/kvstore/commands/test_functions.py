@@ -52,13 +52,13 @@ def test_a_replica_that_has_only_the_records_can_call_the_function(store) -> Non
     assert (list(replica.keyspace.records()), replica.keyspace.bytes) == ([], 0)
 
 
-def test_loading_waits_until_all_nodes_can_store_functions(store) -> None:
+def test_function_load_is_refused_until_all_nodes_support_functions(store) -> None:
     store.options = {"usable": Usable(version=STREAMS - 1)}
     assert "too new" in store.load("")
     assert "too new" in store("FUNCTION", "RESTORE", "payload")
 
 
-def test_the_variables_of_a_library_keep_no_state(store) -> None:
+def test_function_library_variables_keep_no_state_between_calls(store) -> None:
     store.load("count = count + 1 return count", "local count = 0")
     assert [store("FCALL", "f", "0") for _ in range(2)] == [":1\r\n", ":1\r\n"]
 
@@ -78,7 +78,7 @@ def test_a_failed_function_changes_nothing(store, end: str, error: str) -> None:
 
 
 @pytest.mark.parametrize("before", ["while true do end", "local text = ('x'):rep(1e8)", "redis.call('set', 'a', 1)"])
-def test_a_failed_load_changes_nothing_and_leaves_the_globals_of_scripts(store, before: str) -> None:
+def test_failed_function_load_changes_neither_records_nor_script_globals(store, before: str) -> None:
     assert store.load("", before).startswith("-ERR Error registering functions")
     assert not store.batch.changes
     assert store("EVAL", "return type(redis.call)", "0") == "$8\r\nfunction\r\n"
@@ -100,7 +100,7 @@ def test_a_function_has_the_permissions_of_its_caller(store) -> None:
     assert [store("FCALL", "may", "0", *words, user="ann") for words in asked] == [":1\r\n", ":0\r\n", ":0\r\n"]
 
 
-def test_libraries_count_towards_the_memory_limit(store) -> None:
+def test_function_libraries_count_towards_the_memory_limit(store) -> None:
     store.options["memory_max"] = 1000
     store.load("return 1", f"--[[{'x' * 1000}]]")
     assert store.load("", name="other", function="g") == f"-{OUT_OF_MEMORY}\r\n"
@@ -109,7 +109,7 @@ def test_libraries_count_towards_the_memory_limit(store) -> None:
     assert store.load("", name="other", function="g") == "$5\r\nother\r\n"
 
 
-def test_the_libraries_are_limited_in_total(store) -> None:
+def test_total_size_of_function_libraries_is_limited(store) -> None:
     many = "for i = 2, {} do redis.register_function('f' .. i, function() end) end"
     assert "too large" in store.load("", many.format(libraries.FUNCTIONS_MAX + 1))
     assert "too long" in store.load("", function="f" * (libraries.FUNCTION_NAME_BYTES_MAX + 1))
@@ -117,7 +117,7 @@ def test_the_libraries_are_limited_in_total(store) -> None:
     assert ["too large" in reply for reply in large] == [False, False, False, False, True]
 
 
-def test_a_new_leader_holds_a_function_that_may_publish(store) -> None:
+def test_function_that_may_publish_is_recognized_as_needing_subscriber_counts(store) -> None:
     store.load("return redis.call('PUBLISH', 'a', 1)")
     store.load("", name="other", function="g")
     calls = [Call(db=0, protocol=2, arguments=("FCALL", name, "0")) for name in "fgh"]
@@ -125,7 +125,7 @@ def test_a_new_leader_holds_a_function_that_may_publish(store) -> None:
 
 
 @pytest.mark.processes
-def test_a_resent_load_and_call_run_in_the_child_process(store, request) -> None:
+def test_resent_function_load_and_fcall_run_in_the_child_process(store, request) -> None:
     runner = store.options["scripts"] = ScriptRunner(30_000)
     request.addfinalizer(runner.release)
     code = library("return redis.acl_check_cmd('incr', 'a') and redis.call('incr', keys[1])")

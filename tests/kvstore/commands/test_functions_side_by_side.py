@@ -36,7 +36,9 @@ def comparable(words: tuple[str, ...], reply: Reply) -> object:
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @settings(max_examples=sized(125), deadline=None, suppress_health_check=list(HealthCheck))
 @given(commands=st.lists(FUNCTION_COMMANDS, min_size=20, max_size=20))
-def test_generated_commands_reply_as_in_redis(real: Real, protocol: str, commands: list[tuple[str, ...]]) -> None:
+def test_generated_function_commands_reply_as_in_redis(
+    real: Real, protocol: str, commands: list[tuple[str, ...]]
+) -> None:
     real.reset()
     calls = [("HELLO", protocol), ("FUNCTION", "FLUSH"), *commands, ("FUNCTION", "LIST", "WITHCODE"), ("GET", "a")]
     data = b"".join(request(*words) for words in calls)
@@ -45,7 +47,7 @@ def test_generated_commands_reply_as_in_redis(real: Real, protocol: str, command
         assert comparable(words, mine) == comparable(words, theirs), words
 
 
-def test_each_server_restores_the_dump_of_the_other(real: Real) -> None:
+def test_function_dump_is_restorable_between_redis_and_this_server(real: Real) -> None:
     code = f"#!lua name=lib\nredis.register_function('f', function() return #'{'compressible' * 50}' end)"
     ours = Ours(together=1)
     real.ask(request("FUNCTION", "FLUSH") + request("FUNCTION", "LOAD", code))

@@ -1,4 +1,4 @@
-"""What clients are told of the commands is what Redis tells them."""
+"""COMMAND and its subcommands describe the commands as Redis does."""
 
 import pytest
 
@@ -31,8 +31,8 @@ def in_any_order(reply: Reply) -> object:
 
 
 @pytest.mark.parametrize("name", sorted(COMMANDS.keys() - OURS))
-def test_a_command_is_described_as_in_redis(real: Real, name: str) -> None:
-    """But for its tips, which are for proxies, and its subcommands, of which there are fewer."""
+def test_command_info_matches_redis(real: Real, name: str) -> None:
+    """Tips, which are for proxies, and subcommands, of which we have fewer, are not compared."""
     if described(real, "INFO", name)[1][0][1] is None:
         pytest.skip(f"needs Redis {COMMANDS[name].since} or newer in REDIS_SERVER")
     mine, theirs = (described(server, "INFO", name)[1][0][1] for server in (Ours(), real))
@@ -96,11 +96,11 @@ def test_subcommands_are_described_as_in_redis(real: Real) -> None:
         ),
     ],
 )
-def test_questions_about_commands_are_answered_as_by_redis(real: Real, words: str) -> None:
+def test_command_introspection_subcommands_reply_as_in_redis(real: Real, words: str) -> None:
     assert described(Ours(), *words.split()) == described(real, *words.split())
 
 
-def test_help_lists_the_subcommands_of_each_container() -> None:
+def test_help_lists_the_subcommands_of_each_container_command() -> None:
     for command in (each for each in COMMANDS.values() if each.subcommands):
         [(_, lines)] = replies(Ours().ask(request(command.name, "HELP")))
         listed = [f"{command.name}|{line.split()[0].decode().lower()}" for _, line in lines[1::2]]

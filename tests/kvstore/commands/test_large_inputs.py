@@ -9,11 +9,13 @@ from kvstore.execution import glob
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace import sorted_index
 from kvstore.keyspace.keyspace import Keyspace
-from tests.kvstore.alone import call
+from tests.kvstore.single_leader import call
 
 
 @pytest.mark.parametrize("steps_max", [1, 4])
-def test_a_glob_matches_the_same_texts_in_steps(steps_max: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_stepwise_glob_matching_gives_the_same_result_as_direct_matching(
+    steps_max: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     rng = Random(1)
     patterns = ["".join(rng.choices(("a", "b", "*", "*", "?", "[^a]"), k=rng.randint(1, 7))) for _ in range(150)]
     texts = ["".join(letters) for length in range(8) for letters in product("ab", repeat=length)]
@@ -22,7 +24,7 @@ def test_a_glob_matches_the_same_texts_in_steps(steps_max: int, monkeypatch: pyt
     assert [list(filter(glob.matcher(pattern), texts)) for pattern in patterns] == expected
 
 
-def test_sorting_in_runs_sorts(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_sorting_in_runs_gives_the_same_order_as_one_sort(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sorted_index, "_RUN_MAX", 7)
     for count in (0, 7, 100):
         texts = [str(Random(number).random()) for number in range(count)]
@@ -30,7 +32,7 @@ def test_sorting_in_runs_sorts(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("command", [("SDIFF",), ("ZDIFF", "301")])
-def test_a_difference_with_many_small_sets_takes_linear_work(command: tuple[str, ...]) -> None:
+def test_set_difference_with_many_small_sets_takes_linear_work(command: tuple[str, ...]) -> None:
     batch, names = BatchExecutor(Keyspace(), index=1, now_ms=1), [str(number) for number in range(300)]
     batch.execute(call("SADD", "all", "kept", *names))
     for name in names:

@@ -5,7 +5,7 @@ from hypothesis import HealthCheck, given, settings
 
 from tests.kvstore.commands.reference import Ours, Real, replies, request
 from tests.kvstore.commands.strategies_libraries import JSON, MSGPACK, STRUCT, script_showing
-from tests.kvstore.commands.test_scripts_side_by_side import told
+from tests.kvstore.commands.test_scripts_side_by_side import without_details
 from tests.sizes import sized
 
 pytestmark = pytest.mark.processes
@@ -13,16 +13,18 @@ pytestmark = pytest.mark.processes
 
 def assert_same(real: Real, expression: str) -> None:
     data = request("EVAL", script_showing(expression), "0")
-    assert told(*replies(Ours(together=1).ask(data))) == told(*replies(real.ask(data))), expression
+    assert without_details(*replies(Ours(together=1).ask(data))) == without_details(*replies(real.ask(data))), (
+        expression
+    )
 
 
 @settings(max_examples=sized(1000), deadline=None, suppress_health_check=list(HealthCheck))
 @given(expression=MSGPACK | STRUCT | JSON)
-def test_generated_library_calls_return_the_same_as_in_redis(real: Real, expression: str) -> None:
+def test_generated_lua_library_calls_return_the_same_as_in_redis(real: Real, expression: str) -> None:
     assert_same(real, expression)
 
 
-def test_special_cases_return_the_same_as_in_redis(real: Real) -> None:
+def test_lua_library_edge_cases_return_the_same_as_in_redis(real: Real) -> None:
     for expression in (
         *("cmsgpack.pack()", "cmsgpack.unpack()", "cmsgpack.unpack('')", "cmsgpack.unpack_limit('a')"),
         *("struct.pack()", "struct.pack('b')", "struct.unpack('b')", "struct.size()", "struct.pack('i0', 1)"),

@@ -35,14 +35,14 @@ ENDS = st.one_of(
     call("MOVE", KEYS, st.just("1")),
     call("SETRANGE", KEYS, st.sampled_from(["0", "3"]), TEXTS),
 )
-"""None whose time is over when they are set: these have a line in the table of differences."""
+"""No key here is set with a past expiry time, which is a documented difference."""
 CALLS = st.lists(st.one_of(DATA, ENDS, HASHES, SETS, SORTED_SETS, LISTS), min_size=1, max_size=25)
 DERIVED_CALLS = st.lists(BITMAP_WRITES | HYPERLOGLOG_WRITES, min_size=1, max_size=8) | GEO | sorts()
 OF_CHANCE = {"SPOP", "SELECT", "FLUSHALL"}
 
 
 class Listening(Ours):
-    """Hears what the log says to those who listen."""
+    """Collects the messages that log entries publish to subscribers."""
 
     def __init__(self) -> None:
         super().__init__(together=1)
@@ -61,7 +61,7 @@ class Listening(Ours):
     calls=st.booleans().flatmap(lambda is_derived: DERIVED_CALLS if is_derived else CALLS),
     flags=st.sampled_from(["KEA", "Kg", "Elh", "KE$sz"]),
 )
-def test_events_are_told_as_by_redis(real: Real, calls: list[tuple[str, ...]], flags: str) -> None:
+def test_keyspace_notifications_match_redis(real: Real, calls: list[tuple[str, ...]], flags: str) -> None:
     compare_events(real, calls, flags)
 
 
@@ -102,7 +102,7 @@ def compare_events(real: Real, calls: list[tuple[str, ...]], flags: str) -> None
 
 
 @pytest.mark.parametrize("flags", ["", "KEA", "AKE", "KEg$lshzxetd", "Kx", "lgE", "KEmn", "AKEmn", "q"])
-def test_the_setting_is_taken_as_by_redis(real: Real, flags: str) -> None:
+def test_notify_keyspace_events_flags_are_parsed_as_in_redis(real: Real, flags: str) -> None:
     data = request("CONFIG", "SET", "notify-keyspace-events", flags)
     ours = Ours()
     assert ours.ask(data) == real.ask(data)

@@ -21,12 +21,12 @@ def test_every_command_of_redis_is_implemented_or_refused_with_a_reason() -> Non
     assert unexplained == []
 
 
-def test_only_missing_commands_of_redis_have_a_reason() -> None:
+def test_only_unimplemented_redis_commands_have_an_omission_reason() -> None:
     assert REASONS.keys() <= (REDIS_COMMANDS | {"sentinel|failover"}) - IMPLEMENTED
 
 
 @pytest.mark.processes
-def test_the_list_of_names_includes_those_of_redis_up_to_7_2(real: Real) -> None:
+def test_list_of_redis_command_names_is_complete_up_to_7_2(real: Real) -> None:
     [(_, names)] = replies(real.ask(request("COMMAND", "LIST")))
     if ("$", b"hexpire") in names:
         pytest.skip("needs a Redis older than 7.4")

@@ -1,4 +1,4 @@
-"""A script is one request: all of it takes effect, or nothing, and who leads next knows it."""
+"""A script is one atomic request, and the script cache is replicated."""
 
 import pytest
 
@@ -14,7 +14,7 @@ WRITE = "redis.call('set', KEYS[1], ARGV[1]) "
 
 
 class Store:
-    """A keyspace, on which each entry has one batch."""
+    """A keyspace that executes each batch as one log entry."""
 
     def __init__(self) -> None:
         self.keyspace = Keyspace()
@@ -38,7 +38,7 @@ def store() -> Store:
     return Store()
 
 
-def test_a_script_sees_what_it_has_written_and_the_commands_behind_it_do_too(store) -> None:
+def test_script_writes_are_visible_to_the_script_and_to_later_commands(store) -> None:
     script = "redis.call('incr', 'n') redis.call('incr', 'n') return redis.call('get', 'n')"
     assert store(("EVAL", script, "0"), ("INCR", "n")) == ["$1\r\n2\r\n", ":3\r\n"]
 
@@ -61,8 +61,8 @@ def test_a_script_that_fails_changes_nothing(store, end) -> None:
     assert after == before | {"k/0.0/new": "s2::1"}
 
 
-def test_members_that_a_failed_script_has_changed_are_what_they_were_for_what_comes_behind_it(store) -> None:
-    """Also those that the same entry has changed before, in another database, and in one that the script empties."""
+def test_failed_script_rolls_back_collection_changes_for_later_commands(store) -> None:
+    """The rollback also covers members changed earlier in the entry, in another database, and in a flushed one."""
     store(("SADD", "old", "a", "b"), ("HSET", "hash", "f", "1"))
     calls = ["'srem', 'old', 'a', 'b', 'c'", "'sadd', 'old', 'd'", "'hset', 'hash', 'f', '3', 'g', '4'", "'flushdb'"]
     calls += ["'sadd', 'old', 'e'", "'select', '1'", "'sadd', 'old', 'x'"]
@@ -76,7 +76,7 @@ def test_members_that_a_failed_script_has_changed_are_what_they_were_for_what_co
     assert store(("SCARD", "old"), ("HLEN", "hash"), ("DBSIZE",)) == [":2\r\n", ":1\r\n", ":2\r\n"]
 
 
-def test_in_a_transaction_a_script_that_fails_takes_back_its_own_writes_alone(store) -> None:
+def test_failed_script_in_a_transaction_rolls_back_only_its_own_writes(store) -> None:
     words = [("SET", "a", "1"), ("EVAL", f"{WRITE} error('x')", "1", "a", "2"), ("EVAL", WRITE, "1", "b", "3")]
     calls = tuple(Call(db=0, protocol=2, arguments=each) for each in words)
     batch = BatchExecutor(store.keyspace, index=1, now_ms=NOW_MS)
@@ -88,20 +88,20 @@ def test_in_a_transaction_a_script_that_fails_takes_back_its_own_writes_alone(st
     assert store(("MGET", "a", "b")) == ["*2\r\n$1\r\n1\r\n$1\r\n3\r\n"]
 
 
-def test_a_script_that_needs_much_memory_is_run_once(store) -> None:
-    """It begins anew with more, and nothing is left of the first time."""
+def test_script_restarted_with_more_memory_takes_effect_once(store) -> None:
+    """The first attempt leaves no change behind."""
     script = "redis.call('incr', 'n') return #(string.rep('x', 3000000) .. redis.call('get', 'n'))"
     assert store(("EVAL", script, "0"), ("GET", "n")) == [":3000001\r\n", "$1\r\n1\r\n"]
 
 
-def test_what_is_too_much_for_one_entry_is_refused_as_a_whole(store) -> None:
+def test_script_whose_writes_exceed_one_entry_is_refused_as_a_whole(store) -> None:
     script = "for at = 1, 10 do redis.call('set', at, ARGV[1]) end"
     answer = store.ask("EVAL", script, "0", "x" * 6_000_000)
     assert "-ERR write is too large" in answer
     assert store.ask("DBSIZE") == ":0\r\n"
 
 
-def test_where_memory_is_full_scripts_may_read_and_remove(store) -> None:
+def test_scripts_may_read_and_delete_at_the_memory_limit(store) -> None:
     store.ask("SET", "a", "1")
     refused, removed = store(
         ("EVAL", "return redis.call('set', 'b', '1')", "0"),
@@ -112,11 +112,11 @@ def test_where_memory_is_full_scripts_may_read_and_remove(store) -> None:
     assert removed == ":1\r\n"
 
 
-def test_time_in_a_script_is_that_of_its_entry(store) -> None:
+def test_time_in_a_script_is_the_time_of_its_log_entry(store) -> None:
     assert store.ask("EVAL", "return redis.call('time')", "0") == "*2\r\n$4\r\n1000\r\n$1\r\n0\r\n"
 
 
-def test_a_script_that_was_run_or_loaded_is_known_to_whoever_has_the_records(store) -> None:
+def test_script_cache_is_replicated_with_the_records(store) -> None:
     digest = sha1hex("return 1")
     assert store.ask("EVALSHA", digest, "0") == "-NOSCRIPT No matching script. Please use EVAL.\r\n"
     assert store.ask("SCRIPT", "LOAD", "return 1") == f"$40\r\n{digest}\r\n"
@@ -132,14 +132,14 @@ def test_a_script_that_was_run_or_loaded_is_known_to_whoever_has_the_records(sto
     assert dict(other.keyspace.records()) == {}
 
 
-def test_a_script_that_is_known_costs_no_entry(store) -> None:
+def test_running_a_cached_read_only_script_changes_no_record(store) -> None:
     store.ask("EVAL", "return 1", "0")
     assert len(store.changes) == 1
     store(("EVAL", "return 1", "0"), ("EVALSHA", sha1hex("return 1"), "0"))
     assert store.changes == ()
 
 
-def test_beyond_the_limit_scripts_that_were_run_make_room_and_those_that_were_loaded_stay(store, monkeypatch) -> None:
+def test_full_script_cache_evicts_scripts_from_eval_and_keeps_loaded_ones(store, monkeypatch) -> None:
     monkeypatch.setattr(script_cache, "SCRIPTS_MAX", 3)
     texts = [f"return {number}" for number in range(9)]
     store.ask("SCRIPT", "LOAD", texts[0])

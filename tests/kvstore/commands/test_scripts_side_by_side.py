@@ -1,4 +1,4 @@
-"""Scripts answer and change what they answer and change in Redis, but for what the table of differences says."""
+"""Scripts reply and write as in Redis, except for the documented differences."""
 
 import re
 
@@ -15,7 +15,7 @@ from tests.sizes import sized
 pytestmark = pytest.mark.processes
 
 EACH = sized(250)
-"""So many scripts are drawn for each version of the protocol."""
+"""The number of generated scripts for each protocol version."""
 _NAME = re.compile(rb"(?<=Unknown Redis command )'.*?' (?=called)", re.DOTALL)
 _PLACE = re.compile(rb"user_script:\d+: | script: [0-9a-f]{40}, on @user_script:\d+\.")
 _POINTER = re.compile(rb"(table|function|userdata|thread): (0x[0-9a-f]+|\(nil\))")
@@ -23,13 +23,13 @@ _REVERSED = re.compile(rb"([0-9a-f]+x0|\)lin\() :(elbat|noitcnuf|atadresu|daerht
 """As `string.reverse` leaves it."""
 
 
-def told(reply: Reply) -> Reply:
-    """Without places in the script and in memory, and without the names of commands that there are not."""
+def without_details(reply: Reply) -> Reply:
+    """Return the reply without script positions, memory addresses and the names of unknown commands."""
     kind, content = reply
     if isinstance(content, bytes):
         text = _NAME.sub(b"", _PLACE.sub(b"", content))
         return kind, _REVERSED.sub(rb"\2", _POINTER.sub(rb"\1", text))
-    return kind, content if content is None else tuple(map(told, content))
+    return kind, content if content is None else tuple(map(without_details, content))
 
 
 LOOK = [
@@ -45,7 +45,7 @@ LOOK = [
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow, HealthCheck.data_too_large],
 )
 @given(script=scripts(), before=st.lists(BEFORE, max_size=4), rest=st.lists(TEXTS, max_size=2))
-def test_scripts_answer_as_in_redis(
+def test_generated_scripts_reply_as_in_redis(
     real: Real, protocol: str, script: str, before: list[tuple[str, ...]], rest: list[str]
 ) -> None:
     ours = Ours(together=1)
@@ -54,9 +54,9 @@ def test_scripts_answer_as_in_redis(
     data = b"".join(request(*words) for words in calls)
     mine, theirs = replies(ours.ask(data))[1:], replies(real.ask(data))[1:]
     answer = mine[-len(LOOK) - 1]
-    assert told(answer) == told(theirs[-len(LOOK) - 1])
+    assert without_details(answer) == without_details(theirs[-len(LOOK) - 1])
     if answer[0] == "-":
-        assert mine[-len(LOOK) :] == mine[-2 * len(LOOK) - 1 : -len(LOOK) - 1], "a script that fails changes nothing"
+        assert mine[-len(LOOK) :] == mine[-2 * len(LOOK) - 1 : -len(LOOK) - 1], "a failed script must change nothing"
     else:
         assert all(map(are_equal, LOOK, mine[-len(LOOK) :], theirs[-len(LOOK) :]))
 

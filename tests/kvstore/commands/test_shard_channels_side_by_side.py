@@ -37,5 +37,5 @@ def test_shard_subscriptions_reply_as_in_redis(real: Real, protocol: str, calls:
         *(pytest.param(f"WAITAOF {rest}", marks=needs_redis(7, 2)) for rest in ("2 0 0", "x 0 0", "0 -1 0", "0 0 -1")),
     ],
 )
-def test_wait_checks_its_arguments_as_redis_does(real: Real, line: str) -> None:
+def test_wait_command_checks_its_arguments_as_redis_does(real: Real, line: str) -> None:
     assert Ours().ask(request(*line.split())) == real.ask(request(*line.split()))

@@ -1,4 +1,4 @@
-"""What clients are answered is what Redis answers, to the byte, in RESP2 and in RESP3."""
+"""Replies equal those of Redis byte for byte, in RESP2 and in RESP3."""
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.processes
 
 LENGTH = 50
 PARTS = st.one_of(COLLECTIONS, COLLECTIONS, COLLECTIONS, DATA, ENDS).map(lambda words: [words]) | ONE_TAKEN
-"""Commands on hashes and sets, and now and then another, which may find one."""
+"""Commands on hashes and sets, and occasionally another command on the same keys."""
 SORTED = st.one_of(*[SORTED_SETS] * 6, COLLECTIONS, ENDS).map(lambda words: [words]) | ALL_OF_ONE_SCORE
 """The same for sorted sets."""
 LISTED = st.one_of(*[LISTS] * 6, COLLECTIONS, ENDS).map(lambda words: [words])
@@ -29,7 +29,7 @@ LISTED = st.one_of(*[LISTS] * 6, COLLECTIONS, ENDS).map(lambda words: [words])
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @settings(max_examples=sized(150), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=st.lists(DATA, min_size=1, max_size=25), together=st.integers(1, 25))
-def test_commands_on_data_answer_as_redis_does(
+def test_data_commands_reply_as_in_redis(
     real: Real, protocol: str, calls: list[tuple[str, ...]], together: int
 ) -> None:
     compare(real, calls, protocol, together)
@@ -38,7 +38,7 @@ def test_commands_on_data_answer_as_redis_does(
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @settings(max_examples=sized(250), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=st.lists(ENDS, min_size=1, max_size=25), together=st.integers(1, 25))
-def test_strings_and_keys_with_an_end_answer_as_redis_does(
+def test_string_and_expiry_commands_reply_as_in_redis(
     real: Real, protocol: str, calls: list[tuple[str, ...]], together: int
 ) -> None:
     compare(real, calls, protocol, together)
@@ -47,7 +47,7 @@ def test_strings_and_keys_with_an_end_answer_as_redis_does(
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @settings(max_examples=sized(250), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(parts=st.lists(PARTS, min_size=1, max_size=25), together=st.integers(1, 25))
-def test_hashes_and_sets_answer_as_redis_does(
+def test_hash_and_set_commands_reply_as_in_redis(
     real: Real, protocol: str, parts: list[list[tuple[str, ...]]], together: int
 ) -> None:
     compare(real, [words for part in parts for words in part], protocol, together)
@@ -56,7 +56,7 @@ def test_hashes_and_sets_answer_as_redis_does(
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @settings(max_examples=sized(250), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(parts=st.lists(SORTED, min_size=1, max_size=25), together=st.integers(1, 25))
-def test_sorted_sets_answer_as_redis_does(
+def test_sorted_set_commands_reply_as_in_redis(
     real: Real, protocol: str, parts: list[list[tuple[str, ...]]], together: int
 ) -> None:
     compare(real, [words for part in parts for words in part], protocol, together)
@@ -65,7 +65,7 @@ def test_sorted_sets_answer_as_redis_does(
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @settings(max_examples=sized(250), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(parts=st.lists(LISTED, min_size=1, max_size=25), together=st.integers(1, 25))
-def test_lists_answer_as_redis_does(
+def test_list_commands_reply_as_in_redis(
     real: Real, protocol: str, parts: list[list[tuple[str, ...]]], together: int
 ) -> None:
     compare(real, [words for part in parts for words in part], protocol, together)
@@ -73,7 +73,7 @@ def test_lists_answer_as_redis_does(
 
 @settings(max_examples=sized(300), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=st.lists(TOGETHER, min_size=1, max_size=25), together=st.integers(1, 25))
-def test_transactions_answer_as_redis_does(real: Real, calls: list[tuple[str, ...]], together: int) -> None:
+def test_transactions_reply_as_in_redis(real: Real, calls: list[tuple[str, ...]], together: int) -> None:
     compare(real, calls, "2", together)
 
 
@@ -85,7 +85,7 @@ def test_server_commands_take_the_options_of_redis(real: Real, calls: list[tuple
 
 @settings(max_examples=sized(300), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=st.lists(ANYHOW, min_size=1, max_size=10))
-def test_what_makes_no_sense_is_refused_as_redis_refuses_it(real: Real, calls: list[tuple[str, ...]]) -> None:
+def test_invalid_commands_get_the_same_errors_as_in_redis(real: Real, calls: list[tuple[str, ...]]) -> None:
     compare(real, calls, "2")
 
 
@@ -96,20 +96,20 @@ def test_what_makes_no_sense_is_refused_as_redis_refuses_it(real: Real, calls: l
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow, HealthCheck.data_too_large],
 )
 @given(parts=st.lists(ALL, min_size=LENGTH, max_size=2 * LENGTH), together=st.integers(1, LENGTH))
-def test_all_commands_together_answer_as_redis_does(
+def test_mixed_commands_of_all_groups_reply_as_in_redis(
     real: Real, protocol: str, parts: list[list[tuple[str, ...]]], together: int
 ) -> None:
     compare(real, [words for part in parts for words in part], protocol, together)
 
 
 @pytest.mark.parametrize("text", ["1", "-1", "01", "x" * 44, "x" * 45, "9223372036854775807", "9223372036854775808"])
-def test_a_string_that_was_set_is_kept_as_in_redis(real: Real, text: str) -> None:
+def test_object_encoding_of_a_string_matches_redis(real: Real, text: str) -> None:
     data = request("SET", "a", text) + request("OBJECT", "ENCODING", "a")
     assert Ours().ask(data) == real.ask(data)
 
 
 @pytest.mark.parametrize("score", ["1e16", "1e17", "-123456789012345678", "1e19", "-inf"])
-def test_large_scores_are_scanned_as_the_same_numbers(real: Real, score: str) -> None:
+def test_zscan_returns_large_scores_as_the_same_numbers_as_redis(real: Real, score: str) -> None:
     compare(real, [("ZADD", "a", score, "a"), ("ZSCAN", "a", "0"), ("ZSCORE", "a", "a")], "2")
 
 
@@ -146,15 +146,15 @@ NUMBERED = tuple(str(number) for number in range(1026))
     ],
     ids=lambda words: f"{words[0]} {len(words)} {max(map(len, words))}",
 )
-def test_a_hash_or_a_set_that_was_made_is_kept_as_in_redis(real: Real, words: tuple[str, ...]) -> None:
+def test_object_encoding_of_a_hash_or_set_matches_redis(real: Real, words: tuple[str, ...]) -> None:
     real.reset()
     data = request(*words) + request("OBJECT", "ENCODING", "a") + request("TYPE", "a")
     assert Ours().ask(data) == real.ask(data)
 
 
 @pytest.mark.parametrize("protocol", ["2", "3"])
-def test_large_hashes_and_sets_are_gone_through_as_in_redis(real: Real, protocol: str) -> None:
-    """In one step, for cursors mean something only to the server that gave them."""
+def test_scanning_a_large_hash_or_set_returns_the_same_members_as_redis(real: Real, protocol: str) -> None:
+    """The scan takes one step, because a cursor is valid only on the server that returned it."""
     scans = [("HSCAN", "h", "0", "COUNT", "1000"), ("SSCAN", "s", "0", "COUNT", "1000", "MATCH", "*1")]
     looks = [("HGETALL", "h"), ("SMEMBERS", "s"), ("SRANDMEMBER", "s", "550"), ("HRANDFIELD", "h", "-700")]
     compare(real, [("HSET", "h", *NUMBERED[:600]), ("SADD", "s", *NUMBERED[:600]), *scans, *looks], protocol)
@@ -170,7 +170,7 @@ def test_large_hashes_and_sets_are_gone_through_as_in_redis(real: Real, protocol
         max_size=12,
     )
 )
-def test_sums_are_those_of_redis_to_the_last_digit(real: Real, numbers: list[str]) -> None:
+def test_incrbyfloat_matches_redis_to_the_last_digit(real: Real, numbers: list[str]) -> None:
     compare(real, [("SET", "sum", numbers[0]), *(("INCRBYFLOAT", "sum", number) for number in numbers[1:])], "2")
 
 
@@ -179,7 +179,7 @@ def test_sums_are_those_of_redis_to_the_last_digit(real: Real, numbers: list[str
     keys=st.lists(st.text("ab[]^-?*\\", min_size=1, max_size=6), min_size=1, max_size=12),
     patterns=st.lists(st.text("ab[]^-?*\\", max_size=9), min_size=1, max_size=12),
 )
-def test_patterns_match_what_they_match_in_redis(real: Real, keys: list[str], patterns: list[str]) -> None:
+def test_glob_patterns_match_the_same_keys_as_in_redis(real: Real, keys: list[str], patterns: list[str]) -> None:
     compare(
         real, [("MSET", *(word for key in keys for word in (key, ""))), *(("KEYS", each) for each in patterns)], "2"
     )
@@ -189,5 +189,7 @@ def test_patterns_match_what_they_match_in_redis(real: Real, keys: list[str], pa
     "change", [("DEL", "a"), ("FLUSHDB",), ("RENAME", "a", "b"), ("SET", "a", "1"), ("EXPIRE", "a", "9")]
 )
 @pytest.mark.parametrize("together", [1, 25])
-def test_a_watched_key_that_was_there_may_not_change(real: Real, change: tuple[str, ...], together: int) -> None:
+def test_exec_after_a_change_to_an_existing_watched_key_replies_as_in_redis(
+    real: Real, change: tuple[str, ...], together: int
+) -> None:
     compare(real, [("SET", "a", "1"), ("WATCH", "a"), change, ("MULTI",), ("PING",), ("EXEC",)], "3", together)

@@ -60,7 +60,7 @@ def test_a_lex_range_of_thousands_of_members_with_mixed_scores_is_complete() -> 
         ("ZRANK z a WITHSCORE x", *[b"-ERR wrong number of arguments for 'zrank' command\r\n"] * 2),
     ],
 )
-def test_a_rank_comes_with_its_score_as_in_redis_7_2(words: str, resp2: bytes, resp3: bytes) -> None:
+def test_zrank_withscore_replies_as_in_redis_7_2(words: str, resp2: bytes, resp3: bytes) -> None:
     ours = Ours()
     ours.ask(request("ZADD", "z", "1.5", "a", "2", "b"))
     assert ours.ask(request(*words.split())) == resp2

@@ -84,7 +84,7 @@ def _compare(real: Real, calls: list[tuple[str, ...]], protocol: str, together: 
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("protocol", ["2", "3"])
-def test_generated_commands(real: Real, protocol: str) -> None:
+def test_generated_stream_commands_reply_as_in_redis(real: Real, protocol: str) -> None:
     for number in range(max(COMMANDS // 2 // LENGTH, 1)):
         random = Random(f"{protocol}/{number}")
         _compare(real, generated(random, LENGTH), protocol, together=random.randint(1, 25))
@@ -93,7 +93,7 @@ def test_generated_commands(real: Real, protocol: str) -> None:
 @pytest.mark.parametrize(
     "trim", ["MAXLEN ~ 10", "MAXLEN ~ 2450", "MAXLEN ~ 0 LIMIT 250", "MINID ~ 777", "MAXLEN ~ 5 LIMIT 30", "MAXLEN 3"]
 )
-def test_trimming_a_long_stream(real: Real, trim: str) -> None:
+def test_trimming_a_long_stream_replies_as_in_redis(real: Real, trim: str) -> None:
     lines = [
         *(f"XADD s {number} f v" for number in range(1, 2501)),
         *("XGROUP CREATE s g 0", "XREADGROUP GROUP g ann COUNT 5 STREAMS s >", "EXPIRE s 9000", f"XTRIM s {trim}"),

@@ -1,4 +1,4 @@
-"""Users and what they may, held against a real Redis."""
+"""ACL users and their permissions, compared with a real Redis."""
 
 import re
 import time
@@ -20,14 +20,14 @@ from tests.kvstore.commands.reference import VERSION, Real, Reply, replies, requ
 
 @pytest.fixture(scope="module")
 def redis(tmp_path_factory, real):
-    """One of its own, for its users change."""
+    """A separate server, because these tests change its users."""
     for path in started(tmp_path_factory.mktemp("users")):
         with closing(Real(path)) as server:
             yield server
 
 
-class Here:
-    """A node as new connections find it."""
+class LocalNode:
+    """A node on which each `say` opens a new connection."""
 
     def __init__(self, password: bytes | None = None) -> None:
         self.keyspace, self.users, self._index = Keyspace(), Users(password), 0
@@ -48,7 +48,7 @@ class Here:
         return session.outgoing()
 
     def say(self, *lines: str) -> list[str]:
-        """What one client is answered to these lines."""
+        """Send these lines on one connection, and return the replies."""
         return [
             str(reply[1]) for reply in replies(self.ask(b"".join(request(*line.encode().split()) for line in lines)))
         ]
@@ -121,8 +121,8 @@ def without_unsupported_flags(reply: Reply) -> Reply:
 
 
 @pytest.mark.processes
-def test_users_are_as_in_redis(redis) -> None:
-    here, different = Here(), []
+def test_acl_commands_reply_as_in_redis(redis) -> None:
+    here, different = LocalNode(), []
     for talk in TALKS:
         data = b"".join(request(*line.encode().split()) for line in talk)
         different += [
@@ -133,8 +133,8 @@ def test_users_are_as_in_redis(redis) -> None:
     assert different == []
 
 
-def test_the_password_of_the_nodes_counts_until_default_has_another() -> None:
-    here = Here(b"file")
+def test_node_password_is_valid_until_the_default_user_gets_another() -> None:
+    here = LocalNode(b"file")
     assert here.say("GET a", "AUTH wrong", "AUTH file", "ACL SETUSER ann on >a +@all", "ACL WHOAMI")[3:] == [
         "b'OK'",
         "b'default'",
@@ -148,29 +148,29 @@ def test_the_password_of_the_nodes_counts_until_default_has_another() -> None:
 
 @pytest.mark.parametrize("password", [None, b"file"])
 @pytest.mark.parametrize("removal", ["<new", f"!{password_hash('new')}"])
-def test_default_is_locked_when_its_last_password_is_removed(password, removal) -> None:
-    here = Here(password)
+def test_default_user_is_locked_when_its_last_password_is_removed(password, removal) -> None:
+    here = LocalNode(password)
     here.say("AUTH default file", "ACL SETUSER ann on >a +@all", "ACL SETUSER default >new")
     here.say("AUTH ann a", f"ACL SETUSER default {removal}", "ACL SETUSER default -flushall")
     said = here.say("GET a", "AUTH file", "AUTH default new", "AUTH default anything")
     assert [each[2:8] for each in said] == ["NOAUTH", "WRONGP", "WRONGP", "WRONGP"]
     assert "user default on ~* &* +@all -flushall" in here.say("AUTH ann a", "ACL LIST")[1]
-    assert re.search("#[0-9a-f]{64}", here.keyspace.users["default"]), "older releases see a password, too"
+    assert re.search("#[0-9a-f]{64}", here.keyspace.users["default"]), "older releases must see a password too"
     here.say("AUTH ann a", "ACL SETUSER default nopass")
     assert here.say("GET a") == ["None"]
 
 
 @pytest.mark.parametrize(("password", "opens"), [(None, False), (b"file", True)])
-def test_resetpass_leaves_default_only_the_password_of_the_nodes(password, opens) -> None:
-    here = Here(password)
+def test_resetpass_leaves_the_default_user_only_the_node_password(password, opens) -> None:
+    here = LocalNode(password)
     here.say("AUTH default file", "ACL SETUSER default >new", "ACL SETUSER default resetpass")
     assert "NOAUTH" in here.say("GET a")[0]
     assert ["OK" in said for said in here.say("AUTH default new", "AUTH default file")] == [False, opens]
 
 
 @pytest.mark.parametrize("password", [None, b"file"])
-def test_default_stored_without_a_password_by_an_older_release_keeps_its_meaning(password) -> None:
-    here = Here(password)
+def test_default_user_stored_without_a_password_by_an_older_release_keeps_its_meaning(password) -> None:
+    here = LocalNode(password)
     here.keyspace.apply((("a/default", "on ~* &* +@all"),))
     here.users.records = here.keyspace.users
     assert here.say("AUTH default file", "ACL SETUSER default -flushall") == ["b'OK'", "b'OK'"]
@@ -179,7 +179,7 @@ def test_default_stored_without_a_password_by_an_older_release_keeps_its_meaning
 
 
 def test_stored_key_patterns_have_no_byte_that_older_releases_take_for_a_space() -> None:
-    here = Here()
+    here = LocalNode()
     assert here.say("ACL SETUSER ann ~città:* %wr~ą") == ["b'OK'"]
     patterns = here.keyspace.users["ann"].split(" ")[1:3]
     assert all(re.fullmatch(r"(~|%RW?~|%W~)\S+", each) for each in patterns)
@@ -191,14 +191,14 @@ def test_stored_key_patterns_have_no_byte_that_older_releases_take_for_a_space()
     ("rules", "is_allowed"),
     [("~* +@read", True), ("%R~* +changes", True), ("~* +@all -@read", False), ("%W~* +@all", False)],
 )
-def test_changes_needs_read_permission(rules, is_allowed) -> None:
-    here = Here()
+def test_changes_command_needs_read_permission(rules, is_allowed) -> None:
+    here = LocalNode()
     here.say(f"ACL SETUSER ann on nopass {rules}")
     assert here.users.may("ann", "CHANGES", "0") == is_allowed
 
 
-def test_a_change_of_rights_applies_to_the_rest_of_its_batch() -> None:
-    here = Here()
+def test_acl_change_applies_to_the_rest_of_its_batch() -> None:
+    here = LocalNode()
     here.say("ACL SETUSER ann on nopass ~* +@all")
     batch = BatchExecutor(here.keyspace, index=9, now_ms=0)
     batch.execute(Call(db=0, protocol=2, arguments=("ACL", "SETUSER", "ann", "-get")))
@@ -206,30 +206,32 @@ def test_a_change_of_rights_applies_to_the_rest_of_its_batch() -> None:
 
 
 def test_a_script_cannot_select_a_database_that_its_user_may_not() -> None:
-    here = Here()
+    here = LocalNode()
     here.say("ACL SETUSER ann on nopass ~* +eval +select|0")
     said = here.say("AUTH ann x", "EVAL return(redis.call('select',0)) 0", "EVAL return(redis.call('select',1)) 0")
     assert said[1] == "b'OK'"
     assert "NOPERM" in said[2]
 
 
-def test_scripts_may_no_more_than_who_runs_them() -> None:
-    here = Here()
+def test_script_has_no_more_permissions_than_its_caller() -> None:
+    here = LocalNode()
     here.say("ACL SETUSER ann on nopass ~a +eval +get")
     said = replies(here.ask(request("AUTH", "ann", "") + request("EVAL", "return redis.call('set', 'a', 1)", "0")))
     assert b"NOPERM" in said[1][1]
     assert here.say("GET a") == ["None"]
 
 
-def test_a_user_that_is_removed_may_nothing_more() -> None:
-    here = Here()
+def test_deleted_user_can_run_no_more_commands() -> None:
+    here = LocalNode()
     here.say("ACL SETUSER ann on nopass ~* +@all")
     session = Session(id=1, node=StubNode(), users=here.users)
     session.receive(request("AUTH", "ann", "") + request("SET", "a", "1"))
     ((_, call),) = session.calls()
     here.say("ACL DELUSER ann")
     batch = BatchExecutor(here.keyspace, index=9, now_ms=0)
-    assert batch.execute(call) == "-NOAUTH Authentication required.\r\n", "also when its node has not heard of it yet"
+    assert batch.execute(call) == "-NOAUTH Authentication required.\r\n", (
+        "the leader must refuse a deleted user even if its node does not know yet"
+    )
     session.answer(1, "")
     session.outgoing()
     session.receive(request("PING"))

@@ -1,4 +1,4 @@
-"""What a gateway passes on to the leader of a term, and how it numbers that."""
+"""How a gateway numbers requests and forwards them to the leader of a term."""
 
 import pytest
 
@@ -17,8 +17,8 @@ from tests.actors.probes import AuditProbe, FakeTimer, Probe, Wire
 ME, LEADER = NodeId("0001"), NodeId("0002")
 
 
-class Door:
-    """The port Connections: what each client was answered."""
+class ConnectionsProbe:
+    """A `Connections` port that records the replies to each client."""
 
     def __init__(self) -> None:
         self.sent: dict[int, bytes] = {}
@@ -33,14 +33,14 @@ class Door:
         pass
 
 
-def gateway_of(wire, timer, door, node=StubNode(), wait_scale=1.0) -> Gateway:  # noqa: B008  # it cannot be changed
+def gateway_of(wire, timer, connections, node=StubNode(), wait_scale=1.0) -> Gateway:  # noqa: B008  # it cannot be changed
     return Gateway(
         me=ME,
         process="p",
         audit=AuditProbe().log,
         datagrams=wire,
         store=Probe(),
-        connections=door,
+        connections=connections,
         timer=timer,
         node=node,
         confirms_logins=False,
@@ -48,14 +48,14 @@ def gateway_of(wire, timer, door, node=StubNode(), wait_scale=1.0) -> Gateway:  
     )
 
 
-def test_a_read_is_not_passed_on_again_behind_a_write_of_the_same_client() -> None:
-    """Else it would see what was asked for after it, though the write's answer is lost, too."""
-    wire, door = Wire(), Door()
-    gateway = gateway_of(wire, FakeTimer(), door)
+def test_read_is_not_retried_after_a_later_write_of_the_same_client_committed() -> None:
+    """A retry would see the later write, although the reply to that write is lost too."""
+    wire, connections = Wire(), ConnectionsProbe()
+    gateway = gateway_of(wire, FakeTimer(), connections)
     gateway.on_receive(Serving(term=Term(1), leader=LEADER, is_certain=True))
     greeting = (Connected(connection=1, address=""), Received(connection=1, data=b"PING\r\nPING\r\n"))
     gateway.on_receive(Traffic(events=greeting, at=Instant(0.0)))
-    door.sent.clear()  # who was answered briefly may ask several things at once
+    connections.sent.clear()  # who was answered briefly may ask several things at once
     data = b"GET one\r\nCOPY two one\r\nGET one\r\n"
     gateway.on_receive(Traffic(events=(Received(connection=1, data=data),), at=Instant(0.0)))
     gateway.on_receive(Settled(term=Term(1), answered=(Answered(asker="p", number=2, answer=None),)))
@@ -63,15 +63,15 @@ def test_a_read_is_not_passed_on_again_behind_a_write_of_the_same_client() -> No
     gateway.on_receive(Serving(term=Term(2), leader=LEADER, is_certain=True))
     (again,) = wire.only(Forward)
     assert [asked.call.arguments for asked in again.asked] == [("GET", "one")]
-    assert door.sent == {1: f"{replies.error(READ_LOST)}{replies.error(LOST)}".encode()}
+    assert connections.sent == {1: f"{replies.error(READ_LOST)}{replies.error(LOST)}".encode()}
     assert gateway.stats.counts().failed == {"UNAVAILABLE": 1, "UNKNOWN": 1}
     assert (gateway.stats.counts().answered, gateway.stats.counts().waiting) == (4, 1)
 
 
-def test_what_the_log_has_answered_is_no_gap_when_the_rest_is_passed_on_again() -> None:
-    """Else the leader would take the second request for the first, and answer one client what another one asked."""
-    wire, timer, door = Wire(), FakeTimer(), Door()
-    gateway = gateway_of(wire, timer, door)
+def test_retried_requests_keep_their_numbers_after_the_log_answered_an_earlier_one() -> None:
+    """Otherwise the leader would take the second request for the first, and send a client another client's reply."""
+    wire, timer, connections = Wire(), FakeTimer(), ConnectionsProbe()
+    gateway = gateway_of(wire, timer, connections)
     gateway.on_receive(Serving(term=Term(1), leader=LEADER, is_certain=True))
     for client, word in enumerate((b"one", b"two", b"three"), 1):
         events = (Connected(connection=client, address=""), Received(connection=client, data=b"INCR %b\r\n" % word))
@@ -84,110 +84,110 @@ def test_what_the_log_has_answered_is_no_gap_when_the_rest_is_passed_on_again() 
     (again,) = [forward for forward in wire.only(Forward) if forward.asked]
     assert again.first == 2
     assert [asked.call.arguments[1] for asked in again.asked] == ["two", "three"]
-    assert door.sent == {1: b":1\r\n"}
+    assert connections.sent == {1: b":1\r\n"}
 
 
-def test_what_nobody_waits_for_any_more_is_not_done_when_a_cut_is_over() -> None:
-    """Its client was told long ago that nobody knows, and somebody may have written since."""
-    wire, timer, door = Wire(), FakeTimer(), Door()
-    gateway = gateway_of(wire, timer, door)
+def test_timed_out_write_is_not_sent_again_after_a_partition() -> None:
+    """Its client got UNKNOWN long ago, and another client may have written since."""
+    wire, timer, connections = Wire(), FakeTimer(), ConnectionsProbe()
+    gateway = gateway_of(wire, timer, connections)
     gateway.on_receive(Serving(term=Term(1), leader=LEADER, is_certain=True))
     events = (Connected(connection=1, address=""), Received(connection=1, data=b"SET one old\r\n"))
     gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
     wire.take()
     gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(REPLY_TIMEOUT_S)))
-    assert door.sent == {1: replies.error(UNKNOWN).encode()}
+    assert connections.sent == {1: replies.error(UNKNOWN).encode()}
     gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(10.0)))
     (again, *_) = [forward for forward in wire.only(Forward) if forward.asked]
     assert (again.first, [asked.call.arguments for asked in again.asked]) == (1, [("TIME",)])
 
 
 def test_the_reply_timeout_grows_with_the_election_timeout() -> None:
-    timer, door = FakeTimer(), Door()
-    gateway = gateway_of(Wire(), timer, door, wait_scale=4.0)
+    timer, connections = FakeTimer(), ConnectionsProbe()
+    gateway = gateway_of(Wire(), timer, connections, wait_scale=4.0)
     events = (Connected(connection=1, address=""), Received(connection=1, data=b"GET one\r\n"))
     gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
     gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(3.9 * REPLY_TIMEOUT_S)))
-    assert door.sent == {}
+    assert connections.sent == {}
     gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(4 * REPLY_TIMEOUT_S)))
-    assert door.sent == {1: replies.error(NOT_EXECUTED).encode()}
+    assert connections.sent == {1: replies.error(NOT_EXECUTED).encode()}
 
 
-def test_who_is_told_an_error_hears_which_nodes_are_missing() -> None:
+def test_unavailable_error_names_the_unreachable_nodes() -> None:
     class Lonely(StubNode):
         def missing(self) -> str:
             return "nothing is heard of 0002"
 
-    timer, door = FakeTimer(), Door()
-    gateway = gateway_of(Wire(), timer, door, Lonely())
+    timer, connections = FakeTimer(), ConnectionsProbe()
+    gateway = gateway_of(Wire(), timer, connections, Lonely())
     events = (Connected(connection=1, address=""), Received(connection=1, data=b"GET one\r\n"))
     gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
     gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(REPLY_TIMEOUT_S)))
-    assert door.sent == {1: replies.error(f"{NOT_EXECUTED}; nothing is heard of 0002").encode()}
+    assert connections.sent == {1: replies.error(f"{NOT_EXECUTED}; nothing is heard of 0002").encode()}
     assert gateway.stats.counts().failed == {"UNAVAILABLE": 1, "UNKNOWN": 0}
 
 
-def test_a_read_whose_answer_is_lost_can_be_asked_again() -> None:
-    """It stood in an entry, behind a write of the same client."""
-    door = Door()
-    gateway = gateway_of(Wire(), FakeTimer(), door)
+def test_read_whose_reply_is_lost_gets_a_retryable_error() -> None:
+    """The read was in a log entry, after a write of the same client."""
+    connections = ConnectionsProbe()
+    gateway = gateway_of(Wire(), FakeTimer(), connections)
     gateway.on_receive(Serving(term=Term(1), leader=LEADER, is_certain=True))
     events = (Connected(connection=1, address=""), Received(connection=1, data=b"GET one\r\n"))
     gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
     gateway.on_receive(Settled(term=Term(1), answered=(Answered(asker="p", number=1, answer=None),)))
     gateway.on_receive(Serving(term=Term(2), leader=LEADER, is_certain=True))
-    assert door.sent == {1: replies.error(READ_LOST).encode()}
+    assert connections.sent == {1: replies.error(READ_LOST).encode()}
 
 
-def test_an_answer_to_the_process_that_a_node_was_before_is_nobodys() -> None:
-    """Its requests had the same numbers, in the same term."""
-    door = Door()
-    gateway = gateway_of(Wire(), FakeTimer(), door)
+def test_gateway_ignores_replies_addressed_to_its_previous_process() -> None:
+    """That process used the same request numbers in the same term."""
+    connections = ConnectionsProbe()
+    gateway = gateway_of(Wire(), FakeTimer(), connections)
     gateway.on_receive(Serving(term=Term(1), leader=LEADER, is_certain=True))
     events = (Connected(connection=1, address=""), Received(connection=1, data=b"GET one\r\n"))
     gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
     for asker, number in (("former", 1), ("p", 2)):
         said = ((1, replies.integer(number)),)
         gateway.on_receive(Answers(src=LEADER, dst=ME, leader=LEADER, term=Term(1), asker=asker, taken=1, answers=said))
-    assert door.sent == {1: b":2\r\n"}
+    assert connections.sent == {1: b":2\r\n"}
 
 
-def test_who_says_goodbye_is_forgotten_and_what_he_was_answered_counts() -> None:
-    door = Door()
-    gateway = gateway_of(Wire(), FakeTimer(), door)
+def test_quit_closes_the_connection_and_its_replies_are_counted() -> None:
+    connections = ConnectionsProbe()
+    gateway = gateway_of(Wire(), FakeTimer(), connections)
     events = (Connected(connection=1, address=""), Received(connection=1, data=b"PING\r\nQUIT\r\n"))
     gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
-    assert door.sent == {1: b"+PONG\r\n+OK\r\nclosed"}
+    assert connections.sent == {1: b"+PONG\r\n+OK\r\nclosed"}
     assert (gateway.stats.counts().clients, gateway.stats.counts().answered) == (0, 2)
 
 
-def waits_for_a_working_leader(seconds: int) -> tuple[Gateway, Wire, FakeTimer, Door]:
+def waits_for_a_working_leader(seconds: int) -> tuple[Gateway, Wire, FakeTimer, ConnectionsProbe]:
     """Return a gateway that forwarded a write at time 0, and has had a `Working` notice every second since."""
-    wire, timer, door = Wire(), FakeTimer(), Door()
-    gateway = gateway_of(wire, timer, door)
+    wire, timer, connections = Wire(), FakeTimer(), ConnectionsProbe()
+    gateway = gateway_of(wire, timer, connections)
     gateway.on_receive(Serving(term=Term(1), leader=LEADER, is_certain=True))
     events = (Connected(connection=1, address=""), Received(connection=1, data=b"SET one 1\r\n"))
     gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
     for second in range(1, seconds + 1):
         gateway.on_receive(Working(at=Instant(second)))
         gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(second)))
-    return gateway, wire, timer, door
+    return gateway, wire, timer, connections
 
 
-def test_a_request_times_out_only_after_the_signs_of_work_have_ended() -> None:
-    gateway, _, timer, door = waits_for_a_working_leader(30)
+def test_request_times_out_only_after_the_leader_stops_reporting_work() -> None:
+    gateway, _, timer, connections = waits_for_a_working_leader(30)
     gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(30 + WORKING_GRACE_S - 0.1)))
-    assert door.sent == {}
+    assert connections.sent == {}
     gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(30 + WORKING_GRACE_S)))
-    assert door.sent == {1: replies.error(UNKNOWN).encode()}
+    assert connections.sent == {1: replies.error(UNKNOWN).encode()}
 
 
-def test_work_does_not_extend_a_deadline_indefinitely() -> None:
-    *_, door = waits_for_a_working_leader(int(EXTENSION_MAX_S + REPLY_TIMEOUT_S) + 1)
-    assert door.sent == {1: replies.error(UNKNOWN).encode()}
+def test_reports_of_work_do_not_extend_a_request_deadline_indefinitely() -> None:
+    *_, connections = waits_for_a_working_leader(int(EXTENSION_MAX_S + REPLY_TIMEOUT_S) + 1)
+    assert connections.sent == {1: replies.error(UNKNOWN).encode()}
 
 
-def test_a_working_leader_is_sent_a_request_again_at_doubling_intervals() -> None:
+def test_request_to_a_busy_leader_is_resent_at_doubling_intervals() -> None:
     _, wire, _, _ = waits_for_a_working_leader(30)
     assert len([forward for forward in wire.only(Forward) if forward.asked]) == len((0, 2, 4, 8, 16))
 

@@ -39,8 +39,8 @@ class Node(Follower):
 
     def read(self, client: int = 1) -> list:
         reader = hiredis.Reader(encoding="latin-1")
-        reader.feed(self.door.sent[client])
-        self.door.sent[client] = b""
+        reader.feed(self.connections.sent[client])
+        self.connections.sent[client] = b""
         return list(iter(reader.gets, False))
 
 
@@ -56,7 +56,7 @@ def subscribed(*lines: str) -> Node:
     return follower
 
 
-def test_a_healthy_node_names_itself_under_any_service_name() -> None:
+def test_healthy_node_reports_itself_as_sentinel_master_of_any_service() -> None:
     ask = Node().ask
     assert ask("SENTINEL GET-MASTER-ADDR-BY-NAME anything") == ["db1", "7001"]
     masters = [parse_sentinel_state(each) for each in ask("SENTINEL MASTERS")]
@@ -73,7 +73,7 @@ def test_a_healthy_node_names_itself_under_any_service_name() -> None:
     assert ask("SENTINEL MASTER x")["runid"] == ask("SENTINEL MYID")
 
 
-def test_the_cluster_is_one_shard() -> None:
+def test_cluster_commands_report_a_single_shard() -> None:
     ask = Node().ask
     ((first, last, master, replica),) = ask("CLUSTER SLOTS")
     assert (first, last, master[:3], replica[:2]) == (0, 16383, ["db1", 7001, ask("CLUSTER MYID")], ["db2", 7002])
@@ -92,7 +92,7 @@ def test_key_slots_are_those_of_redis_py(key: str) -> None:
     assert Node().ask(f"CLUSTER KEYSLOT {key}") == key_slot(key.encode())
 
 
-def test_a_node_without_a_majority_names_none_and_fails_health_checks() -> None:
+def test_node_without_a_quorum_reports_no_master_and_fails_health_checks() -> None:
     ask = Node(CUT_OFF).ask
     for line in ("SENTINEL MASTERS", "SENTINEL MASTER x", "SENTINEL GET-MASTER-ADDR-BY-NAME x"):
         assert str(ask(line)) == "UNAVAILABLE no quorum; ask another node"
@@ -102,7 +102,7 @@ def test_a_node_without_a_majority_names_none_and_fails_health_checks() -> None:
     assert (ask("ROLE")[0], "role:master" in ask("INFO"), ask("PING")) == ("slave", False, "PONG")
 
 
-def test_a_stopping_node_names_its_successor() -> None:
+def test_stopping_node_reports_its_successor_as_master() -> None:
     ask = Node(STOPPING).ask
     assert ask("SENTINEL GET-MASTER-ADDR-BY-NAME x") == ["db2", "7002"]
     assert [each[0] for each in ask("CLUSTER SLOTS")[0][2:]] == ["db2"]
@@ -111,7 +111,7 @@ def test_a_stopping_node_names_its_successor() -> None:
 @pytest.mark.parametrize(
     ("rules", "is_allowed"), [("+@all -@dangerous", True), ("+@connection", True), ("+get", False)]
 )
-def test_discovery_needs_a_login_and_the_connection_category(rules: str, is_allowed: bool) -> None:
+def test_sentinel_discovery_needs_a_login_and_the_connection_acl_category(rules: str, is_allowed: bool) -> None:
     ask = Node(users={"ann": user("a", rules), "default": user("secret")}).ask
     lines = ("SENTINEL MASTERS", "CLUSTER SLOTS", "ROLE")
     assert all(str(ask(line)).startswith("NOAUTH") for line in lines)
@@ -119,7 +119,7 @@ def test_discovery_needs_a_login_and_the_connection_category(rules: str, is_allo
     assert {str(ask(line)).startswith("NOPERM") for line in lines} == {not is_allowed}
 
 
-def test_events_reach_only_subscribers_that_name_them() -> None:
+def test_sentinel_events_reach_only_clients_subscribed_to_them() -> None:
     follower = subscribed("SUBSCRIBE +switch-master", "PSUBSCRIBE [-+]sdown", "PSUBSCRIBE *")
     follower.change(HEALTHY, lost=(node(3),), returned=(node(2),))
     assert follower.read(1)[0] == ["message", "+switch-master", "typed-raft db3 7003 db1 7001"]
@@ -130,7 +130,7 @@ def test_events_reach_only_subscribers_that_name_them() -> None:
     assert follower.read(3) == []
 
 
-def test_events_use_a_bounded_number_of_the_names_that_clients_asked_for() -> None:
+def test_sentinel_events_use_a_bounded_number_of_requested_service_names() -> None:
     follower = subscribed("SUBSCRIBE +switch-master")
     follower.gateway.on_receive(LeaderHeard(leader=None))
     for number in range(100):
@@ -140,7 +140,7 @@ def test_events_use_a_bounded_number_of_the_names_that_clients_asked_for() -> No
     assert (len(names), names[-1]) == (2 + ASKED_SERVICES_MAX, "name99")
 
 
-def test_dismissed_clients_get_their_replies_first_and_may_come_back() -> None:
+def test_dismissed_clients_get_pending_replies_first_and_may_reconnect() -> None:
     follower = Node(CUT_OFF)
     for client, line in enumerate(("PING", "INCR a", "READONLY", "RAFT MEMBERS"), 1):
         follower.send(line, client=client)

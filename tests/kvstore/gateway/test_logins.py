@@ -27,8 +27,8 @@ from messages.state_machine import Apply
 from messages.timer import Rang
 from messages.wire import Answers, Forward
 from tests.actors.probes import AuditProbe, FakeTimer, Probe, Wire
-from tests.kvstore.alone import store_of
-from tests.kvstore.gateway.test_actor import LEADER, ME, Door
+from tests.kvstore.gateway.test_actor import LEADER, ME, ConnectionsProbe
+from tests.kvstore.single_leader import store_of
 
 
 def user(password: str, rules: str = "+@all") -> str:
@@ -43,14 +43,14 @@ class Follower:
     """A gateway whose store, leader and clock are played by the test."""
 
     def __init__(self, users: dict[str, str], *, is_running: bool = True) -> None:
-        self.wire, self.timer, self.door, self.now = Wire(), FakeTimer(), Door(), 0.0
+        self.wire, self.timer, self.connections, self.now = Wire(), FakeTimer(), ConnectionsProbe(), 0.0
         self.gateway = Gateway(
             me=ME,
             process="p",
             audit=AuditProbe().log,
             datagrams=self.wire,
             store=Probe(),
-            connections=self.door,
+            connections=self.connections,
             timer=self.timer,
             node=StubNode(),
         )
@@ -75,7 +75,7 @@ class Follower:
         self.gateway.on_receive(Traffic(events=(*events, Received(connection=client, data=data)), at=Instant(self.now)))
 
     def requests(self) -> dict[int, tuple[str, ...]]:
-        """What was forwarded so far, by number."""
+        """Return the forwarded requests by number."""
         for forward in self.wire.take():
             assert isinstance(forward, Forward)
             self.forwarded |= {number: each.call.arguments for number, each in enumerate(forward.asked, forward.first)}
@@ -104,8 +104,8 @@ class Follower:
 
     def replies(self, client: int = 1) -> list[str]:
         """The first word of each new reply, and `closed` if the connection was."""
-        data = self.door.sent.get(client, b"")
-        self.door.sent[client] = b""
+        data = self.connections.sent.get(client, b"")
+        self.connections.sent[client] = b""
         reader = hiredis.Reader(encoding="latin-1")
         reader.feed(data.removesuffix(b"closed"))
         said = [str(each).split()[0] for each in iter(reader.gets, False)]
@@ -119,7 +119,7 @@ def test_a_restarted_node_lets_clients_wait_until_it_knows_the_current_users() -
     node.wait(1.0)
     node.find_leader()
     node.confirm(NEW)
-    assert not any(node.door.sent.values())
+    assert not any(node.connections.sent.values())
     node.catch_up(NEW)
     node.wait(1.0)
     assert [node.replies(client) for client in (1, 2, 3, 4)] == [["NOAUTH"], ["NOAUTH"], ["WRONGPASS"], ["OK"]]
@@ -131,18 +131,18 @@ def test_a_restarted_node_without_a_leader_serves_nothing(line) -> None:
     node = Follower(OLD, is_running=False)
     node.send(line)
     node.wait(REPLY_TIMEOUT_S)
-    assert node.door.sent[1].removesuffix(b"closed") == f"-{UNCONFIRMED}\r\n".encode()
+    assert node.connections.sent[1].removesuffix(b"closed") == f"-{UNCONFIRMED}\r\n".encode()
 
 
 @pytest.mark.parametrize("line", ["MULTI", "SELECT 1"])
-def test_a_pipeline_does_not_go_on_after_a_refused_change_of_mode(line) -> None:
+def test_connection_is_closed_when_multi_or_select_times_out(line) -> None:
     node = Follower({}, is_running=False)
     node.send(line)
     node.wait(REPLY_TIMEOUT_S)
     assert node.replies() == ["UNAVAILABLE", "closed"]
 
 
-def test_a_node_that_is_cut_off_serves_only_diagnostics_and_checks_the_login_again() -> None:
+def test_partitioned_node_serves_only_diagnostics_and_rechecks_the_login() -> None:
     node = Follower(OLD)
     node.gateway.on_receive(LeaderHeard(leader=None))
     node.send("AUTH ann old", "PING", "READONLY", "RAFT MEMBERS")
@@ -150,7 +150,7 @@ def test_a_node_that_is_cut_off_serves_only_diagnostics_and_checks_the_login_aga
     for line in ("GET a", "CHANGES 0", "RAFT INVITE", "CLIENT LIST"):
         node.send(line)
         node.wait(REPLY_TIMEOUT_S)
-        assert node.door.sent.pop(1) == f"-{NOT_EXECUTED}\r\n".encode()
+        assert node.connections.sent.pop(1) == f"-{NOT_EXECUTED}\r\n".encode()
     node.send("GET a")
     node.gateway.on_receive(LeaderHeard(leader=LEADER))
     node.confirm(NEW)
@@ -158,16 +158,16 @@ def test_a_node_that_is_cut_off_serves_only_diagnostics_and_checks_the_login_aga
     assert (node.replies(), node.commands()) == (["NOAUTH"], [])
 
 
-def test_a_node_that_is_cut_off_calls_no_password_wrong() -> None:
+def test_partitioned_node_never_replies_wrongpass() -> None:
     node = Follower(OLD)
     node.gateway.on_receive(LeaderHeard(leader=None))
     node.send("AUTH ann new")
-    assert node.replies() == [], "guessing is as slow as ever"
+    assert node.replies() == [], "a wrong password must still be delayed"
     node.wait(1.0)
     assert node.replies() == ["UNAVAILABLE", "closed"]
 
 
-def test_a_round_that_began_before_a_login_does_not_confirm_it() -> None:
+def test_confirmation_round_that_began_before_a_login_does_not_confirm_it() -> None:
     node = Follower(OLD)
     node.send("PING", client=2)
     node.send("AUTH ann old", "GET a")
@@ -177,7 +177,7 @@ def test_a_round_that_began_before_a_login_does_not_confirm_it() -> None:
     assert (node.replies(), node.commands()) == (["OK"], ["GET"])
 
 
-def test_a_confirmed_connection_needs_no_further_round_and_outlasts_its_password() -> None:
+def test_confirmed_login_needs_no_further_round_and_survives_a_password_change() -> None:
     node = Follower(OLD)
     node.send("AUTH ann old")
     node.confirm(OLD)
@@ -222,7 +222,7 @@ def test_a_blocked_connection_is_closed_when_a_snapshot_invalidates_its_login() 
     ("users", "is_closed"),
     [({}, True), ({"ann": user("old", "+ping")}, True), ({"ann": user("old", "+@all -set")}, False)],
 )
-def test_a_waiting_connection_is_closed_when_it_loses_the_right_to_wait(line, users, is_closed) -> None:
+def test_blocked_connection_is_closed_when_it_loses_permission_for_its_command(line, users, is_closed) -> None:
     node = Follower(OLD)
     node.gateway.on_receive(PeerFeatures(count_subscribers=False))  # a subscription is confirmed without the leader
     node.send("AUTH ann old", line)
@@ -256,7 +256,7 @@ def test_an_invitation_needs_current_users_on_a_confirmed_connection_too(lines) 
     assert node.commands() == []
 
 
-def test_a_backup_waits_for_a_round_of_its_own() -> None:
+def test_backup_request_waits_for_its_own_confirmation_round() -> None:
     node = Follower(OLD)
     node.send("PING")
     node.gateway.on_receive(ConfirmUsers(at=Instant(1.0)))

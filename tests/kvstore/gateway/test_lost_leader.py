@@ -1,4 +1,4 @@
-"""While no leader is heard, nothing is passed on to it: clients are told that nothing was done."""
+"""While the leader is unreachable, the gateway forwards nothing, and clients get UNAVAILABLE."""
 
 from itertools import pairwise
 
@@ -13,22 +13,22 @@ from messages.leadership import Leadership
 from messages.members import Configuration, Founded, Member
 from messages.versions import NEWEST
 from messages.wire import Forward
-from tests.kvstore.alone import store_of
 from tests.kvstore.gateway.test_actor import LEADER
-from tests.kvstore.gateway.test_stale_reads import Talker, counting, followers
+from tests.kvstore.gateway.test_stale_reads import ScriptedClient, counting, followers
+from tests.kvstore.single_leader import store_of
 from tests.kvstore.stage import Stage
 from tests.kvstore.store.test_blocked_clients import OneNode
 
 NOTICED_S = 2.0
-"""A node knows by then that it hears no leader."""
+"""The time after which a node has noticed that its leader is unreachable."""
 
 
-def hear(node: OneNode, leader: NodeId | None) -> None:
+def set_reachable_leader(node: OneNode, leader: NodeId | None) -> None:
     node.gateway.on_receive(LeaderHeard(leader=leader))
 
 
 @pytest.mark.parametrize("survivor", ["leader", "follower"])
-def test_without_a_majority_clients_hear_that_nothing_was_done(survivor: str) -> None:
+def test_clients_get_unavailable_without_a_majority(survivor: str) -> None:
     stage = Stage(1)
     cluster = stage.cluster
     cluster.run(3.0)
@@ -36,7 +36,7 @@ def test_without_a_majority_clients_hear_that_nothing_was_done(survivor: str) ->
     for node in cluster.nodes.values():
         node.is_dead = node.name != alive
     cluster.run(NOTICED_S)
-    writer = Talker(stage, alive, counting)
+    writer = ScriptedClient(stage, alive, counting)
     writer.begin()
     cluster.run(10.0)
     assert [str(asked.answer) for asked in writer.done] == [NOT_EXECUTED] * 2
@@ -44,7 +44,7 @@ def test_without_a_majority_clients_hear_that_nothing_was_done(survivor: str) ->
 
 
 class WithLearner(Stage):
-    """Three vote, and the node 0003 does not."""
+    """Three voters, and the learner 0003."""
 
     def _wire(self, node, replica, *, started_at):
         consensus = super()._wire(node, replica, started_at=started_at)
@@ -56,25 +56,25 @@ class WithLearner(Stage):
         return consensus
 
 
-def test_a_node_without_a_vote_misses_the_leader_too() -> None:
+def test_learner_that_loses_the_leader_replies_unavailable() -> None:
     stage = WithLearner(1, size=4)
     cluster = stage.cluster
     cluster.run(4.0)
     for node in cluster.nodes.values():
         node.is_dead = node.name != "0003"
     cluster.run(NOTICED_S)
-    writer = Talker(stage, "0003", counting)
+    writer = ScriptedClient(stage, "0003", counting)
     writer.begin()
     cluster.run(10.0)
     assert [str(asked.answer) for asked in writer.done] == [NOT_EXECUTED] * 2
 
 
-def test_a_node_that_was_cut_off_for_a_moment_goes_on_in_the_same_term() -> None:
+def test_briefly_partitioned_node_resumes_serving_in_the_same_term() -> None:
     stage = Stage(2)
     cluster = stage.cluster
     cluster.run(3.0)
     lonely, term = followers(stage)[0], stage.leader().consensus._core.term
-    writer = Talker(stage, lonely, counting)
+    writer = ScriptedClient(stage, lonely, counting)
     writer.begin()
     cluster.run(1.0)
     for _ in range(5):
@@ -88,42 +88,42 @@ def test_a_node_that_was_cut_off_for_a_moment_goes_on_in_the_same_term() -> None
     assert len(writer.done) > 100
 
 
-def test_what_waited_has_the_next_numbers_of_the_term_when_its_leader_is_heard_again() -> None:
+def test_queued_requests_continue_the_numbering_when_the_leader_is_reachable_again() -> None:
     node = OneNode()
     node.receive(b"INCR one\r\n")
     node.answer(1, replies.integer(1))
     node.wire.take()
-    hear(node, None)
+    set_reachable_leader(node, None)
     node.receive(b"INCR two\r\n", at=1.0)
     node.ring(2.0)
     assert node.wire.take() == []
-    hear(node, LEADER)
+    set_reachable_leader(node, LEADER)
     (forward,) = node.wire.only(Forward)
     assert (forward.first, [asked.call.arguments for asked in forward.asked]) == (2, [("INCR", "two")])
 
 
-def test_who_has_stopped_waiting_meanwhile_takes_nothing_when_the_leader_is_back() -> None:
-    """However long it was away: it may still have him among those who wait."""
+def test_disconnect_of_a_blocked_client_is_forwarded_when_the_leader_is_reachable_again() -> None:
+    """However long the leader was unreachable, it may still have the client blocked."""
     node = OneNode()
     node.receive(b"BLPOP l 0\r\n")
     node.answer(1, "")
     node.wire.take()
-    hear(node, None)
+    set_reachable_leader(node, None)
     node.gateway.on_receive(Traffic(events=(Disconnected(connection=1),), at=Instant(1.0)))
     node.ring(1.0 + 2 * REPLY_TIMEOUT_S)
     assert node.asked == []
     assert not any(node.gateway.stats.counts().failed.values())
-    hear(node, LEADER)
+    set_reachable_leader(node, LEADER)
     assert [ends for _, ends in node.asked] == [1]
 
 
-def test_a_newer_leader_is_not_told_who_has_stopped_waiting_for_the_old_one() -> None:
-    """That number is somebody else's in the new term."""
+def test_new_leader_gets_no_cancellation_of_a_request_blocked_at_the_old_leader() -> None:
+    """In the new term, that number belongs to another request."""
     node = OneNode()
     node.receive(b"BLPOP l 0\r\n")
     node.answer(1, "")
     node.wire.take()
-    hear(node, None)
+    set_reachable_leader(node, None)
     events = (
         Disconnected(connection=1),
         Connected(connection=2, address=""),
@@ -134,7 +134,7 @@ def test_a_newer_leader_is_not_told_who_has_stopped_waiting_for_the_old_one() ->
     assert [arguments for arguments, _ in node.asked] == [("BLPOP", "l", "0")]
 
 
-def test_a_store_tells_its_gateway_whether_the_leader_that_serves_is_heard() -> None:
+def test_store_reports_to_its_gateway_whether_the_leader_is_reachable() -> None:
     store, gateway = store_of(("k/0.0/one", "s::1"))
     for term, leader in ((1, LEADER), (1, None), (1, None), (1, LEADER), (2, LEADER)):
         store.on_receive(Leadership(term=Term(term), leader=leader))

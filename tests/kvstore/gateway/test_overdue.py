@@ -22,7 +22,7 @@ def test_an_overdue_request_is_not_sent_to_the_next_leader_because_it_may_have_m
     node.wire.take()
     node.lead(2)
     assert node.asked == []
-    assert node.door.sent == {1: f"-{NOT_RETRIED}\r\n".encode()}
+    assert node.connections.sent == {1: f"-{NOT_RETRIED}\r\n".encode()}
 
 
 def test_the_leader_drops_the_replies_that_have_arrived_while_an_older_request_is_overdue() -> None:

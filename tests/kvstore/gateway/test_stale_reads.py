@@ -1,4 +1,4 @@
-"""After READONLY a node answers reads by itself, never older than it says, and never older than what it has shown."""
+"""After READONLY, a node serves reads locally: within the staleness bound, and monotonically per connection."""
 
 from bisect import bisect_left
 from dataclasses import dataclass, field
@@ -14,11 +14,11 @@ from tests.kvstore.stage import Stage
 from tests.sizes import sized
 
 CLOCKS = 1 + CLUSTER.clock_error_percent / 100
-"""So much longer a node may take a second for."""
+"""The factor by which a node's clock may run slow."""
 
 
 @dataclass
-class Asked:
+class SentCommand:
     words: tuple[str, ...]
     at: float
     returned_at: float = 0.0
@@ -30,8 +30,8 @@ class Asked:
 
 
 @dataclass(eq=False)
-class Talker:
-    """Asks one thing after another at one node, over one connection; `next_words` says what."""
+class ScriptedClient:
+    """Sends the commands that `next_words` returns, one group after another, over one connection to one node."""
 
     stage: Stage
     name: str
@@ -39,7 +39,7 @@ class Talker:
     pause_s: float = 0.02
     latest: float = 0.0
     node: object = None
-    done: list[Asked] = field(default_factory=list)
+    done: list[SentCommand] = field(default_factory=list)
 
     def begin(self) -> None:
         self._reader = hiredis.Reader(encoding="latin-1")
@@ -47,7 +47,7 @@ class Talker:
         self._ask()
 
     def _ask(self) -> None:
-        self._asked = [Asked(words, self.stage.cluster.now) for words in self.next_words()]
+        self._asked = [SentCommand(words, self.stage.cluster.now) for words in self.next_words()]
         data = b"".join(hiredis.pack_command(each.words) for each in self._asked)
         self.stage.tell(self.name, Received(connection=self._connection, data=data))
 
@@ -60,8 +60,8 @@ class Talker:
         if not self._asked:
             self.stage.cluster.at(self.stage.cluster.now + self.stage.random.uniform(0, self.pause_s), self._ask)
 
-    def answered(self, name: str) -> list[Asked]:
-        """What was done of that command."""
+    def answered(self, name: str) -> list[SentCommand]:
+        """Return the successful calls of that command."""
         return [asked for asked in self.done if asked.words[0] == name and not isinstance(asked.answer, Exception)]
 
 
@@ -70,7 +70,7 @@ def counting():
 
 
 def reading(stage: Stage, *, writes: float = 0.0):
-    """READONLY first; then reads, several at a time, and now and then a write behind or before them."""
+    """Return a script of READONLY, then pipelined reads with an occasional write before or after them."""
     begun = iter([[("READONLY",)]])
 
     def words():
@@ -82,8 +82,8 @@ def reading(stage: Stage, *, writes: float = 0.0):
     return words
 
 
-def judged(writers: list[Talker], readers: list[Talker]) -> None:
-    """No answer is older than allowed, and none goes back behind what its connection has seen."""
+def check_reads(writers: list[ScriptedClient], readers: list[ScriptedClient]) -> None:
+    """Check that no read exceeds the staleness bound or is older than what its connection has seen."""
     writes = sorted(
         (asked.returned_at, asked.number) for each in (*writers, *readers) for asked in each.answered("INCR")
     )
@@ -94,8 +94,8 @@ def judged(writers: list[Talker], readers: list[Talker]) -> None:
             if asked.words[0] == "READONLY" or isinstance(asked.answer, Exception):
                 continue
             known = highest[bisect_left(writes, (asked.at - OLD_MAX_S * CLOCKS, 0))]
-            assert asked.number >= known, "too old"
-            assert asked.number >= seen, "older than what this connection has seen"
+            assert asked.number >= known, "the read exceeds the staleness bound"
+            assert asked.number >= seen, "the read is older than an earlier reply on its connection"
             seen = asked.number
 
 
@@ -104,50 +104,50 @@ def followers(stage: Stage) -> list:
     return [name for name in stage.cluster.nodes if name != leader]
 
 
-def test_a_follower_answers_without_asking_anybody() -> None:
+def test_follower_serves_stale_reads_locally() -> None:
     stage = Stage(1)
     stage.cluster.run(3.0)
-    writer = Talker(stage, stage.leader().name, counting)
-    reader = Talker(stage, followers(stage)[0], reading(stage))
+    writer = ScriptedClient(stage, stage.leader().name, counting)
+    reader = ScriptedClient(stage, followers(stage)[0], reading(stage))
     writer.begin()
     reader.begin()
     sent = []
     stage.cluster.watch = lambda node, message: sent.append(message) if message.type == "forward" else None
     stage.cluster.run(4.0)
-    judged([writer], [reader])
+    check_reads([writer], [reader])
     assert len(reader.answered("GET")) > 500
-    assert len(sent) < 10, "the leader is only asked how far it is"
+    assert len(sent) < 10, "the follower should only poll the leader's applied index"
 
 
-def test_a_follower_that_is_cut_off_answers_until_it_could_be_too_old_and_then_refuses() -> None:
+def test_partitioned_follower_serves_stale_reads_until_the_staleness_bound_and_then_refuses() -> None:
     stage = Stage(2)
     cluster = stage.cluster
     cluster.run(3.0)
     lonely = followers(stage)[0]
-    writer, reader = Talker(stage, stage.leader().name, counting), Talker(stage, lonely, reading(stage))
+    writer, reader = ScriptedClient(stage, stage.leader().name, counting), ScriptedClient(stage, lonely, reading(stage))
     writer.begin()
     reader.begin()
     cluster.run(2.0)
     cut_at = cluster.now
     cluster.cut = {pair for other in cluster.nodes for pair in ((lonely, other), (other, lonely))}
     cluster.run(12.0)
-    judged([writer], [reader])
+    check_reads([writer], [reader])
     last = reader.answered("GET")[-1].returned_at
     assert cut_at + OLD_MAX_S - 1.2 < last < cut_at + OLD_MAX_S * CLOCKS
     assert str(reader.done[-1].answer).startswith("UNAVAILABLE")
     cluster.cut = set()
     cluster.run(4.0)
-    judged([writer], [reader])
-    assert reader.answered("GET")[-1].number > 300, "it goes on when it is back"
+    check_reads([writer], [reader])
+    assert reader.answered("GET")[-1].number > 300, "reads should resume after the partition"
 
 
-def test_readwrite_ends_it() -> None:
+def test_readwrite_makes_reads_linearizable_again() -> None:
     stage = Stage(3)
     cluster = stage.cluster
     cluster.run(3.0)
-    writer = Talker(stage, stage.leader().name, counting)
+    writer = ScriptedClient(stage, stage.leader().name, counting)
     once = iter([[("READONLY",)], [("GET", "count")], [("GET", "count")], [("READWRITE",)]])
-    reader = Talker(stage, followers(stage)[0], lambda: next(once, [("GET", "count")]), pause_s=0.1)
+    reader = ScriptedClient(stage, followers(stage)[0], lambda: next(once, [("GET", "count")]), pause_s=0.1)
     writer.begin()
     reader.begin()
     cluster.run(3.0)
@@ -158,15 +158,15 @@ def test_readwrite_ends_it() -> None:
 
 
 @pytest.mark.parametrize("seed", range(sized(6)))
-def test_answers_are_never_too_old_whatever_happens_to_nodes_and_network(seed) -> None:
+def test_stale_reads_stay_within_the_bound_under_node_and_network_faults(seed) -> None:
     stage = Stage(seed)
     cluster, random = stage.cluster, stage.random
     cluster.delay_max_s = 0.02
     cluster.run(3.0)
     names = list(cluster.nodes)
-    writers = [Talker(stage, name, counting, pause_s=0.1) for name in names]
+    writers = [ScriptedClient(stage, name, counting, pause_s=0.1) for name in names]
     kinds = [(name, writes) for name in names for writes in (0.0, 0.2)]
-    readers = [Talker(stage, name, reading(stage, writes=writes), pause_s=0.1) for name, writes in kinds]
+    readers = [ScriptedClient(stage, name, reading(stage, writes=writes), pause_s=0.1) for name, writes in kinds]
     for talker in (*writers, *readers):
         talker.begin()
 
@@ -184,20 +184,20 @@ def test_answers_are_never_too_old_whatever_happens_to_nodes_and_network(seed) -
     for number in range(8):
         cluster.at(cluster.now + 2 + number * 2.5, trouble)
     cluster.run(24.0)
-    judged(writers, readers)
+    check_reads(writers, readers)
     assert sum(len(reader.answered("GET")) for reader in readers) > 1000
 
 
-def test_a_client_that_goes_while_its_node_looks_harms_nobody() -> None:
+def test_client_disconnecting_during_a_stale_read_does_not_affect_other_clients() -> None:
     stage = Stage(4)
     cluster = stage.cluster
     cluster.run(3.0)
     node = followers(stage)[0]
-    steady = Talker(stage, node, reading(stage))
+    steady = ScriptedClient(stage, node, reading(stage))
     steady.begin()
     cluster.run(0.5)
     for _ in range(50):
-        hasty = Talker(stage, node, reading(stage))
+        hasty = ScriptedClient(stage, node, reading(stage))
         hasty.begin()
         cluster.run(0.01)
         stage.tell(node, Received(connection=hasty._connection, data=b"GET count\r\n"))

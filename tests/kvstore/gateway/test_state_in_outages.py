@@ -6,7 +6,7 @@ from kvstore.gateway.actor import REPLY_TIMEOUT_S
 from messages.gateway import LeaderHeard
 from tests.kvstore.gateway.test_actor import LEADER
 from tests.kvstore.gateway.test_logins import OLD, Follower
-from tests.kvstore.gateway.test_stale_reads import Talker
+from tests.kvstore.gateway.test_stale_reads import ScriptedClient
 from tests.kvstore.stage import Stage
 
 TRANSACTION = ("MULTI", "SET a 1", "EXEC")
@@ -56,7 +56,7 @@ def test_exec_replies_nil_if_one_of_several_watches_has_failed(monkeypatch) -> N
     stage = Stage(1)
     stage.cluster.run(3.0)
     requests = [("WATCH", "a" * 2000), ("WATCH", "b"), ("MULTI",), ("SET", "a", "1"), ("EXEC",), ("EXISTS", "a")]
-    client = Talker(stage, stage.leader().name, lambda: requests, pause_s=100)
+    client = ScriptedClient(stage, stage.leader().name, lambda: requests, pause_s=100)
     client.begin()
     stage.cluster.run(1.0)
     refused, *answers = [each.answer for each in client.done[:6]]

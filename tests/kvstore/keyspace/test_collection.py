@@ -1,4 +1,4 @@
-"""What one key has: the same as a dictionary, however it grows and shrinks, and nobody in it is passed over."""
+"""A collection behaves as a dictionary while it grows and shrinks, and a scan skips no member."""
 
 from collections import Counter
 from random import Random
@@ -18,13 +18,13 @@ CHANGES = st.lists(st.tuples(NAMES, st.none() | st.sampled_from(["", "x"])), max
 
 @pytest.fixture(autouse=True)
 def small_dictionaries(monkeypatch: pytest.MonkeyPatch) -> None:
-    """So that a few members make a tree with several floors."""
+    """Lower the limits, so that a few members make a tree of several levels."""
     monkeypatch.setattr(collection, "_LEAF_MAX", 4)
     monkeypatch.setattr(collection, "_MERGE_MAX", 2)
 
 
 def made(changes: list[tuple[str, str | None]]) -> tuple[CommittedCollection, dict[str, str]]:
-    """The same changes to both."""
+    """Apply the same changes to a collection and to a dictionary, and return both."""
     tree, known = CommittedCollection(), {}
     for name, content in changes:
         tree.put(name, content)
@@ -37,7 +37,9 @@ def made(changes: list[tuple[str, str | None]]) -> tuple[CommittedCollection, di
 
 @settings(max_examples=sized(200), deadline=None)
 @given(changes=CHANGES)
-def test_members_are_those_of_a_dictionary(changes: list[tuple[str, str | None]]) -> None:
+def test_collection_has_the_same_members_as_a_dict_after_the_same_changes(
+    changes: list[tuple[str, str | None]],
+) -> None:
     tree, known = made(changes)
     assert dict(tree.items()) == known
     assert tree.count == len(known)
@@ -52,8 +54,8 @@ def test_members_are_those_of_a_dictionary(changes: list[tuple[str, str | None]]
     assert left_over.take(1) == []
 
 
-def test_names_of_one_place_lie_together_however_many_they_are(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nothing tells them apart: `plumless` and `buckeroo` have the same hash."""
+def test_members_with_the_same_hash_are_scanned_in_one_step(monkeypatch: pytest.MonkeyPatch) -> None:
+    """`plumless` and `buckeroo` have the same hash, so no cursor can separate them."""
     monkeypatch.setattr(collection, "_LEAF_MAX", 1)
     tree, known = made([("plumless", ""), ("buckeroo", ""), ("other", "")])
     assert dict(tree.items()) == known
@@ -66,7 +68,7 @@ def test_names_of_one_place_lie_together_however_many_they_are(monkeypatch: pyte
 
 @settings(max_examples=sized(100), deadline=None)
 @given(before=CHANGES, meanwhile=st.lists(CHANGES, min_size=1, max_size=8), count=st.integers(1, 9))
-def test_whoever_goes_through_them_meets_all_that_stay(
+def test_collection_scan_returns_every_member_that_is_present_throughout(
     before: list[tuple[str, str | None]], meanwhile: list[list[tuple[str, str | None]]], count: int
 ) -> None:
     tree, steady = made([(f"steady{name}", content) for name, content in before])
@@ -82,7 +84,7 @@ def test_whoever_goes_through_them_meets_all_that_stay(
 
 @settings(max_examples=sized(200), deadline=None)
 @given(committed=CHANGES, changes=CHANGES, seed=st.integers(0, 9))
-def test_a_command_sees_what_its_batch_has_changed(
+def test_collection_view_includes_the_changes_of_its_batch(
     committed: list[tuple[str, str | None]], changes: list[tuple[str, str | None]], seed: int
 ) -> None:
     tree, known = made(committed)
@@ -102,8 +104,8 @@ def test_a_command_sees_what_its_batch_has_changed(
         assert set(seen.choices(random, 5)) <= set(known)
 
 
-def test_each_member_is_drawn_as_often_as_any_other() -> None:
-    """Whether it was there before the batch, or is new in it; and none that is gone."""
+def test_random_member_is_chosen_uniformly() -> None:
+    """This covers committed members and those added by the batch; a removed member is never chosen."""
     tree, _ = made([(str(number), "") for number in range(20)])
     seen = CollectionView(tree)
     for number in range(10):
@@ -115,7 +117,7 @@ def test_each_member_is_drawn_as_often_as_any_other() -> None:
     assert all(850 < count < 1150 for count in drawn.values())
 
 
-def test_the_last_of_many_is_found_when_all_others_have_just_gone() -> None:
+def test_random_member_is_the_only_one_left_after_the_batch_removed_all_others() -> None:
     tree, _ = made([(str(number), "") for number in range(1000)])
     seen = CollectionView(tree)
     for number in range(999):
@@ -123,7 +125,7 @@ def test_the_last_of_many_is_found_when_all_others_have_just_gone() -> None:
     assert seen.choice(Random(1)) == "999"
 
 
-def test_few_are_gone_through_at_once_and_many_in_steps() -> None:
+def test_small_collection_is_scanned_in_one_step_and_a_large_one_in_several() -> None:
     few, _ = made([(str(number), "") for number in range(FULL_SCAN_MEMBERS_MAX)])
     assert CollectionView(few).scan(0, 1)[1] == 0
     few.put("one more", "")
@@ -132,7 +134,7 @@ def test_few_are_gone_through_at_once_and_many_in_steps() -> None:
     assert cursor
 
 
-def test_few_that_hold_long_texts_are_gone_through_in_steps() -> None:
-    """Or no answer could hold them."""
+def test_small_collection_with_large_values_is_scanned_in_several_steps() -> None:
+    """A single step could exceed the size of a reply."""
     long, _ = made([(str(number), "x" * 50_000) for number in range(10)])
     assert len(CollectionView(long).scan(0, 2)[0]) == 2

@@ -1,4 +1,4 @@
-"""What a key has goes with the key, at once for clients, and in pieces for whoever has to remove it."""
+"""The members of a deleted key disappear at once for clients, and are freed in small steps."""
 
 import pytest
 
@@ -18,7 +18,7 @@ def with_large_hash() -> Keyspace:
 
 
 def changes_of(keyspace: Keyspace, *commands: str) -> tuple[tuple[str, str | None], ...]:
-    """What an entry says of these; it is committed then."""
+    """Execute and commit these commands, and return the changes of their entry."""
     batch = BatchExecutor(keyspace, index=9, now_ms=NOW_MS)
     for command in commands:
         batch.execute(Call(db=0, protocol=2, arguments=tuple(command.split())))
@@ -42,14 +42,14 @@ def changes_of(keyspace: Keyspace, *commands: str) -> tuple[tuple[str, str | Non
         ("FLUSHDB", (("g/0", "1"),)),
     ],
 )
-def test_a_change_says_no_more_than_what_is_different(
+def test_command_on_a_large_hash_logs_only_the_changed_records(
     command: str, changes: tuple[tuple[str, str | None], ...]
 ) -> None:
     assert changes_of(with_large_hash(), command) == changes
 
 
 @pytest.mark.parametrize("command", ["DEL h", "SET h text", "PEXPIRE h -1", "FLUSHDB", "RENAME other h"])
-def test_what_belonged_to_a_key_that_is_gone_is_given_out_once_and_in_pieces(command: str) -> None:
+def test_members_of_a_deleted_key_are_freed_once_and_in_bounded_steps(command: str) -> None:
     keyspace = with_large_hash()
     work(keyspace, 2, "SET other x")
     size = keyspace.bytes
@@ -62,7 +62,7 @@ def test_what_belonged_to_a_key_that_is_gone_is_given_out_once_and_in_pieces(com
     assert keyspace.take_garbage(400) == []
 
 
-def test_a_key_that_comes_again_has_nothing_of_what_it_had() -> None:
+def test_recreated_key_has_none_of_its_old_members() -> None:
     keyspace = with_large_hash()
     assert work(keyspace, 2, "DEL h", "HSET h new 1", "HGETALL h", "HLEN h")[2:] == [
         "*2\r\n$3\r\nnew\r\n$1\r\n1\r\n",
@@ -71,7 +71,7 @@ def test_a_key_that_comes_again_has_nothing_of_what_it_had() -> None:
     assert work(keyspace, 3, "HGET h 5", "HLEN h") == ["$-1\r\n", ":1\r\n"]
 
 
-def test_what_has_another_name_keeps_all_that_it_has_whatever_was_there_before() -> None:
+def test_rename_keeps_all_members_and_replaces_the_target() -> None:
     keyspace = with_large_hash()
     work(keyspace, 2, "HSET other a b")
     assert work(keyspace, 3, "SET x 1", "RENAME h x", "RENAME x other", "HSET h new 1", "HLEN other", "HLEN h")[4:] == [
@@ -82,7 +82,7 @@ def test_what_has_another_name_keeps_all_that_it_has_whatever_was_there_before()
     assert keyspace.take_garbage(10) == ["m/0.0/2.0/a"]
 
 
-def test_a_copy_is_changed_by_itself_and_in_its_own_database() -> None:
+def test_copied_collection_is_independent_of_its_source() -> None:
     keyspace = with_large_hash()
     assert work(keyspace, 2, "COPY h other", "COPY h h DB 3", "HSET h 5 changed", "HDEL other 6") == [":1\r\n"] * 2 + [
         ":0\r\n",
@@ -92,14 +92,14 @@ def test_a_copy_is_changed_by_itself_and_in_its_own_database() -> None:
     assert texts == ["$7\r\nchanged\r\n", "$1\r\nx\r\n", "$1\r\nx\r\n", ":1000\r\n", ":999\r\n", ":1000\r\n"]
 
 
-def test_the_key_goes_with_the_last_that_it_has() -> None:
+def test_key_is_deleted_with_its_last_member() -> None:
     keyspace = Keyspace()
     work(keyspace, 1, "SADD s a b", "HSET h a 1")
     assert work(keyspace, 2, "SREM s a b", "HDEL h a", "EXISTS s h", "DBSIZE")[2:] == [":0\r\n"] * 2
     assert dict(keyspace.records()) == {}
 
 
-def test_a_keyspace_made_of_a_snapshot_has_what_belongs_to_keys_and_gives_out_the_rest() -> None:
+def test_keyspace_restored_from_a_snapshot_keeps_live_members_and_frees_orphans() -> None:
     keyspace = with_large_hash()
     work(keyspace, 2, "HSET gone a 1", "5:SADD s a b", "ZADD z 2 a 1 b", "RENAME z y")
     on_disk = dict(keyspace.records())
@@ -115,8 +115,8 @@ def test_a_keyspace_made_of_a_snapshot_has_what_belongs_to_keys_and_gives_out_th
     assert restored.take_garbage(10) == ["m/0.0/2.0/a"]
 
 
-def test_what_stays_of_very_many_is_written_anew_when_most_of_them_go() -> None:
-    """Or more would change than one request may change."""
+def test_removing_most_of_a_large_collection_rewrites_the_remaining_members() -> None:
+    """Logging each removal could exceed the limit on the changes of one request."""
     keyspace = Keyspace()
     work(keyspace, 1, "ZADD z " + " ".join(f"{number} {number}" for number in range(2 * MANY)), "PEXPIREAT z 2000000")
     assert set(changes_of(keyspace, f"ZREMRANGEBYRANK z 1 {2 * MANY - 2}")) == {
@@ -127,7 +127,7 @@ def test_what_stays_of_very_many_is_written_anew_when_most_of_them_go() -> None:
     assert work(keyspace, 10, "ZCARD z") == [":2\r\n"]
 
 
-def test_what_a_transaction_with_a_bug_has_changed_in_a_hash_is_undone(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hash_changes_are_rolled_back_when_a_transaction_hits_a_bug(monkeypatch: pytest.MonkeyPatch) -> None:
     def broken(*_: object) -> int:
         raise ZeroDivisionError
 
@@ -148,14 +148,14 @@ def test_what_a_transaction_with_a_bug_has_changed_in_a_hash_is_undone(monkeypat
     assert ask("EXISTS", "s") == ":0\r\n"
 
 
-def test_names_that_are_too_long_are_refused() -> None:
+def test_member_names_that_are_too_long_are_refused() -> None:
     assert work(Keyspace(), 1, "SADD s " + "x" * 65_537, "HSET h " + "x" * 65_536 + " 1") == [
         "-ERR field or member exceeds maximum allowed size (65536 bytes)\r\n",
         ":1\r\n",
     ]
 
 
-def test_what_chance_decides_follows_from_the_seed_of_a_batch() -> None:
+def test_random_commands_are_determined_by_the_seed_of_their_batch() -> None:
     keyspace = with_large_hash()
 
     def drawn(seed: object) -> str:

@@ -19,7 +19,7 @@ from messages.leadership import Usable
 from messages.store import Follow
 from messages.versions import EDITS, FIRST
 from simulator.virtual.world.records import Records
-from tests.kvstore.alone import call
+from tests.kvstore.single_leader import call
 
 LARGE = "0123456:,\xff" * 4000
 NAME = "k/0.0/k"
@@ -59,7 +59,7 @@ def test_only_the_difference_is_logged_if_the_string_is_large_and_all_nodes_supp
         assert batch.for_log() == (batch.changes, FIRST)
 
 
-def test_an_edit_of_another_version_is_refused() -> None:
+def test_string_edit_for_another_version_of_the_string_is_refused() -> None:
     for old in (None, "s2::text", "h1::1.0"):
         with pytest.raises(ValueError, match="version 1 of a string does not match"):
             apply_edit(old, "e3::1::")
@@ -82,7 +82,9 @@ def random_command(rng: Random) -> tuple[str, ...]:
     return rng.choices(list(commands), list(commands.values()))[0]
 
 
-def test_all_readers_get_the_same_from_edits_as_from_whole_records(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_all_log_readers_get_the_same_state_from_string_edits_as_from_whole_records(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(revisions, "CHAIN_EDITS_MAX", 5)
     rng, state, whole, snapshot = Random(1), AppliedState(), Keyspace(), {}
     simulated, audited, feed, whole_feed = Records(), RecordModel(), ChangeBuffer(), ChangeBuffer()

@@ -1,4 +1,4 @@
-"""What is committed is the same however it came, and nobody misses a key that was there all the time."""
+"""The keyspace is the same after a log or a snapshot, and SCAN misses no key that exists throughout."""
 
 import pytest
 from hypothesis import given, settings
@@ -14,7 +14,7 @@ NOW_MS = 1_000_000
 
 
 def work(keyspace: Keyspace, index: int, *commands: str, now_ms: int = NOW_MS) -> list[str]:
-    """Words are separated by spaces; `3:GET a` asks in database 3."""
+    """Execute and commit commands whose words are separated by spaces; `3:GET a` runs in database 3."""
     batch = BatchExecutor(keyspace, index=index, now_ms=now_ms)
     answers = []
     for command in commands:
@@ -38,7 +38,7 @@ def scanned(keyspace: Keyspace, cursor: int, count: int) -> tuple[int, set[str]]
     count=st.integers(1, 30),
     shortened=st.booleans(),
 )
-def test_a_scan_returns_all_that_was_there_from_beginning_to_end(
+def test_scan_returns_every_key_that_exists_throughout(
     steady: set[str], others: list[str], count: int, shortened: bool
 ) -> None:
     keyspace = Keyspace()
@@ -56,14 +56,14 @@ def test_a_scan_returns_all_that_was_there_from_beginning_to_end(
     assert turn <= (len(steady) + len(others)) // count + 1
 
 
-def test_keys_of_one_place_are_never_separated() -> None:
-    """`plumless` and `buckeroo` have the same hash, and stay equal behind what is equal in both names."""
+def test_scan_returns_keys_with_the_same_hash_in_one_step() -> None:
+    """`plumless` and `buckeroo` have the same hash, also with a common suffix."""
     keyspace = Keyspace()
     keyspace.apply([("k/0.0/plumless", "s1::"), ("k/0.0/buckeroo", "s1::")])
     assert scanned(keyspace, 0, 1)[1] == {"plumless", "buckeroo"}
 
 
-def test_a_scan_sees_what_the_batch_has_changed_before_it() -> None:
+def test_scan_sees_earlier_changes_of_its_batch() -> None:
     keyspace = Keyspace()
     work(keyspace, 1, "MSET old 1 gone 1")
     _, _, answer = work(keyspace, 2, "SET new 1", "DEL gone", "SCAN 0")
@@ -72,7 +72,7 @@ def test_a_scan_sees_what_the_batch_has_changed_before_it() -> None:
     assert "old" in answer
 
 
-def test_emptying_a_database_changes_one_record_however_many_keys_there_are() -> None:
+def test_flushdb_changes_one_record_however_many_keys_there_are() -> None:
     keyspace = Keyspace()
     work(keyspace, 1, *(f"3:SET {number} x" for number in range(1000)), "4:SET other x")
     batch = BatchExecutor(keyspace, index=2, now_ms=NOW_MS)
@@ -88,7 +88,7 @@ def test_emptying_a_database_changes_one_record_however_many_keys_there_are() ->
     ]
 
 
-def test_what_an_emptied_database_held_is_given_out_once_and_in_pieces() -> None:
+def test_keys_of_a_flushed_database_are_freed_once_and_in_bounded_steps() -> None:
     keyspace = Keyspace()
     work(keyspace, 1, *(f"SET {number} x" for number in range(100)))
     work(keyspace, 2, "FLUSHALL", "SET new x")
@@ -97,7 +97,7 @@ def test_what_an_emptied_database_held_is_given_out_once_and_in_pieces() -> None
     assert {name for piece in pieces for name in piece} == {f"k/0.0/{number}" for number in range(100)}
 
 
-def test_a_keyspace_made_of_a_snapshot_is_the_same() -> None:
+def test_keyspace_restored_from_a_snapshot_equals_the_original() -> None:
     keyspace = Keyspace()
     work(keyspace, 1, "SET a 1", "5:SET b 2", "7:SET c 3")
     work(keyspace, 2, "5:FLUSHDB", "5:SET d 4")
@@ -110,7 +110,7 @@ def test_a_keyspace_made_of_a_snapshot_is_the_same() -> None:
     assert {name: restored.content(name) for name in on_disk} == {**dict(keyspace.records()), "k/5.0/b": None}
 
 
-def test_a_key_that_is_overdue_is_never_returned_and_its_removal_is_said() -> None:
+def test_expired_key_is_never_returned_and_its_deletion_is_logged() -> None:
     keyspace = Keyspace()
     keyspace.apply([("k/0.0/old", f"s1:{NOW_MS}:x"), ("k/0.0/young", f"s1:{NOW_MS + 1}:y")])
     for command in ("GET old", "EXISTS old", "SCAN 0", "KEYS o*", "TYPE old", "MGET old"):
@@ -120,7 +120,7 @@ def test_a_key_that_is_overdue_is_never_returned_and_its_removal_is_said() -> No
     assert work(keyspace, 2, "GET young") == ["$1\r\ny\r\n"]
 
 
-def test_overdue_keys_are_found_without_being_asked_for() -> None:
+def test_expired_keys_are_found_without_being_accessed() -> None:
     keyspace = Keyspace()
     for seconds in (5, 3, 9, 3):
         keyspace.apply([(f"k/0.0/{seconds}.{number}", f"s1:{seconds * 1000}:") for number in range(3)])
@@ -133,7 +133,7 @@ def test_overdue_keys_are_found_without_being_asked_for() -> None:
     assert keyspace.database(0).count == 1
 
 
-def test_keys_whose_deadline_is_moved_again_and_again_leave_nothing_behind() -> None:
+def test_repeated_ttl_changes_do_not_grow_the_expiry_index() -> None:
     keyspace = Keyspace()
     for second in range(10_000):
         keyspace.apply([("k/0.0/session", f"s{second}:{second * 1000}:")])
@@ -143,8 +143,8 @@ def test_keys_whose_deadline_is_moved_again_and_again_leave_nothing_behind() -> 
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("command", ["KEYS *", "RANDOMKEY"])
-def test_a_look_at_very_many_overdue_keys_ends_soon_and_leaves_fewer(command: str) -> None:
-    """What a command removes goes into one entry of the log, which must not become too long."""
+def test_command_over_many_expired_keys_deletes_a_bounded_number_of_them(command: str) -> None:
+    """The deletions go into one log entry, whose size is limited."""
     keyspace = Keyspace()
     keyspace.apply([(f"k/0.0/{number}", f"s1:{NOW_MS}:x") for number in range(30_000)])
     [refused] = work(keyspace, 2, command)
@@ -155,7 +155,7 @@ def test_a_look_at_very_many_overdue_keys_ends_soon_and_leaves_fewer(command: st
 
 
 @pytest.mark.parametrize(("command", "answer"), [("KEYS *", "*1\r\n$3\r\nnew\r\n"), ("RANDOMKEY", "$3\r\nnew\r\n")])
-def test_keys_that_were_deleted_just_before_are_not_taken_for_overdue(command: str, answer: str) -> None:
+def test_keys_deleted_earlier_in_the_batch_do_not_count_as_expired(command: str, answer: str) -> None:
     keyspace = Keyspace()
     names = [str(number) for number in range(20_000)]
     keyspace.apply([(f"k/0.0/{name}", "s1::x") for name in names])

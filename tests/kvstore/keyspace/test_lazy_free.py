@@ -1,4 +1,4 @@
-"""Names of what is gone are given out in order, a few at a time, and nothing takes long however many there are."""
+"""The names of deleted members are released in sorted order, in steps of bounded work."""
 
 from random import Random
 
@@ -9,7 +9,9 @@ from kvstore.keyspace.lazy_free import SortedDrain
 
 
 @pytest.mark.parametrize("count", [0, 1, 99, 100, 101, 1_000])
-def test_all_names_come_once_and_in_order(count: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_sorted_drain_returns_each_name_once_in_order_and_in_bounded_steps(
+    count: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(lazy_free, "SORTED_AT_ONCE", 100)
     names = [f"{number:04}" for number in range(count)]
     parts: list[dict[str, str]] = [{} for _ in range(50)]
@@ -24,4 +26,4 @@ def test_all_names_come_once_and_in_order(count: int, monkeypatch: pytest.Monkey
         found += piece
         emptied.append(before - sum(map(len, parts)))
     assert found == names
-    assert max(emptied) < 200, "few are put in order at once"
+    assert max(emptied) < 200, "one step sorted too many names"

@@ -40,19 +40,19 @@ def inserted(place: Callable[[int], int], times: int, *names: str) -> tuple[list
 
 
 @pytest.mark.parametrize("place", PLACES)
-def test_positions_stay_short_and_few_elements_move(place: str) -> None:
+def test_list_insertions_keep_positions_short_and_move_few_elements(place: str) -> None:
     positions, changed = inserted(PLACES[place], INSERTIONS)
     assert max(map(len, positions)) <= 32
     assert changed <= 25 * INSERTIONS
 
 
-def test_long_positions_of_earlier_releases_do_not_grow() -> None:
+def test_long_list_positions_from_earlier_releases_do_not_grow() -> None:
     names = [f"{FIRST_POSITION}{'0001' * 30}{number:04x}" for number in range(1, 9)]
     positions, _ = inserted(PLACES["in the middle"], 300, *names)
     assert max(map(len, positions)) <= 144
 
 
-def test_elements_that_are_too_large_to_move_get_longer_positions(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_list_elements_that_are_too_large_to_move_get_longer_positions(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(list_positions, "RESPACED_BYTES_MAX", 0)
     positions, changed = inserted(PLACES["in the middle"], 100)
     assert (max(map(len, positions)), changed) == (44, 100)

@@ -1,4 +1,4 @@
-"""An order is that of a sorted list, however it grows and shrinks, and a view of it changes by itself."""
+"""A sorted index behaves as a sorted list while it grows and shrinks, and a view of it changes independently."""
 
 import math
 
@@ -18,20 +18,20 @@ TEXTS = st.lists(st.text("ab\xff", max_size=4), max_size=60)
 
 @pytest.fixture(autouse=True)
 def small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
-    """So that a few texts make several."""
+    """Lower the chunk size, so that a few items fill several chunks."""
     monkeypatch.setattr(sorted_index, "_CHUNK_MAX", 6)
     monkeypatch.setattr(sorted_index, "_CHUNK_MIN", 3)
 
 
 def toggled(made: SortedIndex, known: set[str], texts: list[str]) -> None:
-    """Put in what is not there, and take out what is."""
+    """Add each item that is absent, and remove each that is present."""
     for text in texts:
         (made.remove if text in known else made.add)(text)
         known ^= {text}
 
 
 def is_in_order(made: SortedIndex, known: set[str]) -> bool:
-    """Whether an order says of all that is known where it is."""
+    """Check that the index has the right rank for every known item."""
     texts = sorted(known)
     return (
         made.count == len(texts)
@@ -43,7 +43,7 @@ def is_in_order(made: SortedIndex, known: set[str]) -> bool:
 
 
 @given(texts=TEXTS, tried=TEXTS)
-def test_all_are_found_where_they_are_in_a_sorted_list(texts: list[str], tried: list[str]) -> None:
+def test_sorted_index_ranks_match_a_sorted_list(texts: list[str], tried: list[str]) -> None:
     made, known = SortedIndex(), set[str]()
     toggled(made, known, texts)
     assert is_in_order(made, known)
@@ -54,7 +54,7 @@ def test_all_are_found_where_they_are_in_a_sorted_list(texts: list[str], tried: 
 
 
 @given(scores=st.lists(st.floats(allow_nan=False), min_size=2, max_size=20))
-def test_ranks_are_in_the_order_of_scores(scores: list[float]) -> None:
+def test_sorted_set_ranks_follow_the_order_of_scores(scores: list[float]) -> None:
     by_rank = sorted({score + 0.0 for score in scores}, key=encode_score)
     assert by_rank == sorted({score + 0.0 for score in scores})
     assert (
@@ -70,7 +70,7 @@ MEMBERS = st.lists(st.tuples(st.sampled_from("abcdefgh"), st.none() | st.sampled
 
 
 @given(committed=MEMBERS, changes=MEMBERS)
-def test_a_command_sees_the_order_that_its_batch_has_made(
+def test_sorted_index_view_includes_the_changes_of_its_batch(
     committed: list[tuple[str, float | None]], changes: list[tuple[str, float | None]]
 ) -> None:
     rank = sort_key_of(SORTED_SET)
@@ -96,7 +96,7 @@ def test_a_command_sees_the_order_that_its_batch_has_made(
     assert [text[8:] for text in members.order.between(0, 99)] == before
 
 
-def test_what_is_forgotten_goes_in_pieces() -> None:
+def test_sorted_index_is_freed_in_bounded_steps() -> None:
     made = SortedIndex()
     for number in range(100):
         made.add(f"{number:03}")

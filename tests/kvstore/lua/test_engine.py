@@ -1,4 +1,4 @@
-"""A script sees nothing but its sandbox, leaves nothing behind, and is ended when it takes too much."""
+"""A script sees only its sandbox, leaves no state behind, and is aborted at its limits."""
 
 import pytest
 
@@ -9,15 +9,20 @@ from kvstore.resp.replies import Protocol
 ENGINE = Engine("7.2.4")
 
 
-def answered(protocol: Protocol, arguments: tuple[str, ...]) -> str:
-    """Commands that do nothing, but for one that is long."""
+def stub_command(protocol: Protocol, arguments: tuple[str, ...]) -> str:
+    """A command handler that does nothing, except that `long` returns a long reply."""
     if arguments[0] == "long":
         return f"$1000000\r\n{int(arguments[1]):01000000}\r\n"
     return "*2\r\n+OK\r\n$-1\r\n" if arguments[0] == "two" else "-ERR no\r\n"
 
 
 def run(
-    script: str, *arguments: str, full_memory: bool = False, execute_command=answered, engine: Engine = ENGINE, **limits
+    script: str,
+    *arguments: str,
+    full_memory: bool = False,
+    execute_command=stub_command,
+    engine: Engine = ENGINE,
+    **limits,
 ) -> ScriptResult:
     digest = sha1hex(script)
     assert engine.compile(digest, script) is None
@@ -44,13 +49,13 @@ def run(
         "setfenv",
     ],
 )
-def test_what_leads_out_of_the_sandbox_is_not_there(name: str) -> None:
+def test_lua_sandbox_has_no_functions_that_could_escape_it(name: str) -> None:
     assert run(f"return rawget(_G, '{name}') == nil").reply == ":1\r\n"
     assert f"nonexistent global variable '{name}'" in run(f"return {name}").reply
 
 
-def test_no_function_that_a_script_sees_belongs_to_python() -> None:
-    """Those of lupa are userdata, and would show attributes of Python's objects."""
+def test_lua_sandbox_exposes_no_python_function() -> None:
+    """Functions from lupa are userdata, which would expose the attributes of Python objects."""
     script = """
         local seen, found = {}, 0
         local function look(value)
@@ -80,7 +85,7 @@ def test_no_function_that_a_script_sees_belongs_to_python() -> None:
         *("rawset(cmsgpack, 'left', 1)", "table.insert(struct, 1)", "for at = 1, 1000 do table.insert(string, at) end"),
     ],
 )
-def test_a_script_leaves_nothing_to_the_next(change: str) -> None:
+def test_script_leaves_no_state_for_the_next_script(change: str) -> None:
     look = "return {#string, #_G, #ARGV, ('x'):rep(2), type(redis.call), tostring(math.random()), string.left == nil, "
     look += "#struct, rawget(cmsgpack, 'left') == nil}"
     before = run(look)
@@ -107,14 +112,14 @@ def test_a_script_leaves_nothing_to_the_next(change: str) -> None:
         "while true do cjson.decode(cjson.encode({1, 2, {3}})) end",
     ],
 )
-def test_a_script_without_end_is_ended_soon(script: str) -> None:
+def test_endless_script_is_aborted_at_the_step_limit(script: str) -> None:
     ended = run(script)
     assert (ended.reply, ended.stopped) == (None, "steps")
     assert STEPS_MAX <= ended.steps < 2 * STEPS_MAX
 
 
 @pytest.mark.parametrize("script", ["for _ = 1, 10000 do end return 1", "redis.pcall('nothing') return 1"])
-def test_a_script_is_ended_when_its_cpu_time_is_used_up(script: str) -> None:
+def test_script_is_aborted_when_its_cpu_time_is_used_up(script: str) -> None:
     assert run(script, seconds_max=-1).stopped == "time"
     assert run(script).reply == ":1\r\n"
 
@@ -132,26 +137,26 @@ def test_a_script_is_ended_when_its_cpu_time_is_used_up(script: str) -> None:
     ],
 )
 @pytest.mark.parametrize("full_memory", [False, True])
-def test_a_script_that_needs_too_much_memory_is_ended(script: str, full_memory: bool) -> None:
+def test_script_that_exceeds_the_memory_limit_is_aborted(script: str, full_memory: bool) -> None:
     ended = run(script, full_memory=full_memory)
     assert ended.reply is None
     assert ended.stopped == "memory"
     assert run("return 1").reply == ":1\r\n"
 
 
-def test_long_replies_count_as_memory_and_as_steps() -> None:
+def test_long_command_replies_count_towards_the_memory_and_step_limits_of_a_script() -> None:
     script = "local found = {} for at = 1, 1e9 do found[at] = redis.call('long', at) end"
     assert run(script).stopped == "memory"
     assert run(script, full_memory=True).stopped == "steps"
 
 
-def test_a_script_with_much_memory_may_hold_long_texts() -> None:
+def test_script_can_build_long_strings_with_the_full_memory_limit() -> None:
     script = "local text = redis.call('long', 7) return #(text .. text .. text .. text)"
     assert run(script).stopped == "memory"
     assert run(script, full_memory=True).reply == ":4000000\r\n"
 
 
-def test_what_a_command_raises_ends_the_script_and_comes_out() -> None:
+def test_exception_in_a_command_aborts_the_script_and_propagates() -> None:
     def fails(protocol: Protocol, arguments: tuple[str, ...]) -> str:
         raise ValueError(arguments[0])
 
@@ -161,8 +166,8 @@ def test_what_a_command_raises_ends_the_script_and_comes_out() -> None:
 
 
 @pytest.mark.parametrize("name", ["tobit", "bnot", "band", "bswap", "tohex", "lshift", "arshift", "rol", "ror"])
-def test_whatever_numbers_there_are_python_raises_nothing(name: str) -> None:
-    """Else a script could catch an object of Python's."""
+def test_lua_bit_functions_raise_no_python_exception_for_any_number(name: str) -> None:
+    """Otherwise a script could catch a Python object."""
     for numbers in ("1, 2, 3, 4", "1 / 0, -1 / 0", "0 / 0, 0 / 0", "-1e300, 1e300", "2 ^ 31, 31"):
         assert run(f"return type(bit.{name}({numbers}))").reply in {"$6\r\nnumber\r\n", "$6\r\nstring\r\n"}
 
@@ -176,18 +181,18 @@ def test_whatever_numbers_there_are_python_raises_nothing(name: str) -> None:
         ("bnot(1, nil, 'x')", ":-2\r\n"),
     ],
 )
-def test_each_argument_that_is_looked_at_must_be_a_number(call: str, answer: str) -> None:
-    """As in Redis, `nil` at the end is one, too; what a function does not take is ignored."""
+def test_lua_bit_functions_reject_arguments_that_are_not_numbers(call: str, answer: str) -> None:
+    """As in Redis, a trailing `nil` is an argument too, and surplus arguments are ignored."""
     assert run(f"return bit.{call}").reply == answer
 
 
-def test_random_numbers_depend_on_the_seed_alone() -> None:
+def test_lua_random_numbers_depend_only_on_the_seed() -> None:
     script = "return {math.random(1000), math.random(5, 6), math.random() < 1}"
     digest = sha1hex(script)
     ENGINE.compile(digest, script)
     drawn = {
         seed: {
-            ENGINE.run(digest, (), (), execute_command=answered, protocol=2, seed=seed, full_memory=False).reply
+            ENGINE.run(digest, (), (), execute_command=stub_command, protocol=2, seed=seed, full_memory=False).reply
             for _ in range(3)
         }
         for seed in range(1, 9)
@@ -196,8 +201,8 @@ def test_random_numbers_depend_on_the_seed_alone() -> None:
     assert len({answer for each in drawn.values() for answer in each}) > 4
 
 
-def test_bytecode_is_not_loaded() -> None:
-    """It could do anything: nothing checks it."""
+def test_lua_bytecode_cannot_be_loaded() -> None:
+    """Lua does not verify bytecode, so it could escape the sandbox."""
     assert run("return loadstring(string.dump(function() return 1 end)) == nil").reply == ":1\r\n"
     assert ENGINE.compile("x", "\x1bLua") is not None
 
@@ -222,7 +227,7 @@ def test_the_settings_of_cjson_last_for_one_script(end: str) -> None:
         "cjson.encode_sparse_array(false, 0) return cjson.encode({[2 ^ 30] = 1})",
     ],
 )
-def test_the_limits_interrupt_the_libraries(script: str) -> None:
+def test_script_limits_interrupt_lua_library_functions(script: str) -> None:
     assert run(script, full_memory=True).stopped == "steps"
 
 
@@ -234,21 +239,21 @@ def test_the_limits_interrupt_the_libraries(script: str) -> None:
         "local t = {} t[1] = t cjson.encode_max_depth(1e9) return cjson.encode(t)",
     ],
 )
-def test_deep_nesting_in_a_library_is_an_error(script: str) -> None:
+def test_deep_nesting_in_a_lua_library_call_is_an_error(script: str) -> None:
     assert "stack overflow" in run(script, full_memory=True).reply
 
 
-def test_an_error_with_many_line_breaks_is_trimmed_in_linear_time() -> None:
+def test_script_error_with_many_line_breaks_is_trimmed_in_linear_time() -> None:
     """In quadratic time, this would take many minutes in one uninterruptible call."""
     reply = run("return {err = '\\na' .. ('\\n'):rep(1e6) .. 'b\\r\\n\\0c'}", full_memory=True).reply
     assert reply == f"-a{' ' * 10**6}b\r\n"
 
 
-def test_server_is_an_alias_of_redis() -> None:
+def test_lua_global_server_is_an_alias_of_redis() -> None:
     assert run("return server == redis").reply == ":1\r\n"
 
 
-def test_more_scripts_than_are_kept_can_be_run() -> None:
+def test_scripts_still_run_when_the_compiled_script_cache_overflows() -> None:
     for number in range(1100):
         assert run(f"return {number}").reply == f":{number}\r\n"
     assert run("return 5").reply == ":5\r\n"
@@ -266,15 +271,15 @@ def test_more_scripts_than_are_kept_can_be_run() -> None:
         "xpcall(error, error) error(cjson.null)",
     ],
 )
-def test_whatever_a_script_raises_or_returns_is_answered(script: str) -> None:
+def test_any_value_that_a_script_raises_or_returns_becomes_a_reply(script: str) -> None:
     ended = run(script)
     assert ended.stopped is None
     assert ended.reply[0] in "-*"
     assert run("return 1").reply == ":1\r\n"
 
 
-def test_bits_of_what_is_too_large_for_them_are_those_that_redis_finds() -> None:
-    """The answer was looked up in Redis 7.0.15."""
+def test_lua_bit_operation_on_a_huge_number_matches_redis() -> None:
+    """The expected value comes from Redis 7.0.15."""
     assert FUNCTIONS["band"](1e300, 255) == 156
 
 
@@ -291,7 +296,7 @@ def test_bits_of_what_is_too_large_for_them_are_those_that_redis_finds() -> None
         ("cjson.encode(setmetatable({1, nil, 3}, calls))", "$10\r\n[1,null,3]\r\n"),
     ],
 )
-def test_tables_are_converted_without_their_metamethods(returned: str, reply: str) -> None:
+def test_lua_tables_are_converted_without_calling_their_metamethods(returned: str, reply: str) -> None:
     called = []
     script = f"local calls = {{__index = function() redis.call('incr', 'x') end}} return {returned}"
     assert run(script, execute_command=lambda _, arguments: called.append(arguments) or ":1\r\n").reply == reply
@@ -299,14 +304,14 @@ def test_tables_are_converted_without_their_metamethods(returned: str, reply: st
 
 
 @pytest.mark.parametrize("count", [3998, 3999, 7998, 7999])
-def test_a_command_takes_all_that_unpack_returns(count: int) -> None:
+def test_redis_call_accepts_as_many_arguments_as_unpack_returns(count: int) -> None:
     called = []
     script = f"local t = {{}} for at = 1, {count} do t[at] = at end redis.call('lpush', 'l', unpack(t)) redis.call('x')"
     run(script, execute_command=lambda _, arguments: called.append(arguments) or ":1\r\n")
     assert called == [("lpush", "l", *map(str, range(1, count + 1))), ("x",)]
 
 
-def test_a_chunk_that_needs_much_memory_to_compile_is_not_taken_for_a_wrong_one() -> None:
+def test_script_that_runs_out_of_memory_while_compiling_is_not_a_syntax_error() -> None:
     script, chunk = "return loadstring(ARGV[1])()", "local a " + "a={} " * 190_000 + "return 1"
     assert run(script, chunk).stopped == "memory"
     assert run(script, chunk, full_memory=True).reply == ":1\r\n"

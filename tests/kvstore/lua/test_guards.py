@@ -11,7 +11,7 @@ from tests.kvstore.lua.test_engine import ENGINE, run
 
 
 @pytest.mark.parametrize("bounds", ["1, 8001", "2 ^ 32 + 1, 2 ^ 32 + 2", "1, '4294967297'", "1, 1 / 0", "0 / 0, 1"])
-def test_unpack_refuses_a_range_that_is_too_long_or_does_not_fit_an_int(bounds: str) -> None:
+def test_lua_unpack_refuses_a_range_that_is_too_long_or_does_not_fit_an_int(bounds: str) -> None:
     reply = run(f"local found = unpack({{1, 2}}, {bounds})").reply
     assert reply.startswith("-ERR user_script:1: too many results to unpack")
 
@@ -20,11 +20,11 @@ def test_unpack_refuses_a_range_that_is_too_long_or_does_not_fit_an_int(bounds: 
     ("bounds", "values"),
     [("", "123"), (", 2", "23"), (", nil, 2", "12"), (", '2', 2.9", "2"), (", 3, 1", ""), (", 2 ^ 32 + 1", "")],
 )
-def test_unpack_returns_ordinary_ranges(bounds: str, values: str) -> None:
+def test_lua_unpack_accepts_ordinary_ranges(bounds: str, values: str) -> None:
     assert run(f"return table.concat({{unpack({{1, 2, 3}}{bounds})}})").reply == f"${len(values)}\r\n{values}\r\n"
 
 
-def test_unpack_names_a_wrong_argument() -> None:
+def test_lua_unpack_error_names_the_wrong_argument() -> None:
     reply = run("local found = unpack({}, 'x')").reply
     assert reply.startswith("-ERR user_script:1: bad argument #2 to 'unpack' (number expected, got string)")
 
@@ -67,21 +67,21 @@ def test_a_vararg_function_with_many_parameters_is_compiled_only_after_rewriting
         "function t.g(a, b, c, d, e) return 'function(a, b, c, d, ...) return ... end' end",
     ],
 )
-def test_other_functions_are_compiled(function: str) -> None:
+def test_vararg_guard_lets_other_lua_functions_compile(function: str) -> None:
     assert compile_errors(BEFORE + function) == [None] * 3
 
 
-def test_the_functions_of_the_sandbox_pass_the_guard_too() -> None:
+def test_sandbox_functions_pass_the_vararg_guard() -> None:
     """Scripts call them, with any number of arguments."""
     texts = [path.read_text("latin-1") for path in Path(kvstore.lua.__file__).parent.glob("*.lua")]
     assert {ENGINE.compile(sha1hex(text), text) for text in texts} == {None}
 
 
-def test_a_long_text_is_not_compiled() -> None:
+def test_lua_source_beyond_the_length_limit_is_not_compiled() -> None:
     assert compile_errors(" " * (TEXT_BYTES_MAX + 1)) == [f"chunk is too large (maximum {TEXT_BYTES_MAX} bytes)"] * 3
 
 
-def test_load_reads_all_of_its_text_before_the_parser_starts() -> None:
+def test_lua_load_reads_all_of_its_source_before_parsing() -> None:
     """The parser would stop reading at the syntax error."""
     script = "local calls = 0 load(function() calls = calls + 1 return calls < 9 and ') ' or nil end) return calls"
     assert run(script).reply == ":9\r\n"

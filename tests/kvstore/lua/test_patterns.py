@@ -1,4 +1,4 @@
-"""Patterns that are matched step by step match what C matches."""
+"""Lua patterns give the same results in our interruptible matcher as in Lua's C implementation."""
 
 from pathlib import Path
 
@@ -58,7 +58,7 @@ PATTERNS = st.lists(
     by=st.sampled_from(["<%0>", "%1x", "", "%%"]),
     number=st.none() | st.integers(-9, 9),
 )
-def test_a_pattern_matches_what_it_matches_in_c(
+def test_interruptible_lua_pattern_matching_agrees_with_the_c_implementation(
     name: str, text: str, pattern: str, by: str, number: int | None
 ) -> None:
     arguments = [text, pattern, *([by] if name == "gsub" else []), *([] if number is None else [number])]

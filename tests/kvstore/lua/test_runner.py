@@ -8,8 +8,8 @@ from kvstore.keyspace.keyspace import Keyspace
 from kvstore.lua.runner import ScriptRunner
 from messages.call import Call, Transaction
 from messages.wire import Forward
-from tests.kvstore.alone import call
 from tests.kvstore.commands.reference import request
+from tests.kvstore.single_leader import call
 from tests.kvstore.store.test_blocked_clients import OneNode
 
 ENDLESS = "redis.call('set', 'a', 1) while true do end"
@@ -30,7 +30,7 @@ def runner():
     made.release()
 
 
-def test_a_time_limit_replaces_the_step_limit(runner) -> None:
+def test_script_time_limit_replaces_the_step_limit(runner) -> None:
     script = call("EVAL", "for _ = 1, 6e6 do end return 1", "0")
     assert batch_of(runner).execute(script) == ":1\r\n"
     assert "exceeded its step limit" in batch_of(ScriptRunner()).execute(script)
@@ -60,7 +60,7 @@ def test_the_scripts_of_a_transaction_share_the_time_limit_and_the_next_request_
         (request("INCR", "a"), False),
     ],
 )
-def test_the_gateway_marks_lua_that_it_sends_to_another_leader(data: bytes, is_marked: bool) -> None:
+def test_gateway_marks_a_script_that_it_resends_to_a_new_leader(data: bytes, is_marked: bool) -> None:
     node = OneNode()
     node.receive(data)
     node.lead(2)
@@ -79,7 +79,7 @@ def test_the_gateway_marks_lua_that_it_sends_to_another_leader(data: bytes, is_m
         "return (",
     ],
 )
-def test_an_isolated_script_has_the_same_result(runner, script: str) -> None:
+def test_script_in_a_child_process_has_the_same_result(runner, script: str) -> None:
     words = ("EVAL", script, "1", "key", "".join(map(chr, range(256))) * 2000)
     here, there = batch_of(runner), batch_of(runner)
     assert there.execute(retry(*words)) == here.execute(call(*words))
@@ -87,7 +87,7 @@ def test_an_isolated_script_has_the_same_result(runner, script: str) -> None:
 
 
 @pytest.mark.processes
-def test_an_isolated_script_is_aborted_at_the_time_limit(request) -> None:
+def test_script_in_a_child_process_is_aborted_at_the_time_limit(request) -> None:
     runner = ScriptRunner(100)
     request.addfinalizer(runner.release)
     batch = batch_of(runner)

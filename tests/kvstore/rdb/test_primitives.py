@@ -18,7 +18,7 @@ def bytewise(data: bytes) -> Source:
 
 
 @given(st.integers(0, 2**64 - 1), st.binary(max_size=100))
-def test_lengths_and_strings_are_read_back_however_the_input_is_split(number, data):
+def test_rdb_lengths_and_strings_are_read_back_however_the_input_is_split(number, data):
     encoded = encode_length(number) + encode_string(data.decode("latin-1"))
     for source in (Source(encoded), bytewise(encoded)):
         assert (source.length(), source.blob(), source.is_at_end()) == (number, data, True)
@@ -34,7 +34,7 @@ def test_lengths_and_strings_are_read_back_however_the_input_is_split(number, da
         (b"\xc3\x05\x14\0a\xe0\x0a\0", "a" * 20),
     ],
 )
-def test_integers_and_compressed_strings_are_read_as_text(encoded, text):
+def test_rdb_integers_and_compressed_strings_are_read_as_strings(encoded, text):
     assert Source(encoded).string() == text
 
 
@@ -49,24 +49,24 @@ def test_integers_and_compressed_strings_are_read_as_text(encoded, text):
         (b"\xc3\x02\x14\0a", "invalid compressed string at offset 3"),
     ],
 )
-def test_a_defect_is_reported_with_its_offset(encoded, message):
+def test_invalid_rdb_primitive_is_reported_with_its_offset(encoded, message):
     with pytest.raises(RdbError) as raised:
         Source(encoded).string()
     assert str(raised.value) == message
 
 
-def test_a_string_that_is_too_long_is_skipped(monkeypatch):
+def test_rdb_string_that_is_too_long_is_skipped(monkeypatch):
     monkeypatch.setattr(primitives, "STRING_BYTES_MAX", 99)
     source = bytewise(encode_string("x" * 100) + encode_string("next"))
     assert (source.string(), source.skipped_bytes, source.string()) == ("", 100, "next")
 
 
-def test_a_payload_is_sealed_as_redis_does():
+def test_dump_payload_has_the_same_footer_as_in_redis():
     assert seal_payload(b"\x00\xc0\n", 9) == REDIS_DUMP_OF_10
     source, version = open_payload(REDIS_DUMP_OF_10)
     assert (source.byte(), source.string(), source.is_at_end(), version) == (0, "10", True, 9)
 
 
 @pytest.mark.parametrize("payload", ["", "\0" * 9, "\x01" + REDIS_DUMP_OF_10[1:], seal_payload(b"\0\0", 79)])
-def test_a_payload_with_a_wrong_checksum_or_version_is_rejected(payload):
+def test_dump_payload_with_a_wrong_checksum_or_version_is_rejected(payload):
     assert open_payload(payload) is None

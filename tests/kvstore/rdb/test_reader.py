@@ -43,7 +43,7 @@ def file_of(body: bytes, header: bytes = b"REDIS0009") -> bytes:
 
 
 @pytest.mark.parametrize("server", ["redis-6.2", "redis-8.8", "valkey-9.1"])
-def test_the_file_of_a_real_server_is_read(server):
+def test_rdb_file_of_a_real_server_is_read(server):
     keys = keys_of(SAMPLES[server])
     assert {name: keys[name].value.items for name in COMMON} == COMMON
     assert {name: key.expires_at_ms for name, key in keys.items() if key.expires_at_ms} == {"expiring": int(FAR)}
@@ -52,13 +52,13 @@ def test_the_file_of_a_real_server_is_read(server):
 
 
 @pytest.mark.parametrize("server", ["redis-8.8", "valkey-9.1"])
-def test_field_ttls_are_read(server):
+def test_hash_field_ttls_are_read_from_an_rdb_file(server):
     keys = keys_of(SAMPLES[server])
     assert sorted(keys["fields"].value.items) == [("a", "1", FAR), ("b", "2")]
     assert sorted(keys["large-fields"].value.items) == [("a", "1", FAR), ("b", LONG)]
 
 
-def test_other_types_are_named_and_released_entries_stay_pending():
+def test_rdb_reader_names_unsupported_types_and_keeps_released_stream_entries_pending():
     found = parsed(SAMPLES["redis-8.8"])
     assert {each for each in found if type(each) is tuple} == {
         ("array", "the type array"),
@@ -68,7 +68,7 @@ def test_other_types_are_named_and_released_entries_stay_pending():
     assert {consumer.name: len(consumer.pending) for consumer in group.consumers} == {"c": 0, "": 1}
 
 
-def test_values_that_are_not_read_are_skipped():
+def test_rdb_reader_skips_unsupported_values():
     assert len(list(read_file(Source(SAMPLES["redis-8.8"])))) == len(parsed(SAMPLES["redis-8.8"]))
 
 
@@ -89,7 +89,7 @@ def test_values_that_are_not_read_are_skipped():
     ],
     ids=["linked list", "scores as text", "ziplist", "seconds and eviction hints", "module data and slot hints"],
 )
-def test_a_rare_encoding_is_read(body, key):
+def test_rdb_reader_reads_rare_encodings(body, key):
     assert parsed(file_of(body)) == [key]
 
 
@@ -108,23 +108,23 @@ def test_a_rare_encoding_is_read(body, key):
         (file_of(b"\x03\x01k\x01\x01a\xfd"), "invalid score at offset 16"),
     ],
 )
-def test_a_defect_is_reported_with_its_offset(data, message):
+def test_invalid_rdb_file_is_reported_with_the_offset_of_the_defect(data, message):
     with pytest.raises(RdbError, match=f"^{re.escape(message)}$"):
         parsed(data)
 
 
 @pytest.mark.parametrize(("version", "size"), [(10, b"\0\xff\xff"), (14, b"\x7f\xff"), (VALKEY_VERSION, b"\x7f\xff")])
-def test_an_element_of_an_ambiguous_length_is_encoded_as_the_server_of_that_version_does(version, size):
+def test_rdb_element_of_ambiguous_length_is_encoded_as_by_the_server_of_that_version(version, size):
     key = Key(0, "k", None, Value("stream", [("1-1", "f", "x" * 16_378)], StreamState("1-1", entries_added=1)))
     data = b"".join(encode_file([key], version))
     assert (b"x" + size + b"\x04" in data, parsed(data)) == (True, [key])
 
 
-def test_the_mark_that_redis_cli_leaves_is_ignored():
+def test_rdb_reader_ignores_the_end_marker_that_redis_cli_leaves():
     assert parsed(file_of(b"") + b"0123456789abcdef0123456789abcdef01234567") == []
 
 
-def test_a_key_that_exceeds_a_bound_on_memory_is_skipped(monkeypatch):
+def test_rdb_reader_skips_a_key_that_exceeds_a_memory_bound(monkeypatch):
     monkeypatch.setattr(primitives, "STRING_BYTES_MAX", 99)
     long = encode_string("x" * 100)
     found = parsed(file_of(b"\0\x01a" + long + b"\x10\x01b" + long + b"\0\x01c\x01v"))
@@ -136,14 +136,14 @@ def test_a_key_that_exceeds_a_bound_on_memory_is_skipped(monkeypatch):
 
 @settings(max_examples=sized(200), deadline=None)
 @given(KEYS, st.sampled_from([FIELD_TTL_VERSION, VALKEY_VERSION]))
-def test_what_is_written_is_read_back(keys, version):
+def test_written_rdb_file_is_read_back_unchanged(keys, version):
     contents = [Library("#!lua name=a\n"), *keys]
     assert parsed(b"".join(encode_file(contents, version))) == contents
 
 
 @settings(max_examples=sized(500), deadline=None)
 @given(st.sampled_from(list(SAMPLES)), st.integers(0, 2000), st.integers(1, 255))
-def test_a_file_that_is_truncated_or_has_a_wrong_byte_is_rejected(server, offset, bits):
+def test_truncated_or_corrupted_rdb_file_is_rejected(server, offset, bits):
     data = SAMPLES[server]
     offset %= len(data)
     for damaged in (data[:offset], data[:offset] + bytes([data[offset] ^ bits]) + data[offset + 1 :]):
@@ -153,7 +153,7 @@ def test_a_file_that_is_truncated_or_has_a_wrong_byte_is_rejected(server, offset
 
 @settings(max_examples=sized(1000), deadline=None)
 @given(st.sampled_from(list(SAMPLES)), st.lists(st.tuples(st.integers(9, 2000), st.binary(max_size=9)), max_size=3))
-def test_damage_without_a_checksum_causes_no_other_error(server, edits):
+def test_corrupted_rdb_file_without_a_checksum_raises_only_format_errors(server, edits):
     data = bytearray(SAMPLES[server][:-8] + bytes(8))
     for offset, new in edits:
         at = offset % len(data)

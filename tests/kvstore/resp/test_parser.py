@@ -1,4 +1,4 @@
-"""Requests are the same in whatever pieces their bytes come, and nothing that a client announces costs memory."""
+"""The parser returns the same requests however the input is split, and allocates nothing for announced sizes."""
 
 import tracemalloc
 
@@ -19,7 +19,7 @@ MANY = b"".join(
 
 
 def read(pieces: list[bytes], limits: Limits = LIMITS) -> tuple[list[Request], str]:
-    """What was asked for, and what was wrong behind that."""
+    """Return the parsed requests, and the protocol error that followed them."""
     requests, found = RequestParser(), []
     try:
         for piece in pieces:
@@ -30,7 +30,7 @@ def read(pieces: list[bytes], limits: Limits = LIMITS) -> tuple[list[Request], s
 
 
 @given(st.lists(st.lists(ARGUMENT, min_size=1, max_size=4), max_size=5), st.data())
-def test_what_was_sent_is_read_in_whatever_pieces_it_comes(sent: list[list[bytes]], data: st.DataObject) -> None:
+def test_requests_are_parsed_the_same_however_the_input_is_split(sent: list[list[bytes]], data: st.DataObject) -> None:
     whole = b"".join(request(*words) for words in sent)
     cuts = sorted(data.draw(st.lists(st.integers(0, len(whole)), max_size=4)))
     pieces = [whole[start:end] for start, end in zip([0, *cuts], [*cuts, len(whole)], strict=True)]
@@ -38,19 +38,19 @@ def test_what_was_sent_is_read_in_whatever_pieces_it_comes(sent: list[list[bytes
 
 
 @pytest.mark.parametrize("byte", b"01239*$-\r\n \0\xc3\xff")
-def test_a_request_with_another_byte_is_the_same_whole_as_byte_by_byte(byte):
+def test_corrupted_request_is_parsed_the_same_whole_and_byte_by_byte(byte):
     whole = request("SET", "", "$1")
     for place in range(len(whole)):
         data = whole[:place] + bytes([byte]) + whole[place + 1 :]
         assert read([data], UNAUTHENTICATED_LIMITS) == read([bytes([each]) for each in data], UNAUTHENTICATED_LIMITS)
 
 
-def test_a_short_request_that_comes_alone_has_the_same_limits():
+def test_parser_limits_also_apply_to_a_single_short_request():
     assert read([request(*"abcdefghijk")], UNAUTHENTICATED_LIMITS) == ([], "unauthenticated multibulk length")
 
 
 @pytest.mark.parametrize("size", range(1, len(MANY) + 1))
-def test_typed_lines_and_requests_may_be_cut_anywhere(size: int) -> None:
+def test_inline_and_multibulk_requests_may_be_split_anywhere(size: int) -> None:
     pieces = [MANY[start : start + size] for start in range(0, len(MANY), size)]
     assert read(pieces) == ([["GET", "a"], ["get", "b c"], ["SET", "\r\n*2\r\n", "~99999"], ["PING"]], "")
 
@@ -73,7 +73,7 @@ def test_typed_lines_and_requests_may_be_cut_anywhere(size: int) -> None:
         (b"a" * 70_000, "too big inline request"),
     ],
 )
-def test_what_is_too_much_is_refused_before_it_costs_memory(data: bytes, wrong: str) -> None:
+def test_oversized_request_is_rejected_before_it_is_buffered(data: bytes, wrong: str) -> None:
     tracemalloc.start()
     try:
         assert read([data]) == ([], wrong)
@@ -82,7 +82,7 @@ def test_what_is_too_much_is_refused_before_it_costs_memory(data: bytes, wrong: 
         tracemalloc.stop()
 
 
-def test_announced_items_are_not_paid_for_before_they_come() -> None:
+def test_parser_allocates_no_memory_for_arguments_that_are_only_announced() -> None:
     tracemalloc.start()
     try:
         assert read([b"*1000000\r\n$4\r\nMGET\r\n"]) == ([], "")
@@ -91,18 +91,18 @@ def test_announced_items_are_not_paid_for_before_they_come() -> None:
         tracemalloc.stop()
 
 
-def test_the_sum_of_all_arguments_is_bounded() -> None:
+def test_total_size_of_the_arguments_of_a_request_is_limited() -> None:
     small = Limits(argument_bytes_max=100, request_bytes_max=250)
     assert read([request("a" * 100, "b" * 100, "c" * 50)], small) == ([["a" * 100, "b" * 100, "c" * 50]], "")
     assert read([request("a" * 100, "b" * 100, "c" * 51)], small) == ([], "request is too large (maximum 250 bytes)")
 
 
-def test_strangers_may_say_little() -> None:
+def test_unauthenticated_clients_have_lower_request_size_limits() -> None:
     assert read([request(*"abcdefghijk")], UNAUTHENTICATED_LIMITS) == ([], "unauthenticated multibulk length")
     assert read([request("a", "b" * 20_000)], UNAUTHENTICATED_LIMITS) == ([], "unauthenticated bulk length")
 
 
-def test_a_long_value_in_small_pieces_is_not_read_again_and_again() -> None:
+def test_long_value_arriving_in_small_pieces_is_not_reparsed_repeatedly() -> None:
     value = "v" * 8 * 2**20
     whole = request("SET", "key", value)
     assert read([whole[start : start + 65536] for start in range(0, len(whole), 65536)]) == (

@@ -11,7 +11,7 @@ FIELDS = (
     "id addr laddr fd name age idle flags db sub psub ssub multi qbuf qbuf-free argv-mem multi-mem rbs rbp obl oll "
     "omem tot-mem events cmd user redir resp lib-name lib-ver"
 )
-"""Those of Redis 7.2, in its order."""
+"""The fields of Redis 7.2, in its order."""
 TEXTS = {"addr", "laddr", "name", "flags", "events", "cmd", "user", "lib-name", "lib-ver"}
 
 
@@ -52,7 +52,7 @@ def test_client_list_shows_the_state_of_each_connection() -> None:
     ]
 
 
-def test_client_list_tells_subscribers_from_normal_clients() -> None:
+def test_client_list_distinguishes_subscribers_from_normal_clients() -> None:
     node = Node(b"CLIENT SETNAME flags-P\r\n", b"PSUBSCRIBE *\r\n")
     found = {kind: [each["id"] for each in node.ask("LIST", "TYPE", kind)] for kind in ("normal", "pubsub", "master")}
     assert found == {"normal": ["1"], "pubsub": ["2"], "master": []}

@@ -43,14 +43,14 @@ def node() -> Follower:
     return Follower()
 
 
-def test_a_killed_client_takes_no_element(node: Follower) -> None:
+def test_killed_blocked_client_pops_no_element(node: Follower) -> None:
     node.app.ask("BLPOP q 0")
     assert node.ask("CLIENT KILL TYPE normal") == 1
     assert (node.is_connected(node.app), node.is_connected(node.admin)) == (False, True)
     assert (node.ask("RPUSH q x"), node.ask("LLEN q")) == (1, 1)
 
 
-def test_kill_needs_all_filters_to_match_and_can_close_the_caller(node: Follower) -> None:
+def test_client_kill_needs_all_filters_to_match_and_can_close_the_caller(node: Follower) -> None:
     assert node.ask(f"CLIENT KILL ID {node.app.connection} TYPE pubsub") == 0
     assert node.ask("CLIENT KILL USER default SKIPME no") == 2
     assert not node.stage.clients
@@ -60,7 +60,9 @@ def test_kill_needs_all_filters_to_match_and_can_close_the_caller(node: Follower
     ("request_", "how", "reply"),
     [("BLPOP q 0", "", b"*-1"), ("BLPOP q 0", "ERROR", b"-UNBLOCKED"), ("CHANGES 1 BLOCK 0", "ERROR", b"-UNBLOCKED")],
 )
-def test_unblock_ends_a_wait_for_good(node: Follower, request_: str, how: str, reply: bytes) -> None:
+def test_client_unblock_ends_a_blocking_command_permanently(
+    node: Follower, request_: str, how: str, reply: bytes
+) -> None:
     assert node.app.ask(request_, "PING") == b""
     assert node.ask(f"CLIENT UNBLOCK {node.app.connection} {how}") == 1
     assert node.app.heard.startswith(reply)
@@ -68,13 +70,13 @@ def test_unblock_ends_a_wait_for_good(node: Follower, request_: str, how: str, r
     assert (node.ask("RPUSH q x"), node.ask("LLEN q"), node.ask(f"CLIENT UNBLOCK {node.app.connection}")) == (1, 1, 0)
 
 
-def test_a_stream_read_from_the_end_is_one_command(node: Follower) -> None:
+def test_xread_from_the_end_of_a_stream_counts_as_one_command(node: Follower) -> None:
     node.app.ask("XREAD BLOCK 0 STREAMS s $")
     node.ask(f"CLIENT UNBLOCK {node.app.connection}")
     assert (node.app.heard, node.counts("xread")) == (b"*-1\r\n", (1, 0, 0))
 
 
-def test_unblock_never_discards_an_element_that_was_served() -> None:
+def test_client_unblock_never_discards_an_element_that_was_already_popped() -> None:
     session = Session(id=1, node=StubNode())
     session.receive(b"BLPOP q 0\r\n")
     [(number, _)] = session.calls()
@@ -83,7 +85,7 @@ def test_unblock_never_discards_an_element_that_was_served() -> None:
     assert session.outgoing() == b"*2\r\n$1\r\nq\r\n$1\r\nx\r\n"
 
 
-def test_reply_off_and_skip_drop_exactly_their_replies(node: Follower) -> None:
+def test_client_reply_off_and_skip_drop_exactly_their_replies(node: Follower) -> None:
     lines = ("INCR n", "CLIENT REPLY OFF", "INCR n", "INCR n", "NOTHING", "CLIENT REPLY ON", "CLIENT REPLY SKIP")
     assert node.app.ask(*lines, "INCR n", "INCR n") == b":1\r\n+OK\r\n:5\r\n"
 
@@ -100,7 +102,7 @@ def test_monitor_shows_each_command_once_and_no_password(node: Follower) -> None
     ]
 
 
-def test_a_monitor_ends_with_reset_and_with_its_permission(node: Follower) -> None:
+def test_monitor_mode_ends_on_reset_and_on_loss_of_permission(node: Follower) -> None:
     node.app.ask("MONITOR", "RESET")
     node.app.ask()
     node.ask("ACL SETUSER ann on nopass +@all")
@@ -155,7 +157,7 @@ def test_commands_and_errors_are_counted_alone_in_pipelines_and_in_transactions(
     assert (node.counts("set"), node.info("errorstats")) == ((1, 0, 0), {})
 
 
-def test_errors_are_found_only_at_the_top_level_of_replies() -> None:
+def test_error_statistics_count_only_top_level_error_replies() -> None:
     replies = "$6\r\na\r\n-no\r\n*2\r\n-NESTED x\r\n$-1\r\n-ERR one\r\n%1\r\n+a\r\n:-1\r\n-OOM two\r\n"
     assert list(errors_in(replies)) == [(2, "-ERR one\r\n"), (4, "-OOM two\r\n")]
 

@@ -1,4 +1,4 @@
-"""What a client sends at once is asked for together, and answered as if it had asked for each by itself."""
+"""A pipeline is forwarded as one call, and its replies are the same as for separate commands."""
 
 import pytest
 
@@ -22,7 +22,7 @@ def answer_to(call: Call, keyspace: Keyspace, memory_max: int | None = None) -> 
     return answer
 
 
-def test_simple_commands_are_one_call_and_each_has_its_answer() -> None:
+def test_pipeline_of_simple_commands_is_forwarded_as_one_call_with_a_reply_for_each() -> None:
     session, keyspace = connected(), Keyspace()
     session.receive(
         request("SET", "a", "1") + request("INCR", "a") + request("HSET", "a", "b", "c") + request("GET", "a")
@@ -51,14 +51,14 @@ def test_simple_commands_are_one_call_and_each_has_its_answer() -> None:
         ("EVAL", "return 1", "0"),
     ],
 )
-def test_where_anything_else_is_among_them_all_are_asked_for_one_by_one(other: tuple[str, ...]) -> None:
+def test_pipeline_with_a_non_simple_command_is_forwarded_command_by_command(other: tuple[str, ...]) -> None:
     session = connected()
     session.receive(request("SET", "a", "1") + request("SET", "b", "1") + request(*other))
     assert [call.arguments[0] for _, call in session.calls()][:2] == ["SET", "SET"]
 
 
-def test_what_is_refused_together_is_asked_for_one_by_one() -> None:
-    """There is no room: what a transaction would not do, each command by itself still does."""
+def test_combined_pipeline_that_is_refused_is_retried_command_by_command() -> None:
+    """At the memory limit, the combined transaction is refused, but reads and deletions must still succeed."""
     session, keyspace = connected(), Keyspace()
     answer_to(Call(db=0, protocol=2, arguments=("SET", "full", "v" * 1000)), keyspace)
     session.receive(request("GET", "none") + request("SET", "a", "1") + request("DEL", "full"))
@@ -73,7 +73,7 @@ def test_what_is_refused_together_is_asked_for_one_by_one() -> None:
     assert asked == ["EXEC", "GET", "SET", "DEL", "GET"]
 
 
-def test_what_becomes_of_all_is_said_of_each() -> None:
+def test_error_of_a_combined_pipeline_is_the_reply_to_each_of_its_commands() -> None:
     session = connected()
     session.receive(request("INCR", "a") * 3)
     ((number, _),) = session.calls()

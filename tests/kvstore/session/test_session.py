@@ -1,4 +1,4 @@
-"""A connection's requests take effect, and are answered, in their order, whatever the order of the work."""
+"""A connection's requests take effect and get their replies in order, whatever order they complete in."""
 
 from random import Random
 
@@ -17,13 +17,13 @@ def session(**options: object) -> Session:
 
 
 def talk(connection: Session, *words: str) -> bytes:
-    """What the node answers by itself."""
+    """Return the replies that the session produces locally."""
     connection.receive(request(*words) if words else b"")
     assert connection.calls() == []
     return connection.outgoing()
 
 
-def test_answers_leave_in_the_order_of_requests() -> None:
+def test_replies_are_sent_in_request_order() -> None:
     connection = session()
     connection.receive(b"".join(request("GET", str(number)) + request("ECHO", str(number)) for number in range(50)))
     calls = connection.calls()
@@ -36,14 +36,14 @@ def test_answers_leave_in_the_order_of_requests() -> None:
     assert sent == b"".join(b"+%d\r\n$%d\r\n%d\r\n" % (number, len(str(number)), number) for number in range(50))
 
 
-def test_a_call_says_what_the_connection_had_chosen_before_it() -> None:
+def test_forwarded_call_carries_the_database_and_protocol_selected_before_it() -> None:
     connection = session()
     connection.receive(b"GET a\r\nSELECT 3\r\nGET a\r\nHELLO 3\r\nGET a\r\nRESET\r\nGET a\r\n")
     chosen = [(call.db, call.protocol) for _, call in connection.calls()]
     assert chosen == [(0, 2), (3, 2), (3, 3), (0, 2)]
 
 
-def test_a_client_that_does_not_wait_is_not_read_on() -> None:
+def test_session_pauses_reading_at_the_limit_of_requests_in_flight() -> None:
     connection = session(in_flight_max=2)
     connection.receive(request("GET", "a") * 5)
     first = connection.calls()
@@ -56,13 +56,13 @@ def test_a_client_that_does_not_wait_is_not_read_on() -> None:
     assert connection.should_pause_reading
 
 
-def test_nothing_is_said_to_a_stranger() -> None:
+def test_unauthenticated_client_gets_noauth_until_it_gives_the_password() -> None:
     connection = session(password=b"s\xe9cret")
     for words in (["GET", "a"], ["PING"], ["CONFIG", "GET", "*"]):
         assert talk(connection, *words) == b"-NOAUTH Authentication required.\r\n"
     assert talk(connection, "HELLO", "3").startswith(b"-NOAUTH HELLO must be called")
     for guess in (["secret"], ["other", "s\xe9cret"]):
-        assert talk(connection, "AUTH", *guess) == b"", "who guesses has to wait"
+        assert talk(connection, "AUTH", *guess) == b"", "the reply to a wrong password must be delayed"
         connection.end_auth_delay()
         assert talk(connection) == b"-WRONGPASS invalid username-password pair or user is disabled.\r\n"
     assert talk(connection, "AUTH", "s\xe9cret") == b"+OK\r\n"
@@ -71,7 +71,7 @@ def test_nothing_is_said_to_a_stranger() -> None:
     assert talk(connection, "PING") == b"-NOAUTH Authentication required.\r\n"
 
 
-def test_hello_lets_in_and_names_in_one_request() -> None:
+def test_hello_authenticates_and_sets_the_client_name_in_one_request() -> None:
     connection = session(password=b"secret")
     assert talk(connection, "HELLO", "3", "AUTH", "default", "secret", "SETNAME", "me").startswith(b"%7\r\n")
     assert talk(connection, "CLIENT", "GETNAME") == b"$2\r\nme\r\n"
@@ -79,7 +79,7 @@ def test_hello_lets_in_and_names_in_one_request() -> None:
 
 
 @pytest.mark.parametrize("first", [b"POST / HTTP/1.1\r\n", b"GET / HTTP/1.1\r\nHost: 127.0.0.1\r\n"])
-def test_a_browser_is_left_without_doing_what_it_says(first: bytes) -> None:
+def test_http_request_closes_the_connection_without_executing_its_body(first: bytes) -> None:
     connection = session()
     connection.receive(first + b"Content-Length: 9\r\n\r\nFLUSHALL\r\n")
     assert connection.calls() == []
@@ -89,7 +89,7 @@ def test_a_browser_is_left_without_doing_what_it_says(first: bytes) -> None:
     assert connection.calls() == []
 
 
-def test_a_connection_ends_when_all_before_its_end_is_answered() -> None:
+def test_connection_closes_only_after_all_earlier_requests_have_replies() -> None:
     connection = session()
     connection.receive(b"GET a\r\nQUIT\r\nGET b\r\n")
     [(number, call)] = connection.calls()
@@ -100,7 +100,7 @@ def test_a_connection_ends_when_all_before_its_end_is_answered() -> None:
     assert connection.outgoing() == b"$-1\r\n+OK\r\n"
 
 
-def test_what_was_whole_before_an_error_is_still_done() -> None:
+def test_requests_before_a_protocol_error_are_still_executed() -> None:
     connection = session()
     connection.receive(b"GET a\r\n*x\r\nGET b\r\n")
     [(number, _)] = connection.calls()
@@ -109,7 +109,7 @@ def test_what_was_whole_before_an_error_is_still_done() -> None:
     assert connection.is_over
 
 
-def test_a_library_says_what_it_is() -> None:
+def test_client_setinfo_validates_and_stores_the_library_name() -> None:
     connection = session(address="10.0.0.1:5000")
     assert talk(connection, "CLIENT", "SETINFO", "LIB-NAME", "redis-py") == b"+OK\r\n"
     assert talk(connection, "CLIENT", "SETINFO", "LIB-VER", "8.0 1").startswith(b"-ERR lib-ver cannot contain spaces")
@@ -117,8 +117,8 @@ def test_a_library_says_what_it_is() -> None:
     assert [connection.client_fields()[name] for name in ("lib-name", "lib-ver")] == ["redis-py", ""]
 
 
-def test_a_large_answer_stops_the_work_until_it_was_read() -> None:
-    """What the client asks is taken meanwhile: many send all that they want before they read anything."""
+def test_large_unread_reply_holds_back_further_requests() -> None:
+    """The session keeps reading, because many clients send all their requests before they read any reply."""
     connection = session()
     connection.receive(request("GET", "a"))
     assert len(connection.calls()) == 1
@@ -132,8 +132,8 @@ def test_a_large_answer_stops_the_work_until_it_was_read() -> None:
     assert len(connection.calls()) == 2
 
 
-def test_until_the_first_answer_little_is_asked_for_at_once() -> None:
-    """Nobody knows how long the answers are; each short one doubles what may be open."""
+def test_few_requests_are_in_flight_until_the_first_reply_arrives() -> None:
+    """The size of the replies is unknown at first; each short reply doubles the window."""
     connection = session(initial_window=1, in_flight_max=5)
     connection.receive(request("GET", "a") * 20)
     open_requests, sizes = [], []
@@ -145,7 +145,7 @@ def test_until_the_first_answer_little_is_asked_for_at_once() -> None:
     assert sum(sizes) == 20
 
 
-def test_scripts_are_for_the_leader_also_where_reads_may_be_old() -> None:
+def test_scripts_go_to_the_leader_even_in_readonly_mode() -> None:
     connection = session()
     connection.receive(b'READONLY\r\nGET a\r\nEVAL_RO "return 1" 0\r\n')
     assert [call.may_be_old for _, call in connection.calls()] == [True, UNSET]

@@ -1,4 +1,4 @@
-"""A simple command that comes alone takes a shorter way through its session, and nobody can tell."""
+"""A single simple command takes a fast path through its session, with the same result as the general path."""
 
 import pytest
 
@@ -21,7 +21,7 @@ def outcome(password, *requests):
 
 @pytest.mark.parametrize("password", [None, b"secret"])
 @pytest.mark.parametrize("before", ["PING", "AUTH secret", "MULTI", "READONLY", "SUBSCRIBE a", "SELECT 3", "HELLO 3"])
-def test_both_ways_come_to_the_same_for_every_command(password, before, monkeypatch):
+def test_single_command_fast_path_equals_the_general_path_for_every_command(password, before, monkeypatch):
     names = [name for name, command in COMMANDS.items() if command.run is not None]
     stories = [(before.split(), [name, *"1" * count], ["GET", "a"]) for name in names for count in range(5)]
     short = [outcome(password, *story) for story in stories]
@@ -29,11 +29,11 @@ def test_both_ways_come_to_the_same_for_every_command(password, before, monkeypa
     assert short == [outcome(password, *story) for story in stories]
 
 
-def test_so_few_arguments_that_nobody_measures_them_fit_into_a_message():
+def test_largest_call_that_skips_the_size_check_fits_into_a_message():
     assert call_bytes(("\x01" * Limits().argument_bytes_max,) * pipeline._FEW_ARGUMENTS) <= PART_BYTES_MAX
 
 
-def test_nothing_is_passed_on_for_who_has_to_wait_behind_a_wrong_password():
+def test_nothing_is_forwarded_during_the_delay_after_a_failed_login():
     session = Session(id=1, node=StubNode(), password=b"secret")
     for line in ("AUTH secret", "MULTI", "AUTH wrong", "EXEC"):
         session.receive(request(*line.split()))

@@ -1,4 +1,4 @@
-"""What one client asks at once goes to the leader in one message: what fits into none is refused where it is asked."""
+"""A call goes to the leader in one message, so the session refuses a call that would not fit."""
 
 import pytest
 
@@ -22,7 +22,7 @@ def session():
 
 
 def asked(session, *requests):
-    """What is passed on, of a client that waits for its answers; each fits into a message."""
+    """Return the calls that are forwarded if the client waits for each reply. Each must fit into a message."""
     found = []
     for one in requests:
         session.receive(one)
@@ -44,13 +44,13 @@ def asked(session, *requests):
     return found
 
 
-def test_a_request_that_fits_into_no_message_is_refused(session) -> None:
+def test_request_too_large_for_a_peer_message_is_refused(session) -> None:
     few, many = (request("DEL", *[WORST] * count) for count in (7_900, 8_100))
     assert len(asked(session, few, many, request("GET", "a"))) == 2
     assert session.outgoing().count(REFUSED) == 1
 
 
-def test_a_request_of_as_many_arguments_as_there_may_be_fits() -> None:
+def test_request_with_the_maximum_number_of_arguments_fits_into_a_peer_message() -> None:
     assert call_bytes(("DEL", *["\x01\x01"] * 999_999)) < PART_BYTES_MAX
 
 
@@ -66,13 +66,13 @@ def test_a_transaction_may_have_as_many_commands_as_fit_into_a_message(session) 
     assert answers.endswith(b"-EXECABORT Transaction discarded because of previous errors.\r\n")
 
 
-def test_what_the_node_answers_in_a_transaction_counts_too(session) -> None:
+def test_local_replies_in_a_transaction_count_towards_its_size_limit(session) -> None:
     assert asked(session, request("MULTI"), request("COMMAND") * 4_500, request("EXEC")) == []
     assert REFUSED in session.outgoing()[-200:]
     assert len(asked(session, request("GET", "a"))) == 1
 
 
-def test_a_client_that_watches_ever_more_keys_is_refused_at_last(session) -> None:
+def test_watch_is_refused_once_the_watched_keys_exceed_the_size_limit(session) -> None:
     requests = [request("WATCH", str(number) * 10_000) for number in range(1_000, 2_300)]
     assert 1_000 < len(asked(session, *requests)) < 1_300
     assert REFUSED in session.outgoing()

@@ -1,4 +1,4 @@
-"""A store lets its gateway know who leads as soon as it has all that older leaders have committed."""
+"""A store reports the leader to its gateway once it has applied everything that older leaders committed."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from messages.ids import LogIndex, NodeId, Term
 from messages.leadership import Leadership
 from messages.snapshot import Chunk
 from messages.state_machine import Apply, TakeChunk
-from tests.kvstore.alone import store_of
+from tests.kvstore.single_leader import store_of
 
 LEADER = NodeId("0001")
 
 
-def test_a_snapshot_that_has_an_entry_of_the_term_lets_clients_be_served() -> None:
-    """Else they would wait until anybody writes anything."""
+def test_installed_snapshot_that_covers_an_entry_of_the_current_term_lets_clients_be_served() -> None:
+    """Otherwise clients would wait for the next write."""
     store, gateway = store_of()
     store.on_receive(Leadership(term=Term(3), leader=LEADER))
     assert gateway.told == []

@@ -2,7 +2,7 @@
 
 from kvstore.store.batch_wait import CLIENTS_ENOUGH, SKIPPED_MAX, BatchWait
 from messages.ids import Instant
-from tests.kvstore.alone import Leader, call
+from tests.kvstore.single_leader import Leader, call
 
 BASE_S = 0.001
 WRITE = call("SET", "a", "1")
@@ -21,7 +21,7 @@ def leader_with_one_answered_and_one_waiting() -> Leader:
     return leader
 
 
-def test_a_lone_client_never_waits_even_on_new_connections() -> None:
+def test_single_client_never_waits_for_a_batch_even_on_new_connections() -> None:
     leader = Leader(batch_wait_s=BASE_S)
     for count, connection in enumerate((1, 1, 2, 3), 1):
         leader.take(WRITE, connection=connection)
@@ -35,7 +35,7 @@ def test_a_client_that_was_just_answered_joins_the_next_batch() -> None:
     assert writes_per_entry(leader) == [1, 2]
 
 
-def test_a_client_that_returns_with_a_read_ends_the_wait() -> None:
+def test_client_that_returns_with_a_read_ends_the_batch_wait() -> None:
     leader = leader_with_one_answered_and_one_waiting()
     leader.take(call("GET", "a"), connection=1)
     assert writes_per_entry(leader) == [1, 1]
@@ -64,7 +64,7 @@ def waits_of(wait: BatchWait, batches: int, *, clients_return: bool) -> int:
     return waits
 
 
-def test_waits_become_rare_while_clients_do_not_return_and_resume_when_they_do() -> None:
+def test_batch_waits_become_rare_while_clients_do_not_return_and_resume_when_they_do() -> None:
     wait = BatchWait(BASE_S)
     assert waits_of(wait, 1000, clients_return=False) <= 10
     assert waits_of(wait, 1000, clients_return=True) >= 1000 - SKIPPED_MAX

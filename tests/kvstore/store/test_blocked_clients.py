@@ -1,4 +1,4 @@
-"""Who waits for something to take is served in the order of asking, once, and not any more once he has gone."""
+"""Blocked clients are served once, in order of arrival, and never after they have disconnected."""
 
 from kvstore.gateway.actor import BLOCKED_REPORT_INTERVAL_S, REPLY_TIMEOUT_S
 from kvstore.store.blocked_requests import GATEWAY_TIMEOUT_S
@@ -11,19 +11,19 @@ from messages.ids import Instant, Term
 from messages.timer import Rang
 from messages.wire import Answers, Forward
 from tests.actors.probes import FakeTimer, Wire
-from tests.kvstore.alone import NOW_MS, Leader
-from tests.kvstore.gateway.test_actor import LEADER, ME, Door, gateway_of
+from tests.kvstore.gateway.test_actor import LEADER, ME, ConnectionsProbe, gateway_of
+from tests.kvstore.single_leader import NOW_MS, Leader
 
 
 class Nodes:
-    """Nodes that pass on what their clients ask of one leader."""
+    """Gateways that forward their clients' requests to one leader."""
 
     def __init__(self) -> None:
         self.leader = Leader()
         self._asked: dict[str, int] = {}
 
     def ask(self, node: str, *words: str, at: float = 1.0, ends: int | None = None) -> dict[tuple[str, int], str]:
-        """Ask for one thing; what each node is told then, by its number."""
+        """Forward one request; return the replies that follow, by node and request number."""
         number = self._asked[node] = self._asked.get(node, 0) + 1
         call = Call(db=0, protocol=2, arguments=words or ("TIME",))
         asked = Asked(connection=number, call=call) if ends is None else Asked(connection=0, call=call, ends=ends)
@@ -45,7 +45,7 @@ def given(key: str, word: str) -> str:
     return f"*2\r\n${len(key)}\r\n{key}\r\n${len(word)}\r\n{word}\r\n"
 
 
-def test_those_who_wait_are_served_in_the_order_of_asking_by_the_same_entry() -> None:
+def test_blocked_clients_are_served_in_arrival_order_by_the_entry_of_the_push() -> None:
     nodes = Nodes()
     assert nodes.ask("0002", "BLPOP", "l", "0") == {("0002", 1): ""}
     assert nodes.ask("0003", "BLPOP", "l", "0") == {("0003", 1): ""}
@@ -59,8 +59,8 @@ def test_those_who_wait_are_served_in_the_order_of_asking_by_the_same_entry() ->
     assert nodes.ask("0002", "LRANGE", "l", "0", "-1") == {("0002", 3): "*1\r\n$1\r\nc\r\n"}
 
 
-def test_however_many_wait_no_entry_grows_beyond_its_bound_by_more_than_one_of_them(monkeypatch) -> None:
-    """An entry that no frame holds is never committed, and nothing behind it."""
+def test_serving_many_blocked_clients_exceeds_the_entry_size_limit_by_at_most_one(monkeypatch) -> None:
+    """An entry that fits into no frame could never commit, and would block all later ones."""
     monkeypatch.setattr("kvstore.store.leader.BATCH_BYTES", 15_000)
     nodes = Nodes()
     nodes.ask("0003", "RPUSH", "staged", *["x" * 10_000] * 9)
@@ -70,7 +70,7 @@ def test_however_many_wait_no_entry_grows_beyond_its_bound_by_more_than_one_of_t
     assert [len(entry.batch.answers) for entry in nodes.leader.entries[1:]] == [3, 2, 2, 2, 1]
 
 
-def test_who_waits_no_longer_takes_nothing() -> None:
+def test_timed_out_blocked_client_pops_no_element() -> None:
     nodes = Nodes()
     nodes.ask("0002", "BLPOP", "l", "0")
     assert nodes.ask("0002", ends=1) == {("0002", 2): "*-1\r\n"}
@@ -78,8 +78,8 @@ def test_who_waits_no_longer_takes_nothing() -> None:
     assert nodes.ask("0003", "LLEN", "l") == {("0003", 2): ":1\r\n"}
 
 
-def test_who_waits_is_served_once_when_other_members_take_the_place_of_an_entry() -> None:
-    """Then all that was worked out for it is worked out anew."""
+def test_blocked_client_is_served_once_when_a_membership_change_displaces_the_batch() -> None:
+    """The displaced batch is executed again."""
     nodes = Nodes()
     for number in (1, 2):
         nodes.ask("0002", "BLPOP", f"l{number}", "0")
@@ -99,14 +99,14 @@ def test_who_waits_is_served_once_when_other_members_take_the_place_of_an_entry(
     assert nodes.ask("0003", "LLEN", "l1") == {("0003", 1): ":0\r\n"}
 
 
-def test_who_was_given_something_is_not_told_that_time_was_over() -> None:
+def test_blocked_client_that_was_served_gets_no_timeout_reply() -> None:
     nodes = Nodes()
     nodes.ask("0002", "BLPOP", "l", "0")
     nodes.ask("0003", "RPUSH", "l", "a")
     assert nodes.ask("0002", ends=1) == {("0002", 2): ""}
 
 
-def test_an_answer_that_was_lost_is_told_again_until_nobody_waits_for_it() -> None:
+def test_lost_reply_to_a_blocked_client_is_resent_while_the_gateway_reports_it_blocked() -> None:
     nodes = Nodes()
     nodes.ask("0002", "BLPOP", "l", "0")
     nodes.ask("0002", "TIME")
@@ -117,7 +117,7 @@ def test_an_answer_that_was_lost_is_told_again_until_nobody_waits_for_it() -> No
     assert "UNKNOWN" in nodes.say("0002", 1.0, 3, (), waiting=(1,))["0002", 1]
 
 
-def test_clients_of_a_node_that_is_not_heard_are_passed_over_until_it_is() -> None:
+def test_blocked_clients_of_an_unreachable_node_are_skipped_until_it_is_reachable() -> None:
     nodes = Nodes()
     nodes.ask("0002", "BLPOP", "l", "0")
     later = 1.0 + GATEWAY_TIMEOUT_S + 0.1
@@ -126,7 +126,7 @@ def test_clients_of_a_node_that_is_not_heard_are_passed_over_until_it_is() -> No
     assert nodes.say("0002", later, 2, (), waiting=(1,))["0002", 1] == given("l", "b")
 
 
-def test_clients_of_a_node_that_has_disconnected_are_skipped_at_once() -> None:
+def test_blocked_clients_of_a_disconnected_node_are_skipped_at_once() -> None:
     nodes = Nodes()
     nodes.ask("0002", "BLPOP", "l", "0")
     nodes.leader.led.skip_blocked_of("0002")
@@ -134,33 +134,33 @@ def test_clients_of_a_node_that_has_disconnected_are_skipped_at_once() -> None:
     assert nodes.say("0002", 1.1, 2, (), waiting=(1,))["0002", 1] == given("l", "a")
 
 
-def test_who_finds_nothing_when_his_node_is_heard_again_waits_on() -> None:
+def test_client_stays_blocked_if_the_list_is_empty_when_its_node_is_reachable_again() -> None:
     nodes = Nodes()
     nodes.ask("0002", "BLPOP", "l", "0")
     later = 1.0 + GATEWAY_TIMEOUT_S + 0.1
     assert nodes.say("0002", later, 2, (), waiting=(1,)) == {("0002", 1): ""}
     assert nodes.ask("0003", "RPUSH", "l", "a", at=later)["0002", 1] == given("l", "a")
-    assert nodes.say("0002", later, 2, (), waiting=()) == {}, "nothing of it is kept"
+    assert nodes.say("0002", later, 2, (), waiting=()) == {}, "the leader should have dropped the blocked request"
 
 
-def test_who_has_gone_meanwhile_takes_nothing_when_his_node_is_heard_again() -> None:
+def test_client_that_left_while_its_node_was_unreachable_pops_no_element() -> None:
     nodes = Nodes()
     nodes.ask("0002", "BLPOP", "l", "0")
     nodes.ask("0002", "BLPOP", "l", "0")
     later = 1.0 + GATEWAY_TIMEOUT_S + 0.1
     nodes.ask("0003", "RPUSH", "l", "a", "b", at=later)
     ends = Asked(connection=0, call=Call(db=0, protocol=2, arguments=("TIME",)), ends=1)
-    assert nodes.say("0002", later, 4, (), waiting=(2,)) == {}, "what came before that is still missing"
+    assert nodes.say("0002", later, 4, (), waiting=(2,)) == {}, "no reply is due while an earlier request is missing"
     assert nodes.say("0002", later, 3, (ends,)) == {("0002", 3): "*-1\r\n", ("0002", 2): given("l", "a")}
     assert nodes.ask("0003", "LLEN", "l", at=later) == {("0003", 2): ":1\r\n"}
 
 
 class OneNode:
-    """A gateway whose leader the test speaks for."""
+    """A gateway whose leader is played by the test."""
 
     def __init__(self) -> None:
-        self.wire, self.door, self.timer = Wire(), Door(), FakeTimer()
-        self.gateway = gateway_of(self.wire, self.timer, self.door)
+        self.wire, self.connections, self.timer = Wire(), ConnectionsProbe(), FakeTimer()
+        self.gateway = gateway_of(self.wire, self.timer, self.connections)
         self.lead(1)
 
     def lead(self, term: int) -> None:
@@ -182,7 +182,7 @@ class OneNode:
         return [(asked.call.arguments, asked.ends) for each in self.wire.only(Forward) for asked in each.asked]
 
 
-def test_a_client_waits_as_long_as_it_has_said_and_hears_then_what_the_leader_says() -> None:
+def test_gateway_cancels_a_blocking_command_at_its_timeout_and_relays_the_leaders_reply() -> None:
     node = OneNode()
     node.receive(b"BLPOP l 60\r\nPING\r\n")
     node.answer(1, "")
@@ -191,12 +191,12 @@ def test_a_client_waits_as_long_as_it_has_said_and_hears_then_what_the_leader_sa
     assert node.asked == []
     node.ring(60.0)
     assert [ends for _, ends in node.asked] == [1]
-    assert node.door.sent == {}
+    assert node.connections.sent == {}
     node.answer(2, "*-1\r\n")
-    assert node.door.sent == {1: b"*-1\r\n+PONG\r\n"}
+    assert node.connections.sent == {1: b"*-1\r\n+PONG\r\n"}
 
 
-def test_a_client_that_waits_is_passed_on_to_the_next_leader_unless_the_log_says_what_it_was_given() -> None:
+def test_blocking_command_is_resent_to_the_next_leader_unless_the_log_has_its_reply() -> None:
     node = OneNode()
     node.receive(b"BLPOP l 60\r\n")
     node.answer(1, "")
@@ -208,10 +208,10 @@ def test_a_client_that_waits_is_passed_on_to_the_next_leader_unless_the_log_says
     node.wire.take()
     node.lead(3)
     assert node.asked == []
-    assert node.door.sent == {1: b"*2\r\n"}
+    assert node.connections.sent == {1: b"*2\r\n"}
 
 
-def test_the_leader_hears_at_once_that_a_client_has_gone() -> None:
+def test_gateway_reports_the_disconnect_of_a_blocked_client_at_once() -> None:
     node = OneNode()
     node.receive(b"BLPOP l 0\r\n")
     node.answer(1, "")
@@ -220,7 +220,7 @@ def test_the_leader_hears_at_once_that_a_client_has_gone() -> None:
     assert [ends for _, ends in node.asked] == [1]
 
 
-def test_the_leader_is_told_now_and_then_who_waits() -> None:
+def test_gateway_periodically_reports_its_blocked_clients_to_the_leader() -> None:
     node = OneNode()
     node.receive(b"BLPOP l 0\r\n")
     node.answer(1, "")

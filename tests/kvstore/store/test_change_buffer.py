@@ -1,4 +1,4 @@
-"""Who follows the changes hears of each once, in the order of the log, or that some are not kept any more."""
+"""The change feed returns each change once and in log order, or an error if it is no longer buffered."""
 
 import hiredis
 import pytest
@@ -12,10 +12,10 @@ from messages.snapshot import Chunk
 from messages.state_machine import Apply, TakeChunk
 from messages.store import Follow
 from tests.actors.probes import Probe
-from tests.kvstore.alone import store_of
+from tests.kvstore.single_leader import store_of
 
 
-def wish(**more) -> Follow:
+def feed_request(**more) -> Follow:
     asked = {"connection": 1, "number": 5, "db": 0, "protocol": 2, "since": 0, "prefix": "", "waits": False}
     return Follow(**{**asked, **more})
 
@@ -26,7 +26,7 @@ def read(answer: str) -> object:
     return reader.gets()
 
 
-def of(*entries: dict[str, str | None]) -> tuple[Store, Probe]:
+def store_with(*entries: dict[str, str | None]) -> tuple[Store, Probe]:
     store, gateway = store_of()
     batches = (Batch(changes=tuple(changes.items()), answers=()) for changes in entries)
     store.on_receive(Apply(first=1, entries=tuple(Entry(term=1, batch=batch) for batch in batches)))
@@ -35,12 +35,12 @@ def of(*entries: dict[str, str | None]) -> tuple[Store, Probe]:
 
 def told(made: tuple[Store, Probe], **more) -> object:
     store, gateway = made
-    store.on_receive(wish(**more))
+    store.on_receive(feed_request(**more))
     return read(gateway.take()[-1].answer)
 
 
-def test_each_type_is_told_with_what_has_changed() -> None:
-    made = of(
+def test_change_feed_reports_the_changes_of_each_value_type() -> None:
+    made = store_with(
         {"k/0.0/text": "s1::hello", "k/3.0/other": "s1::no"},
         {"k/0.0/hash": "h2:5000:2.0", "m/0.0/2.0/a": "1", "m/0.0/2.0/b/c": None},
         {},
@@ -64,9 +64,9 @@ def test_each_type_is_told_with_what_has_changed() -> None:
     ]
 
 
-def test_what_is_not_kept_any_more_is_said_with_the_first_that_is(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_change_feed_error_for_evicted_changes_names_the_first_buffered_index(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(change_buffer, "CHANGED_ENTRIES_MAX", 3)
-    made = of(*({"k/0.0/a": f"s{number}::x"} for number in range(1, 6)))
+    made = store_with(*({"k/0.0/a": f"s{number}::x"} for number in range(1, 6)))
     assert str(told(made, since=1)) == "ERR changes up to 2 are not kept: the first is 3"
     assert [each[0] for each in told(made, since=2)[1]] == [3, 4, 5]
     chunk = Chunk(last_included_index=9, last_included_term=1, offset=0, records=(), done=True)
@@ -75,9 +75,9 @@ def test_what_is_not_kept_any_more_is_said_with_the_first_that_is(monkeypatch: p
     assert told(made, since=9) == [9, []]
 
 
-def test_long_answers_end_with_a_whole_entry_from_which_one_can_go_on(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_long_change_feed_reply_ends_at_an_entry_boundary_and_can_be_continued(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(change_buffer, "REPLY_CHARACTERS", 60)
-    made = of(*({f"k/0.0/{key}{number}": "s1::x" for key in "ab"} for number in range(1, 6)))
+    made = store_with(*({f"k/0.0/{key}{number}": "s1::x" for key in "ab"} for number in range(1, 6)))
     since, heard = 0, []
     while since < 5:
         since, found = told(made, since=since)
@@ -85,7 +85,7 @@ def test_long_answers_end_with_a_whole_entry_from_which_one_can_go_on(monkeypatc
     assert heard == [(number, f"{key}{number}") for number in range(1, 6) for key in "ab"]
 
 
-def test_who_waits_is_told_of_the_next_change_that_concerns_him_or_how_far_nothing_did() -> None:
+def test_blocked_change_feed_request_gets_the_next_matching_change_or_the_current_index() -> None:
     store, gateway = store_of(("k/0.0/a", "s1::x"))
 
     def apply(index: int, key: str) -> None:
@@ -96,19 +96,19 @@ def test_who_waits_is_told_of_the_next_change_that_concerns_him_or_how_far_nothi
         return [read(each.answer) for each in gateway.take() if isinstance(each, Followed)]
 
     gateway.take()
-    store.on_receive(wish(since=None, prefix="b", waits=True))
+    store.on_receive(feed_request(since=None, prefix="b", waits=True))
     apply(2, "c")
     assert told() == []
     apply(3, "b")
     assert told() == [[3, [[3, "b", "string", -1, "x"]]]]
-    store.on_receive(wish(since=3, prefix="b", waits=True))
+    store.on_receive(feed_request(since=3, prefix="b", waits=True))
     apply(4, "c")
-    store.on_receive(wish(since=3, prefix="b", waits=False))
+    store.on_receive(feed_request(since=3, prefix="b", waits=False))
     assert told() == [[4, []]]
 
 
-def test_a_renamed_collection_is_told_with_its_members() -> None:
-    made = of(
+def test_change_feed_reports_a_renamed_collection_with_its_members() -> None:
+    made = store_with(
         {"k/0.0/old": "h1::1.0", "m/0.0/1.0/a": "1", "m/0.0/1.0/b": "2"},
         {"k/0.0/old": None, "k/0.0/new": "h2::1.0", "m/0.0/1.0/b": "3"},
     )

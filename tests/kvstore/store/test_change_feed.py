@@ -8,9 +8,9 @@ from messages.gateway import Followed, Received
 from messages.snapshot import Chunk
 from messages.state_machine import TakeChunk
 from messages.store import Cursor, Identified
-from tests.kvstore.alone import store_of
+from tests.kvstore.single_leader import store_of
 from tests.kvstore.stage import Stage
-from tests.kvstore.store.test_change_buffer import read, wish
+from tests.kvstore.store.test_change_buffer import feed_request, read
 
 
 class Client:
@@ -58,7 +58,7 @@ def cut_off(stage: Stage, client: Client) -> None:
 
 
 @pytest.mark.parametrize("options", ["", "BLOCK 0", "WITHCURSOR", "WITHCURSOR BLOCK 100"])
-def test_an_index_from_the_future_is_refused_at_any_node(options: str) -> None:
+def test_change_feed_refuses_a_future_index_at_any_node(options: str) -> None:
     _, *clients = cluster()
     code = "RESYNC" if "WITHCURSOR" in options else "ERR"
     for client in clients:
@@ -66,7 +66,7 @@ def test_an_index_from_the_future_is_refused_at_any_node(options: str) -> None:
 
 
 @pytest.mark.parametrize("options", ["", "WITHCURSOR"])
-def test_a_node_that_only_lags_accepts_the_index(options: str) -> None:
+def test_lagging_node_accepts_a_committed_change_feed_index(options: str) -> None:
     stage, leader, follower = cluster()
     cut_off(stage, follower)
     leader.ask("SET a 1")
@@ -78,7 +78,7 @@ def test_a_node_that_only_lags_accepts_the_index(options: str) -> None:
     assert follower.reply()[1] == [[since + 1, "b", "string", -1, "2"]]
 
 
-def test_the_initial_state_at_a_lagging_node_includes_all_that_was_acknowledged() -> None:
+def test_initial_change_feed_state_at_a_lagging_node_includes_all_acknowledged_writes() -> None:
     stage, leader, follower = cluster()
     cut_off(stage, follower)
     leader.ask("SET a 1")
@@ -89,7 +89,7 @@ def test_the_initial_state_at_a_lagging_node_includes_all_that_was_acknowledged(
     assert (change, complete) == (["a", "string", -1, "1"], 1)
 
 
-def test_a_cursor_of_another_cluster_is_refused_although_this_log_is_longer() -> None:
+def test_change_feed_refuses_a_cursor_of_another_cluster_although_its_log_is_longer() -> None:
     cursor, *_ = cluster()[1].ask("CHANGES $ WITHCURSOR")
     _, other, _ = cluster("bbbbbbbb22")
     for _ in range(5):
@@ -97,14 +97,14 @@ def test_a_cursor_of_another_cluster_is_refused_although_this_log_is_longer() ->
     assert other.ask(f"CHANGES {cursor}").startswith("RESYNC the cursor belongs to cluster aaaaaaaa, and this is")
 
 
-def test_a_cursor_whose_entry_has_another_term_is_refused() -> None:
+def test_change_feed_refuses_a_cursor_whose_entry_has_another_term() -> None:
     _, leader, _ = cluster()
     index, term, name = leader.ask("CHANGES $ WITHCURSOR")[0].split("-")
     assert leader.ask(f"CHANGES {index}-{int(term) + 1}-{name}").endswith("data were rolled back")
 
 
 @pytest.mark.parametrize("role", ["leader", "follower"])
-def test_a_node_that_is_cut_off_does_not_report_that_nothing_has_changed(role: str) -> None:
+def test_change_feed_of_a_partitioned_node_does_not_report_that_nothing_changed(role: str) -> None:
     stage, leader, follower = cluster()
     client = leader if role == "leader" else follower
     cursor, *_ = client.ask("CHANGES $ WITHCURSOR")
@@ -115,25 +115,25 @@ def test_a_node_that_is_cut_off_does_not_report_that_nothing_has_changed(role: s
     assert client.ask(f"CHANGES {cursor}")[1:] == [[], 1]
 
 
-def test_a_node_that_does_not_reach_the_commit_index_in_time_says_so() -> None:
+def test_change_feed_returns_an_error_if_the_node_does_not_catch_up_in_time() -> None:
     store, gateway = store_of(("k/0.0/a", "s1::x"))
-    store.on_receive(wish(since=3, cursor=Cursor()))
-    store.on_receive(wish(since=3, cursor=Cursor(), committed=4, is_update=True))
+    store.on_receive(feed_request(since=3, cursor=Cursor()))
+    store.on_receive(feed_request(since=3, cursor=Cursor(), committed=4, is_update=True))
     assert not any(isinstance(each, Followed) for each in gateway.take())
-    store.on_receive(wish(since=3, cursor=Cursor(), committed=4, is_overdue=True, is_update=True))
+    store.on_receive(feed_request(since=3, cursor=Cursor(), committed=4, is_overdue=True, is_update=True))
     assert [str(read(each.answer)) for each in gateway.take()] == [LAGGING]
 
 
-def test_a_waiting_client_learns_at_once_that_a_snapshot_has_skipped_changes() -> None:
+def test_blocked_change_feed_client_learns_at_once_that_a_snapshot_skipped_changes() -> None:
     store, gateway = store_of(("k/0.0/a", "s1::x"))
-    store.on_receive(wish(since=1, waits=True))
+    store.on_receive(feed_request(since=1, waits=True))
     chunk = Chunk(last_included_index=9, last_included_term=1, offset=0, records=(), done=True)
     store.on_receive(TakeChunk(chunk=chunk))
     replies = [str(read(each.answer)) for each in gateway.take() if isinstance(each, Followed)]
     assert replies == ["ERR changes up to 9 are not kept: the first is 10"]
 
 
-def test_the_requests_of_clients_that_have_left_are_released() -> None:
+def test_change_feed_requests_of_disconnected_clients_are_released() -> None:
     stage, _, follower = cluster()
     cut_off(stage, follower)
     follower.send("CHANGES INITIAL")
@@ -144,7 +144,7 @@ def test_the_requests_of_clients_that_have_left_are_released() -> None:
     assert not follower.node.store._feed._held
 
 
-def test_the_state_needs_read_permission_on_the_prefix_and_none_of_the_default_user() -> None:
+def test_initial_change_feed_state_needs_read_permission_of_the_caller_not_of_the_default_user() -> None:
     _, admin, client = cluster()
     admin.ask("MSET user:1 Ann secret 1")
     assert admin.ask("ACL SETUSER reader on >pw %R~user:* %W~secret* +@read +changes") == "OK"
@@ -166,5 +166,5 @@ def test_the_state_needs_read_permission_on_the_prefix_and_none_of_the_default_u
         f"1-1-aaaaaaaa-0{'-0.1' * 9}",
     ],
 )
-def test_a_malformed_cursor_is_refused(cursor: str) -> None:
+def test_change_feed_refuses_a_malformed_cursor(cursor: str) -> None:
     assert cluster()[1].ask(f"CHANGES {cursor}") == "ERR invalid cursor"

@@ -20,7 +20,7 @@ from messages.state_machine import Apply
 from messages.store import Follow, Identified
 from messages.versions import NEWEST
 from tests.documents import DOCS
-from tests.kvstore.alone import call, store_of
+from tests.kvstore.single_leader import call, store_of
 from tests.kvstore.store.test_change_buffer import read
 from tests.sizes import sized
 
@@ -150,7 +150,7 @@ class Cluster:
 
 
 @pytest.mark.parametrize("seed", range(sized(12)))
-def test_each_complete_copy_is_the_state_at_its_index(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_complete_mirror_copy_equals_the_state_at_its_index(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(state_pages, "PAGE_RECORDS", (2, 3, 5)[seed % 3])
     monkeypatch.setattr(state_pages, "RANGES_MAX", 2)
     monkeypatch.setattr(change_buffer, "RENAMED_MEMBERS_MAX", 5)
@@ -161,11 +161,13 @@ def test_each_complete_copy_is_the_state_at_its_index(seed: int, monkeypatch: py
     cluster.writes_max, copies = 2, cluster.mirror()
     for _ in range(60):
         assert next(copies) == cluster.states[cluster.index]
-        assert cluster.index >= 60, "what was acknowledged before the start is included"
-    assert Counter(complete for *_, complete in cluster.replies)[0] > 3, "the state has come in pages"
+        assert cluster.index >= 60, "the copy lacks writes that were acknowledged before it started"
+    assert Counter(complete for *_, complete in cluster.replies)[0] > 3, (
+        "the initial state should come in several pages"
+    )
 
 
-def test_a_mirror_that_falls_too_far_behind_starts_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_change_feed_mirror_that_falls_too_far_behind_starts_again(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(change_buffer, "CHANGED_ENTRIES_MAX", 5)
     cluster = Cluster(0)
     cluster.write(("SET", "in:gone", "1"))
@@ -179,7 +181,7 @@ def test_a_mirror_that_falls_too_far_behind_starts_again(monkeypatch: pytest.Mon
 
 
 @pytest.mark.parametrize("size", [3, 2_500])
-def test_a_collection_that_is_renamed_into_the_prefix_comes_with_its_members(size: int) -> None:
+def test_collection_renamed_into_the_followed_prefix_is_mirrored_with_its_members(size: int) -> None:
     cluster = Cluster(0)
     cluster.write(("SADD", "out:new", *map(str, range(size))), ("SADD", "in:set", "old"))
     copies = cluster.mirror()
@@ -200,7 +202,7 @@ def test_a_collection_that_is_renamed_into_the_prefix_comes_with_its_members(siz
     ],
     ids=["keys", "members", "long strings", "long fields"],
 )
-def test_a_page_is_bounded_in_records_and_in_size(commands: list[tuple[str, ...]]) -> None:
+def test_change_feed_page_is_bounded_in_records_and_in_size(commands: list[tuple[str, ...]]) -> None:
     cluster = Cluster(0)
     cluster.write(*commands)
     assert next(cluster.mirror()) == cluster.states[1]
@@ -219,7 +221,9 @@ def large_set(key: str, first: int = 0) -> tuple[str, ...]:
     ],
     ids=["the key being paged is replaced", "changes need several replies"],
 )
-def test_changes_between_two_pages(entries: list, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_mirror_stays_correct_when_collections_change_between_two_pages(
+    entries: list, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(change_buffer, "SCANNED_CHANGES_MAX", 1_000)
     cluster = Cluster(0)
     cluster.write(large_set("in:set"))
@@ -229,7 +233,7 @@ def test_changes_between_two_pages(entries: list, monkeypatch: pytest.MonkeyPatc
         assert next(copies) == cluster.states[cluster.index]
 
 
-def test_more_large_renames_than_a_cursor_has_ranges() -> None:
+def test_mirror_stays_correct_with_more_large_renames_than_a_cursor_has_ranges() -> None:
     cluster = Cluster(0)
     cluster.write(*(large_set(f"out:{number}") for number in range(10)))
     cluster.before_second_request = [[("RENAME", f"out:{number}", f"in:{number}") for number in range(10)]]

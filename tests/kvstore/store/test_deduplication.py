@@ -1,4 +1,4 @@
-"""A leader takes the requests of a node in their order, each once, in whatever portions they come."""
+"""A leader accepts the requests of a gateway once each and in order, however they are split into messages."""
 
 from kvstore.store.deduplication import OUT_OF_ORDER_MAX, RequestDeduplicator
 from messages.call import Call
@@ -27,13 +27,13 @@ def taken(asker: RequestDeduplicator, message: Forward) -> list[int]:
     return [number for number, _ in asker.take(message)]
 
 
-def test_what_came_early_is_taken_when_other_portions_have_filled_the_gap() -> None:
+def test_out_of_order_requests_are_accepted_once_the_gap_is_filled() -> None:
     asker = RequestDeduplicator("p", NODE)
     assert taken(asker, forward(3, 4)) == taken(asker, forward(5, 8)) == []
     assert taken(asker, forward(1, 6)) == [1, 2, 3, 4, 5, 6, 7, 8]
 
 
-def test_what_was_overtaken_makes_room_for_what_comes_early_later() -> None:
+def test_out_of_order_buffer_is_freed_when_a_resend_covers_its_requests() -> None:
     asker = RequestDeduplicator("p", NODE)
     for _ in range(3):
         first = asker.taken + 2

@@ -14,7 +14,7 @@ from messages.ids import Instant
 from messages.leadership import Usable
 from messages.store import Follow
 from messages.versions import EDITS, NEWEST
-from tests.kvstore.alone import Leader, call
+from tests.kvstore.single_leader import Leader, call
 
 
 class Data:
@@ -74,7 +74,7 @@ def test_a_write_to_an_expired_field_creates_it_without_a_ttl(line: str) -> None
 
 
 @pytest.mark.parametrize(("line", "reply"), [("EXISTS h", ":0"), ("KEYS *", "*0"), ("GET h", "$-1"), ("HLEN h", ":0")])
-def test_the_key_expires_with_its_last_field(line: str, reply: str) -> None:
+def test_hash_key_expires_with_its_last_field(line: str, reply: str) -> None:
     data = Data()
     data.run("HDEL h kept")
     assert data.run(line, at=2000) == reply
@@ -87,7 +87,7 @@ def test_the_key_expires_with_its_last_field(line: str, reply: str) -> None:
     ("line", "db", "key"),
     [("RENAME h n", 0, "n"), ("COPY h n DB 1", 1, "n"), ("MOVE h 1", 1, "h"), ("SWAPDB 1 0", 1, "h")],
 )
-def test_a_ttl_follows_its_hash_and_survives_a_snapshot(line: str, db: int, key: str) -> None:
+def test_field_ttl_follows_its_hash_and_survives_a_snapshot(line: str, db: int, key: str) -> None:
     data = Data()
     data.run(line)
     records, data.keyspace = sorted(data.keyspace.records()), Keyspace()
@@ -97,7 +97,7 @@ def test_a_ttl_follows_its_hash_and_survives_a_snapshot(line: str, db: int, key:
     assert data.run(f"HPEXPIRETIME {key} FIELDS 2 old kept", db=db) == "*2 :2000 :-1"
 
 
-def test_a_failed_script_leaves_the_ttls_unchanged() -> None:
+def test_failed_script_leaves_field_ttls_unchanged() -> None:
     data = Data()
     script = "redis.call('hpersist','h','fields',1,'old');redis.call('hexpire','h',1,'fields',1,'kept');error()"
     assert data.run(f"EVAL {script} 0", "HPEXPIRETIME h FIELDS 2 old kept") == "*2 :2000 :-1"
@@ -116,7 +116,7 @@ def test_watch_notices_an_expired_field_and_a_moved_key(line: str, at: int, repl
     assert data.run(Call(db=0, protocol=2, arguments=("EXEC",), transaction=transaction), at=at) == reply
 
 
-def test_only_commands_on_the_whole_hash_wait_for_a_backlog(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_commands_on_the_whole_hash_wait_for_a_backlog_of_expired_fields(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(field_expiry, "FIELDS_MAX", 2)
     data = Data()
     data.run("HSETEX h PXAT 2000 FIELDS 4 a 1 b 1 c 1 d 1")
@@ -128,7 +128,7 @@ def test_only_commands_on_the_whole_hash_wait_for_a_backlog(monkeypatch: pytest.
 @pytest.mark.parametrize(
     "line", ["HEXPIRE h 9 FIELDS 1 kept", "HGETEX h EX 9 FIELDS 1 kept", "HSETEX h EX 9 FIELDS 1 a 1"]
 )
-def test_ttls_are_refused_while_a_node_could_not_read_them(line: str) -> None:
+def test_field_ttls_are_refused_while_a_node_does_not_support_them(line: str) -> None:
     assert "is too new" in Data().run(line, version=EDITS)
 
 
@@ -166,7 +166,7 @@ def test_a_list_from_another_database_wakes_a_blocked_client(words: tuple[str, .
 
 
 @pytest.mark.parametrize("line", ["MOVE h 1", "SWAPDB 0 1"])
-def test_rewriting_too_much_is_refused(monkeypatch: pytest.MonkeyPatch, line: str) -> None:
+def test_move_or_swapdb_that_would_rewrite_too_much_is_refused(monkeypatch: pytest.MonkeyPatch, line: str) -> None:
     monkeypatch.setattr(keys, "REWRITTEN_MAX", 4)
     data = Data()
     assert data.run("HSET h new 1", line).endswith("would rewrite 5 keys, members and field TTLs (maximum 4)")

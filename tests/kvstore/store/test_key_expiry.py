@@ -1,4 +1,4 @@
-"""Keys whose time is over go many at once, in pieces between which clients are served; no clock brings one back."""
+"""Expired keys are deleted in bounded entries between client requests, and no clock change brings one back."""
 
 import pytest
 
@@ -13,31 +13,31 @@ from messages.ids import Instant
 from messages.store import TimeOfDay
 from messages.wire import Forward
 from tests.actors.probes import AuditProbe, Probe, Wire
-from tests.kvstore.gateway.test_stale_reads import Talker, followers
+from tests.kvstore.gateway.test_stale_reads import ScriptedClient, followers
 from tests.kvstore.stage import UNIX_MS, Stage
 
 
 def set_clock(stage: Stage, name, unix_ms: int) -> None:
-    """From now on, that node believes that it is so late."""
+    """Set the wall clock of that node."""
     stage.stores[name].tell(TimeOfDay(at=stage.cluster.nodes[name].now(), unix_ms=unix_ms))
 
 
 def make(stage: Stage, deadline_ms: int, count: int) -> None:
-    """So many keys that end then."""
+    """Create that many keys with that expiry time."""
     words = [("SET", f"key:{number}", "x", "PXAT", str(deadline_ms)) for number in range(count)]
     first = iter([words])
-    maker = Talker(stage, stage.leader().name, lambda: next(first, [("PING",)]), pause_s=1.0)
+    maker = ScriptedClient(stage, stage.leader().name, lambda: next(first, [("PING",)]), pause_s=1.0)
     maker.begin()
     stage.cluster.run(2.0)
     assert [asked.answer for asked in maker.done[:count]] == ["OK"] * count
 
 
 def count_of(stage: Stage) -> set[int]:
-    """How many keys the nodes have, once all have applied the same."""
+    """Return the number of keys, once all nodes have applied the same entries."""
     return {node.store.records.keyspace.database(0).count for node in stage.cluster.nodes.values()}
 
 
-def test_keys_go_in_pieces_together_with_what_clients_change() -> None:
+def test_expired_keys_are_deleted_in_bounded_entries_alongside_client_writes() -> None:
     records, consensus = AppliedState(), Probe()
     overdue = tuple((f"k/0.0/{number}", "s1:1000:x") for number in range(2 * EXPIRED_MAX + 1))
     records.apply(Entry(term=1, batch=Batch(changes=overdue, answers=())))
@@ -66,28 +66,28 @@ def test_keys_go_in_pieces_together_with_what_clients_change() -> None:
         led.applied(records.last_applied)
         return sum(content is None for _, content in proposed.batch.changes)
 
-    assert led.expire(Instant(1.0), 5_000), "there are more"
+    assert led.expire(Instant(1.0), 5_000), "more expired keys should remain"
     ask(1, "new")
     ask(2, "newer")
     assert commit() == EXPIRED_MAX
-    assert commit() == 0, "clients are served in between"
+    assert commit() == 0, "clients should be served between two expiry entries"
     ask(3, "0")
-    assert led.expire(Instant(1.1), 5_000), "another entry is under way"
+    assert led.expire(Instant(1.1), 5_000), "expiry should stay pending while an entry is in flight"
     assert commit() == 0
     assert commit() == EXPIRED_MAX
     assert records.keyspace.database(0).count == 3
-    assert not led.expire(Instant(1.2), 5_000), "what a client has set anew is not removed with the rest"
+    assert not led.expire(Instant(1.2), 5_000), "a key that a client has set again must not expire"
     assert consensus.take() == []
     assert records.keyspace.database(0).count == 3
 
 
 @pytest.mark.parametrize("back_ms", [3_600_000, 5_000])
-def test_a_key_that_is_gone_stays_away_when_clocks_go_back(back_ms: int) -> None:
+def test_expired_key_stays_deleted_when_clocks_go_back(back_ms: int) -> None:
     stage = Stage(2)
     cluster = stage.cluster
     cluster.run(3.0)
     make(stage, UNIX_MS + 7_000, 10)
-    reader = Talker(stage, followers(stage)[0], lambda: [("EXISTS", "key:1"), ("GET", "key:2")])
+    reader = ScriptedClient(stage, followers(stage)[0], lambda: [("EXISTS", "key:1"), ("GET", "key:2")])
     reader.begin()
     cluster.run(5.0)
     for name in cluster.nodes:
@@ -101,7 +101,7 @@ def test_a_key_that_is_gone_stays_away_when_clocks_go_back(back_ms: int) -> None
     assert reader.answered("GET")[-1].answer is None
 
 
-def test_a_follower_whose_clock_is_ahead_removes_nothing_and_reads_what_is_there() -> None:
+def test_follower_whose_clock_is_ahead_expires_nothing_and_still_reads_the_key() -> None:
     stage = Stage(3)
     stage.cluster.run(3.0)
     make(stage, UNIX_MS + 60_000, 10)
@@ -109,8 +109,8 @@ def test_a_follower_whose_clock_is_ahead_removes_nothing_and_reads_what_is_there
     set_clock(stage, ahead, UNIX_MS + 3_600_000)
     once = iter([[("READONLY",)]])
     readers = [
-        Talker(stage, ahead, lambda: [("GET", "key:1")]),
-        Talker(stage, ahead, lambda: next(once, [("GET", "key:1")])),
+        ScriptedClient(stage, ahead, lambda: [("GET", "key:1")]),
+        ScriptedClient(stage, ahead, lambda: next(once, [("GET", "key:1")])),
     ]
     for reader in readers:
         reader.begin()
@@ -127,13 +127,13 @@ def tell_all(stage: Stage, unix_ms: int, **more: object) -> None:
 
 def replies(stage: Stage, *commands: str) -> list[object]:
     once = iter([[tuple(command.split("|")) for command in commands]])
-    talker = Talker(stage, stage.leader().name, lambda: next(once, [("PING",)]), pause_s=10.0)
+    talker = ScriptedClient(stage, stage.leader().name, lambda: next(once, [("PING",)]), pause_s=10.0)
     talker.begin()
     stage.cluster.run(0.2)
     return [asked.answer for asked in talker.done[: len(commands)]]
 
 
-def test_a_ttl_that_is_set_while_the_time_is_uncertain_is_not_cut_short_when_it_turns_out_later() -> None:
+def test_ttl_set_while_cluster_time_is_uncertain_is_not_cut_short_when_the_time_advances() -> None:
     stage = Stage(1)
     stage.cluster.run(3.0)
     tell_all(stage, UNIX_MS, uncertainty_ms=3_600_000)

@@ -7,7 +7,7 @@ from kvstore.store.state import AppliedState
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.snapshot import Change
-from tests.kvstore.gateway.test_stale_reads import Talker
+from tests.kvstore.gateway.test_stale_reads import ScriptedClient
 from tests.kvstore.stage import Stage
 
 
@@ -21,7 +21,7 @@ def create_and_delete(state: AppliedState, owner: str, members: int, value: str)
     apply(state, ("k/0.0/key", None))
 
 
-def test_large_values_do_not_wait_behind_a_large_collection() -> None:
+def test_freeing_large_values_does_not_wait_for_a_large_collection() -> None:
     state, value = AppliedState(), "v" * 500_000
     create_and_delete(state, "h0", 30_000, "")
     state.take_changes()
@@ -49,13 +49,13 @@ def test_deleted_data_is_counted_until_it_is_freed_in_bounded_steps(removal: Cha
     assert garbage.bytes == 0
 
 
-def test_an_idle_cluster_frees_its_garbage_and_then_rests(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_idle_cluster_frees_deleted_data_and_then_stays_idle(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(actor, "GARBAGE_BYTES", 1)
     monkeypatch.setattr(actor, "GARBAGE_STEP_RECORDS", 100)
     stage = Stage(2)
     stage.cluster.run(3.0)
     commands = iter([[("SADD", "set", *map(str, range(1000)))], [("DEL", "set")]])
-    Talker(stage, stage.leader().name, lambda: next(commands, [("PING",)]), pause_s=0.5).begin()
+    ScriptedClient(stage, stage.leader().name, lambda: next(commands, [("PING",)]), pause_s=0.5).begin()
     stores = [node.store for node in stage.cluster.nodes.values()]
     stage.cluster.run(1.2)
     assert all(store.records.keyspace.garbage.records for store in stores)

@@ -1,9 +1,9 @@
-"""What a leader works out together, and in which order."""
+"""The order in which a leader executes and confirms reads."""
 
-from tests.kvstore.alone import Leader, call
+from tests.kvstore.single_leader import Leader, call
 
 
-def test_a_read_of_a_key_whose_time_is_over_sees_no_later_write_of_its_client() -> None:
+def test_read_of_an_expired_key_does_not_see_a_later_write_of_the_same_pipeline() -> None:
     leader = Leader(("k/0.0/a", "s1:1000:old"))
     assert leader.ask(call("GET", "a"), call("SET", "a", "new"), call("GET", "a")) == [
         "$-1\r\n",
@@ -12,8 +12,8 @@ def test_a_read_of_a_key_whose_time_is_over_sees_no_later_write_of_its_client() 
     ]
 
 
-def test_a_read_waits_for_a_confirmation_that_was_asked_for_after_it() -> None:
-    """Else a leader that was deposed between two reads would answer the second one, too (Raft §8)."""
+def test_read_waits_for_a_leadership_confirmation_requested_after_it_arrived() -> None:
+    """Otherwise a leader that was deposed between two reads would serve the second one too (Raft §8)."""
     leader = Leader(("k/0.0/a", "s1::1"))
     leader.take(call("GET", "a"))
     leader.take(call("GET", "a"))

@@ -5,7 +5,7 @@ import pytest
 
 from kvstore.execution.missing_keys import BYTES_MAX, MissingKeys
 from messages.call import Transaction, Watched
-from tests.kvstore.alone import Leader, call
+from tests.kvstore.single_leader import Leader, call
 
 EXECUTED, ABORTED = "*0\r\n", "*-1\r\n"
 
@@ -32,7 +32,7 @@ def execute(leader, watch_reply):
         ("SET b 1; DEL b; FLUSHDB", EXECUTED),
     ],
 )
-def test_exec_aborts_if_the_key_has_existed_meanwhile(between, reply, is_one_batch):
+def test_exec_aborts_if_a_watched_missing_key_was_created_and_deleted_again(between, reply, is_one_batch):
     leader = Leader()
     (watched,) = leader.ask(call("WATCH", "a"))
     for batch in [calls(between)] if is_one_batch else [[each] for each in calls(between)]:
@@ -41,13 +41,13 @@ def test_exec_aborts_if_the_key_has_existed_meanwhile(between, reply, is_one_bat
 
 
 @pytest.mark.parametrize("before", ["", "SET a 1; DEL a"])
-def test_a_deletion_or_expiry_before_the_watch_is_no_change(before):
+def test_deletion_or_expiry_before_watch_does_not_abort_exec(before):
     leader = Leader(("k/0.0/a", "s1:1000:expired"))
     *_, watched = leader.ask(*calls(before), call("WATCH", "a"))
     assert execute(leader, watched) == EXECUTED
 
 
-def test_an_entry_in_flight_at_the_watch_may_create_the_key():
+def test_exec_detects_a_key_created_by_an_entry_in_flight_during_watch():
     leader = Leader()
     leader.take(call("SET", "a", "1"), connection=2)
     (watched,) = leader.ask(call("WATCH", "a"))
@@ -56,7 +56,7 @@ def test_an_entry_in_flight_at_the_watch_may_create_the_key():
     assert execute(leader, watched) == ABORTED
 
 
-def test_a_new_leader_aborts_even_if_another_client_watches_the_key():
+def test_new_leader_aborts_exec_on_a_missing_key_even_if_another_client_watches_it():
     (watched,) = Leader().ask(call("WATCH", "a"))
     successor = Leader()
     successor.ask(call("SET", "b", "1"))
@@ -65,7 +65,7 @@ def test_a_new_leader_aborts_even_if_another_client_watches_the_key():
     assert execute(successor, watched) == ABORTED
 
 
-def test_the_least_recently_watched_keys_are_dropped():
+def test_least_recently_watched_missing_keys_are_evicted_from_tracking():
     missing, (first, second, third) = MissingKeys(), (letter * (BYTES_MAX * 2 // 5) for letter in "abc")
     for key in first, second, first, third:
         missing.watch(0, key, 1)

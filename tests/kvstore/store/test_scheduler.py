@@ -7,8 +7,8 @@ from kvstore.executor import BATCH_WORK
 from kvstore.keyspace.work import BYTES_PER_UNIT
 from messages.gateway import Received
 from messages.leadership import Confirm
-from tests.kvstore.alone import Leader, call
-from tests.kvstore.gateway.test_stale_reads import Talker, followers
+from tests.kvstore.gateway.test_stale_reads import ScriptedClient, followers
+from tests.kvstore.single_leader import Leader, call
 from tests.kvstore.stage import Stage
 
 SLOW = "for at = 1, 1.2e6 do end"
@@ -39,7 +39,7 @@ def served(leader: Leader, rounds: int = 1000) -> list[int]:
 
 @pytest.mark.parametrize("other", [call("GET", "a"), call("SET", "a", "1")], ids=["read", "write"])
 @pytest.mark.parametrize("expensive", EXPENSIVE)
-def test_another_client_waits_for_one_command_of_a_pipeline(filled: Leader, expensive: str, other) -> None:
+def test_client_waits_for_only_one_command_of_another_clients_pipeline(filled: Leader, expensive: str, other) -> None:
     filled.take(*[EXPENSIVE[expensive]] * 6)
     before = served(filled, rounds=2)
     filled.take(other, connection=2)
@@ -50,7 +50,7 @@ def test_another_client_waits_for_one_command_of_a_pipeline(filled: Leader, expe
     assert order.index(first + 6) <= 3
 
 
-def test_pipelines_take_turns() -> None:
+def test_expensive_pipelines_of_two_clients_are_executed_alternately() -> None:
     leader = Leader()
     for connection in (1, 2, 3):
         leader.take(*[EXPENSIVE["writing script"]] * 4, connection=connection)
@@ -70,7 +70,7 @@ def test_a_stream_of_other_writes_does_not_starve_a_pipeline() -> None:
     assert {1, 2, 3, 4} <= set(served(leader, rounds=0))
 
 
-def test_the_next_turn_waits_until_a_read_of_another_client_is_confirmed(filled: Leader) -> None:
+def test_pipeline_continues_only_after_a_read_of_another_client_is_confirmed(filled: Leader) -> None:
     filled.take(*[EXPENSIVE["set read"]] * 3)
     served(filled, rounds=1)
     filled.commit()
@@ -147,7 +147,7 @@ def test_a_pipeline_of_stale_reads_is_executed_in_parts() -> None:
 def test_a_cluster_serves_others_between_the_commands_of_a_pipeline() -> None:
     stage = Stage(2)
     stage.cluster.run(3.0)
-    Talker(stage, stage.leader().name, lambda: [("INCR", "n")], pause_s=0.001).begin()
+    ScriptedClient(stage, stage.leader().name, lambda: [("INCR", "n")], pause_s=0.001).begin()
     client = Pipeliner(stage, followers(stage)[0])
     client.ask(*[("GET", "n")] * 20)
     counts = client.ask(*[("EVAL", f"{SLOW} return redis.call('incr', 'n')", "0")] * 10)

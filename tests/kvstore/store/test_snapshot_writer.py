@@ -1,4 +1,4 @@
-"""Snapshots are brought up to date in steps that leave the disk to clients, and never wait for ever."""
+"""The snapshot writer paces its steps to leave disk time for clients, and delays none indefinitely."""
 
 from itertools import pairwise
 
@@ -10,19 +10,19 @@ from tests.actors.probes import Probe
 
 
 def steps(first: int, last: int, records: int = MERGED_RECORDS_MAX) -> list[SaveSnapshot]:
-    """Each removes others."""
+    """Return snapshot steps that each delete different records."""
     return [
         SaveSnapshot(last_included_index=index, changes=tuple((f"{index}.{number}", None) for number in range(records)))
         for index in range(first, last + 1)
     ]
 
 
-def test_steps_that_come_together_are_told_one_after_another() -> None:
+def test_snapshot_steps_added_together_are_sent_at_intervals() -> None:
     log_store, told_at = Probe(), []
     saving = SnapshotWriter(log_store)
     for step in steps(1, 4):
         saving.add(step, 100)
-    assert log_store.told == [], "they wait until it is time"
+    assert log_store.told == [], "no step may be sent before it is due"
     for tick in range(20):
         at = 5.0 + tick * STEP_S / 3
         saving.send_due(at)
@@ -31,7 +31,7 @@ def test_steps_that_come_together_are_told_one_after_another() -> None:
     assert all(earlier + STEP_S <= later for earlier, later in pairwise(told_at))
 
 
-def test_what_waits_is_bounded_and_keeps_its_order() -> None:
+def test_queue_of_snapshot_steps_is_bounded_and_keeps_its_order() -> None:
     log_store = Probe()
     saving = SnapshotWriter(log_store)
     for step in steps(1, 5):
@@ -42,7 +42,7 @@ def test_what_waits_is_bounded_and_keeps_its_order() -> None:
     assert log_store.told == steps(1, 5)
 
 
-def test_records_that_are_written_wait_for_less_than_those_that_are_removed() -> None:
+def test_snapshot_steps_with_writes_are_delayed_less_than_those_with_deletions() -> None:
     log_store = Probe()
     saving = SnapshotWriter(log_store)
     for index, content in enumerate((None, None, None, "x", "x", None), 1):
@@ -52,7 +52,7 @@ def test_records_that_are_written_wait_for_less_than_those_that_are_removed() ->
 
 
 @pytest.mark.parametrize("waiting", [0, 3])
-def test_what_another_snapshot_has_is_not_told(waiting: int) -> None:
+def test_queued_snapshot_steps_are_dropped_when_another_snapshot_replaces_them(waiting: int) -> None:
     log_store = Probe()
     saving = SnapshotWriter(log_store)
     for step in steps(1, waiting):
@@ -64,7 +64,7 @@ def test_what_another_snapshot_has_is_not_told(waiting: int) -> None:
     assert log_store.told == steps(9, 9)
 
 
-def test_small_steps_are_told_as_one_in_which_the_last_change_of_a_record_counts() -> None:
+def test_small_snapshot_steps_are_merged_and_the_last_change_of_a_record_wins() -> None:
     log_store = Probe()
     saving = SnapshotWriter(log_store)
     for index, changes in enumerate(((("a", "1"), ("b", "1")), (("a", None), ("c", "2")), (("b", "3"),)), 1):

@@ -1,4 +1,4 @@
-"""What is told of changes to the log store is, all together, a snapshot of the records."""
+"""The changes sent to the log store add up to a snapshot of the records."""
 
 import pytest
 from hypothesis import given, settings
@@ -31,7 +31,7 @@ COMMANDS = st.sampled_from(
 
 @settings(max_examples=sized(200), deadline=None)
 @given(batches=st.lists(st.lists(COMMANDS, max_size=4), min_size=1, max_size=12), every=st.integers(1, 4))
-def test_changes_add_up_to_a_snapshot_of_all_records(batches: list[list[str]], every: int) -> None:
+def test_incremental_snapshot_changes_add_up_to_all_records(batches: list[list[str]], every: int) -> None:
     records, saved = AppliedState(), {}
     for index, commands in enumerate(batches, 1):
         batch = BatchExecutor(records.keyspace, index=index, now_ms=index)
@@ -43,12 +43,12 @@ def test_changes_add_up_to_a_snapshot_of_all_records(batches: list[list[str]], e
     restored = AppliedState()
     restored.add(sorted((name, content) for name, content in saved.items() if content is not None))
     assert dict(restored.keyspace.records()) == dict(records.keyspace.records())
-    assert restored.keyspace.take_garbage(10) == [], "nothing is kept that no database has"
+    assert restored.keyspace.take_garbage(10) == [], "the snapshot holds records of no database"
 
 
 @pytest.mark.parametrize("forget", ["DEL h", "FLUSHALL"])
-def test_what_is_filled_and_emptied_again_and_again_does_not_pile_up_on_the_disk(forget: str) -> None:
-    """It would fill the disk and, until it is removed there, the memory."""
+def test_repeatedly_filled_and_deleted_data_does_not_accumulate_on_disk(forget: str) -> None:
+    """It would fill the disk, and the memory until it is removed from the disk."""
     fill = ["HSET", "h", *(text for number in range(SNAPSHOT_RECORDS) for text in (f"field{number}", "x"))]
     records, saved = AppliedState(), {}
     for index in range(1, 41):

@@ -18,8 +18,8 @@ from messages.leadership import Usable
 from messages.versions import EDITS, STREAMS
 from messages.wire import Forward
 from tests.actors.probes import FakeTimer, Wire
-from tests.kvstore.alone import NOW_MS, Leader
-from tests.kvstore.gateway.test_actor import LEADER, Door, gateway_of
+from tests.kvstore.gateway.test_actor import LEADER, ConnectionsProbe, gateway_of
+from tests.kvstore.single_leader import NOW_MS, Leader
 from tests.kvstore.store.test_blocked_clients import Nodes
 from tests.kvstore.store.test_change_buffer import read
 from tests.kvstore.test_order import clients
@@ -56,14 +56,14 @@ def _entry(id_: str, key: str = "s") -> list:
     return [[key, [[id_, ["f", "v"]]]]]
 
 
-def test_every_blocked_reader_gets_an_entry_after_its_id() -> None:
+def test_every_blocked_stream_reader_gets_an_entry_added_after_its_id() -> None:
     clients = Clients("XREAD BLOCK 0 STREAMS s 0", "XREAD BLOCK 0 STREAMS t s 0 0", "XREAD BLOCK 0 STREAMS s 5")
     assert clients.send("XADD s 1 f v") == {4: "1-0", 1: _entry("1-0"), 2: _entry("1-0")}
     assert clients.send("DEL s") == {5: 1}
     assert clients.send("XADD s 6 f v") == {6: "6-0", 3: _entry("6-0")}
 
 
-def test_an_entry_goes_to_one_blocked_consumer_in_the_log_entry_that_adds_it() -> None:
+def test_stream_entry_goes_to_one_blocked_consumer_in_the_log_entry_that_adds_it() -> None:
     clients = Clients("XGROUP CREATE s g $ MKSTREAM", GROUP_READ.format("ann"), GROUP_READ.format("bob"))
     assert clients.send("XADD s 1 f v") == {4: "1-0", 2: _entry("1-0")}
     batch = clients.leader.entries[-1].batch
@@ -77,13 +77,13 @@ def test_an_entry_goes_to_one_blocked_consumer_in_the_log_entry_that_adds_it() -
     ("line", "error"),
     [("DEL s", "-NOGROUP"), ("XGROUP DESTROY s g", "-NOGROUP"), ("FLUSHALL", "-NOGROUP"), ("SET s v", "-WRONGTYPE")],
 )
-def test_losing_the_group_unblocks_consumers_but_not_plain_readers(line: str, error: str) -> None:
+def test_losing_the_consumer_group_unblocks_consumers_but_not_plain_readers(line: str, error: str) -> None:
     clients = Clients("XGROUP CREATE s g $ MKSTREAM", GROUP_READ.format("ann"), "XREAD BLOCK 0 STREAMS s 0")
     told = clients.send(line)
     assert (told.keys(), told[2]) == ({2, 4}, error)
 
 
-def test_expiry_unblocks_consumers() -> None:
+def test_expiry_of_a_stream_unblocks_its_consumers() -> None:
     leader = Clients("XGROUP CREATE s g $ MKSTREAM", "PEXPIRE s 10", GROUP_READ.format("ann")).leader
     leader.led.expire(Instant(2.0), NOW_MS + 5_000)
     leader.commit()
@@ -92,16 +92,16 @@ def test_expiry_unblocks_consumers() -> None:
     ]
 
 
-def test_many_readers_of_one_entry_are_served_in_bounded_batches(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_many_readers_of_one_stream_entry_are_served_in_bounded_batches(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kvstore.store.blocked_clients.BATCH_WORK", 1)
     clients = Clients(*["XREAD BLOCK 0 STREAMS s 0"] * 5)
     assert clients.send("XADD s 1 f v") == {6: "1-0"} | {number: _entry("1-0") for number in range(1, 6)}
     assert len(clients.leader.entries[-1].batch.answers) == 2
 
 
-def test_a_reader_of_new_entries_misses_none_that_are_added_during_a_leader_change() -> None:
-    wire, door = Wire(), Door()
-    gateway = gateway_of(wire, FakeTimer(), door)
+def test_blocked_stream_reader_misses_no_entry_added_during_a_leader_change() -> None:
+    wire, connections = Wire(), ConnectionsProbe()
+    gateway = gateway_of(wire, FakeTimer(), connections)
 
     def lead(term: int, *lines: str) -> None:
         """Start a term whose leader has executed these commands before the gateway reaches it."""
@@ -117,14 +117,14 @@ def test_a_reader_of_new_entries_misses_none_that_are_added_during_a_leader_chan
     events = (Connected(connection=1, address=""), Received(connection=1, data=data))
     gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
     lead(1, "XADD s 1 f v")
-    assert not door.sent
+    assert not connections.sent
     lead(2, "XADD s 1 f v", "XADD s 2 f v")
-    assert read(f"*2\r\n{door.sent[1].decode()}") == [_entry("2-0"), "PONG"]
+    assert read(f"*2\r\n{connections.sent[1].decode()}") == [_entry("2-0"), "PONG"]
     assert gateway.stats.counts().answered == 2
 
 
 @pytest.mark.parametrize("position", ["0", "$"])
-def test_the_timeout_of_a_read_counts_from_its_arrival(position: str) -> None:
+def test_timeout_of_a_blocking_stream_read_counts_from_its_arrival(position: str) -> None:
     stage, _, reader = clients()
     for _ in range(2):
         asked_at = stage.cluster.now
@@ -146,7 +146,7 @@ class Store:
         return reply[1:].strip() if reply[0] == "-" else read(reply)
 
 
-def test_ids_grow_and_idle_times_stay_positive_when_the_clock_goes_back() -> None:
+def test_stream_ids_grow_and_idle_times_stay_positive_when_the_clock_goes_back() -> None:
     store = Store()
     assert [store.run("XADD s MAXLEN 0 * f v", now_ms) for now_ms in (900, 900, 5)] == ["900-0", "900-1", "900-2"]
     assert store.run("XADD s * f v", 901) == "901-0"
@@ -158,11 +158,11 @@ def test_ids_grow_and_idle_times_stay_positive_when_the_clock_goes_back() -> Non
 
 
 @pytest.mark.parametrize("line", ["XADD s * f v", "XGROUP CREATE s g 0 MKSTREAM"])
-def test_no_stream_is_created_while_a_node_is_older(line: str) -> None:
+def test_no_stream_is_created_while_a_node_does_not_support_streams(line: str) -> None:
     assert "is too new" in Store().run(line, usable=Usable(version=EDITS))
 
 
-def test_approximate_trimming_of_large_entries_keeps_few_extra_ones() -> None:
+def test_approximate_trimming_of_large_stream_entries_keeps_few_extra_ones() -> None:
     store = Store()
     for _ in range(20):
         store.run(f"XADD s MAXLEN ~ 3 * f {'v' * 5000}")
@@ -178,7 +178,7 @@ def test_a_consumer_named_streams_does_not_hide_keys_from_permission_checks() ->
     assert store.run(line.format("other"), user="ann").startswith("NOPERM")
 
 
-def test_the_complete_state_can_be_copied_and_all_memory_is_released() -> None:
+def test_stream_state_can_be_copied_completely_and_all_its_memory_is_released() -> None:
     store = Store()
     for line in ("XADD s 1 a b c d", "XADD s 2 f v", "XADD s 3 f v", "XGROUP CREATE s g 0", "XGROUP CREATE s h $"):
         store.run(line)
@@ -190,7 +190,7 @@ def test_the_complete_state_can_be_copied_and_all_memory_is_released() -> None:
     assert (store.run("PTTL t"), store.run("DEL s t"), store.keyspace.bytes) == (70, 2, 0)
 
 
-def test_ranges_of_the_sorted_index_span_its_chunks() -> None:
+def test_sorted_index_returns_ranges_that_span_several_chunks() -> None:
     random, texts = Random(0), [f"{number:05}" for number in range(0, 8_000, 2)]
     index = SortedIndex.of(texts)
     edges = [f"{number:05}" for number in (0, 1, 2046, 2047, 2048, 4096, 7998, 9000)]

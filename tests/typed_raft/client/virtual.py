@@ -12,7 +12,7 @@ from messages.batch import Batch
 from messages.entry import Entry
 from messages.leadership import Usable
 from messages.versions import NEWEST
-from tests.kvstore.alone import call
+from tests.kvstore.single_leader import call
 from typed_raft.asyncio import _Tasks
 from typed_raft.client.errors import NoNodeError, NoReplyError
 

@@ -1,4 +1,4 @@
-"""A leader of a term, and a store, whose log, network and clients are stand-ins."""
+"""A leader's state and a store, with test doubles for the log, the network and the clients."""
 
 from actors.settings import CLUSTER, Settings
 from kvstore.store.actor import Store
@@ -18,7 +18,7 @@ NOW_MS = 5_000
 
 
 class Leader:
-    """Leads a term, in which the node `0002` asks; what it proposes is committed at once."""
+    """A leader of one term that gets requests from node `0002`. Its proposals are committed at once."""
 
     def __init__(self, *changes: tuple[str, str], batch_wait_s: float = 0.0) -> None:
         self.records, self.wire, self.entries, self.said = AppliedState(), Wire(), [], []
@@ -40,7 +40,7 @@ class Leader:
         )
 
     def ask(self, *calls: Call) -> list[str]:
-        """What one client is answered that asks all of this at once."""
+        """Send these calls as one pipeline, commit them, and return the replies."""
         first = self._asked + 1
         self.take(*calls)
         self.commit()
@@ -53,7 +53,7 @@ class Leader:
         return [answers[number] for number in range(first, self._asked + 1)]
 
     def take(self, *calls: Call, connection: int = 1) -> None:
-        """What one client asks at once."""
+        """Send these calls as one pipeline, without committing them."""
         first, self._asked = self._asked + 1, self._asked + len(calls)
         names = {"src": "0002", "dst": "0001", "leader": "0001", "asker": "p"}
         asked = tuple(Asked(connection=connection, call=call) for call in calls)
@@ -65,7 +65,7 @@ class Leader:
             self.led.resume(self.alarms.pop(), NOW_MS)
 
     def commit(self) -> None:
-        """All that it proposes, and confirm that it leads."""
+        """Commit every proposal, and confirm the leadership for every read."""
         while told := self.consensus.take():
             for message in told:
                 if isinstance(message, Confirm):
@@ -83,7 +83,7 @@ def call(*words: str) -> Call:
 
 
 def store_of(*changes: tuple[str, str], settings: Settings = CLUSTER) -> tuple[Store, Probe]:
-    """A store that has applied one entry, if there are changes; and what it tells its gateway."""
+    """Return a store that has applied `changes` as one entry, if there are any, and the probe of its gateway."""
     gateway = Probe()
     store = Store(
         me="0000",
