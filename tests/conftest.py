@@ -1,7 +1,8 @@
-"""What all tests share: compiled sources, an order for several workers, and what a machine that stands still does."""
+"""Shared setup: bytecode caching, signal dispositions, test order, and reruns after a machine pause."""
 
 import gc
 import os
+import signal
 import sys
 from typing import Final
 
@@ -19,7 +20,7 @@ LONGEST: Final = (
 """Files that take so long that a worker which began one late would keep the others waiting."""
 
 YOUNG_OBJECTS: Final = 50_000
-"""The garbage collector waits for so many new objects, not for 700: it has ten thousand tests to look at."""
+"""Garbage collector threshold. The default of 700 is slow with ten thousand collected tests."""
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -40,6 +41,16 @@ def pytest_configure(config: pytest.Config) -> None:
     pulse.start()
     config.pluginmanager.register(Standstill(lambda: pulse.stood_s))
     config.pluginmanager.register(ProcessGuard())
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _default_signals() -> None:
+    """Undo what the caller ignores or blocks, as `nohup` and background jobs do: child processes would inherit it."""
+    signal.pthread_sigmask(signal.SIG_SETMASK, ())
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, lambda *_: None)  # pytest still survives a hangup, but exec resets a handler
 
 
 @pytest.hookimpl(optionalhook=True)

@@ -94,10 +94,7 @@ def test_demo_suggests_a_node_that_is_still_running(tmp_path) -> None:
 @pytest.mark.parametrize("ending", [signal.SIGTERM, signal.SIGHUP])
 def test_signal_to_the_demo_also_stops_its_nodes(ending, tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
-    before = signal.signal(ending, signal.SIG_DFL)  # under `nohup`, it would inherit that SIGHUP is ignored
-    demo = subprocess.Popen([sys.executable, "-m", "typed_raft", "demo"], cwd=ROOT, stdout=subprocess.PIPE)
-    signal.signal(ending, before)
-    with demo:
+    with subprocess.Popen([sys.executable, "-m", "typed_raft", "demo"], cwd=ROOT, stdout=subprocess.PIPE) as demo:
         ports = re.findall(rb"127.0.0.1:(\d+)", demo.stdout.readline())
         assert len(ports) == 3
         while b"was elected" not in demo.stdout.readline():

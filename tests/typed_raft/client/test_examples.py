@@ -40,11 +40,7 @@ def time_limit(give_up):
 @contextmanager
 def example(name, *arguments):
     command = sys.executable, "-m", f"examples.{name}", *arguments
-    inherited = signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background job ignores SIGINT
-    try:
-        process = subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True)
-    finally:
-        signal.signal(signal.SIGINT, inherited)
+    process = subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True)
     with process, time_limit(process.kill):
         yield process
 
