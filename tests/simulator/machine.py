@@ -1,4 +1,4 @@
-"""A stage on which processes end as they are told to."""
+"""A test run whose processes exit when they are terminated."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.simulator.stage import LEADER, START_WAIT_S, Stage, config
 
 
 class Machine(Stage):
-    """Three replicas, one of which leads (or nobody); a process ends as soon as it is told to, while `ends` is true."""
+    """Three replicas with at most one leader; while `ends` is true, a terminated process exits at once."""
 
     def __init__(self, *events: AnyEvent, requests: int = 1, leader: str | None = LEADER, seed: int = 1) -> None:
         super().__init__(config(*events, requests=requests, mix=0.0), seed)

@@ -1,4 +1,4 @@
-"""Runs whose clients send the same request twice, for tests that play the replicas."""
+"""Runs whose clients send a request twice, for tests that act as the replicas."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ LONGEST_S = 2.0
 
 
 def staged(*, repeats: float = 100.0, requests: int = 1, mix: float = 0.0, seed: int = 1) -> Stage:
-    """A run whose clients send so much twice, in percent."""
+    """A run whose clients repeat this percentage of requests."""
     asked = config(mix=mix, requests=requests, lifetime=10.0)
     return Stage(msgspec.structs.replace(asked, repeats=repeats), seed)
 
@@ -25,7 +25,7 @@ def twice(stage: Stage) -> tuple[Message, Message]:
 
 
 def attempt_of(stage: Stage, request: Message) -> Attempt:
-    """What the run knows of it."""
+    """Return the run's record of the request."""
     attempt = stage.run.clients.attempt(str(request["MID"]))
     assert attempt is not None
     return attempt

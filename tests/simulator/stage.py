@@ -1,4 +1,4 @@
-"""Probes for the simulator: a run whose replicas a test plays by hand, and one whose replicas are small models."""
+"""Helpers: a run whose replicas a test drives by hand, and a run whose replicas are small models."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def decoded(payload: bytes) -> Message:
 
 
 def delivered_to(actions: list[Action]) -> list[str]:
-    """Who is handed a datagram, in order."""
+    """Return the recipients of the delivered datagrams, in order."""
     return [action.to for action in actions if isinstance(action, Deliver)]
 
 
@@ -88,7 +88,7 @@ def requests_in(actions: list[Action]) -> list[Message]:
 
 
 class Stage:
-    """A run whose replicas have started, and all have said hello; a test is the replicas."""
+    """A run whose replicas have all sent hello; the test acts as the replicas."""
 
     def __init__(
         self, config: Config, seed: int = 1, *, hello: bool = True, observer: RunObserver = NULL_OBSERVER
@@ -105,7 +105,7 @@ class Stage:
         return self.run.receive(self.now, NodeId(src), datagram(src, dst, kind, leader, **fields))
 
     def until(self, time_s: float) -> list[Action]:
-        """Let time pass, to so many seconds from the first request."""
+        """Advance to this many seconds after the first request."""
         actions: list[Action] = []
         end = time_s + START_WAIT_S
         while (due := self.run.next_time) is not None and due <= end:
@@ -126,11 +126,11 @@ class Model(Protocol):
     """A replica as a test models it: messages in, messages out."""
 
     def receive(self, message: Message) -> list[Message]:
-        """Take a message, and say what to send."""
+        """Handle a message, and return the messages to send."""
 
 
 class Obedient:
-    """Keeps the contract in the simplest way: 0000 leads for good, and copies nothing before it answers."""
+    """The simplest conforming replica: 0000 always leads, and replies without waiting for copies."""
 
     def __init__(self, name: NodeId, others: tuple[NodeId, ...]) -> None:
         self.name = name
@@ -158,7 +158,7 @@ class Obedient:
 
 
 class World:
-    """Plays a run to its end in virtual time; what a model sends arrives a millisecond later."""
+    """Runs to the end in virtual time; a model's messages arrive a millisecond later."""
 
     def __init__(self, config: Config, model: Callable[[NodeId, tuple[NodeId, ...]], Model], seed: int = 1) -> None:
         self.run = Run(config, seed)
@@ -169,7 +169,7 @@ class World:
         self._paused: dict[NodeId, list[bytes]] = {}
 
     def play(self) -> Report:
-        """Play to the end, and sum up."""
+        """Run to the end, and return the report."""
         now = 0.0
         while not self.run.over:
             due = self.run.next_time
@@ -212,7 +212,7 @@ class World:
 
 
 def play(config: Config, model: Callable[[NodeId, tuple[NodeId, ...]], Model] = Obedient, seed: int = 1) -> Report:
-    """Play a run in virtual time with models for replicas."""
+    """Run in virtual time with models as replicas."""
     return World(config, model, seed).play()
 
 

@@ -1,4 +1,4 @@
-"""The clients of the contract: whom they ask, and what they make of answers."""
+"""The simulator's clients: which replica they ask, and how they check replies."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def test_about_half_of_the_puts_make_a_new_key_of_32_characters() -> None:
     assert 160 < len(set(keys)) < 240
 
 
-def test_every_value_is_different() -> None:
+def test_every_put_has_a_distinct_value() -> None:
     stage = staged(requests=100)
     for request in each_request(stage):
         stage.answer(request)
@@ -96,7 +96,7 @@ def test_without_a_known_leader_a_random_replica_is_asked() -> None:
     assert {request["dst"] for request in each_request(stage)} == {"0000", "0001", "0002"}
 
 
-def test_a_client_learns_the_leader_from_answers_and_says_so() -> None:
+def test_client_learns_the_leader_from_replies_and_names_it_in_requests() -> None:
     stage = staged(requests=400)
     taught = set()
     for request in each_request(stage):
@@ -117,7 +117,7 @@ def test_a_redirected_request_is_sent_anew_under_a_new_mid_to_the_leader() -> No
     assert (again["key"], again["value"]) == (request["key"], request["value"])
 
 
-def test_a_redirect_to_nobody_goes_to_a_random_living_replica() -> None:
+def test_redirect_without_a_leader_goes_to_a_random_live_replica() -> None:
     stage = staged(requests=1)
     request = stage.first_request()
     asked = set()
@@ -153,7 +153,7 @@ def test_an_answer_to_a_mid_that_is_no_longer_waited_for_is_incorrect(first: str
     assert stage.run.violations.incorrect == 1
 
 
-def test_any_replica_may_answer() -> None:
+def test_reply_from_another_replica_than_the_one_asked_is_accepted() -> None:
     stage = staged(requests=1)
     request = stage.first_request()
     other = "0002" if request["dst"] != "0002" else "0001"
@@ -211,11 +211,11 @@ def test_a_get_that_is_answered_with_the_last_value_is_correct() -> None:
 
 
 @pytest.mark.parametrize("value", ["", "something else", None])
-def test_a_get_that_is_answered_otherwise_is_incorrect(value: str | None) -> None:
+def test_get_answered_with_a_wrong_value_is_incorrect(value: str | None) -> None:
     assert read_after_write(value).run.violations.incorrect == 1
 
 
-def test_with_shared_keys_all_clients_use_the_same_few() -> None:
+def test_shared_keys_option_limits_all_clients_to_the_same_keys() -> None:
     stage = staged(mix=0.5, requests=100, shared_keys=3)
     keys = {request["key"] for request in each_request(stage)}
     assert len(keys) == 3
@@ -233,7 +233,7 @@ def test_the_history_leaves_out_redirected_attempts_and_unanswered_gets() -> Non
     assert not [operation for operation in stage.run.clients.history() if operation.kind == "get"]
 
 
-def test_in_a_burst_only_so_many_requests_wait_at_a_time() -> None:
+def test_burst_limits_the_requests_in_flight() -> None:
     stage = Stage(config(mix=0.0, requests=100, burst=10))
     requests = requests_in(stage.until(0.0))
     assert len(requests) == 10
@@ -256,7 +256,7 @@ def told(stage: Stage, words: str) -> list[str]:
     return [entry.text for entry in stage.run.journal.entries if words in entry.text]
 
 
-def test_the_first_duplicates_are_told_with_replica_and_mid() -> None:
+def test_first_duplicate_replies_are_logged_with_replica_and_mid() -> None:
     stage = staged()
     request = stage.first_request()
     for _ in range(9):
@@ -267,7 +267,7 @@ def test_the_first_duplicates_are_told_with_replica_and_mid() -> None:
     )
 
 
-def test_a_request_that_is_redirected_a_hundred_times_is_told_once() -> None:
+def test_request_redirected_a_hundred_times_is_logged_once() -> None:
     stage = staged(requests=1)
     (request,) = requests_in(stage.until(0.0))
     first = request["MID"]

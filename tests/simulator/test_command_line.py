@@ -40,7 +40,7 @@ def simulator(*arguments: str, cwd: Path = ROOT) -> subprocess.CompletedProcess[
 
 
 @pytest.mark.processes
-def test_without_the_environment_one_sentence_says_how_to_make_it() -> None:
+def test_missing_dependencies_are_reported_with_the_make_command() -> None:
     bare = [sys.executable, "-S", "-m", "simulator", "--list"]  # -S: without any installed package
     done = subprocess.run(bare, cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 2
@@ -48,7 +48,7 @@ def test_without_the_environment_one_sentence_says_how_to_make_it() -> None:
     assert done.stderr.count("\n") == 1
 
 
-def test_list_names_every_built_in_scenario_with_what_it_is_about(capsys: pytest.CaptureFixture[str]) -> None:
+def test_list_prints_every_built_in_scenario_with_its_description(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--list"]) == 0
     lines = capsys.readouterr().out.splitlines()
     assert [line.split()[0] for line in lines] == list(SCENARIOS)
@@ -87,7 +87,7 @@ def test_show_prints_a_file_that_the_simulator_reads_again(tmp_path: Path) -> No
         (["all", "--replica", FLOOR, "--page", "x.html"], "x.html: --page requires exactly one run, not "),
     ],
 )
-def test_bad_input_gets_one_sentence_and_exit_code_2(
+def test_simulator_rejects_bad_input_with_one_line_and_exit_code_2(
     arguments: list[str], sentence: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(arguments) == 2
@@ -97,7 +97,7 @@ def test_bad_input_gets_one_sentence_and_exit_code_2(
 
 
 @pytest.mark.parametrize("option", [("--verify",), ("--page", "x.html")])
-def test_a_common_directory_for_trails_is_refused_where_one_run_is_to_be_read(
+def test_raft_trail_variable_is_refused_with_verify_or_page(
     option: tuple[str, ...], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("RAFT_TRAIL", "/tmp/common")
@@ -105,7 +105,7 @@ def test_a_common_directory_for_trails_is_refused_where_one_run_is_to_be_read(
     assert capsys.readouterr().err.startswith("RAFT_TRAIL is set, but --verify and --page need a directory")
 
 
-def test_that_a_data_directory_is_not_heeded_is_said(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_warns_that_raft_data_is_ignored(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("RAFT_DATA", raising=False)
     assert parse_arguments(["story", "--replica", FLOOR]).remarks == ()
     monkeypatch.setenv("RAFT_DATA", "data")
@@ -114,7 +114,7 @@ def test_that_a_data_directory_is_not_heeded_is_said(monkeypatch: pytest.MonkeyP
     assert "docs/storage.md" in remark
 
 
-def test_that_a_directory_for_trails_is_not_heeded_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_warns_when_the_trails_option_is_ignored(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     arguments = ["story", "--trails", str(tmp_path)]
     monkeypatch.delenv("RAFT_TRAIL", raising=False)
     assert parse_arguments(arguments).remarks == ()
@@ -172,7 +172,7 @@ def test_one_run_prints_its_full_report_and_writes_json(tmp_path: Path) -> None:
 
 
 @pytest.mark.processes
-def test_runs_side_by_side_print_a_line_each_and_a_table_and_fail_together(tmp_path: Path) -> None:
+def test_parallel_runs_print_a_line_each_and_a_table_and_fail_if_one_fails(tmp_path: Path) -> None:
     (tmp_path / "good.json").write_text(FAST)
     (tmp_path / "bad.json").write_text(FAST.replace("{", '{"max_packets": 4, ', 1))
     done = simulator("good.json", "bad.json", "--replica", FLOOR, "--jobs", "2", cwd=tmp_path)

@@ -1,4 +1,4 @@
-"""What is done to machines, and how often each type of event was done at all."""
+"""Machine disturbances, and the count of injected events by type."""
 
 from __future__ import annotations
 
@@ -50,14 +50,14 @@ def disturbances(actions: list[Action]) -> list[AnyEvent | None]:
         (Buffers(time=1, datagrams=0), "a socket holds any number of datagrams of replicas from now on"),
     ],
 )
-def test_a_disturbance_is_handed_to_the_machines_at_its_time_and_told(event: AnyEvent, text: str) -> None:
+def test_disturbance_reaches_the_machines_on_time_and_is_logged(event: AnyEvent, text: str) -> None:
     stage = staged(event, leader=None)
     assert disturbances(stage.until(0.999)) == []
     assert disturbances(stage.until(1.0)) == [event]
     assert [(entry.at, entry.text) for entry in stage.run.journal.entries] == [(1.0, text)]
 
 
-def test_heal_ends_what_disturbs_machines() -> None:
+def test_heal_ends_machine_disturbances() -> None:
     stage = staged(Slow(time=1), Heal(time=2))
     stage.until(1.0)
     assert disturbances(stage.until(2.0)) == [None]
@@ -80,7 +80,7 @@ def test_each_event_is_counted_by_its_type_when_it_happens() -> None:
     assert stage.run.injected["hostile"] == 1
 
 
-def test_an_event_that_waits_is_counted_once_and_only_when_it_happens() -> None:
+def test_waiting_event_is_counted_once_and_only_when_it_happens() -> None:
     stage = staged(CutLink(time=1), leader=None)
     stage.until(2.0)
     assert stage.run.injected == {}
@@ -88,20 +88,20 @@ def test_an_event_that_waits_is_counted_once_and_only_when_it_happens() -> None:
     assert stage.run.injected == {"cut_link": 1}
 
 
-def test_an_event_that_is_given_up_is_never_counted() -> None:
+def test_abandoned_event_is_never_counted() -> None:
     stage = staged(CutLink(time=1), KillLeader(time=1), PartEnd(time=2), leader=None)
     stage.until(2.0)
     stage.say(LEADER, "FFFF", "append", LEADER)
     assert stage.run.injected == {"kill_leader": 1}
 
 
-def test_what_harms_nobody_is_not_counted() -> None:
+def test_harmless_events_are_not_counted_as_faults() -> None:
     stage = staged(Caption(time=1, text="Look."), Resume(time=1), Heal(time=1), PartEnd(time=1))
     stage.until(1.0)
     assert stage.run.injected == {}
 
 
-def test_what_was_done_does_not_depend_on_the_order_in_the_configuration() -> None:
+def test_injected_events_do_not_depend_on_their_order_in_the_configuration() -> None:
     events = (Pause(time=2, replica="follower"), Delay(time=1), Slow(time=3))
     first, second = staged(*events), staged(*reversed(events))
     for stage in (first, second):
@@ -110,7 +110,7 @@ def test_what_was_done_does_not_depend_on_the_order_in_the_configuration() -> No
     assert first.run.injected == second.run.injected == {"pause": 1, "delay": 1, "slow": 1}
 
 
-def test_models_of_replicas_bear_disturbances_that_no_machine_makes() -> None:
+def test_model_replicas_pass_with_machine_disturbances_configured() -> None:
     assert play(config(Slow(time=1), LateTimers(time=1), Buffers(time=1), Heal(time=2))).passed
 
 
@@ -118,7 +118,7 @@ def test_models_of_replicas_bear_disturbances_that_no_machine_makes() -> None:
 
 
 def ended(stage: Stage) -> tuple[Run, list[str]]:
-    """A run that is ended now, and who is ended with it."""
+    """End the run now; return it and the replicas that are terminated."""
     actions = stage.run.end(stage.now)
     return stage.run, [getattr(action, "replica", "") for action in actions]
 
@@ -132,7 +132,7 @@ def test_a_run_can_be_ended_before_its_time() -> None:
     assert (run.ended_at, run.next_time, run.violations.aborted) == (1.5, None, "")
 
 
-def test_a_run_ends_once() -> None:
+def test_ending_a_run_twice_has_no_further_effect() -> None:
     stage = staged()
     ended(stage)
     stage.now = 3.0
@@ -140,7 +140,7 @@ def test_a_run_ends_once() -> None:
     assert (run.ended_at, names) == (0.0, [])
 
 
-def test_events_that_still_wait_when_a_run_is_ended_are_told() -> None:
+def test_events_still_waiting_at_the_end_of_a_run_are_logged() -> None:
     stage = staged(KillLeader(time=1), leader=None)
     stage.until(1.0)
     run, _ = ended(stage)

@@ -1,4 +1,4 @@
-"""The reference names everything that there is: options, fields, events, checks, report."""
+"""The reference documents every option, field, event, check and report key."""
 
 from __future__ import annotations
 
@@ -66,14 +66,14 @@ def test_the_reference_has_no_event_that_does_not_exist() -> None:
     assert set(re.findall(r"^- `(\w+)`", EVENTS, re.MULTILINE)) == set(EVENT_TYPES)
 
 
-def test_the_contract_names_its_own_events_figures_and_fractions() -> None:
+def test_protocol_page_names_its_events_benchmarks_and_thresholds() -> None:
     names = [str(event.__struct_config__.tag) for event in CONTRACT_EVENTS]
     names += Benchmarks.__struct_fields__
     names += [field for field in Tests.__struct_fields__ if field != "benchmarks"]
     assert [name for name in names if f"`{name}`" not in CONTRACT] == []
 
 
-def test_the_example_of_the_contract_is_a_good_configuration() -> None:
+def test_example_in_the_protocol_page_is_a_valid_configuration() -> None:
     (example,) = re.findall(r"```json\n(.*?)```", CONTRACT, re.DOTALL)
     assert len(parse(example.encode(), "example").config.events) == 3
 

@@ -28,7 +28,7 @@ def test_an_old_leader_that_still_answers_does_not_end_the_failover() -> None:
     assert failovers.all[0].took_s is None
 
 
-def test_an_old_leader_that_was_given_back_ends_the_failover() -> None:
+def test_restored_old_leader_ends_the_failover_by_answering() -> None:
     failovers = Failovers()
     failovers.begin(10.0, A, "cut off")
     failovers.give_back("paused")
@@ -56,7 +56,7 @@ def test_a_leader_that_is_killed_cut_off_or_paused_begins_a_failover() -> None:
     assert causes == [(LEADER, "paused"), (LEADER, "cut off"), (LEADER, "killed")]
 
 
-def test_a_follower_that_is_paused_begins_none() -> None:
+def test_paused_follower_begins_no_failover() -> None:
     stage = Stage(config(PauseEvent(time=1, replica="0002"), requests=1))
     stage.say(LEADER, "0001", "append", leader=LEADER)
     stage.until(2.0)

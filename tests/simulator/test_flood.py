@@ -23,7 +23,7 @@ def kinds(requests: list[Message]) -> list[object]:
     return [request["type"] for request in requests]
 
 
-def test_a_flood_is_so_many_requests_at_its_time() -> None:
+def test_flood_sends_its_number_of_requests_at_its_time() -> None:
     assert len(flooded(Flood(time=1, requests=37), mix=0.5)) == 37
 
 
@@ -32,12 +32,12 @@ def test_a_flood_has_as_many_gets_as_the_mix_says() -> None:
     assert (found.count("get"), found.count("put")) == (12, 28)
 
 
-def test_the_order_of_a_flood_is_mixed_too() -> None:
+def test_flood_interleaves_gets_and_puts() -> None:
     found = kinds(flooded(Flood(time=1, requests=40), mix=0.5))
     assert found not in (sorted(map(str, found)), sorted(map(str, found), reverse=True))
 
 
-def test_a_flood_of_gets_before_anything_was_written_is_one_of_puts_and_counted() -> None:
+def test_flood_of_gets_before_any_write_sends_puts_and_counts_them() -> None:
     stage = staged(Flood(time=1, requests=10), mix=1.0)
     stage.until(1.0)
     assert {request.kind for request in stage.run.clients.requests} == {"put"}
@@ -51,13 +51,13 @@ def test_the_requests_of_a_flood_count_as_sent_and_leave_none_unsent() -> None:
     assert report.requests.gets + report.requests.ungenerated_gets == 10 + 50
 
 
-def test_a_flood_does_not_wait_for_room_in_a_burst() -> None:
+def test_flood_ignores_the_burst_limit() -> None:
     stage = staged(Flood(time=1, requests=30), burst=2)
     stage.until(1.0)
     assert stage.run.clients.in_flight == 1 + 30
 
 
-def test_a_flood_that_finds_nobody_alive_is_asked_of_nobody_and_never_answered() -> None:
+def test_flood_without_a_live_replica_counts_as_failed_requests() -> None:
     restarts = [Restart(time=0.5, replica=name, after_s=600) for name in ("0000", "0001", "0002")]
     stage = staged(*restarts, Flood(time=1, requests=10))
     stage.until(0.5)
@@ -69,7 +69,7 @@ def test_a_flood_that_finds_nobody_alive_is_asked_of_nobody_and_never_answered()
     assert figures.failures == 11
 
 
-def test_the_journal_tells_of_a_flood_and_it_is_counted() -> None:
+def test_flood_is_logged_and_counted() -> None:
     stage = staged(Flood(time=1, requests=200))
     stage.until(1.0)
     (entry,) = stage.run.journal.entries
@@ -77,7 +77,7 @@ def test_the_journal_tells_of_a_flood_and_it_is_counted() -> None:
     assert stage.run.injected == {"flood": 1}
 
 
-def test_two_seeds_flood_differently_and_one_seed_alike() -> None:
+def test_flood_depends_only_on_the_seed() -> None:
     def asked(seed: int) -> list[str]:
         stage = Stage(config(Flood(time=1, requests=30), requests=1), seed)
         stage.until(60.0)

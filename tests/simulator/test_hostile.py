@@ -53,7 +53,7 @@ def test_hostile_datagrams_fit_into_a_datagram_and_reach_its_limit() -> None:
     assert min(sizes) == 0
 
 
-def test_some_come_as_if_from_peers_and_some_from_outside() -> None:
+def test_hostile_datagrams_pose_as_peers_and_as_outsiders() -> None:
     hostile = source()
     payloads = [hostile.make(TARGET) for _ in range(500)]
     assert any(b'"src":"0001"' in payload for payload in payloads)
@@ -61,19 +61,19 @@ def test_some_come_as_if_from_peers_and_some_from_outside() -> None:
     assert not any(b'"src":"0000"' in payload for payload in payloads)
 
 
-def test_the_same_seed_makes_the_same_datagrams() -> None:
+def test_same_seed_makes_the_same_hostile_datagrams() -> None:
     first, second, other = source(3), source(3), source(4)
     stream = [first.make(TARGET) for _ in range(100)]
     assert stream == [second.make(TARGET) for _ in range(100)]
     assert stream != [other.make(TARGET) for _ in range(100)]
 
 
-def test_nothing_needs_to_have_been_overheard() -> None:
+def test_hostile_datagrams_need_no_captured_messages() -> None:
     hostile = HostileSource(random.Random(1), replica_ids(3))
     assert not any(is_valid(hostile.make(TARGET)) for _ in range(2_000))
 
 
-def test_large_messages_are_not_remembered() -> None:
+def test_hostile_source_does_not_capture_large_messages() -> None:
     hostile = HostileSource(random.Random(1), replica_ids(3))
     hostile.capture(b"y" * 10_000)
     assert not any(b"yyyy" in hostile.make(TARGET) for _ in range(500))

@@ -1,4 +1,4 @@
-"""The hub and its processes: one that is gone already when the run wants its end."""
+"""The hub, when a process has already exited by the time that the run terminates it."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ from tests.simulator.stage import LEADER, datagram
 
 
 def silence() -> Output:
-    """A stream on which nothing was printed, and nothing will be."""
+    """An output stream that stays empty."""
     readable, writable = os.pipe()
     os.close(writable)
     return Output(os.fdopen(readable, "rb", buffering=0))
 
 
-class Impostor:
-    """Looks like a process, and says hello; the first 0000 dies when an event waits, and says at last that it leads."""
+class FakeProcess:
+    """A fake process that sends hello; the first 0000 dies while an event waits, and claims leadership last."""
 
     started: ClassVar[list[NodeId]]
     run: ClassVar[Run]
@@ -59,7 +59,7 @@ class Impostor:
         return self.terminate(self.drain, 0.0)
 
     def drain(self) -> None:
-        """Find nothing."""
+        """Read no output."""
 
     def cpu_s(self) -> float | None:
         return None
@@ -74,27 +74,27 @@ class Impostor:
 
 
 def played(event: AnyEvent, monkeypatch: pytest.MonkeyPatch) -> Run:
-    """A run in which a process that is gone already lets it be known that it led, for which `event` waits."""
+    """Run with `event` waiting for a leader, which only a process that has already exited claims to be."""
     config = Config(lifetime=0.4, replicas=3, requests=1, start_wait=0.3, end_wait=0.0, extra_events=(event,))
     run = Run(config, 1)
-    monkeypatch.setattr("simulator.real.hub.Process", Impostor)
-    Impostor.started, Impostor.run = [], run
+    monkeypatch.setattr("simulator.real.hub.Process", FakeProcess)
+    FakeProcess.started, FakeProcess.run = [], run
     with Interruption() as interruption, Hub(run, (), {}, NullDisplay(), interruption) as hub:
         hub.run_to_end()
     return run
 
 
-def test_a_process_that_is_gone_when_it_is_to_be_restarted_is_followed_by_one_that_lives(
+def test_restart_of_an_already_exited_process_starts_a_live_one(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     run = played(Restart(time=0.0, after_s=0.0), monkeypatch)
     replica = run.cluster.replicas[LEADER]
-    assert Impostor.started == ["0000", "0001", "0002", "0000"]
+    assert FakeProcess.started == ["0000", "0001", "0002", "0000"]
     assert (replica.incarnation, replica.state, run.violations.deaths) == (2, State.ENDED, [])
     assert replica.exit == Exit(code=0, took_ms=0.0)
 
 
-def test_a_process_that_is_gone_when_it_is_to_be_killed_ends_once(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_kill_of_an_already_exited_process_records_one_exit(monkeypatch: pytest.MonkeyPatch) -> None:
     run = played(KillLeader(time=0.0), monkeypatch)
     replica = run.cluster.replicas[LEADER]
     assert (replica.incarnation, replica.state, replica.exit) == (1, State.KILLED, Exit(code=1))

@@ -1,4 +1,4 @@
-"""What a configuration may say of the newer events, the replicas' environment, and virtual machines."""
+"""Validation of extra events, the replicas' environment, and virtual machine settings."""
 
 from __future__ import annotations
 
@@ -77,14 +77,14 @@ def with_event(kind: str, parameters: str) -> str:
         ("delay", '"tail": "long"', "tail` must be true or false, not a string."),
     ],
 )
-def test_a_bad_parameter_gets_one_sentence(kind: str, parameters: str, sentence: str) -> None:
+def test_bad_event_parameter_is_a_one_line_error(kind: str, parameters: str, sentence: str) -> None:
     with pytest.raises(ConfigError) as raised:
         config_of(with_event(kind, parameters))
     assert str(raised.value) == f"x.json: `extra_events[0].{sentence}"
 
 
 @pytest.mark.parametrize("kind", ["wipe", "disk_full", "disk_error", "disk_hang", "disk_flip", "disk_misdirect"])
-def test_who_keeps_nothing_on_disk_has_no_disk_that_could_fail(kind: str) -> None:
+def test_disk_fault_requires_durable_replicas(kind: str) -> None:
     event = with_event(kind, '"replica": "random"')
     with pytest.raises(ConfigError) as raised:
         config_of(event)
@@ -93,14 +93,14 @@ def test_who_keeps_nothing_on_disk_has_no_disk_that_could_fail(kind: str) -> Non
 
 
 @pytest.mark.parametrize("cluster", ['"founders": 3, "redis": {}', '"redis": {"streams": 50}'])
-def test_a_cluster_with_a_configuration_cannot_be_wiped(cluster: str) -> None:
+def test_wipe_events_are_refused_with_founders_or_streams(cluster: str) -> None:
     event = with_event("wipe", '"replica": "random"')
     with pytest.raises(ConfigError, match="cannot be combined with wipe events"):
         config_of(f'{event}, "durable": true, {cluster}')
 
 
 @pytest.mark.parametrize("ends", ['"a": "leader", "b": "leader"', '"a": "random", "b": "random"', '"a": "0001"'])
-def test_ends_of_a_link_that_are_only_described_may_be_described_alike(ends: str) -> None:
+def test_cut_link_may_use_the_same_role_for_both_ends(ends: str) -> None:
     assert len(config_of(with_event("cut_link", ends)).all_events) == 1
 
 
@@ -143,7 +143,7 @@ def test_ends_of_a_link_that_are_only_described_may_be_described_alike(ends: str
         ),
     ],
 )
-def test_a_bad_field_gets_one_sentence(fields: str, sentence: str) -> None:
+def test_bad_configuration_field_is_a_one_line_error(fields: str, sentence: str) -> None:
     with pytest.raises(ConfigError) as raised:
         config_of(fields)
     assert str(raised.value) == f"x.json: {sentence}"
@@ -154,14 +154,14 @@ def test_a_value_in_the_environment_must_be_text() -> None:
         config_of('"environment": {"RAFT_THRIFTY": 0}')
 
 
-def test_a_configuration_without_them_has_usual_machines_and_no_environment() -> None:
+def test_configuration_defaults_to_standard_machines_and_no_environment() -> None:
     config = config_of('"mix": 0.5')
     assert (config.environment, config.virtual) == ({}, Virtual())
     assert (config.virtual.latency_ms, config.virtual.haste) == ((0.05, 0.25), 0.0)
     assert (config.virtual.clocks, config.virtual.storage) == ("random", "memory")
 
 
-def test_bounds_are_allowed() -> None:
+def test_configuration_accepts_values_at_their_bounds() -> None:
     config = config_of('"virtual": {"latency_ms": [0, 60000], "haste": 0.99}, "environment": {"RAFT_THRIFTY": ""}')
     assert config.virtual.latency_ms == (0.0, 60_000.0)
     assert config.environment == {"RAFT_THRIFTY": ""}
@@ -180,6 +180,6 @@ def test_only_virtual_time_can_stop_a_clock(kind: str) -> None:
     assert virtual_only(config) == "`extra_events[0]` has `stops_clock`"
 
 
-def test_events_that_machines_can_make_happen_need_no_virtual_time() -> None:
+def test_events_possible_on_real_processes_need_no_virtual_time() -> None:
     config = Config(lifetime=5, replicas=3, requests=1, events=(KillLeader(time=1),), extra_events=(PartStar(time=1),))
     assert virtual_only(config) is None

@@ -1,4 +1,4 @@
-"""What a configuration may say of disks that are damaged, and of requests that are sent twice."""
+"""Validation of disk damage events and of repeated requests."""
 
 from __future__ import annotations
 
@@ -28,21 +28,21 @@ def complaint(fields: str, *, durable: bool = True) -> str:
 
 
 @pytest.mark.parametrize("kind", DAMAGES)
-def test_by_default_any_row_of_the_leaders_disk_is_damaged(kind: str) -> None:
+def test_disk_damage_defaults_to_any_row_of_the_leader(kind: str) -> None:
     (event,) = config_of(damaged(kind)).all_events
     assert (getattr(event, "replica", None), getattr(event, "row", None)) == ("leader", "any")
 
 
 @pytest.mark.parametrize("row", ["any", "state", "entry", "record"])
 @pytest.mark.parametrize("kind", DAMAGES)
-def test_a_kind_of_row_may_be_named_and_is_written_as_it_was_read(kind: str, row: str) -> None:
+def test_disk_damage_row_type_round_trips_through_json(kind: str, row: str) -> None:
     config = config_of(damaged(kind, f', "replica": "0004", "row": "{row}"'))
     again = parse(msgspec.json.encode(config), "x.json").config
     assert again == config
 
 
 @pytest.mark.parametrize("kind", DAMAGES)
-def test_another_kind_of_row_or_an_unknown_replica_gets_one_sentence(kind: str) -> None:
+def test_disk_damage_with_an_unknown_row_or_replica_is_a_one_line_error(kind: str) -> None:
     assert complaint(damaged(kind, ', "row": "log"')) == (
         "x.json: `extra_events[0].row` is 'log'; it must be any, state, entry or record."
     )
@@ -59,20 +59,20 @@ def test_only_durable_replicas_have_disks_that_can_be_damaged(kind: str) -> None
 
 
 @pytest.mark.parametrize("kind", DAMAGES)
-def test_files_of_real_processes_are_not_damaged(kind: str) -> None:
+def test_disk_damage_requires_virtual_time(kind: str) -> None:
     assert virtual_only(config_of(damaged(kind))) == f"`extra_events[0]` is {kind}"
 
 
 @pytest.mark.parametrize("repeats", ["0", "100", "12.5"])
-def test_any_share_may_be_sent_twice(repeats: str) -> None:
+def test_repeats_accepts_any_percentage(repeats: str) -> None:
     assert config_of(f'"repeats": {repeats}').repeats == float(repeats)
 
 
 @pytest.mark.parametrize(("repeats", "shown"), [("-1", "-1"), ("101", "101")])
-def test_a_share_is_in_percent(repeats: str, shown: str) -> None:
+def test_repeats_outside_0_to_100_is_rejected(repeats: str, shown: str) -> None:
     assert complaint(f'"repeats": {repeats}') == f"x.json: `repeats` is {shown}; it must be from 0 to 100."
 
 
-def test_nothing_is_sent_twice_unless_it_is_asked_for_and_real_processes_bear_it() -> None:
+def test_repeats_is_off_by_default_and_needs_no_virtual_time() -> None:
     assert config_of('"mix": 0.5').repeats == 0
     assert virtual_only(config_of('"repeats": 50')) is None

@@ -1,4 +1,4 @@
-"""Stars and single links: who can talk to whom, whom an event chooses, and when it happens."""
+"""Star partitions and cut links: connectivity, choice of replicas, and timing."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ FOLLOWERS = ["0001", "0002", "0003", "0004"]
 
 
 def staged(*events: AnyEvent, leader: str | None = LEADER, seed: int = 1) -> Stage:
-    """Five replicas that say hello, one of which leads (or nobody)."""
+    """Five replicas that have sent hello, with at most one leader."""
     stage = Stage(config(*events, replicas=5, requests=1), seed)
     if leader is not None:
         stage.say(leader, "FFFF", "append", leader)
@@ -23,12 +23,12 @@ def last_text(stage: Stage) -> str:
 
 
 def reached(stage: Stage, src: str) -> list[str]:
-    """Whom a broadcast of `src` reaches."""
+    """Return the replicas that a broadcast of `src` reaches."""
     return delivered_to(stage.say(src, "FFFF", "probe"))
 
 
 def cut_ways(stage: Stage) -> set[tuple[str, str]]:
-    """All ways, from sender to receiver, that carry nothing."""
+    """Return all cut links as (sender, receiver)."""
     names = tuple(stage.run.cluster.replicas)
     cuts = stage.run.network.partition.cuts
     return {(src, dst) for src in names for dst in names if src != dst and cuts(src, dst)}
@@ -37,7 +37,7 @@ def cut_ways(stage: Stage) -> set[tuple[str, str]]:
 # --- a star ------------------------------------------------------------------------------------------------------
 
 
-def test_in_a_star_only_its_middle_talks_to_the_others() -> None:
+def test_star_partition_connects_only_the_hub_to_the_others() -> None:
     stage = staged(PartStar(time=1, replica="0002"))
     stage.until(1.0)
     assert reached(stage, "0002") == ["0000", "0001", "0003", "0004"]
@@ -45,7 +45,7 @@ def test_in_a_star_only_its_middle_talks_to_the_others() -> None:
     assert last_text(stage) == "only 0002 can talk to the others from now on"
 
 
-def test_the_middle_of_a_star_is_anybody_by_the_seed() -> None:
+def test_star_hub_is_chosen_by_the_seed() -> None:
     hubs = set()
     for seed in range(40):
         stage = staged(PartStar(time=1), leader=None, seed=seed)
@@ -55,33 +55,33 @@ def test_the_middle_of_a_star_is_anybody_by_the_seed() -> None:
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_the_middle_of_a_star_can_be_a_follower(seed: int) -> None:
+def test_star_hub_can_be_a_follower(seed: int) -> None:
     stage = staged(PartStar(time=1, replica="follower"), seed=seed)
     stage.until(1.0)
     assert stage.run.network.partition.hub in FOLLOWERS
 
 
-def test_a_later_star_takes_the_place_of_an_earlier_one() -> None:
+def test_later_star_partition_replaces_an_earlier_one() -> None:
     stage = staged(PartStar(time=1, replica="0001"), PartStar(time=2, replica="0002"))
     stage.until(2.0)
     assert reached(stage, "0002") == ["0000", "0001", "0003", "0004"]
 
 
-def test_a_star_around_a_replica_that_is_dead_is_only_told() -> None:
+def test_star_around_a_dead_replica_is_only_logged() -> None:
     stage = staged(KillLeader(time=1), PartStar(time=2, replica=LEADER))
     stage.until(2.0)
     assert last_text(stage) == "there is no such replica to keep the only links"
     assert not stage.run.network.partition.active
 
 
-def test_a_leader_that_a_star_cuts_off_is_a_failover_and_still_believed() -> None:
+def test_leader_cut_off_by_a_star_begins_a_failover_but_stays_the_known_leader() -> None:
     stage = staged(PartStar(time=1, replica="0003"))
     stage.until(1.0)
     assert [(each.leader, each.cause) for each in stage.run.failovers.all] == [(LEADER, "cut off")]
     assert stage.run.cluster.leader == LEADER
 
 
-def test_a_leader_in_the_middle_of_a_star_is_no_failover() -> None:
+def test_leader_as_star_hub_begins_no_failover() -> None:
     stage = staged(PartStar(time=1, replica="leader"))
     stage.until(1.0)
     assert stage.run.failovers.all == []
@@ -112,7 +112,7 @@ def test_cut_links_add_up() -> None:
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_unless_told_otherwise_a_link_of_the_leader_is_cut(seed: int) -> None:
+def test_cut_link_defaults_to_a_link_of_the_leader(seed: int) -> None:
     stage = staged(CutLink(time=1), leader="0002", seed=seed)
     stage.until(1.0)
     ((src, dst), _) = sorted(cut_ways(stage), key=lambda way: way[0] != "0002")
@@ -121,7 +121,7 @@ def test_unless_told_otherwise_a_link_of_the_leader_is_cut(seed: int) -> None:
 
 
 @pytest.mark.parametrize(("a", "b"), [("random", "random"), ("follower", "follower"), ("0001", "follower")])
-def test_the_two_ends_of_a_link_that_are_chosen_differ(a: str, b: str) -> None:
+def test_randomly_chosen_ends_of_a_cut_link_differ(a: str, b: str) -> None:
     for seed in range(20):
         stage = staged(CutLink(time=1, a=a, b=b), seed=seed)
         stage.until(1.0)
@@ -129,7 +129,7 @@ def test_the_two_ends_of_a_link_that_are_chosen_differ(a: str, b: str) -> None:
 
 
 @pytest.mark.parametrize(("a", "b"), [("leader", "leader"), ("0001", "leader"), ("0000", "0002"), ("0002", "0000")])
-def test_a_link_that_lacks_an_end_is_only_told(a: str, b: str) -> None:
+def test_cut_link_with_a_dead_end_is_only_logged(a: str, b: str) -> None:
     stage = staged(KillLeader(time=1), CutLink(time=2, a=a, b=b))
     stage.until(1.0)
     stage.say("0001", "FFFF", "append", "0001")
@@ -138,14 +138,14 @@ def test_a_link_that_lacks_an_end_is_only_told(a: str, b: str) -> None:
     assert not stage.run.network.partition.active
 
 
-def test_what_a_cut_link_loses_counts_as_cut_off() -> None:
+def test_message_lost_on_a_cut_link_counts_as_partitioned() -> None:
     stage = staged(CutLink(time=1, a="0001", b="0003"))
     stage.until(1.0)
     stage.say("0001", "0003", "vote")
     assert stage.run.network.counts.partitioned == 1
 
 
-def test_a_leader_is_cut_off_by_the_link_that_takes_its_majority() -> None:
+def test_failover_begins_at_the_cut_that_costs_the_leader_its_majority() -> None:
     cuts = [CutLink(time=1 + number, a=LEADER, b=name, both=False) for number, name in enumerate(FOLLOWERS)]
     stage = staged(*cuts)
     stage.until(2.0)
@@ -167,7 +167,7 @@ DO_NOT_WAIT = [PartStar(time=1), PartStar(time=1, replica="0001"), CutLink(time=
 
 
 @pytest.mark.parametrize("event", WAIT, ids=repr)
-def test_what_names_the_leader_or_a_follower_waits_until_a_leader_is_known(event: AnyEvent) -> None:
+def test_link_event_naming_a_role_waits_until_a_leader_is_known(event: AnyEvent) -> None:
     stage = staged(event, leader=None)
     stage.until(2.0)
     assert "waits until a leader is known" in last_text(stage)
@@ -177,7 +177,7 @@ def test_what_names_the_leader_or_a_follower_waits_until_a_leader_is_known(event
 
 
 @pytest.mark.parametrize("event", DO_NOT_WAIT, ids=repr)
-def test_what_names_neither_does_not_wait(event: AnyEvent) -> None:
+def test_link_event_naming_no_role_does_not_wait_for_a_leader(event: AnyEvent) -> None:
     stage = staged(event, leader=None)
     stage.until(1.0)
     assert stage.run.network.partition.active
@@ -185,7 +185,7 @@ def test_what_names_neither_does_not_wait(event: AnyEvent) -> None:
 
 @pytest.mark.parametrize("end", [PartEnd(time=2), Heal(time=2)], ids=repr)
 @pytest.mark.parametrize("event", WAIT[:3], ids=repr)
-def test_what_still_waits_to_cut_somebody_off_is_given_up_when_partitions_end(event: AnyEvent, end: AnyEvent) -> None:
+def test_waiting_link_event_is_abandoned_when_partitions_end(event: AnyEvent, end: AnyEvent) -> None:
     stage = staged(event, end, leader=None)
     stage.until(2.0)
     stage.say(LEADER, "0001", "append", LEADER)

@@ -13,7 +13,7 @@ from simulator.scenarios.loading import ConfigError, Loaded, load, parse
 GOOD = '"lifetime": 30, "replicas": 5, "requests": 500'
 
 
-def test_a_file_needs_only_lifetime_replicas_and_requests() -> None:
+def test_scenario_file_needs_only_lifetime_replicas_and_requests() -> None:
     config = parse(b"{%s}" % GOOD.encode(), "x.json").config
     assert (config.mix, config.drops, config.start_wait, config.end_wait) == (0.8, 0.0, 5.0, 2.0)
     assert (config.max_packets, config.seed, config.all_events) == (20_000, None, ())
@@ -36,7 +36,7 @@ def test_fields_of_other_simulators_are_ignored() -> None:
         ("x" * 100, f"`{'x' * 40}...`"),
     ],
 )
-def test_an_ignored_field_is_named_with_what_it_resembles(field: str, remark: str) -> None:
+def test_ignored_field_is_reported_with_a_similar_known_name(field: str, remark: str) -> None:
     assert parse(f'{{{GOOD}, "{field}": 1}}'.encode(), "x.json").ignored == (remark,)
 
 
@@ -55,7 +55,7 @@ def test_events_of_both_lists_are_played_in_the_order_of_time() -> None:
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_a_built_in_scenario_survives_being_written_and_read(name: str) -> None:
+def test_built_in_scenario_round_trips_through_its_file(name: str) -> None:
     assert parse(SCENARIOS[name].as_file(), name) == Loaded(config=SCENARIOS[name].config)
 
 
@@ -165,7 +165,7 @@ def test_built_in_scenarios_keep_own_events_where_other_simulators_ignore_them(n
         ('{"lifetime":' + "[" * 50_000, "x.json: "),
     ],
 )
-def test_a_bad_file_gets_one_clear_sentence(text: str, sentence: str) -> None:
+def test_bad_scenario_file_is_a_one_line_error(text: str, sentence: str) -> None:
     with pytest.raises(ConfigError) as raised:
         parse(text.encode(), "x.json")
     assert str(raised.value).startswith(sentence)
@@ -173,12 +173,12 @@ def test_a_bad_file_gets_one_clear_sentence(text: str, sentence: str) -> None:
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-32"])
-def test_a_file_is_read_as_editors_save_it(encoding: str) -> None:
+def test_scenario_file_is_read_in_any_encoding(encoding: str) -> None:
     text = f'{{{GOOD}, "extra_events": [{{"type": "caption", "time": 1, "text": "fermé"}}]}}'
     assert parse(text.encode(encoding), "x.json") == parse(text.encode(), "x.json")
 
 
-def test_a_whole_number_may_have_a_fraction_of_nothing() -> None:
+def test_integer_field_accepts_a_zero_fraction() -> None:
     text = '{"lifetime": 6.0, "replicas": 5.0, "requests": 60.00, "environment": {"A": "5.0 \\" 5.0"}}'
     config = parse(text.encode(), "x.json").config
     assert (config.replicas, config.requests, config.environment) == (5, 60, {"A": '5.0 " 5.0'})
@@ -189,12 +189,12 @@ def test_a_file_that_is_not_utf8_is_refused() -> None:
         parse(b"{\xff}", "x.json")
 
 
-def test_a_file_that_cannot_be_read_is_named(tmp_path: Path) -> None:
+def test_unreadable_scenario_file_is_named_in_the_error(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="the file cannot be read: is a directory"):
         load(tmp_path)
 
 
-def test_a_file_of_absurd_size_is_refused_unread(tmp_path: Path) -> None:
+def test_oversized_scenario_file_is_refused_unread(tmp_path: Path) -> None:
     path = tmp_path / "big.json"
     path.write_bytes(b" " * 1_000_001)
     with pytest.raises(ConfigError, match="the file has 1000001 bytes; the maximum is 1000000"):

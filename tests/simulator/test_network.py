@@ -29,7 +29,7 @@ def test_without_faults_a_message_arrives_once_at_once_and_unchanged() -> None:
     assert (delivery.delay_s, delivery.payload) == (0.0, PAYLOAD)
 
 
-def test_without_faults_nothing_is_drawn() -> None:
+def test_network_without_faults_uses_no_random_numbers() -> None:
     made = network()
     before = made.rng.getstate()
     made.lose(A, B, "append")
@@ -38,7 +38,7 @@ def test_without_faults_nothing_is_drawn() -> None:
     assert made.rng.getstate() == before
 
 
-def test_drops_lose_about_their_share() -> None:
+def test_network_drops_about_the_configured_share() -> None:
     made = network(Drops(time=0, rate=0.3))
     lost = sum(made.lose(A, B, "append") == "dropped" for _ in range(10_000))
     assert 2_850 < lost < 3_150
@@ -56,25 +56,25 @@ def test_another_seed_loses_other_messages() -> None:
 
 
 @pytest.mark.parametrize(("kind", "lost"), [("vote_reply", 100), ("append", 0)])
-def test_messages_of_one_type_only_get_lost_where_the_event_says_so(kind: str, lost: int) -> None:
+def test_drops_can_be_limited_to_one_message_type(kind: str, lost: int) -> None:
     made = network(Drops(time=0, rate=1.0, only="vote_reply"))
     assert sum(made.lose(A, B, kind) == "dropped" for _ in range(100)) == lost
     assert not made.is_reliable
 
 
 @pytest.mark.parametrize(("kind", "copies"), [("vote_reply", 2), ("append", 1)])
-def test_messages_of_one_type_only_are_doubled_where_the_event_says_so(kind: str, copies: int) -> None:
+def test_duplicates_can_be_limited_to_one_message_type(kind: str, copies: int) -> None:
     made = network(Duplicate(time=0, rate=1.0, only="vote_reply"))
     assert len(made.deliveries(kind, PAYLOAD)) == copies
 
 
 @pytest.mark.parametrize(("kind", "least_s"), [("vote_reply", 0.01), ("append", 0.0)])
-def test_messages_of_one_type_only_are_late_where_the_event_says_so(kind: str, least_s: float) -> None:
+def test_delays_can_be_limited_to_one_message_type(kind: str, least_s: float) -> None:
     made = network(Delay(time=0, rate=1.0, min_ms=10, max_ms=10, only="vote_reply"))
     assert [delivery.delay_s for delivery in made.deliveries(kind, PAYLOAD)] == [least_s]
 
 
-def test_the_loss_that_a_configuration_has_from_the_beginning_is_of_any_message() -> None:
+def test_configured_base_loss_applies_to_every_message_type() -> None:
     made = Network(random.Random(1), Faults(drops=1.0))
     assert made.lose(A, B, "append") == made.lose(A, B, "anything") == "dropped"
 
@@ -94,7 +94,7 @@ def test_a_delay_lies_between_its_bounds() -> None:
     assert 0.009 < max(delays) <= 0.010
 
 
-def test_a_rate_of_nought_ends_a_fault() -> None:
+def test_rate_of_zero_ends_a_network_fault() -> None:
     made = network(Delay(time=0), Duplicate(time=0), Reorder(time=0), Corrupt(time=0))
     assert not made.faults.harmless
     for fault in (Delay(time=1, rate=0), Duplicate(time=1, rate=0), Reorder(time=1, rate=0), Corrupt(time=1, rate=0)):
@@ -111,13 +111,13 @@ def test_heal_ends_loss_faults_and_partitions() -> None:
 
 
 @pytest.mark.parametrize("kind", CORRUPTIONS)
-def test_a_damaged_message_is_never_what_was_sent(kind: Corruption) -> None:
+def test_corrupted_message_always_differs_from_the_original(kind: Corruption) -> None:
     rng = random.Random(1)
     for payload in (PAYLOAD, b"7", b"0000", b""):
         assert all(corrupted(rng, kind, payload) != payload for _ in range(500))
 
 
-def test_damage_sometimes_leaves_json_that_says_something_else() -> None:
+def test_corruption_sometimes_leaves_valid_json() -> None:
     rng = random.Random(1)
     readable = 0
     for _ in range(2_000):
@@ -129,7 +129,7 @@ def test_damage_sometimes_leaves_json_that_says_something_else() -> None:
     assert readable > 100
 
 
-def test_a_corrupted_duplicate_is_damaged_once() -> None:
+def test_only_one_copy_of_a_duplicated_message_is_corrupted() -> None:
     made = network(Corrupt(time=0, rate=1.0), Duplicate(time=0, rate=1.0))
     first, second = made.deliveries("append", PAYLOAD)
     assert first.payload != PAYLOAD
@@ -151,21 +151,21 @@ def test_inside_the_minority_messages_pass() -> None:
     assert not partition.cuts(B, C)
 
 
-def test_a_deaf_replica_sends_and_hears_nothing() -> None:
+def test_deaf_replica_can_send_but_not_receive() -> None:
     partition = Partition()
     partition.deafen(A)
     assert partition.cuts(B, A)
     assert not partition.cuts(A, B)
 
 
-def test_a_mute_replica_hears_and_sends_nothing() -> None:
+def test_mute_replica_can_receive_but_not_send() -> None:
     partition = Partition()
     partition.silence(A)
     assert partition.cuts(A, B)
     assert not partition.cuts(B, A)
 
 
-def test_those_outside_the_majority_are_cut() -> None:
+def test_replicas_outside_the_majority_count_as_cut_off() -> None:
     partition = Partition()
     partition.split([A, B])
     partition.deafen(B)
@@ -190,31 +190,31 @@ def those_cut(made: Partition) -> list[str]:
     return [name for name in made.names if made.is_cut(name)]
 
 
-def test_in_a_star_of_five_all_but_the_middle_are_cut_off() -> None:
+def test_star_of_five_cuts_off_all_but_the_hub() -> None:
     made = partition(5)
     made.star(NodeId("0001"))
     assert those_cut(made) == ["0000", "0002", "0003", "0004"]
 
 
-def test_in_a_star_of_three_everybody_has_a_majority() -> None:
+def test_star_of_three_cuts_off_no_replica() -> None:
     made = partition(3)
     made.star(NodeId("0001"))
     assert those_cut(made) == []
 
 
-def test_of_four_replicas_two_are_no_majority() -> None:
+def test_star_of_four_cuts_off_all_but_the_hub() -> None:
     made = partition(4)
     made.star(NodeId("0001"))
     assert those_cut(made) == ["0000", "0002", "0003"]
 
 
-def test_one_cut_link_of_three_replicas_leaves_everybody_a_majority() -> None:
+def test_one_cut_link_among_three_replicas_cuts_off_no_replica() -> None:
     made = partition(3)
     made.cut(NodeId("0000"), NodeId("0001"))
     assert those_cut(made) == []
 
 
-def test_who_has_lost_both_links_of_three_replicas_is_cut_off_and_the_others_are_not() -> None:
+def test_losing_both_links_among_three_cuts_off_only_that_replica() -> None:
     made = partition(3)
     made.cut(NodeId("0000"), NodeId("0001"))
     made.cut(NodeId("0002"), NodeId("0000"))
@@ -229,16 +229,16 @@ def test_a_link_inside_a_majority_of_a_split_may_cut_its_ends_off() -> None:
 
 
 def delays_s(event: Delay) -> list[float]:
-    """How late messages are, shortest first."""
+    """Return the delays of many messages, sorted."""
     made = network(event)
     return sorted(made.deliveries("append", PAYLOAD)[0].delay_s for _ in range(5_000))
 
 
-def test_without_a_tail_half_of_the_delays_take_half_of_the_range() -> None:
+def test_delays_without_a_tail_have_their_median_mid_range() -> None:
     assert delays_s(Delay(time=0, min_ms=100, max_ms=700))[2_500] == pytest.approx(0.4, abs=0.02)
 
 
-def test_with_a_tail_half_of_the_delays_take_less_than_a_sixtieth_of_the_range_and_few_take_long() -> None:
+def test_delays_with_a_tail_are_mostly_short_and_rarely_long() -> None:
     delays = delays_s(Delay(time=0, min_ms=100, max_ms=700, tail=True))
     assert delays[0] >= 0.100
     assert delays[2_400] < 0.110 < delays[3_000]
@@ -246,7 +246,7 @@ def test_with_a_tail_half_of_the_delays_take_less_than_a_sixtieth_of_the_range_a
     assert 0.600 < delays[-1] <= 0.700
 
 
-def test_a_tail_draws_as_often_as_none_so_that_a_seed_decides_the_same_besides() -> None:
+def test_delay_tail_uses_as_many_random_numbers_as_no_tail() -> None:
     plain, tailed = network(Delay(time=0)), network(Delay(time=0, tail=True))
     for made in (plain, tailed):
         made.deliveries("append", PAYLOAD)

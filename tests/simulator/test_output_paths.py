@@ -1,11 +1,10 @@
-"""Finding out before the work that its outcome cannot be written."""
+"""Output paths are checked before the run."""
 
 from __future__ import annotations
 
 import os
 import subprocess
 import sys
-from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
@@ -20,7 +19,7 @@ check_report = partial(check_file, what="the report")
 NO_PROC = pytest.mark.skipif(sys.platform != "linux", reason="there is no /proc, where nobody may write")
 
 
-def test_a_trial_leaves_nothing_behind(tmp_path: Path) -> None:
+def test_output_path_check_leaves_no_file_behind(tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to(tmp_path / "target")
     check_report(tmp_path / "new.json")
     check_report(tmp_path / "link")
@@ -29,7 +28,7 @@ def test_a_trial_leaves_nothing_behind(tmp_path: Path) -> None:
     assert [path.name for path in tmp_path.iterdir()] == ["link"]
 
 
-def test_a_trial_leaves_what_is_there_as_it_is(tmp_path: Path) -> None:
+def test_output_path_check_leaves_an_existing_file_unchanged(tmp_path: Path) -> None:
     path = tmp_path / "old.json"
     path.write_text("old")
     before = path.stat()
@@ -39,14 +38,14 @@ def test_a_trial_leaves_what_is_there_as_it_is(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", ["none/x.json", "", "file/x.json"])
-def test_a_file_that_can_be_nowhere_is_refused(path: str, tmp_path: Path) -> None:
+def test_report_path_without_a_parent_directory_is_refused(path: str, tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(ConfigError, match=r": cannot write the report; name a file in an existing directory"):
         check_report(tmp_path / path)
 
 
 @pytest.mark.parametrize("path", ["none/x", "file"])
-def test_a_directory_that_can_be_nowhere_is_refused(path: str, tmp_path: Path) -> None:
+def test_trail_directory_without_a_parent_directory_is_refused(path: str, tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(ConfigError, match=r": cannot write trails; name a directory, or a new one inside an existing"):
         check_directory(tmp_path / path)
@@ -62,7 +61,7 @@ def test_a_directory_that_can_be_nowhere_is_refused(path: str, tmp_path: Path) -
         (lambda: check_directory(Path("/proc/x")), r"^/proc/x: cannot write trails: [a-z ]+\.$"),
     ],
 )
-def test_what_the_system_refuses_is_named_with_its_reason(try_it: Callable[[], None], sentence: str) -> None:
+def test_output_path_refused_by_the_system_is_reported_with_the_reason(try_it, sentence) -> None:
     with pytest.raises(ConfigError, match=sentence):
         try_it()
 
@@ -79,7 +78,7 @@ def test_what_the_system_refuses_is_named_with_its_reason(try_it: Callable[[], N
         ("shrink 1 --out", "the scenario"),
     ],
 )
-def test_every_command_refuses_at_once(command: str, what: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_every_command_refuses_an_unwritable_output_path_at_once(command, what, capsys) -> None:
     assert main([*command.split(), "/proc/x"]) == 2
     out, error = capsys.readouterr()
     assert out == ""
@@ -98,8 +97,8 @@ def test_every_command_refuses_at_once(command: str, what: str, capsys: pytest.C
         "shrink kill-leader --seed 1 --plain",
     ],
 )
-def test_a_reader_that_has_seen_enough_is_no_failure(command: str, tmp_path: Path) -> None:
-    """Nobody reads what is printed."""
+def test_closed_stdout_pipe_exits_141_without_an_error_message(command: str, tmp_path: Path) -> None:
+    """The read end of the pipe is closed."""
     read_end, write_end = os.pipe()
     os.close(read_end)
     ended = subprocess.run(

@@ -1,4 +1,4 @@
-"""Requests reach a replica so many at a time that their answers find room; none waits for ever, and none is lost."""
+"""Requests are paced so that their replies fit the socket buffer; none is lost or waits forever."""
 
 from simulator.real.pacing import PacedRequests
 from simulator.real.sockets import buffer_cost
@@ -14,7 +14,7 @@ def asked(room_bytes: float) -> PacedRequests:
     return requests
 
 
-def test_no_more_are_open_than_have_room_and_each_answer_lets_the_next_go() -> None:
+def test_pacing_limits_open_requests_and_sends_one_more_per_reply() -> None:
     requests = asked(ROOM_FOR_TEN)
     sent = list(requests.due(0.0, 100))
     assert len(sent) == 10
@@ -27,13 +27,13 @@ def test_no_more_are_open_than_have_room_and_each_answer_lets_the_next_go() -> N
     assert sent == PAYLOADS
 
 
-def test_a_request_goes_to_a_replica_with_none_open_however_large_it_is() -> None:
+def test_pacing_sends_a_request_of_any_size_if_none_is_open() -> None:
     requests = PacedRequests(10.0)
     requests.add(b"x" * 60_000)
     assert len(list(requests.due(0.0, 1))) == 1
 
 
-def test_who_answers_nothing_gets_one_more_now_and_then() -> None:
+def test_pacing_sends_an_occasional_request_to_a_silent_replica() -> None:
     requests = asked(ROOM_FOR_TEN)
     sent = [len(list(requests.due(tick / 100, 100))) for tick in range(100)]
     assert sent[0] == 10
@@ -41,7 +41,7 @@ def test_who_answers_nothing_gets_one_more_now_and_then() -> None:
     assert 15 <= sum(sent[1:]) <= 20
 
 
-def test_what_waits_for_a_replica_that_is_gone_is_lost() -> None:
+def test_pacing_drops_the_queued_requests_of_a_dead_replica() -> None:
     requests = asked(ROOM_FOR_TEN)
     requests.clear()
     assert not list(requests.due(10.0, 0))

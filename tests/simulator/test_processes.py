@@ -51,7 +51,7 @@ def ended(process: Process) -> bool:
     return process.poll() is not None
 
 
-def test_a_process_that_ends_by_itself_tells_its_exit_code_and_last_words(spawn: Spawn) -> None:
+def test_exited_process_reports_its_exit_code_and_last_output(spawn: Spawn) -> None:
     process = spawn("import sys; print('out'); print('first\\nlast', file=sys.stderr); sys.exit(7)")
     assert ended(process)
     how = process.poll()
@@ -63,7 +63,7 @@ def test_a_process_that_ends_by_itself_tells_its_exit_code_and_last_words(spawn:
     assert how.memory_peak_kb > 1_000
 
 
-def test_last_words_are_those_of_stdout_when_stderr_is_empty(spawn: Spawn) -> None:
+def test_last_output_comes_from_stdout_when_stderr_is_empty(spawn: Spawn) -> None:
     process = spawn("print('only this')")
     assert ended(process)
     how = process.poll()
@@ -103,7 +103,7 @@ def test_a_process_that_prints_much_is_not_blocked_and_only_the_end_is_kept(spaw
     assert sum(map(len, process.stdout.chunks)) <= 16 * 4096
 
 
-def test_what_a_replica_has_started_itself_ends_with_it(spawn: Spawn) -> None:
+def test_children_of_a_replica_are_terminated_with_it(spawn: Spawn) -> None:
     process = spawn(
         "import subprocess, sys, time\n"
         "child = subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(60)'])\n"

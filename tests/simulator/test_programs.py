@@ -1,4 +1,4 @@
-"""What is run as a replica, and the sentence for what cannot be."""
+"""Resolving the replica's command, and the errors for programs that cannot run."""
 
 import sys
 
@@ -20,7 +20,7 @@ def refusal(what):
     return str(caught.value)
 
 
-def test_an_executable_is_run_as_it_is_and_a_python_file_without_run_bit_by_this_python(tmp_path):
+def test_non_executable_python_file_is_run_with_this_interpreter(tmp_path):
     path = program(tmp_path, name="replica.py", mode=0o644)
     assert command_of(path) == (sys.executable, str(path))
     path.chmod(0o755)
@@ -33,14 +33,14 @@ def test_a_program_may_have_arguments_and_a_name_with_spaces(tmp_path):
     assert command_of(f"'{path}' --level 'very high'") == (str(path), "--level", "very high")
 
 
-def test_a_command_is_looked_for_on_path_but_a_file_that_is_here_goes_first(tmp_path, monkeypatch):
+def test_replica_command_prefers_a_local_file_to_one_on_path(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert command_of("sh -e") == ("/usr/bin/sh", "-e") or command_of("sh -e") == ("/bin/sh", "-e")
     here = program(tmp_path, name="sh")
     assert command_of("sh -e") == (str(here), "-e")
 
 
-def test_a_link_is_called_by_its_own_name(tmp_path):
+def test_symlinked_replica_keeps_the_name_of_the_link(tmp_path):
     link = tmp_path / "link"
     link.symlink_to(program(tmp_path))
     assert command_of(link) == (str(link),)
@@ -59,7 +59,7 @@ def test_a_link_is_called_by_its_own_name(tmp_path):
         (b"#!\n", 0o755, "names no interpreter."),
     ],
 )
-def test_what_the_system_would_not_run_is_told_before_the_run(tmp_path, content, mode, sentence):
+def test_unrunnable_replica_program_is_reported_before_the_run(tmp_path, content, mode, sentence):
     path = program(tmp_path, content, mode=mode)
     said = refusal(path)
     assert said.startswith(f"{path}: ")
@@ -67,7 +67,7 @@ def test_what_the_system_would_not_run_is_told_before_the_run(tmp_path, content,
     assert "\n" not in said
 
 
-def test_what_is_no_program_at_all_is_told(tmp_path):
+def test_missing_or_malformed_replica_command_is_reported(tmp_path):
     assert refusal(tmp_path / "missing") == f"{tmp_path / 'missing'}: replica program not found."
     assert refusal("nosuchprogram --fast") == "nosuchprogram: replica program not found."
     assert refusal(tmp_path).endswith("replica program not found.")

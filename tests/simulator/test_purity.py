@@ -1,4 +1,4 @@
-"""The heart of the simulator touches no clock, socket, process or hidden randomness: virtual time can drive it."""
+"""The simulator's core uses no clock, socket, process or unseeded randomness, so virtual time can drive it."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ FORBIDDEN = {
     "time",
 }
 OURS = {"actors", "audit", "kvstore", "messages", "node", "recording", "server", "storage", "trail"}
-ROOMS = {"simulator.explore", "simulator.virtual"}
-"""Those packages inside the simulator that know the replica."""
-WORLDLY = (FORBIDDEN - {"pathlib"}) | {"concurrent", "datetime", "importlib", "queue", "random", "uuid"}
-"""What makes a run in virtual time depend on more than its seed; `random`: more of it than the class Random."""
+REPLICA_PACKAGES = {"simulator.explore", "simulator.virtual"}
+"""The simulator's packages that import the replica."""
+IMPURE = (FORBIDDEN - {"pathlib"}) | {"concurrent", "datetime", "importlib", "queue", "random", "uuid"}
+"""Modules that would make a virtual run depend on more than its seed; of `random`, all but the class Random."""
 OUTER_SHELL = {
     "explore/campaign/arguments": {"os", "random"},
     "explore/campaign/campaign": {"queue"},
@@ -42,7 +42,7 @@ OUTER_SHELL = {
     "explore/campaign/workers": {"concurrent", "multiprocessing", "signal", "sys"},
     "explore/campaign/workers_dask": {"concurrent", "importlib", "threading", "time"},
 }
-"""The modules around runs in virtual time that touch the world, and with what."""
+"""The I/O modules around virtual runs, and the impure modules that each may import."""
 INNER = {
     path.relative_to(PACKAGE).with_suffix("").as_posix(): path
     for room in ("explore", "virtual")
@@ -53,7 +53,7 @@ OUTER = {
     for path in sorted(PACKAGE.rglob("*.py"))
     if path.relative_to(PACKAGE).parts[0] not in {"explore", "virtual"}
 }
-"""All other modules: they know no replica."""
+"""All other modules, which do not import the replica."""
 
 
 def names_in(nodes: Iterable[ast.AST]) -> set[str]:
@@ -90,11 +90,11 @@ def tops(names: Iterable[str]) -> set[str]:
     return {name.partition(".")[0] for name in names if not name.startswith("trail.network")}
 
 
-def rooms(names: Iterable[str]) -> set[str]:
-    return {".".join(name.split(".")[:2]) for name in names} & ROOMS
+def replica_packages(names: Iterable[str]) -> set[str]:
+    return {".".join(name.split(".")[:2]) for name in names} & REPLICA_PACKAGES
 
 
-def heart() -> set[str]:
+def core_modules() -> set[str]:
     """The modules that a run consists of: what `simulator.run.run` and `simulator.report.report` import, and so on."""
     found: set[str] = set()
     waiting = ["simulator.run.run", "simulator.report.report"]
@@ -110,48 +110,48 @@ def path_of(name: str) -> Path:
     return PACKAGE / f"{name.removeprefix('simulator.').replace('.', '/')}.py"
 
 
-@pytest.mark.parametrize("name", sorted(heart()))
-def test_the_heart_of_the_simulator_is_pure(name: str) -> None:
+@pytest.mark.parametrize("name", sorted(core_modules()))
+def test_simulator_core_imports_no_io_and_no_replica_code(name: str) -> None:
     names = imports_of(path_of(name))
     assert tops(names) & FORBIDDEN == set()
-    assert rooms(names) == set()
+    assert replica_packages(names) == set()
 
 
-def test_the_heart_is_most_of_what_decides() -> None:
+def test_simulator_core_includes_clients_network_script_and_verdict() -> None:
     parts = ("clients.clients", "network.network", "network.router", "run.script", "report.verdict", "run.links")
-    assert {f"simulator.{name}" for name in parts} <= heart()
+    assert {f"simulator.{name}" for name in parts} <= core_modules()
 
 
 @pytest.mark.parametrize("name", OUTER)
-def test_the_simulator_knows_nothing_of_the_replica_that_it_runs(name: str) -> None:
-    """But for the module that reads our replicas' trails, and that only when asked."""
+def test_generic_simulator_modules_do_not_import_the_replica(name: str) -> None:
+    """The exception is the module that reads our replicas' trails, and only on request."""
     assert tops(imports_of(OUTER[name])) & OURS == ({"audit"} if name == "report/trails" else set())
 
 
 @pytest.mark.parametrize("name", INNER)
-def test_what_runs_in_virtual_time_knows_the_replica_and_only_there_the_audit(name: str) -> None:
+def test_only_virtual_time_modules_may_import_audit_and_none_imports_node(name: str) -> None:
     allowed = OURS - ({"node"} if name.startswith("virtual/") else {"node", "audit"})
     assert tops(imports_of(INNER[name])) & OURS <= allowed
 
 
-def test_virtual_time_knows_nothing_of_who_explores_with_it() -> None:
-    found = {name: rooms(imports_of(path)) for name, path in INNER.items() if name.startswith("virtual/")}
+def test_virtual_package_does_not_import_explore() -> None:
+    found = {name: replica_packages(imports_of(path)) for name, path in INNER.items() if name.startswith("virtual/")}
     assert {name for name, known in found.items() if "simulator.explore" in known} == set()
 
 
-def test_the_rooms_that_know_the_replica_are_entered_by_three_doors_and_only_when_asked() -> None:
-    found = {name: rooms(imports_of(path)) for name, path in OUTER.items()}
+def test_replica_aware_packages_are_imported_lazily_by_three_modules() -> None:
+    found = {name: replica_packages(imports_of(path)) for name, path in OUTER.items()}
     assert {name: known for name, known in found.items() if known} == {
         "console/arguments": {"simulator.explore", "simulator.virtual"},
         "console/program": {"simulator.explore"},
         "console/job": {"simulator.virtual"},
     }
-    assert {name for name, path in OUTER.items() if rooms(imported_at_once(path))} == set()
+    assert {name for name, path in OUTER.items() if replica_packages(imported_at_once(path))} == set()
 
 
 @pytest.mark.processes
-def test_what_knows_the_replica_is_loaded_only_by_who_asks_for_it() -> None:
-    unwanted = sorted((OURS - {"trail"}) | ROOMS)
+def test_importing_the_simulator_cli_loads_no_replica_code() -> None:
+    unwanted = sorted((OURS - {"trail"}) | REPLICA_PACKAGES)
     script = f"import sys, simulator.console.program; sys.exit(', '.join(sys.modules.keys() & set({unwanted})))"
     done = subprocess.run(
         [sys.executable, "-c", script], cwd=PACKAGE.parent, capture_output=True, text=True, check=False
@@ -160,13 +160,13 @@ def test_what_knows_the_replica_is_loaded_only_by_who_asks_for_it() -> None:
 
 
 @pytest.mark.parametrize("name", INNER)
-def test_what_runs_in_virtual_time_touches_no_clock_socket_thread_or_hidden_randomness(name: str) -> None:
-    """But for the shell around it: commands, what shows progress, and processes that share the work."""
-    assert tops(imports_of(INNER[name])) & WORLDLY == OUTER_SHELL.get(name, set())
+def test_virtual_time_code_uses_no_clock_socket_thread_or_unseeded_randomness(name: str) -> None:
+    """The exceptions are commands, progress displays and worker processes."""
+    assert tops(imports_of(INNER[name])) & IMPURE == OUTER_SHELL.get(name, set())
 
 
 @pytest.mark.parametrize("name", INNER)
-def test_every_generator_there_has_a_seed(name: str) -> None:
+def test_every_random_generator_in_virtual_time_code_is_seeded(name: str) -> None:
     calls = [node for node in ast.walk(ast.parse(INNER[name].read_text())) if isinstance(node, ast.Call)]
     unseeded = [
         call for call in calls if isinstance(call.func, ast.Name) and call.func.id == "Random" and not call.args
@@ -174,16 +174,16 @@ def test_every_generator_there_has_a_seed(name: str) -> None:
     assert [call.lineno for call in unseeded] == []
 
 
-def test_the_shell_around_virtual_time_exists() -> None:
+def test_every_module_exempt_from_the_purity_rule_exists() -> None:
     assert OUTER_SHELL.keys() <= INNER.keys()
 
 
-def test_only_what_is_seeded_is_random() -> None:
-    for name in heart():
+def test_simulator_core_uses_only_seeded_random_generators() -> None:
+    for name in core_modules():
         for node in ast.walk(ast.parse(path_of(name).read_text())):
             if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id == "random":
                 assert node.attr == "Random", f"{name} uses random.{node.attr} in line {node.lineno}"
 
 
 def test_the_standard_library_modules_that_are_forbidden_exist() -> None:
-    assert (FORBIDDEN | WORLDLY) - {"pykka"} <= sys.stdlib_module_names
+    assert (FORBIDDEN | IMPURE) - {"pykka"} <= sys.stdlib_module_names

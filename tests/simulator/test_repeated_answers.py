@@ -1,4 +1,4 @@
-"""What is made of the answers to a request that was sent twice."""
+"""Replies to a request that was sent twice."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from tests.simulator.stage import Message, Stage, broken, config, play, requests
 
 
 def answers(stage: Stage, *kinds: tuple[Message, str]) -> Stage:
-    """Each request is answered so by whoever was asked."""
+    """Let each request's replica send the given reply."""
     for request, kind in kinds:
         stage.answer(request, kind)
     return stage
 
 
-def test_both_may_be_answered_and_it_is_no_duplicate() -> None:
+def test_two_replies_to_a_repeated_request_are_not_duplicates() -> None:
     stage = staged()
     first, second = twice(stage)
     answers(stage, (first, "ok"), (second, "ok"))
@@ -30,7 +30,7 @@ def test_both_may_be_answered_and_it_is_no_duplicate() -> None:
     assert (figures.ok, figures.duplicates, stage.run.violations.incorrect) == (1, 0, 0)
 
 
-def test_a_third_answer_is_a_duplicate() -> None:
+def test_third_reply_to_a_repeated_request_is_a_duplicate() -> None:
     stage = staged()
     first, second = twice(stage)
     answers(stage, (first, "ok"), (second, "ok"), (second, "ok"))
@@ -44,7 +44,7 @@ def test_a_second_answer_before_anything_was_repeated_is_a_duplicate() -> None:
     assert count_requests(stage.run).duplicates == 1
 
 
-def test_each_replica_may_answer_what_it_was_asked_once() -> None:
+def test_second_reply_from_the_same_replica_is_a_duplicate() -> None:
     stage, first, _ = to_two_replicas()
     answers(stage, (first, "ok"), (first, "ok"))
     assert count_requests(stage.run).duplicates == 1
@@ -62,14 +62,14 @@ def test_a_put_that_is_redirected_by_one_replica_may_be_done_by_the_other() -> N
     assert stage.run.violations.incorrect == 0
 
 
-def test_a_put_that_both_have_redirected_never_happens() -> None:
+def test_put_redirected_by_both_replicas_is_ruled_out() -> None:
     stage, first, second = to_two_replicas()
     answers(stage, (first, "redirect"), (second, "redirect"))
     assert attempt_of(stage, first).is_ruled_out
     assert attempt_of(stage, first).operation() is None
 
 
-def test_a_put_that_nobody_has_answered_a_second_time_may_still_happen() -> None:
+def test_put_with_one_unanswered_copy_may_still_take_effect() -> None:
     stage, first, _ = to_two_replicas()
     answers(stage, (first, "redirect"))
     operation = attempt_of(stage, first).operation()
@@ -77,7 +77,7 @@ def test_a_put_that_nobody_has_answered_a_second_time_may_still_happen() -> None
     assert operation.returned_at is None
 
 
-def test_a_put_is_done_when_the_first_ok_comes_whoever_says_it() -> None:
+def test_repeated_put_completes_at_the_first_ok_from_any_replica() -> None:
     stage, first, second = to_two_replicas()
     stage.answer(second)
     done_at = stage.now
@@ -89,14 +89,14 @@ def test_a_put_is_done_when_the_first_ok_comes_whoever_says_it() -> None:
 
 
 @pytest.mark.parametrize("kind", ["redirect", "fail"])
-def test_a_request_goes_on_elsewhere_once_however_often_it_is_turned_away(kind: str) -> None:
+def test_repeated_request_is_retried_once_however_often_it_is_refused(kind: str) -> None:
     stage, first, second = to_two_replicas()
     assert len(requests_in(stage.answer(first, kind))) == 1
     assert requests_in(stage.answer(second, kind)) == []
 
 
 def gets(stage: Stage) -> Iterator[Message]:
-    """Every message of a run with a get; puts are answered at once, and each of their messages."""
+    """Yield every get of a run; each copy of a put is answered at once."""
     while stage.now < 10.0:
         for request in requests_in(stage.until(stage.now + 0.01 - 0.5)):
             if request["type"] == "get":
@@ -106,7 +106,7 @@ def gets(stage: Stage) -> Iterator[Message]:
 
 
 def right_and(value: str) -> Stage:
-    """A run whose first get is answered twice: rightly, and with `value`."""
+    """A run whose first get is answered twice: correctly, and with `value`."""
     stage = staged(mix=0.5, requests=40)
     seen: dict[object, Message] = {}
     for request in gets(stage):
@@ -119,12 +119,12 @@ def right_and(value: str) -> Stage:
     raise AssertionError("the run had no get that was repeated")
 
 
-def test_a_get_may_be_answered_twice_alike() -> None:
+def test_repeated_get_may_get_the_same_reply_twice() -> None:
     stage = right_and("")
     assert (stage.run.violations.incorrect, count_requests(stage.run).duplicates) == (0, 0)
 
 
-def test_a_second_answer_to_a_get_that_is_wrong_is_noticed() -> None:
+def test_wrong_second_reply_to_a_get_is_incorrect() -> None:
     assert right_and("something else").run.violations.incorrect == 1
 
 
@@ -135,7 +135,7 @@ def waiting_at(stage: Stage, request: Message) -> int:
     return stage.run.clients.waiting_at[NodeId(str(request["dst"]))]
 
 
-def test_two_replicas_owe_an_answer_each() -> None:
+def test_request_sent_to_two_replicas_is_pending_at_both() -> None:
     stage, first, second = to_two_replicas()
     assert (waiting_at(stage, first), waiting_at(stage, second)) == (1, 1)
     stage.answer(first)
@@ -154,7 +154,7 @@ def to_one_replica() -> tuple[Stage, Message]:
     raise AssertionError("some seed asks one replica twice")
 
 
-def test_a_replica_that_is_asked_twice_before_it_has_answered_owes_one_answer() -> None:
+def test_request_sent_twice_to_one_replica_needs_one_reply() -> None:
     """It may take both for one request."""
     stage, request = to_one_replica()
     assert waiting_at(stage, request) == 1
@@ -164,12 +164,12 @@ def test_a_replica_that_is_asked_twice_before_it_has_answered_owes_one_answer() 
     assert (waiting_at(stage, request), stage.run.violations.incorrect) == (0, 0)
 
 
-def test_a_replica_may_have_to_hold_all_that_it_was_sent() -> None:
+def test_both_copies_of_a_request_count_towards_a_replicas_open_maximum() -> None:
     stage, request = to_one_replica()
     assert stage.run.clients.open_max_at(NodeId(str(request["dst"]))) == 2
 
 
-def test_a_replica_that_was_restarted_owes_nothing_of_what_came_before() -> None:
+def test_restarted_replica_has_no_pending_requests_from_before() -> None:
     stage, first, second = to_two_replicas()
     for request in (first, second):
         stage.run.clients.forget_waiting(NodeId(str(request["dst"])))
@@ -178,7 +178,7 @@ def test_a_replica_that_was_restarted_owes_nothing_of_what_came_before() -> None
     assert waiting_at(stage, first) == 0
 
 
-def test_nobody_is_asked_again_when_nobody_lives() -> None:
+def test_no_request_is_repeated_when_all_replicas_are_dead() -> None:
     stage = staged()
     stage.first_request()
     for replica in stage.run.cluster.replicas.values():
@@ -186,7 +186,7 @@ def test_nobody_is_asked_again_when_nobody_lives() -> None:
     assert requests_in(stage.until(LONGEST_S)) == []
 
 
-def test_models_that_keep_the_contract_pass_with_repeats() -> None:
+def test_conforming_models_pass_with_repeated_requests() -> None:
     asked = msgspec.structs.replace(config(requests=60, mix=0.5, lifetime=5.0), repeats=50.0)
     report = play(asked)
     assert broken(report) == set()

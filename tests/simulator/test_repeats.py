@@ -1,4 +1,4 @@
-"""Clients that send the same request twice, as one does that does not know what became of it."""
+"""Clients that send a request twice, as a client does when the outcome is unknown."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from tests.simulator.stage import Message, requests_in
 
 
 def said(request: Message) -> Message:
-    """All but to whom."""
+    """Return the request without its destination."""
     return {name: value for name, value in request.items() if name not in {"dst", "leader"}}
 
 
-def test_a_request_is_sent_again_as_it_was() -> None:
+def test_repeated_request_is_identical_to_the_original() -> None:
     first, second = twice(staged())
     assert said(first) == said(second)
 
 
-def test_it_is_sent_once_more_only() -> None:
+def test_request_is_repeated_only_once() -> None:
     stage = staged()
     twice(stage)
     assert requests_in(stage.until(9.0)) == []
@@ -28,7 +28,7 @@ def test_it_is_sent_once_more_only() -> None:
 
 
 @pytest.mark.parametrize(("repeats", "least", "most"), [(0, 0, 0), (30, 35, 85), (100, 190, 200)])
-def test_so_much_is_sent_twice(repeats: float, least: int, most: int) -> None:
+def test_configured_share_of_requests_is_repeated(repeats: float, least: int, most: int) -> None:
     stage = staged(repeats=repeats, requests=200)
     for _ in range(120):
         for request in requests_in(stage.until(stage.now + 0.1 - 0.5)):
@@ -37,7 +37,7 @@ def test_so_much_is_sent_twice(repeats: float, least: int, most: int) -> None:
     assert count_requests(stage.run).sent == 200
 
 
-def test_it_comes_within_milliseconds_or_seconds() -> None:
+def test_repeat_delays_range_from_milliseconds_to_seconds() -> None:
     delays = []
     for seed in range(60):
         stage = staged(seed=seed)
@@ -48,14 +48,14 @@ def test_it_comes_within_milliseconds_or_seconds() -> None:
     assert 0.2 < max(delays) <= LONGEST_S
 
 
-def test_it_goes_to_the_same_replica_or_to_another() -> None:
+def test_repeat_goes_to_the_same_replica_or_to_another() -> None:
     pairs = [twice(staged(seed=seed)) for seed in range(40)]
     same = sum(first["dst"] == second["dst"] for first, second in pairs)
     assert 10 < same < 40
 
 
-def test_what_was_answered_ok_may_be_sent_again_and_what_was_redirected_or_failed_is_not() -> None:
-    """Who was turned away knows it, and has asked somebody else since."""
+def test_request_may_be_repeated_after_ok_but_not_after_redirect_or_fail() -> None:
+    """A refused client knows the outcome, and has already retried elsewhere."""
     counts = []
     for kind in ("ok", "redirect", "fail"):
         stage = staged()
@@ -65,7 +65,7 @@ def test_what_was_answered_ok_may_be_sent_again_and_what_was_redirected_or_faile
     assert counts == [1, 0, 0]
 
 
-def test_of_what_is_tried_often_nothing_is_repeated_any_more() -> None:
+def test_often_retried_request_is_no_longer_repeated() -> None:
     stage = staged()
     waiting = [stage.first_request()]
     for _ in range(50):
@@ -73,7 +73,7 @@ def test_of_what_is_tried_often_nothing_is_repeated_any_more() -> None:
     assert stage.run.repeats.due == 3
 
 
-def test_a_run_with_repeats_draws_the_same_requests_as_one_without() -> None:
+def test_repeats_do_not_change_the_generated_requests() -> None:
     """Each part draws from a generator of its own."""
     plain, repeated = staged(repeats=0.0, requests=30), staged(requests=30)
     for stage in (plain, repeated):

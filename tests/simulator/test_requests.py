@@ -1,4 +1,4 @@
-"""What a client may read back of what it wrote itself."""
+"""The values that a client may read back after its own writes."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def test_the_last_acknowledged_value_is_permitted_and_the_one_before_is_not() ->
     assert not permitted("a", *writes, read_from=5, to=6)
 
 
-def test_nothing_is_permitted_only_before_the_first_acknowledgement() -> None:
+def test_empty_read_is_permitted_only_before_the_first_acknowledgement() -> None:
     assert permitted("", put("a", 1), read_from=2, to=3)
     assert not permitted("", put("a", 1, 2), read_from=3, to=4)
 
@@ -47,7 +47,7 @@ def test_the_value_of_an_outstanding_put_is_permitted_beside_the_acknowledged_on
     assert permitted("b", *writes, read_from=5, to=6)
 
 
-def test_a_put_that_failed_may_come_to_light_at_any_later_time() -> None:
+def test_failed_put_may_take_effect_at_any_later_time() -> None:
     failed = attempt("put", "b", 3, 4, Outcome.FAILED)
     assert permitted("b", put("a", 1, 2), failed, read_from=9, to=10)
     assert permitted("b", put("a", 1, 2), failed, put("c", 5, 6), read_from=9, to=10)
@@ -72,11 +72,11 @@ def test_a_value_that_nobody_wrote_is_not_permitted() -> None:
     assert not permitted("x", put("a", 1, 2), read_from=3, to=4)
 
 
-def test_a_redirected_attempt_did_not_happen() -> None:
+def test_redirected_attempt_is_left_out_of_the_history() -> None:
     assert attempt("put", "a", 1, 2, Outcome.REDIRECTED).operation() is None
 
 
-def test_an_unanswered_get_says_nothing() -> None:
+def test_unanswered_get_is_left_out_of_the_history() -> None:
     assert attempt("get", "", 1, None, Outcome.WAITING).operation() is None
 
 
@@ -87,7 +87,7 @@ def test_a_put_without_ok_may_have_happened_at_any_time(outcome: Outcome) -> Non
     assert operation.returned_at is None
 
 
-def test_an_answered_get_says_what_was_read() -> None:
+def test_answered_get_enters_the_history_with_its_value() -> None:
     read = attempt("get", "", 1, 2, Outcome.OK)
     read.value = "a"
     operation = read.operation()

@@ -1,4 +1,4 @@
-"""A replica that is killed and started again: its process, whom it means, its messages."""
+"""Restart events: the replica's process, the choice of replica, and its messages."""
 
 from __future__ import annotations
 
@@ -30,14 +30,14 @@ def test_a_replica_is_killed_and_started_again_a_while_later() -> None:
     assert machine.state() is State.UP
 
 
-def test_the_journal_tells_the_kill_and_the_second_start() -> None:
+def test_journal_records_the_kill_and_the_restart() -> None:
     machine = Machine(Restart(time=1, replica="0001", after_s=0.5))
     machine.until(2.0)
     assert machine.texts[-2:] == ["killed 0001, which did not lead", "0001 is started again"]
     assert [entry.at for entry in machine.run.journal.entries[-2:]] == [1.0, 1.5]
 
 
-def test_what_it_showed_is_forgotten_by_its_new_process() -> None:
+def test_restart_resets_the_recorded_state_of_the_replica() -> None:
     machine = Machine(Restart(time=1, after_s=0.5))
     replica = machine.run.cluster.replicas[LEADER]
     assert (replica.term, replica.commit_index, replica.incarnation) == (4, 9, 1)
@@ -54,7 +54,7 @@ def test_a_restart_without_a_pause_waits_until_the_old_process_is_gone() -> None
     assert (machine.state(), machine.run.violations.deaths) == (State.STARTING, [])
 
 
-def test_a_process_that_is_gone_before_its_time_is_not_started_early() -> None:
+def test_restart_waits_its_delay_even_if_the_process_exits_early() -> None:
     machine = Machine(Restart(time=1, after_s=2))
     assert on_processes(machine.until(2.99)) == [Terminate(replica=LEADER)]
 
@@ -67,20 +67,20 @@ def test_nothing_is_started_at_the_end_of_the_run_or_after_it(after_s: float) ->
     assert machine.state() is State.KILLED
 
 
-def test_a_driver_that_is_late_starts_nothing_after_the_end() -> None:
+def test_late_driver_starts_no_replica_after_the_end() -> None:
     machine = Machine(Restart(time=5, after_s=0.6))
     machine.until(5.0)
     assert Start(replica=LEADER) not in machine.run.advance(60.0)
 
 
-def test_a_process_that_is_gone_only_after_the_end_has_no_successor() -> None:
+def test_process_that_exits_after_the_end_is_not_restarted() -> None:
     machine = Machine(Restart(time=5, after_s=0))
     machine.ends = False
     machine.until(60.0)
     assert machine.run.exited(60.5, LEADER, Exit(code=0)) == []
 
 
-def test_it_can_be_restarted_again_and_again() -> None:
+def test_replica_can_be_restarted_repeatedly() -> None:
     machine = Machine(*(Restart(time=number, replica="0001", after_s=0.5) for number in (1, 2, 3)))
     for number in (1, 2, 3):
         assert on_processes(machine.until(number + 0.6)) == [Terminate(replica=FOLLOWER), Start(replica=FOLLOWER)]
@@ -88,7 +88,7 @@ def test_it_can_be_restarted_again_and_again() -> None:
     assert machine.run.cluster.replicas[FOLLOWER].incarnation == 4
 
 
-def test_a_second_kill_is_for_good() -> None:
+def test_kill_after_a_restart_is_permanent() -> None:
     machine = Machine(Restart(time=1, after_s=0.5), KillLeader(time=2))
     machine.until(1.5)
     machine.say(LEADER, "FFFF", "hello")
@@ -98,7 +98,7 @@ def test_a_second_kill_is_for_good() -> None:
 
 
 @pytest.mark.parametrize("event", [Restart(time=1.2, replica="0001"), Pause(time=1.2, replica="0001")])
-def test_nothing_is_done_to_a_replica_between_its_kill_and_its_second_hello(event: AnyEvent) -> None:
+def test_events_skip_a_replica_between_its_kill_and_its_new_hello(event: AnyEvent) -> None:
     machine = Machine(Restart(time=1, replica="0001", after_s=0.1), event)
     assert on_processes(machine.until(4.0)) == [Terminate(replica=FOLLOWER), Start(replica=FOLLOWER)]
     assert machine.texts[-1].startswith("there is no such replica to ")
@@ -153,12 +153,12 @@ def test_a_restart_of_the_leader_or_of_a_follower_waits_until_a_leader_is_known(
 
 
 @pytest.mark.parametrize("replica", ["random", "0002"])
-def test_a_restart_of_anybody_does_not_wait_for_a_leader(replica: str) -> None:
+def test_restart_of_a_random_or_named_replica_does_not_wait_for_a_leader(replica: str) -> None:
     machine = Machine(Restart(time=1, replica=replica), leader=None)
     assert len(on_processes(machine.until(1.0))) == 1
 
 
-def test_whom_a_random_restart_means_depends_on_the_seed() -> None:
+def test_random_restart_chooses_its_replica_by_the_seed() -> None:
     names = set()
     for seed in range(20):
         machine = Machine(Restart(time=1, replica="random"), seed=seed)
@@ -166,7 +166,7 @@ def test_whom_a_random_restart_means_depends_on_the_seed() -> None:
     assert names == {"0000", "0001", "0002"}
 
 
-def test_a_restart_of_a_replica_that_is_dead_is_only_told() -> None:
+def test_restart_of_a_dead_replica_is_only_logged() -> None:
     machine = Machine(KillLeader(time=1), Restart(time=2, replica=LEADER))
     assert on_processes(machine.until(5.0)) == [Terminate(replica=LEADER)]
     assert machine.texts[-1] == "there is no such replica to restart"
@@ -175,7 +175,7 @@ def test_a_restart_of_a_replica_that_is_dead_is_only_told() -> None:
 # --- its messages ------------------------------------------------------------------------------------------------
 
 
-def test_what_comes_for_it_before_its_second_hello_is_lost_and_ends_nobody() -> None:
+def test_message_to_a_restarting_replica_is_dropped_without_a_violation() -> None:
     machine = Machine(Restart(time=1, after_s=0.5))
     for time_s in (1.2, 1.6):
         machine.until(time_s)
@@ -185,21 +185,21 @@ def test_what_comes_for_it_before_its_second_hello_is_lost_and_ends_nobody() -> 
     assert machine.run.router.traffic.to_gone == 2
 
 
-def test_after_its_second_hello_messages_reach_it_again() -> None:
+def test_restarted_replica_receives_messages_after_its_hello() -> None:
     machine = Machine(Restart(time=1, after_s=0.5))
     machine.until(1.6)
     machine.say(LEADER, "FFFF", "hello")
     assert delivered_to(machine.say(FOLLOWER, "FFFF", "vote")) == ["0000", "0002"]
 
 
-def test_a_message_of_its_own_before_its_second_hello_is_incorrect() -> None:
+def test_message_from_a_restarted_replica_before_its_hello_is_incorrect() -> None:
     machine = Machine(Restart(time=1, after_s=0.5))
     machine.until(1.6)
     machine.say(LEADER, "0001", "append")
     assert machine.run.violations.incorrect == 1
 
 
-def test_an_obedient_cluster_bears_the_restart_of_a_follower() -> None:
+def test_conforming_cluster_passes_with_a_follower_restart() -> None:
     report = play(config(Restart(time=2, replica="0001", after_s=1), requests=100))
     assert report.passed, broken(report)
     assert [each.restarts for each in report.replicas] == [0, 1, 0]

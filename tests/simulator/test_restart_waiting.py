@@ -1,4 +1,4 @@
-"""Who waits for a replica that is killed and started again, waits for ever."""
+"""Requests pending at a restarted replica are never answered by it."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def test_the_restart_of_a_follower_is_no_failover() -> None:
 
 
 def restarted(*, after_s: float = 0.5) -> tuple[Machine, list[Attempt]]:
-    """A run in which a follower was restarted just now; with who waited for its first process, of those who asked."""
+    """Return a run whose follower has just restarted, and the requests that were pending at its old process."""
     machine = Machine(Restart(time=1, replica=FOLLOWER, after_s=after_s), requests=60)
     machine.until(1.0)
     waiting = [each for each in machine.run.clients.attempts() if each.replica == FOLLOWER]
@@ -42,12 +42,12 @@ def say_ok(machine: Machine, sender: NodeId, attempt: Attempt) -> None:
     machine.say(sender, attempt.request.client, "ok", MID=attempt.mid)
 
 
-def test_requests_at_a_process_that_is_gone_are_not_under_way() -> None:
+def test_requests_at_a_dead_process_are_not_in_flight() -> None:
     machine, waiting = restarted()
     assert machine.run.clients.in_flight == len(machine.run.clients.requests) - len(waiting)
 
 
-def test_an_answer_that_another_gives_in_its_stead_takes_nobody_else_off_the_count() -> None:
+def test_reply_for_a_dead_process_by_another_leaves_the_in_flight_count() -> None:
     machine, waiting = restarted()
     before = machine.run.clients.in_flight
     say_ok(machine, LEADER, waiting[0])
@@ -55,7 +55,7 @@ def test_an_answer_that_another_gives_in_its_stead_takes_nobody_else_off_the_cou
     assert machine.run.clients.in_flight == before
 
 
-def test_what_the_old_process_answered_before_its_end_takes_nobody_off_the_count() -> None:
+def test_late_reply_of_the_old_process_leaves_the_pending_count_at_zero() -> None:
     machine = Machine(Restart(time=1, replica=FOLLOWER), requests=60)
     machine.until(1.0)
     attempt = next(each for each in machine.run.clients.attempts() if each.replica == FOLLOWER)
@@ -64,7 +64,7 @@ def test_what_the_old_process_answered_before_its_end_takes_nobody_off_the_count
     assert machine.run.clients.waiting_at[FOLLOWER] == 0
 
 
-def test_requests_at_the_new_process_are_under_way_until_it_answers() -> None:
+def test_requests_at_the_new_process_are_in_flight_until_answered() -> None:
     machine, _ = restarted()
     machine.until(2.5)
     fresh = [each for each in machine.run.clients.attempts() if each.incarnation == 2]
@@ -74,7 +74,7 @@ def test_requests_at_the_new_process_are_under_way_until_it_answers() -> None:
     assert machine.run.clients.in_flight == before - 1
 
 
-def test_only_who_waited_for_the_old_process_counts_as_unanswered_by_a_killed_one() -> None:
+def test_only_requests_at_the_old_process_count_as_lost_to_the_kill() -> None:
     machine, waiting = restarted()
     machine.until(60.0)
     fresh = [each for each in machine.run.clients.attempts() if each.incarnation == 2]
@@ -83,14 +83,14 @@ def test_only_who_waited_for_the_old_process_counts_as_unanswered_by_a_killed_on
     assert (figures.unanswered_killed, figures.unanswered_other) == (len(waiting), 60 - len(waiting))
 
 
-def test_who_waited_for_a_process_that_never_came_back_counts_as_unanswered_by_a_killed_one() -> None:
+def test_requests_at_a_process_that_never_returns_count_as_lost_to_the_kill() -> None:
     machine = Machine(Restart(time=1, replica=FOLLOWER, after_s=600), requests=60)
     machine.until(60.0)
     at_it = [each for each in machine.run.clients.attempts() if each.replica == FOLLOWER]
     assert count_requests(machine.run).unanswered_killed == len(at_it) > 0
 
 
-def test_a_request_that_is_sent_anew_to_a_living_replica_counts_by_its_last_attempt() -> None:
+def test_retried_request_is_classified_by_its_last_attempt() -> None:
     machine, waiting = restarted()
     attempt = waiting[0]
     machine.say(LEADER, attempt.request.client, "redirect", LEADER, MID=attempt.mid)
@@ -98,7 +98,7 @@ def test_a_request_that_is_sent_anew_to_a_living_replica_counts_by_its_last_atte
     assert count_requests(machine.run).unanswered_killed == len(waiting) - 1
 
 
-def test_clients_that_believed_the_old_process_to_lead_ask_somebody_else() -> None:
+def test_clients_stop_using_a_leader_that_was_restarted() -> None:
     machine = Machine(Restart(time=1, after_s=0.5), requests=60)
     for request in requests_in(machine.until(0.9)):
         machine.answer(request, leader=LEADER)

@@ -19,8 +19,8 @@ from tests.simulator.stage import config, datagram, delivered_to
 A, B, C = (NodeId(f"000{number}") for number in range(3))
 
 
-class Bench:
-    """A router whose deliveries are noted."""
+class RecordingRouter:
+    """A router that records its deliveries."""
 
     def __init__(self) -> None:
         self.cluster = Cluster.of(3)
@@ -35,22 +35,22 @@ class Bench:
         self.arrived.append((to, payload))
 
 
-def test_a_message_arrives_at_once() -> None:
-    bench = Bench()
+def test_router_delivers_a_message_at_once() -> None:
+    bench = RecordingRouter()
     assert bench.router.route(0.0, A, B, "append", b"x") == ()
     assert bench.arrived == [(B, b"x")]
 
 
 def test_a_broadcast_reaches_and_counts_every_other_replica() -> None:
-    bench = Bench()
+    bench = RecordingRouter()
     bench.router.route(0.0, B, BROADCAST, "vote", b"x")
     assert bench.arrived == [(A, b"x"), (C, b"x")]
     assert bench.router.traffic.total == 2
     assert bench.router.traffic.by_type == {"vote": 2}
 
 
-def test_a_lost_message_counts() -> None:
-    bench = Bench()
+def test_lost_message_counts_as_traffic() -> None:
+    bench = RecordingRouter()
     bench.network.faults.drops = 1.0
     bench.router.route(0.0, A, B, "append", b"x")
     assert bench.arrived == []
@@ -58,29 +58,29 @@ def test_a_lost_message_counts() -> None:
 
 
 def test_a_message_for_a_replica_that_is_gone_counts_and_vanishes() -> None:
-    bench = Bench()
+    bench = RecordingRouter()
     bench.cluster.replicas[B].state = State.KILLED
     assert bench.router.route(0.0, A, B, "append", b"x") == ()
     assert bench.arrived == []
     assert (bench.router.traffic.total, bench.router.traffic.to_gone) == (1, 1)
 
 
-def test_a_message_for_a_replica_before_its_hello_is_told() -> None:
-    bench = Bench()
+def test_router_reports_a_message_to_a_replica_before_its_hello() -> None:
+    bench = RecordingRouter()
     bench.cluster.replicas[B].state = State.STARTING
     bench.cluster.replicas[C].state = State.WAITING
     assert bench.router.route(0.0, A, BROADCAST, "vote", b"x") == (B, C)
 
 
 def test_a_message_for_a_paused_replica_waits_at_its_socket() -> None:
-    bench = Bench()
+    bench = RecordingRouter()
     bench.cluster.replicas[B].state = State.PAUSED
     bench.router.route(0.0, A, B, "append", b"x")
     assert bench.arrived == [(B, b"x")]
 
 
 def test_a_delayed_message_arrives_later() -> None:
-    bench = Bench()
+    bench = RecordingRouter()
     bench.network.faults.set(Delay(time=0, min_ms=10, max_ms=10))
     bench.router.route(1.0, A, B, "append", b"x")
     bench.scheduler.run_due(1.009)
@@ -90,7 +90,7 @@ def test_a_delayed_message_arrives_later() -> None:
 
 
 def test_a_duplicated_message_arrives_twice_and_counts_once() -> None:
-    bench = Bench()
+    bench = RecordingRouter()
     bench.network.faults.set(Duplicate(time=0, rate=1.0, max_ms=5))
     bench.router.route(0.0, A, B, "append", b"x")
     bench.scheduler.run_due(0.006)
@@ -98,16 +98,16 @@ def test_a_duplicated_message_arrives_twice_and_counts_once() -> None:
     assert bench.router.traffic.total == 1
 
 
-def test_a_reordered_message_is_overtaken_by_the_next_on_its_way() -> None:
-    bench = Bench()
+def test_reordered_message_is_overtaken_by_the_next_on_its_link() -> None:
+    bench = RecordingRouter()
     bench.network.faults.set(Reorder(time=0, rate=1.0, max_ms=50))
     for payload in (b"1", b"2"):
         bench.router.route(0.0, A, B, "append", payload)
     assert bench.arrived == [(B, b"2"), (B, b"1")]
 
 
-def test_a_reordered_message_does_not_wait_for_other_ways() -> None:
-    bench = Bench()
+def test_reordered_message_is_not_released_by_traffic_on_other_links() -> None:
+    bench = RecordingRouter()
     bench.network.faults.set(Reorder(time=0, rate=1.0, max_ms=50))
     bench.router.route(0.0, A, B, "append", b"1")
     bench.router.route(0.0, A, C, "append", b"2")
@@ -115,7 +115,7 @@ def test_a_reordered_message_does_not_wait_for_other_ways() -> None:
 
 
 def test_a_reordered_message_that_nothing_follows_arrives_after_all() -> None:
-    bench = Bench()
+    bench = RecordingRouter()
     bench.network.faults.set(Reorder(time=0, rate=1.0, max_ms=50))
     bench.router.route(0.0, A, B, "append", b"1")
     bench.scheduler.run_due(0.051)
@@ -123,7 +123,7 @@ def test_a_reordered_message_that_nothing_follows_arrives_after_all() -> None:
 
 
 def test_a_message_held_back_is_released_when_the_network_has_healed() -> None:
-    bench = Bench()
+    bench = RecordingRouter()
     bench.network.faults.set(Reorder(time=0, rate=1.0, max_ms=50))
     bench.router.route(0.0, A, B, "append", b"1")
     bench.network.heal()
@@ -134,7 +134,7 @@ def test_a_message_held_back_is_released_when_the_network_has_healed() -> None:
 
 @pytest.mark.parametrize("state", [State.KILLED, State.STARTING])
 def test_a_message_for_a_replica_that_is_being_restarted_counts_and_vanishes(state: State) -> None:
-    bench = Bench()
+    bench = RecordingRouter()
     bench.cluster.replicas[B].state = state
     bench.cluster.replicas[B].incarnation = 2
     assert bench.router.route(0.0, A, BROADCAST, "vote", b"x") == ()

@@ -46,7 +46,7 @@ def test_a_broadcast_goes_to_every_other_replica() -> None:
     assert stage.run.router.traffic.total == 4
 
 
-def test_a_message_for_a_replica_before_its_hello_marks_that_replica_dead_and_fails_the_run() -> None:
+def test_message_to_a_replica_before_its_hello_fails_the_run() -> None:
     stage = Stage(config(), hello=False)
     for name in ("0000", "0001"):
         stage.say(name, "FFFF", "hello")
@@ -91,27 +91,27 @@ def test_a_message_before_the_sender_said_hello_is_incorrect() -> None:
         b'{"src":"0000","dst":"0001","leader":"FFFF","type":"append","x":' + b"[" * 60_000,
     ],
 )
-def test_a_datagram_that_breaks_the_contract_is_incorrect_and_goes_nowhere(payload: bytes) -> None:
+def test_datagram_that_violates_the_protocol_is_incorrect_and_dropped(payload: bytes) -> None:
     stage = Stage(config())
     assert stage.run.receive(0.1, LEADER, payload) == []
     assert stage.run.violations.incorrect == 1
     assert stage.run.violations.incorrect_shown[0].text.startswith("0000")
 
 
-def test_fields_of_the_replicas_own_are_free() -> None:
+def test_replica_messages_may_carry_any_extra_fields() -> None:
     stage = Stage(config())
     actions = stage.say("0000", "0001", "append", MID=5, value={"a": 1}, term="x", commit_index=[1], key=None)
     assert delivered_to(actions) == ["0001"]
     assert stage.run.violations.incorrect == 0
 
 
-def test_the_leader_is_read_off_every_message() -> None:
+def test_leader_is_learned_from_any_message() -> None:
     stage = Stage(config())
     stage.say("0001", "0002", "anything", leader="0002")
     assert stage.run.cluster.leader == "0002"
 
 
-def test_nobody_does_not_overwrite_a_known_leader_unless_the_leader_says_so() -> None:
+def test_unknown_leader_field_clears_the_leader_only_if_sent_by_the_leader() -> None:
     stage = Stage(config())
     stage.say("0001", "0002", "anything", leader="0000")
     stage.say("0001", "0002", "vote", leader="FFFF")
@@ -156,7 +156,7 @@ def test_too_many_messages_end_the_run() -> None:
     assert "more than 10 messages" in stage.run.violations.aborted
 
 
-def test_the_end_terminates_every_living_replica() -> None:
+def test_end_of_the_run_terminates_every_live_replica() -> None:
     stage = Stage(config())
     stage.run.exited(0.1, NodeId("0002"), Exit(code=1, last_words="boom"))
     actions = stage.until(60.0)
@@ -165,7 +165,7 @@ def test_the_end_terminates_every_living_replica() -> None:
     assert stage.run.ended_at == 0.5 + 5.0 + 0.5
 
 
-def test_nothing_is_taken_after_the_end() -> None:
+def test_run_ignores_messages_after_its_end() -> None:
     stage = Stage(config())
     stage.until(60.0)
     assert stage.say("0000", "0001", "append") == []
@@ -196,7 +196,7 @@ def test_the_run_ends_when_no_replica_is_left() -> None:
     assert stage.run.violations.aborted == "no replica was left"
 
 
-def test_an_obedient_cluster_holds() -> None:
+def test_conforming_cluster_passes() -> None:
     report = play(config(requests=100))
     assert report.passed, [check for check in report.checks if not check.held]
     assert report.failures == 0
@@ -205,13 +205,13 @@ def test_an_obedient_cluster_holds() -> None:
     assert report.answers.median_ms == pytest.approx(1.0)
 
 
-def test_the_same_seed_plays_the_same_run() -> None:
+def test_same_seed_gives_the_same_run() -> None:
     first, second, other = (play(config(requests=50, drops=0.3), seed=seed) for seed in (5, 5, 6))
     assert first == second
     assert first != other
 
 
-def test_what_the_network_draws_does_not_change_what_clients_ask() -> None:
+def test_network_randomness_does_not_change_the_client_requests() -> None:
     def keys(drops: float) -> list[str]:
         world = World(config(requests=50, drops=drops), Obedient)
         world.play()
@@ -220,5 +220,5 @@ def test_what_the_network_draws_does_not_change_what_clients_ask() -> None:
     assert keys(0.0) == keys(0.3)
 
 
-def test_a_broken_run_names_what_broke() -> None:
+def test_failed_run_names_the_failed_checks() -> None:
     assert broken(play(config(max_packets=3))) >= {"not too much traffic", "run went to its end"}

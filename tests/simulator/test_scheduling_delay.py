@@ -1,4 +1,4 @@
-"""A machine that keeps replicas waiting for a processor is told from replicas that are late by themselves."""
+"""Scheduling delay on a busy machine is distinguished from replicas that are slow themselves."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.simulator.test_verdict import AnswersTwice, Silent
 FOLLOWERS = ("0001", "0002")
 
 
-class Hands:
+class ManualClock:
     """A clock that a test sets."""
 
     def __init__(self) -> None:
@@ -29,45 +29,45 @@ class Hands:
         return self.at
 
 
-def begun(waited: float) -> tuple[Stage, RunClock, Hands]:
-    """A run in which nobody leads yet, and whose replicas have waited so long."""
-    stage, hands = Stage(config()), Hands()
+def begun(waited: float) -> tuple[Stage, RunClock, ManualClock]:
+    """A run without a leader whose replicas have had this scheduling delay."""
+    stage, manual = Stage(config()), ManualClock()
     for name in stage.run.cluster.replicas:
         stage.run.scheduling_delay.note(name, waited)
-    return stage, RunClock(stage.run, hands), hands
+    return stage, RunClock(stage.run, manual), manual
 
 
-def test_time_stands_still_before_the_first_request_until_somebody_leads() -> None:
-    stage, clock, hands = begun(waited=4.0)
-    hands.at += START_WAIT_S + 3
+def test_first_request_waits_for_a_leader_on_a_busy_machine() -> None:
+    stage, clock, manual = begun(waited=4.0)
+    manual.at += START_WAIT_S + 3
     assert clock.now() < START_WAIT_S
     assert clock.is_held
     stage.say(LEADER, "0001", "append", leader=LEADER)
-    hands.at += 0.1
+    manual.at += 0.1
     assert clock.now() == START_WAIT_S
-    hands.at += 1
+    manual.at += 1
     assert clock.now() == pytest.approx(START_WAIT_S + 1)
     assert any("the first request waited 3.1 s" in entry.text for entry in stage.run.journal.entries)
 
 
-def test_nobody_is_waited_for_longer_than_the_machine_has_kept_him_waiting() -> None:
-    _, clock, hands = begun(waited=4.0)
-    hands.at += START_WAIT_S + 5.9
+def test_first_request_waits_no_longer_than_the_scheduling_delay() -> None:
+    _, clock, manual = begun(waited=4.0)
+    manual.at += START_WAIT_S + 5.9
     assert clock.now() < START_WAIT_S
-    hands.at += 0.2
+    manual.at += 0.2
     assert clock.now() == START_WAIT_S
 
 
 @pytest.mark.parametrize("waited", [0.0, 0.9], ids=["not at all", "as is usual"])
-def test_on_a_free_machine_a_leader_that_is_late_is_not_waited_for(waited: float) -> None:
-    _, clock, hands = begun(waited)
-    hands.at += START_WAIT_S + 0.01
+def test_late_leader_is_not_waited_for_on_an_idle_machine(waited: float) -> None:
+    _, clock, manual = begun(waited)
+    manual.at += START_WAIT_S + 0.01
     assert clock.now() == START_WAIT_S
     assert not clock.is_held
 
 
 @pytest.mark.parametrize(("waited", "state"), [(0.9, State.LOST), (3.0, State.STARTING)])
-def test_a_message_before_a_hello_ends_a_replica_unless_the_machine_is_late(waited: float, state: State) -> None:
+def test_message_before_hello_is_excused_only_on_a_busy_machine(waited: float, state: State) -> None:
     stage = Stage(config(), hello=False)
     for name in (LEADER, "0001"):
         stage.say(name, "FFFF", "hello")
@@ -90,7 +90,7 @@ def test_a_message_before_a_hello_ends_a_replica_unless_the_machine_is_late(wait
         (19.0, 19.0, [], False),
     ],
 )
-def test_a_late_machine_excuses_what_depends_on_time(
+def test_scheduling_delay_excuses_timing_dependent_checks(
     waited: float, serving: float, broken: list[str], is_excused: bool
 ) -> None:
     scheduling_delay = SchedulingDelay()
@@ -100,7 +100,7 @@ def test_a_late_machine_excuses_what_depends_on_time(
     assert bool(scheduling_delay.excuse(broken, 20.0, used_s=3.0)) is is_excused
 
 
-def test_replicas_that_keep_the_machine_busy_themselves_have_no_excuse() -> None:
+def test_scheduling_delay_caused_by_the_replicas_is_no_excuse() -> None:
     scheduling_delay = SchedulingDelay()
     scheduling_delay.processors = 2
     scheduling_delay.note("0001", 15.0)
@@ -114,7 +114,7 @@ def reported(monkeypatch: pytest.MonkeyPatch, *reports: Report) -> int:
     return program.main(["steady-writes", "--repeat", str(len(reports))])
 
 
-def test_too_busy_to_judge_has_a_verdict_and_an_exit_code_of_its_own(
+def test_overloaded_machine_has_its_own_verdict_and_exit_code(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     serve = SchedulingDelay.serve
@@ -134,7 +134,7 @@ def test_too_busy_to_judge_has_a_verdict_and_an_exit_code_of_its_own(
 
 
 @pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="this system does not tell")
-def test_the_system_tells_how_long_a_process_has_waited() -> None:
+def test_scheduling_delay_of_a_process_is_read_from_the_system() -> None:
     waited = waited_s(os.getpid())
     assert waited is not None
     assert 0 <= waited < 3_600

@@ -36,7 +36,7 @@ FOLLOWERS = ("0001", "0002", "0003", "0004")
 
 
 def staged(*events: AnyEvent, leader: str | None = LEADER, seed: int = 1) -> Stage:
-    """Five replicas that say hello, one of which leads (or nobody)."""
+    """Five replicas that have sent hello, with at most one leader."""
     stage = Stage(config(*events, replicas=5, requests=1), seed)
     if leader is not None:
         stage.say(leader, "0001" if leader != "0001" else "0002", "append", leader)
@@ -52,7 +52,7 @@ def killed(actions: list[Action]) -> list[NodeId]:
 
 
 def reached(stage: Stage, src: str) -> list[str]:
-    """Whom a broadcast of `src` reaches."""
+    """Return the replicas that a broadcast of `src` reaches."""
     return delivered_to(stage.say(src, "FFFF", "probe"))
 
 
@@ -62,7 +62,7 @@ def test_an_event_happens_at_its_time_from_the_first_request() -> None:
     assert killed(stage.until(2.001)) == [LEADER]
 
 
-def test_kill_leader_kills_the_believed_leader_and_nobody_asks_it_again() -> None:
+def test_kill_leader_kills_the_known_leader_and_stops_its_traffic() -> None:
     stage = staged(KillLeader(time=1), leader="0003")
     assert killed(stage.until(1.0)) == ["0003"]
     assert stage.run.cluster.replicas[NodeId("0003")].state is State.KILLED
@@ -77,7 +77,7 @@ def test_a_message_that_names_a_killed_leader_is_not_believed() -> None:
     assert stage.run.cluster.leader is None
 
 
-def test_a_leader_is_told_to_hand_over_and_lives_on() -> None:
+def test_hand_over_event_asks_the_leader_to_transfer_and_keeps_it_up() -> None:
     stage = staged(HandOver(time=1), leader="0003")
     assert [action for action in stage.until(1.0) if isinstance(action, HandOverNow)] == [
         HandOverNow(replica=NodeId("0003"))
@@ -86,7 +86,7 @@ def test_a_leader_is_told_to_hand_over_and_lives_on() -> None:
     assert stage.run.cluster.replicas[NodeId("0003")].state is State.UP
 
 
-def test_one_that_stands_still_is_told_nothing() -> None:
+def test_hand_over_event_skips_a_paused_leader() -> None:
     stage = staged(PauseEvent(time=1), HandOver(time=2))
     assert not any(isinstance(action, HandOverNow) for action in stage.until(2.0))
     assert texts(stage)[-1] == "there is no such replica to hand over what it leads"
@@ -107,7 +107,7 @@ def test_two_kills_that_wait_do_not_kill_the_same_leader() -> None:
     assert killed(stage.say("0003", "0001", "append", leader="0003")) == ["0003"]
 
 
-def test_an_event_that_never_found_a_leader_is_told_at_the_end() -> None:
+def test_event_that_never_found_a_leader_is_logged_at_the_end() -> None:
     stage = staged(KillLeader(time=1), leader=None)
     stage.until(60.0)
     assert "kill_leader of 1 s never happened: no leader was known" in texts(stage)
@@ -144,7 +144,7 @@ def test_a_hard_partition_sometimes_cuts_the_leader_off_and_forgets_it() -> None
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_a_leader_that_is_cut_off_is_in_the_minority_and_forgotten_and_its_failover_is_timed(seed: int) -> None:
+def test_part_leader_isolates_the_leader_and_times_the_failover(seed: int) -> None:
     stage = staged(PartLeader(time=1), seed=seed)
     stage.until(1.0)
     assert stage.run.cluster.leader is None
@@ -159,7 +159,7 @@ def test_a_leader_is_cut_off_though_others_were_killed() -> None:
     assert reached(stage, LEADER) == []
 
 
-def test_to_cut_the_leader_off_waits_until_one_is_known() -> None:
+def test_part_leader_waits_until_a_leader_is_known() -> None:
     stage = staged(PartLeader(time=1), leader=None)
     stage.until(1.5)
     stage.say(LEADER, "0001", "append", leader=LEADER)
@@ -188,7 +188,7 @@ def test_clients_reach_replicas_in_the_minority() -> None:
     assert asked == {"0000", "0001", "0002"}
 
 
-def test_part_end_ends_a_partition() -> None:
+def test_part_end_event_heals_the_partition() -> None:
     stage = staged(PartHard(time=1), PartEnd(time=2))
     stage.until(2.0)
     assert reached(stage, LEADER) == list(FOLLOWERS)
@@ -202,14 +202,14 @@ def test_a_partition_that_still_waits_for_a_leader_is_given_up_at_its_end(event:
     assert reached(stage, LEADER) == list(FOLLOWERS)
 
 
-def test_a_leader_that_can_only_send_hears_nobody() -> None:
+def test_send_only_leader_receives_nothing() -> None:
     stage = staged(PartOneway(time=1, direction="send_only"))
     stage.until(1.0)
     assert reached(stage, LEADER) == list(FOLLOWERS)
     assert reached(stage, "0001") == ["0002", "0003", "0004"]
 
 
-def test_a_leader_that_can_only_receive_is_heard_by_nobody() -> None:
+def test_receive_only_leader_reaches_no_replica() -> None:
     stage = staged(PartOneway(time=1, direction="receive_only"))
     stage.until(1.0)
     assert reached(stage, LEADER) == []
@@ -274,7 +274,7 @@ def test_hostile_datagrams_come_at_their_rate_to_every_replica_until_healed() ->
     assert stage.run.hostile_stream.sent == pytest.approx(5 * 100, abs=5)
 
 
-def test_hostile_datagrams_that_are_late_are_made_up_for() -> None:
+def test_hostile_stream_catches_up_after_a_delay_within_a_limit() -> None:
     stage = staged(Hostile(time=1, per_second=1_000))
     stage.until(1.0)
     before = stage.run.hostile_stream.sent
@@ -284,7 +284,7 @@ def test_hostile_datagrams_that_are_late_are_made_up_for() -> None:
     assert stage.run.hostile_stream.sent - before < 5 * 150
 
 
-def test_hostile_datagrams_are_no_messages_between_replicas() -> None:
+def test_hostile_datagrams_do_not_count_as_replica_traffic() -> None:
     stage = staged(Hostile(time=1, per_second=100))
     before = stage.run.router.traffic.total
     stage.until(2.0)
@@ -299,7 +299,7 @@ def test_an_answer_to_a_hostile_sender_is_counted_and_not_incorrect() -> None:
     assert stage.run.violations.incorrect == 0
 
 
-def test_a_caption_is_shown_and_kept() -> None:
+def test_caption_is_shown_and_kept_in_the_journal() -> None:
     stage = staged(Caption(time=1, text="Look."))
     stage.until(1.0)
     assert stage.run.journal.caption == "Look."

@@ -1,4 +1,4 @@
-"""The simulator's sockets: nothing is lost where a system gives little room, or another than the one at hand."""
+"""The simulator's sockets lose nothing with small buffers, or on other operating systems."""
 
 import select
 import socket
@@ -18,11 +18,11 @@ from tests.other_systems import (
 )
 
 LITTLE = 16_000
-"""What a socket is given in bytes: room for a few datagrams."""
+"""Socket buffer size in bytes: enough for a few datagrams."""
 
 
 class Time:
-    """Stands still."""
+    """A clock that stands still."""
 
     def __init__(self) -> None:
         self.now = 0.0
@@ -33,7 +33,7 @@ class Time:
 
 @contextmanager
 def hub_and_replica() -> Iterator[tuple[HubSocket, socket.socket]]:
-    """Two ends of a way."""
+    """Yield the two ends of a link."""
     hub = HubSocket()
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as replica:
         replica.bind(("127.0.0.1", 0))
@@ -42,14 +42,14 @@ def hub_and_replica() -> Iterator[tuple[HubSocket, socket.socket]]:
     hub.close()
 
 
-def test_the_largest_datagram_leaves_where_none_may_be_longer_than_the_buffer(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_largest_datagram_is_sent_where_the_send_buffer_limits_its_size(monkeypatch: pytest.MonkeyPatch) -> None:
     send_no_more_than_the_buffer(monkeypatch)
     with hub_and_replica() as (hub, replica):
         hub.send(b"x" * 65_507, replica.getsockname())
         assert len(replica.recv(70_000)) == 65_507
 
 
-def test_a_system_that_refuses_large_buffers_and_knows_no_names_will_do(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hub_works_without_large_buffers_or_name_resolution(monkeypatch: pytest.MonkeyPatch) -> None:
     refuse_large_buffers(monkeypatch, most=1024 * 1024)
     know_no_names(monkeypatch)
     with hub_and_replica() as (hub, replica):
@@ -58,7 +58,7 @@ def test_a_system_that_refuses_large_buffers_and_knows_no_names_will_do(monkeypa
         assert hub.take() == (b"hello", replica.getsockname())
 
 
-def test_what_was_collected_in_time_is_not_lost_and_keeps_its_order(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_collected_datagrams_are_kept_in_order_with_small_buffers(monkeypatch: pytest.MonkeyPatch) -> None:
     give_small_buffers(monkeypatch, most=LITTLE)
     payloads = [f"{number:04d}".encode() * 250 for number in range(100)]
     with hub_and_replica() as (hub, replica):
@@ -70,7 +70,7 @@ def test_what_was_collected_in_time_is_not_lost_and_keeps_its_order(monkeypatch:
         assert (hub.take(), hub.has_collected) == (None, False)
 
 
-def test_what_no_system_sends_is_lost_as_on_any_network() -> None:
+def test_oversized_datagram_is_dropped_silently() -> None:
     with hub_and_replica() as (hub, replica):
         hub.send(b"x" * 70_000, replica.getsockname())
         hub.send(b"small", replica.getsockname())
@@ -88,9 +88,7 @@ def read(replica: socket.socket) -> list[bytes]:
 
 
 @pytest.mark.parametrize("size", [10, 1000, 60_000])
-def test_a_burst_waits_until_the_replica_has_read_where_there_is_little_room(
-    monkeypatch: pytest.MonkeyPatch, size: int
-) -> None:
+def test_burst_waits_until_the_replica_has_drained_a_small_buffer(monkeypatch: pytest.MonkeyPatch, size: int) -> None:
     """However long that takes: a replica may be stopped, or its machine busy."""
     if waiting_bytes("127.0.0.1", 1) is None:
         pytest.skip("this system does not tell what waits at a socket")
@@ -110,7 +108,7 @@ def test_a_burst_waits_until_the_replica_has_read_where_there_is_little_room(
         assert found + read(replica) == payloads
 
 
-def test_what_was_read_is_found_out_ahead_so_that_a_later_datagram_waits_for_no_look(
+def test_hub_checks_the_peer_buffer_ahead_so_that_sending_need_not(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     looks: list[int] = []
@@ -127,7 +125,7 @@ def test_what_was_read_is_found_out_ahead_so_that_a_later_datagram_waits_for_no_
         assert not looks
 
 
-def test_a_replica_is_given_time_to_read_where_nobody_says_what_it_has_read(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hub_paces_by_time_where_the_peer_buffer_cannot_be_read(monkeypatch: pytest.MonkeyPatch) -> None:
     time = Time()
     monkeypatch.setattr(sockets, "time", time)
     monkeypatch.setattr(sockets, "waiting_bytes", lambda host, port: None)
@@ -147,7 +145,7 @@ def test_a_replica_is_given_time_to_read_where_nobody_says_what_it_has_read(monk
         assert 0.005 < time.now < 0.1
 
 
-def test_what_waits_for_a_replica_that_is_gone_is_lost_with_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_queued_datagrams_for_a_dead_replica_are_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sockets, "waiting_bytes", lambda host, port: 1_000_000_000)
     with hub_and_replica() as (hub, replica):
         for _ in range(3):
@@ -161,7 +159,7 @@ def test_what_waits_for_a_replica_that_is_gone_is_lost_with_it(monkeypatch: pyte
         assert len(read(replica)) == 3
 
 
-def test_little_room_is_said_in_a_sentence_and_much_is_not(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hub_warns_only_about_small_socket_buffers(monkeypatch: pytest.MonkeyPatch) -> None:
     give_small_buffers(monkeypatch, most=LITTLE)
     with hub_and_replica() as (hub, _):
         assert hub.small_buffer_warning.startswith("UDP socket buffers are limited to ")

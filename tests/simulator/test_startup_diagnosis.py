@@ -1,4 +1,4 @@
-"""Why nothing is heard of a replica, as the system tells it."""
+"""Diagnosis of a replica that sends no hello."""
 
 import os
 import sys
@@ -36,23 +36,23 @@ def silence():
 
 
 @pytest.mark.processes
-def test_a_process_without_a_udp_socket_is_told_from_one_that_is_silent(silence):
+def test_diagnosis_distinguishes_no_udp_socket_from_a_silent_one(silence):
     assert silence(WAITS)[0] == "it has opened no UDP socket"
     said, port = silence(OPENS + WAITS)
     assert said == f"it has a UDP socket, on port {port}, and has sent nothing to port 1234"
 
 
 @pytest.mark.processes
-def test_the_socket_of_a_program_that_a_script_has_started_counts(silence):
+def test_diagnosis_finds_the_socket_of_a_child_process(silence):
     said, port = silence(f"import subprocess, sys; subprocess.run([sys.executable, '-c', {OPENS + WAITS!r}])")
     assert f"on port {port}" in said
 
 
-def test_of_a_process_that_is_gone_nothing_is_known_but_that_it_has_no_socket():
+def test_diagnosis_of_an_exited_process_reports_no_socket():
     assert diagnose_missing_hello(2**22 + 1, 1234) == "it has opened no UDP socket"
 
 
-def test_the_report_says_why_nothing_was_heard_of_whom():
+def test_report_gives_the_diagnosis_for_each_missing_hello():
     run = Stage(config(), hello=False).run
     run.note_silence(NodeId("0000"), "it has opened no UDP socket")
     run.note_silence(NodeId("0002"), "it has opened no UDP socket")

@@ -35,7 +35,7 @@ def test_latency_is_given_in_milliseconds() -> None:
     assert (latency.count, latency.median_ms, latency.max_ms) == (3, 2.0, 3.0)
 
 
-def test_what_has_no_thresholds_is_measured_and_not_graded() -> None:
+def test_figure_without_thresholds_is_reported_but_not_graded() -> None:
     graded = benchmarks_of(
         Benchmarks(total_msgs=(100, 200, 300)), total_msgs=150, failures=2, duplicates=0, median_latency_s=0.001
     )
@@ -47,7 +47,7 @@ def test_what_has_no_thresholds_is_measured_and_not_graded() -> None:
     ]
 
 
-def test_what_could_not_be_measured_is_in_no_tier() -> None:
+def test_unmeasured_figure_is_in_no_tier() -> None:
     asked = Benchmarks(median_latency=(0.001, 0.005, 0.05))
     graded = benchmarks_of(asked, total_msgs=0, failures=0, duplicates=0, median_latency_s=None)
     assert (graded[-1].value, graded[-1].tier) == (None, "none")

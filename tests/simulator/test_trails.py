@@ -1,4 +1,4 @@
-"""What the simulator makes of the trails that real replicas leave."""
+"""The simulator's verification and display of the trails of real replicas."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def trail_check(report: Report) -> Check:
 
 
 @pytest.mark.processes
-def test_a_run_that_is_verified_and_shown(tmp_path: Path) -> None:
+def test_verify_and_page_options_check_the_trail_and_write_the_page(tmp_path: Path) -> None:
     page = tmp_path / "run.html"
     report = run_job(job_of(ROOT / "node.py", verify=True, page=page), NullDisplay())
     assert report.passed, broken(report)
@@ -65,35 +65,35 @@ def test_a_program_that_leaves_no_trail_does_not_verify() -> None:
 
 
 @pytest.mark.processes
-def test_a_run_that_is_not_verified_has_no_such_check() -> None:
+def test_run_without_verify_has_no_trail_check() -> None:
     report = run_job(job_of(FLOOR, config=msgspec.structs.replace(SHORT, start_wait=1.0)), NullDisplay())
     assert CHECK_NAME not in {each.name for each in report.checks}
 
 
-def test_a_page_without_a_trail_is_one_sentence(tmp_path: Path) -> None:
+def test_page_without_a_trail_is_a_one_line_error(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match=r"^Cannot create the page: .*no trail found"):
         show(tmp_path, tmp_path / "x.html", "nothing")
 
 
-def test_a_directory_that_is_gone_does_not_verify(tmp_path: Path) -> None:
+def test_missing_trail_directory_fails_verification(tmp_path: Path) -> None:
     assert not check(tmp_path / "gone").held
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="there is no /proc, where nobody may write")
 @pytest.mark.parametrize("virtual", [False, True])
-def test_a_directory_that_takes_no_trails_is_one_sentence(virtual: bool) -> None:
+def test_unwritable_trail_directory_is_a_one_line_error(virtual: bool) -> None:
     with pytest.raises(ConfigError, match=r"^/proc: cannot write trails: [a-z ]+\.$"):
         run_job(job_of(FLOOR, trails=Path("/proc"), virtual=virtual), NullDisplay())
 
 
 def end_at_once(*_: object) -> None:
-    """What a reader does for which the machine has no memory."""
+    """Exit as a reader does that runs out of memory."""
     os.kill(os.getpid(), signal.SIGKILL)
 
 
 @pytest.mark.processes
 @pytest.mark.parametrize(("option", "read"), [("verify", "check"), ("page", "show")])
-def test_a_reader_that_is_lost_is_one_sentence(
+def test_crash_of_the_trail_reader_is_a_one_line_error(
     option: str, read: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(trails, read, end_at_once)

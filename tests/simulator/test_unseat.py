@@ -1,4 +1,4 @@
-"""Leaders are taken away as soon as they lead, and given back; so many of them, and until all is healed."""
+"""The unseat event cuts off each new leader and restores it, a given number of times or until healed."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def texts(stage: Stage) -> list[str]:
     return [entry.text for entry in stage.run.journal.entries]
 
 
-def test_the_order_is_told_and_begins_with_who_leads_already() -> None:
+def test_unseat_is_logged_and_starts_with_the_current_leader() -> None:
     stage = staged(Unseat(time=1, times=3, after_ms=10, lasts_ms=60_000))
     leads(stage, "0000", 1)
     stage.until(1.0)
@@ -40,7 +40,7 @@ def test_the_order_is_told_and_begins_with_who_leads_already() -> None:
     assert is_away(stage, "0000")
 
 
-def test_a_leader_is_taken_away_within_the_time_and_given_back() -> None:
+def test_unseat_cuts_off_a_leader_in_time_and_restores_it() -> None:
     stage = staged(Unseat(time=1, times=1, after_ms=10, lasts_ms=1000))
     stage.until(1.0)
     leads(stage, "0001", 1)
@@ -53,7 +53,7 @@ def test_a_leader_is_taken_away_within_the_time_and_given_back() -> None:
     assert stage.run.injected == {"unseat": 1, "part_leader": 1}
 
 
-def test_a_leader_is_taken_away_once_however_often_it_shows_that_it_leads() -> None:
+def test_unseat_cuts_off_a_leader_once_however_often_it_claims_to_lead() -> None:
     stage = staged(Unseat(time=1, times=5, after_ms=0, lasts_ms=60_000))
     stage.until(1.0)
     for _ in range(3):
@@ -62,7 +62,7 @@ def test_a_leader_is_taken_away_once_however_often_it_shows_that_it_leads() -> N
     assert stage.run.injected["part_leader"] == 1
 
 
-def test_a_leader_that_is_given_back_before_anybody_follows_it_is_taken_away_again() -> None:
+def test_unseat_cuts_off_a_restored_leader_again_if_it_has_no_successor() -> None:
     stage = staged(Unseat(time=1, times=3, after_ms=0, lasts_ms=10))
     stage.until(1.0)
     leads(stage, "0001", 1)
@@ -70,8 +70,8 @@ def test_a_leader_that_is_given_back_before_anybody_follows_it_is_taken_away_aga
     assert stage.run.injected["part_leader"] == 3
 
 
-def test_whoever_follows_a_leader_that_is_away_is_taken_away_and_nobody_else() -> None:
-    """Replicas that have not heard of it go on naming the old one."""
+def test_unseat_cuts_off_the_successor_and_no_other_replica() -> None:
+    """Replicas that do not know the successor still name the old leader."""
     stage = staged(Unseat(time=1, times=2, after_ms=0, lasts_ms=60_000))
     stage.until(1.0)
     leads(stage, "0001", 1)
@@ -83,7 +83,7 @@ def test_whoever_follows_a_leader_that_is_away_is_taken_away_and_nobody_else() -
     assert told == ["0001 is cut off from a majority", "0002 is cut off from a majority"]
 
 
-def test_so_many_leaders_are_taken_away_and_then_it_is_over() -> None:
+def test_unseat_ends_after_its_number_of_leaders() -> None:
     stage = staged(Unseat(time=1, times=2, after_ms=0, lasts_ms=2_000))
     stage.until(1.0)
     for term in (1, 2, 3):
@@ -95,7 +95,7 @@ def test_so_many_leaders_are_taken_away_and_then_it_is_over() -> None:
     assert not stage.run.is_unseating
 
 
-def test_it_is_not_over_while_somebody_is_away() -> None:
+def test_unseat_is_active_while_a_leader_is_cut_off() -> None:
     stage = staged(Unseat(time=1, times=1, after_ms=0, lasts_ms=3000))
     stage.until(1.0)
     leads(stage, "0001", 1)
@@ -105,7 +105,7 @@ def test_it_is_not_over_while_somebody_is_away() -> None:
 
 
 @pytest.mark.parametrize("end", [Heal(time=2), Unseat(time=2, times=0)])
-def test_what_ends_it_ends_what_it_would_have_done(end: AnyEvent) -> None:
+def test_ending_an_unseat_cancels_its_pending_actions(end: AnyEvent) -> None:
     stage = staged(Unseat(time=1, after_ms=3000, flood=5), end)
     stage.until(1.0)
     leads(stage, "0001", 1)
@@ -116,7 +116,7 @@ def test_what_ends_it_ends_what_it_would_have_done(end: AnyEvent) -> None:
     assert "part_leader" not in stage.run.injected
 
 
-def test_requests_are_sent_while_it_is_away() -> None:
+def test_unseat_floods_requests_while_the_leader_is_cut_off() -> None:
     stage = staged(Unseat(time=1, times=1, after_ms=0, lasts_ms=1000, flood=7))
     stage.until(1.0)
     leads(stage, "0001", 1)
@@ -124,7 +124,7 @@ def test_requests_are_sent_while_it_is_away() -> None:
 
 
 @pytest.mark.parametrize(("way", "kind"), [("hard", "part_hard"), ("oneway", "part_oneway")])
-def test_other_ways_to_take_a_leader_away(way: str, kind: str) -> None:
+def test_unseat_can_use_hard_and_one_way_partitions(way: str, kind: str) -> None:
     stage = staged(Unseat(time=1, way="hard" if way == "hard" else "oneway", after_ms=0, lasts_ms=3000))
     stage.until(1.0)
     leads(stage, "0001", 1)
@@ -133,7 +133,7 @@ def test_other_ways_to_take_a_leader_away(way: str, kind: str) -> None:
     assert stage.run.network.partition.active
 
 
-def test_a_leader_that_is_paused_goes_on_when_it_is_given_back() -> None:
+def test_unseat_by_pause_resumes_the_leader() -> None:
     stage = staged(Unseat(time=1, way="pause", times=1, after_ms=0, lasts_ms=1000))
     stage.until(0.9)
     leads(stage, "0001", 1)
@@ -141,7 +141,7 @@ def test_a_leader_that_is_paused_goes_on_when_it_is_given_back() -> None:
     assert [type(action) for action in actions if isinstance(action, Pause | Resume)] == [Pause, Resume]
 
 
-def test_ways_in_which_a_leader_can_only_send_or_only_receive_are_both_tried() -> None:
+def test_one_way_unseat_tries_both_directions() -> None:
     stage = staged(Unseat(time=1, way="oneway", after_ms=0, lasts_ms=0, times=20))
     leads(stage, "0000", 1)
     stage.until(1.5)

@@ -1,4 +1,4 @@
-"""Bad replicas are found out, in virtual time: each kind by the check that is meant for it."""
+"""Faulty replicas are detected in virtual time, each by the intended check."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class ForgetsWrites(Obedient):
 
 
 class EveryReplicaForItself(Obedient):
-    """Answers from its own map whoever it is: no replication at all."""
+    """Answers from its own map, leader or not, without replication."""
 
     def __init__(self, name: NodeId, others: tuple[NodeId, ...]) -> None:
         super().__init__(LEADER, others)
@@ -85,13 +85,13 @@ class Lonely(Obedient):
         return [answer for answer in super().receive(message) if answer["dst"] != "FFFF"]
 
 
-def test_duplicate_answers_are_found() -> None:
+def test_duplicate_replies_fail_the_run() -> None:
     report = play(config(), AnswersTwice)
     assert broken(report) == {"no duplicate answers"}
     assert report.requests.duplicates == 20
 
 
-def test_duplicates_within_the_configured_threshold_are_let_pass() -> None:
+def test_duplicates_within_the_configured_threshold_pass() -> None:
     tests = Tests(benchmarks=Benchmarks(duplicates=(0, 10, 30)))
     lenient = Config(lifetime=5, replicas=3, requests=20, mix=0.5, start_wait=0.5, end_wait=0.5, tests=tests)
     report = play(lenient, AnswersTwice)
@@ -112,7 +112,7 @@ def test_stale_reads_of_other_clients_values_are_found_by_the_history_alone() ->
     assert report.requests.gets_answered == report.requests.gets
 
 
-def test_unanswered_gets_are_found() -> None:
+def test_unanswered_gets_fail_the_run() -> None:
     report = play(config(requests=50), NeverAnswersGets)
     assert broken(report) == {"gets answered"}
     assert report.failures == report.requests.unanswered_other == report.requests.gets
@@ -124,15 +124,15 @@ def test_fail_answers_are_failures_even_when_the_request_succeeds_later() -> Non
     assert report.failures == report.requests.fails == 20
 
 
-def test_a_silent_cluster_is_found() -> None:
+def test_silent_cluster_fails_the_run() -> None:
     assert broken(play(config(), Silent)) >= {"some state was stored", "puts answered", "enough traffic"}
 
 
-def test_too_little_traffic_is_found() -> None:
+def test_too_little_replica_traffic_fails_the_run() -> None:
     assert broken(play(config(requests=100), Lonely)) == {"enough traffic"}
 
 
-def test_requests_lost_with_a_killed_replica_are_told_apart_from_others() -> None:
+def test_requests_lost_with_a_killed_replica_are_counted_separately() -> None:
     stage = Stage(config(KillLeader(time=2.0), requests=50))
     stage.say(LEADER, "0001", "append", leader=LEADER)
     stage.until(60.0)
@@ -142,7 +142,7 @@ def test_requests_lost_with_a_killed_replica_are_told_apart_from_others() -> Non
     assert figures.failures == 50 == figures.unanswered_killed + figures.unanswered_other
 
 
-def test_requests_for_which_no_replica_lived_are_not_called_sent_and_are_failures_all_the_same() -> None:
+def test_requests_without_a_live_replica_count_as_unsent_failures() -> None:
     stage = Stage(config(RestartAll(time=1.0, after_s=600), requests=50, mix=0.5))
     stage.say(LEADER, "0001", "append", leader=LEADER)
     stage.until(60.0)
@@ -157,7 +157,7 @@ def test_requests_for_which_no_replica_lived_are_not_called_sent_and_are_failure
     assert f"{figures.sent} of 50 sent: " in text
 
 
-def test_gets_that_could_not_be_generated_because_the_leader_was_late_say_so() -> None:
+def test_ungenerated_gets_are_attributed_to_a_late_leader() -> None:
     stage = Stage(config(requests=20, mix=0.9))
     stage.until(1.47)
     stage.say(LEADER, "0001", "append", leader=LEADER)
@@ -167,7 +167,7 @@ def test_gets_that_could_not_be_generated_because_the_leader_was_late_say_so() -
     assert check.detail.endswith("; first leader 1.47 s after the first request; start_wait was 0.5")
 
 
-def test_of_few_requests_the_load_is_named_where_gets_come_before_any_key() -> None:
+def test_ungenerated_gets_are_attributed_to_too_few_requests() -> None:
     report = next(
         report for report in (play(config(requests=10, mix=0.8), seed=seed) for seed in range(10)) if not report.passed
     )
@@ -179,7 +179,7 @@ def test_of_few_requests_the_load_is_named_where_gets_come_before_any_key() -> N
     )
 
 
-def test_the_clock_of_a_violation_is_that_of_the_journal() -> None:
+def test_violation_times_match_the_journal_times() -> None:
     report = play(config(requests=100), ForgetsWrites)
     assert report.violation is not None
     ends = {each.mid: each.returned_at for each in report.violation.operations if each.kind == "get"}
@@ -189,7 +189,7 @@ def test_the_clock_of_a_violation_is_that_of_the_journal() -> None:
 
 
 @pytest.mark.parametrize(("allowed", "held"), [(0.99, False), (1.0, True)])
-def test_that_nothing_was_stored_is_held_against_a_run_unless_all_puts_may_fail(allowed: float, held: bool) -> None:
+def test_storing_nothing_fails_the_run_unless_all_puts_may_fail(allowed: float, held: bool) -> None:
     tests = Tests(maximum_put_fail_fraction=allowed, maximum_get_fail_fraction=1.0)
     report = play(msgspec.structs.replace(config(mix=0.0), tests=tests), NeverAnswersPuts)
     assert ("some state was stored" not in broken(report)) == held

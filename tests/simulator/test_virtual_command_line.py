@@ -20,12 +20,12 @@ ROOT = Path(__file__).parent.parent.parent
 FLOOR = str(ROOT / "benchmarks" / "floor.py")
 SHORT = '"lifetime": 5, "replicas": 3, "requests": 20, "start_wait": 2, "mix": 0.5, "shared_keys": 4'
 AMNESIA = ("--virtual", "random-amnesia", "--seed", "1", "--repeat", "3")
-"""Runs with restarts that forget: at least one of them breaks a promise."""
+"""Runs with amnesiac restarts, of which at least one violates a rule."""
 
 
 @pytest.fixture(autouse=True)
 def temporary(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Where runs keep trails that nobody named a place for."""
+    """The directory for trails when none is given."""
     for name in [name for name in os.environ if name.startswith("RAFT_")]:
         monkeypatch.delenv(name)
     directory = tmp_path / "temporary"
@@ -101,23 +101,21 @@ def test_the_same_seed_writes_the_same_trail(tmp_path: Path) -> None:
 
 
 @pytest.mark.processes
-def test_runs_are_verified_from_their_trails_and_these_are_thrown_away(
-    temporary: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_verified_runs_delete_their_temporary_trails(temporary: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--virtual", "kill-leader", "--seed", "1", "--repeat", "2", "--verify"]) == 0
     assert capsys.readouterr().out.endswith("2 runs: all held.\n")
     assert list(temporary.iterdir()) == []
 
 
 @pytest.mark.processes
-def test_a_run_that_is_verified_says_so(tmp_path: Path) -> None:
+def test_verified_run_lists_the_trail_check_in_its_report(tmp_path: Path) -> None:
     (run,) = reports(tmp_path / "out.json", "--virtual", written(tmp_path), "--seed", "1", "--verify")
     assert run["checks"][-1]["name"] == "trails verify"
     assert "of 3 replicas replayed; all as recorded" in run["checks"][-1]["detail"]
 
 
 @pytest.mark.processes
-def test_a_page_shows_the_run(tmp_path: Path) -> None:
+def test_page_option_writes_a_page_of_the_virtual_run(tmp_path: Path) -> None:
     page = tmp_path / "run.html"
     assert main(["--virtual", written(tmp_path), "--seed", "1", "--page", str(page)]) == 0
     assert "<title>short, seed 1" in page.read_text(encoding="utf-8")
@@ -132,9 +130,7 @@ def test_a_run_that_fails_keeps_its_trail_and_names_it(tmp_path: Path, temporary
 
 
 @pytest.mark.processes
-def test_runs_side_by_side_of_which_one_fails_end_with_exit_code_1(
-    temporary: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_parallel_runs_exit_with_1_if_one_fails(temporary: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main([*AMNESIA, "--jobs", "2"]) == 1
     assert capsys.readouterr().out.count("FAILED") == len(list(temporary.iterdir())) > 0
 
@@ -147,20 +143,20 @@ def test_each_seed_of_random_is_a_scenario_of_its_own() -> None:
     assert again.config == second.config
 
 
-def test_all_in_virtual_time_is_every_built_in_scenario() -> None:
+def test_virtual_all_runs_every_built_in_scenario() -> None:
     jobs = parse_arguments(["--virtual", "all", "--seed", "1"]).jobs
     assert [job.scenario for job in jobs] == list(SCENARIOS)
     assert all(job.virtual for job in jobs)
 
 
 @pytest.mark.parametrize("kind", ["slow", "late_timers", "buffers", "hand_over"])
-def test_an_event_that_only_virtual_time_can_make_happen_is_run_there(tmp_path: Path, kind: str) -> None:
+def test_virtual_only_event_runs_with_the_virtual_option(tmp_path: Path, kind: str) -> None:
     file = written(tmp_path, f'{with_event(kind)[:-1]}, {{"type": "heal", "time": 2}}]')
     (run,) = reports(tmp_path / "out.json", "--virtual", file, "--seed", "1")
     assert run["passed"], run["checks"]
 
 
-def test_the_environment_of_the_file_counts_and_that_of_the_command_does_not_which_is_said(
+def test_virtual_run_uses_the_file_environment_and_warns_about_the_shells(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def total(fields: str) -> int:
@@ -200,7 +196,7 @@ def test_a_caption_and_a_file_name_may_hold_any_character(tmp_path: Path) -> Non
 
 
 def refused(capsys: pytest.CaptureFixture[str], *arguments: str) -> str:
-    """The one sentence with which a command line is refused."""
+    """Return the one-line error for a command line."""
     assert main(list(arguments)) == 2
     out, error = capsys.readouterr()
     assert out == ""
@@ -209,7 +205,7 @@ def refused(capsys: pytest.CaptureFixture[str], *arguments: str) -> str:
 
 
 @pytest.mark.parametrize("kind", ["slow", "late_timers", "buffers", "hand_over"])
-def test_such_an_event_is_refused_without_virtual_time(
+def test_virtual_only_event_is_refused_without_the_virtual_option(
     tmp_path: Path, kind: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = written(tmp_path, with_event(kind))
@@ -223,7 +219,7 @@ def test_a_random_scenario_is_refused_without_virtual_time(name: str, capsys: py
     assert refused(capsys, "steady-writes", name) == sentence
 
 
-def test_another_program_is_refused_in_virtual_time(capsys: pytest.CaptureFixture[str]) -> None:
+def test_replica_option_is_refused_in_virtual_time(capsys: pytest.CaptureFixture[str]) -> None:
     sentence = f"{FLOOR}: --replica cannot be combined with --virtual."
     assert refused(capsys, "--virtual", "kill-leader", "--replica", FLOOR) == sentence
 
@@ -233,11 +229,11 @@ def test_a_random_scenario_cannot_be_shown(capsys: pytest.CaptureFixture[str]) -
     assert refused(capsys, "--show", "random") == sentence
 
 
-def test_a_misspelt_random_scenario_is_guessed(capsys: pytest.CaptureFixture[str]) -> None:
+def test_misspelled_random_scenario_gets_a_suggestion(capsys: pytest.CaptureFixture[str]) -> None:
     assert refused(capsys, "--virtual", "random-amnesie").endswith("did you mean random-amnesia?")
 
 
-def test_settings_that_cannot_be_are_refused_and_no_trail_is_left(
+def test_invalid_settings_are_refused_and_leave_no_trail(
     tmp_path: Path, temporary: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = written(tmp_path, '"environment": {"RAFT_HEARTBEAT_MS": "soon"}')
@@ -246,7 +242,7 @@ def test_settings_that_cannot_be_are_refused_and_no_trail_is_left(
     assert list(temporary.iterdir()) == []
 
 
-def test_a_directory_stands_for_its_configurations(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_directory_argument_runs_all_its_configurations(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """As a course's grader has them: one table for all."""
     courses = tmp_path / "configs"
     courses.mkdir()

@@ -1,1 +1,1 @@
-"""Tests of what explains a run that did not hold."""
+"""Tests of the explanations of failed runs."""

@@ -1,4 +1,4 @@
-"""Each replica that is wrong in one way is explained: which one, by which message, and why."""
+"""Each replica with one bug gets an explanation that names the replica, the message and the cause."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ from simulator.scenarios.events import (
     PartLeader,
     PartStar,
 )
-from tests.simulator.explain.theatre import FEW_MESSAGES, play, short
+from tests.simulator.explain.virtual_run import FEW_MESSAGES, play, short
 from tests.simulator.replicas.beginners.answers_again import AnswersAgain
 from tests.simulator.replicas.beginners.answers_too_early import AnswersTooEarly
-from tests.simulator.replicas.beginners.believes_in_the_dead import BelievesInTheDead
+from tests.simulator.replicas.beginners.campaigns_at_once import CampaignsAtOnce
 from tests.simulator.replicas.beginners.compares_no_logs import ComparesNoLogs
 from tests.simulator.replicas.beginners.copies_the_request import CopiesTheRequest
 from tests.simulator.replicas.beginners.counts_old_votes import CountsOldVotes
@@ -33,18 +33,18 @@ from tests.simulator.replicas.beginners.dies_late import DiesLate
 from tests.simulator.replicas.beginners.drops_requests import DropsRequests
 from tests.simulator.replicas.beginners.floods import Floods
 from tests.simulator.replicas.beginners.forgets_to_return import ForgetsToReturn
-from tests.simulator.replicas.beginners.is_impatient import IsImpatient
 from tests.simulator.replicas.beginners.never_steps_down import NeverStepsDown
 from tests.simulator.replicas.beginners.primary import Primary
 from tests.simulator.replicas.beginners.raft import Raft
 from tests.simulator.replicas.beginners.reads_its_own_copy import ReadsItsOwnCopy
 from tests.simulator.replicas.beginners.replica import Replica
+from tests.simulator.replicas.beginners.trusts_dead_leader import TrustsDeadLeader
 from tests.simulator.replicas.beginners.votes_twice import VotesTwice
 from tests.simulator.replicas.beginners.writes_its_own_json import WritesItsOwnJson
 from tests.simulator.stage import broken
 
 SEEDS = 20
-"""An event may strike when it does no harm; then another run is played."""
+"""Number of runs to try, because a fault may come at a harmless moment."""
 ALL_ANSWERED = Tests(
     maximum_get_fail_fraction=0.0,
     maximum_put_fail_fraction=0.0,
@@ -55,7 +55,7 @@ ALL_ANSWERED = Tests(
 
 @dataclass(frozen=True, kw_only=True)
 class Mistake:
-    """What breaks, and what its explanation says: `{0}` stands for whoever leads first."""
+    """The check that fails and its expected explanation; `{0}` stands for the first leader."""
 
     kind: type[Replica]
     config: Config
@@ -114,7 +114,7 @@ MISTAKES = (
         guess=r"(\w{4}) was elected without '\w{{8}}…' in its log.* as up to date as its own",
     ),
     Mistake(
-        kind=BelievesInTheDead,
+        kind=TrustsDeadLeader,
         config=short(KillLeader(time=4), requests=20, tests=ALL_ANSWERED),
         check="puts answered",
         event=r"client \w{4} asks (?!{0})\w{4} to write '\w{{8}}…' \(MID .*\): redirect to {0}",
@@ -142,7 +142,7 @@ MISTAKES = (
         guess=r"after its redirect, 000[1-4] continues and replies again: perhaps a `return`",
     ),
     Mistake(
-        kind=IsImpatient,
+        kind=CampaignsAtOnce,
         config=short(),
         check="every replica said hello",
         event=r"(\w{4}) sends request_vote to \w{4}, which has not said hello",
@@ -187,7 +187,7 @@ MISTAKES = (
 
 
 def first_failure(mistake: Mistake, trails: Path) -> Report:
-    """The first run in which the mistake shows."""
+    """Return the first run that reveals the mistake."""
     for seed in range(SEEDS):
         (trails / str(seed)).mkdir()
         report = play(mistake.kind, trails / str(seed), mistake.config, seed)
@@ -216,7 +216,7 @@ def test_a_beginners_mistake_is_explained_by_replica_message_and_cause(mistake: 
 
 
 @pytest.mark.parametrize("kind", [Primary, Raft])
-def test_replicas_without_a_mistake_hold_and_need_no_explanation(kind: type[Replica], tmp_path: Path) -> None:
+def test_correct_replicas_pass_and_get_no_explanation(kind: type[Replica], tmp_path: Path) -> None:
     report = play(kind, tmp_path, short(KillNonLeader(time=2), requests=200))
     assert report.passed, broken(report)
     assert report.explanations == ()
@@ -231,8 +231,8 @@ def test_replicas_without_a_mistake_hold_and_need_no_explanation(kind: type[Repl
         short(PartHard(time=1), PartEnd(time=3), PartLeader(time=4), PartEnd(time=5), shared_keys=4, requests=200),
     ],
 )
-def test_what_breaks_the_wrong_ones_does_not_break_the_right_one(config: Config, tmp_path: Path) -> None:
-    """Otherwise it is not their mistake that is explained."""
+def test_correct_raft_passes_the_scenarios_that_expose_the_buggy_ones(config: Config, tmp_path: Path) -> None:
+    """Otherwise the explanation would not be about their mistake."""
     for seed in range(3):
         (tmp_path / str(seed)).mkdir()
         report = play(Raft, tmp_path / str(seed), config, seed)

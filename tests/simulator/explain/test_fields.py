@@ -1,4 +1,4 @@
-"""Strangers call terms and votes what they like, and send what they like."""
+"""Terms and votes are recognized in third-party messages with arbitrary field names and content."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ def fields(**message):
         {"term": None, "epoch": 3},
     ],
 )
-def test_a_term_is_found_whatever_it_is_called(message) -> None:
+def test_term_is_found_under_various_field_names(message) -> None:
     assert term_in(fields(**message)) == 3
 
 
 @pytest.mark.parametrize("message", [{}, {"term": True}, {"term": [3]}, {"term": "three"}, {"log": [{"term": 3}]}])
-def test_what_is_no_term_is_none(message) -> None:
+def test_message_without_a_valid_term_has_none(message) -> None:
     assert term_in(fields(**message)) is None
 
 
@@ -50,10 +50,10 @@ def test_what_is_no_term_is_none(message) -> None:
         ("pre_vote", {}, ""),
     ],
 )
-def test_votes_are_told_from_requests_and_refusals(kind, message, says) -> None:
+def test_votes_are_distinguished_from_vote_requests_and_refusals(kind, message, says) -> None:
     assert ballot_in(kind, fields(**message)) == says
 
 
 @pytest.mark.parametrize("message", [b"3", b'"text"', b"[]", b'{"a": 1e999}', b'{"term": ' + b"9" * 5000 + b"}"])
-def test_what_has_no_fields_that_can_be_read_has_none(message) -> None:
+def test_unreadable_message_has_no_term(message) -> None:
     assert term_in(fields_of(msgspec.Raw(message))) is None

@@ -1,4 +1,4 @@
-"""Probes for shrinking: a play that fails for reasons that a test knows, and a scenario with much that is needless."""
+"""Helpers for shrinking: a fake run that fails for known reasons, and a needlessly large scenario."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ SAFE = "at most one leader in a term"
 LIVE = "once nothing is wrong, all is answered"
 
 Why: TypeAlias = Callable[[Config, int], float | None]
-"""When a run fails, in seconds from the first request; None when it holds."""
+"""The time of a run's failure, in seconds from the first request; None if it passes."""
 
 
-def lavish(*more: AnyEvent) -> Config:
-    """Seven replicas, many requests, settings, and all kinds of trouble, which ends with the lifetime."""
+def large_config(*more: AnyEvent) -> Config:
+    """Seven replicas, many requests, settings, and every kind of fault, healed at the end of the lifetime."""
     body = (
         Drops(time=0.5, rate=0.17),
         Pause(time=1.234, replica="0005"),
@@ -73,8 +73,8 @@ def has(config: Config, *kinds: type[AnyEvent]) -> bool:
     return all(any(isinstance(event, kind) for event in events) for kind in kinds)
 
 
-class Replayed:
-    """A play that fails as `why` says; it takes longer with more replicas, and the later it fails."""
+class FakeRun:
+    """A fake run that fails as `why` says; it takes more steps with more replicas and a later failure."""
 
     def __init__(self, why: Why, rule: str = SAFE, checker: Checker = "Raft's rules") -> None:
         self._why = why
@@ -110,11 +110,11 @@ class Replayed:
         return Finding(rule=self.rule_of(config), sentence="0001 and 0002", at=at, step=steps, checker=self._checker)
 
     def rule_of(self, config: Config) -> str:
-        """The rule that is broken: always the same, here."""
+        """Return the violated rule, which is always the same here."""
         return self._rule
 
 
 @cache
 def report() -> Report:
-    """Any."""
+    """Return an arbitrary report."""
     return stage.play(stage.config(requests=1))

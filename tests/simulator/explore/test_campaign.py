@@ -1,4 +1,4 @@
-"""A campaign plays each of its seeds once, and what it finds does not depend on who is quick."""
+"""A campaign runs each seed once, and its findings do not depend on which worker finishes first."""
 
 from __future__ import annotations
 
@@ -8,52 +8,52 @@ from simulator.explore.campaign.batches import Result, code_digest
 from simulator.explore.campaign.campaign import Campaign, Plan
 from simulator.explore.campaign.summary import CampaignReport, Summary
 from simulator.explore.campaign.workers import WorkersError
-from tests.simulator.explore.players import Handmade, fail, play_other_code, pretend, result
+from tests.simulator.explore.fake_workers import ManualWorkers, fail, fake_batch, play_other_code, result
 
 WHOLE = Plan(first=100, count=50)
 
 
-def campaign(plan: Plan, workers: Handmade) -> Campaign:
+def campaign(plan: Plan, workers: ManualWorkers) -> Campaign:
     return Campaign(plan, workers, code=code_digest(), poll=workers.finish_one, has_time=lambda: True)
 
 
-def results_of(plan: Plan, workers: Handmade) -> list[Result]:
+def results_of(plan: Plan, workers: ManualWorkers) -> list[Result]:
     return list(campaign(plan, workers).results())
 
 
-def summed_up(plan: Plan, workers: Handmade) -> CampaignReport:
+def summarized(plan: Plan, workers: ManualWorkers) -> CampaignReport:
     summary = Summary(plan)
     for each in campaign(plan, workers).results():
         summary.add(each)
     return summary.conclude("all seeds played", code="", wall_s=1.0, branches=())
 
 
-def test_lots_divide_the_seeds() -> None:
+def test_plan_divides_the_seeds_into_batches() -> None:
     assert [batch.seeds for batch in Plan(first=3, count=20).batches()] == [range(3, 11), range(11, 19), range(19, 23)]
 
 
-def test_lots_are_of_the_scenarios_that_were_asked_for() -> None:
+def test_batches_inherit_the_amnesia_option_of_the_plan() -> None:
     assert [batch.amnesia for batch in Plan(first=0, count=9, amnesia=True).batches()] == [True, True]
 
 
-def test_without_a_count_there_is_always_another_lot() -> None:
+def test_plan_without_a_count_yields_batches_forever() -> None:
     batches = Plan(first=0, count=None).batches()
     assert [next(batches).seeds for _ in range(100)][-1] == range(792, 800)
 
 
 @pytest.mark.parametrize("order", range(10))
-def test_results_come_in_the_order_of_the_seeds_whoever_finishes_first(order: int) -> None:
-    found = results_of(WHOLE, Handmade(order=order))
+def test_campaign_yields_results_in_seed_order(order: int) -> None:
+    found = results_of(WHOLE, ManualWorkers(order=order))
     assert found == [result(seed, broken=seed % 10 == 7) for seed in range(100, 150)]
 
 
 def test_the_summary_is_the_same_for_any_order_and_number_of_workers() -> None:
-    alone = summed_up(WHOLE, Handmade(capacity=1))
-    assert all(summed_up(WHOLE, Handmade(capacity=7, order=order)) == alone for order in range(10))
+    alone = summarized(WHOLE, ManualWorkers(capacity=1))
+    assert all(summarized(WHOLE, ManualWorkers(capacity=7, order=order)) == alone for order in range(10))
 
 
-def test_workers_are_kept_busy_and_not_swamped() -> None:
-    workers = Handmade(capacity=3)
+def test_campaign_keeps_workers_busy_within_their_capacity() -> None:
+    workers = ManualWorkers(capacity=3)
     results = campaign(Plan(first=0, count=80), workers).results()
     next(results)
     assert 1 <= len(workers.under_way) <= 3
@@ -61,16 +61,16 @@ def test_workers_are_kept_busy_and_not_swamped() -> None:
 
 
 @pytest.mark.parametrize("order", range(10))
-def test_a_campaign_that_stops_at_the_first_failure_gives_no_seed_beyond_it(order: int) -> None:
-    """The seed 117 may well be over before 107 is."""
+def test_campaign_stopping_at_the_first_failure_yields_no_later_seed(order: int) -> None:
+    """Seed 117 may finish before seed 107."""
     plan = Plan(first=100, count=50, stop_at_failure=True, batch_seeds=2)
-    workers = Handmade(order=order)
+    workers = ManualWorkers(order=order)
     assert [each.seed for each in results_of(plan, workers)] == list(range(100, 108))
     assert workers.closed == [True]
 
 
-def test_no_lot_is_begun_when_the_time_is_over_and_those_begun_are_waited_for() -> None:
-    workers = Handmade(capacity=2)
+def test_campaign_out_of_time_finishes_started_batches_and_starts_no_more() -> None:
+    workers = ManualWorkers(capacity=2)
     plan = Plan(first=0, count=None)
     whole = Campaign(
         plan, workers, code=code_digest(), poll=workers.finish_one, has_time=lambda: len(workers.given) < 5
@@ -79,14 +79,14 @@ def test_no_lot_is_begun_when_the_time_is_over_and_those_begun_are_waited_for() 
     assert workers.closed == [False]
 
 
-def test_workers_are_let_go_in_peace_when_all_is_played() -> None:
-    workers = Handmade()
+def test_finished_campaign_closes_its_workers_gracefully() -> None:
+    workers = ManualWorkers()
     results_of(WHOLE, workers)
     assert workers.closed == [False]
 
 
-def test_workers_are_ended_at_once_when_the_campaign_is_broken_off() -> None:
-    workers = Handmade()
+def test_interrupted_campaign_kills_its_workers() -> None:
+    workers = ManualWorkers()
 
     def poll() -> None:
         raise KeyboardInterrupt
@@ -97,8 +97,8 @@ def test_workers_are_ended_at_once_when_the_campaign_is_broken_off() -> None:
     assert workers.closed == [True]
 
 
-def test_results_of_other_code_are_refused() -> None:
-    workers = Handmade(play_other_code)
+def test_campaign_refuses_results_from_different_code() -> None:
+    workers = ManualWorkers(play_other_code)
     with pytest.raises(
         WorkersError, match=r"^A worker runs different code \(other\) than this command \(.*\): start .*\.$"
     ):
@@ -106,11 +106,11 @@ def test_results_of_other_code_are_refused() -> None:
     assert workers.closed == [True]
 
 
-def test_a_lot_that_fails_is_explained_by_the_workers() -> None:
+def test_failed_batch_raises_the_workers_explanation() -> None:
     with pytest.raises(WorkersError, match="explained: seven is not lucky"):
-        results_of(WHOLE, Handmade(fail))
+        results_of(WHOLE, ManualWorkers(fail))
 
 
-def test_pretended_seeds_break_where_the_tests_believe() -> None:
+def test_fake_batch_fails_exactly_the_seeds_ending_in_7() -> None:
     batch = next(Plan(first=0, count=20, batch_seeds=20).batches())
-    assert [each.seed for each in pretend(batch).results if each.findings] == [7, 17]
+    assert [each.seed for each in fake_batch(batch).results if each.findings] == [7, 17]

@@ -23,19 +23,19 @@ from simulator.explore.generation.generator import generate_scenario
 from simulator.scenarios.config import Config
 from simulator.virtual import Finding, RunResult, simulate
 from tests.layout import ROOT
-from tests.simulator.explore.players import BROKEN, Handmade, pretend
+from tests.simulator.explore.fake_workers import BROKEN, ManualWorkers, fake_batch
 
 EASY = ("explore", "--plain", "--seed", "1", "--seeds", "2", "--jobs", "1")
 
 
-class OneByOne(Handmade):
-    """Workers that are given a lot only when the one before is over."""
+class OneByOne(ManualWorkers):
+    """Workers that take one batch at a time."""
 
     def __init__(self, work: Work) -> None:
         super().__init__(work, capacity=1)
 
 
-def run(options: Options, workers: Handmade) -> command.Outcome:
+def run(options: Options, workers: ManualWorkers) -> command.Outcome:
     ticks = iter(range(10**6))
 
     def clock() -> float:
@@ -49,7 +49,7 @@ def run(options: Options, workers: Handmade) -> command.Outcome:
 @pytest.mark.parametrize(
     ("text", "seconds"), [("90", 90), ("90s", 90), ("10m", 600), ("2h", 7200), ("1", 1), ("168h", 604_800)]
 )
-def test_durations_are_seconds_minutes_or_hours(text: str, seconds: int) -> None:
+def test_durations_parse_as_seconds_minutes_or_hours(text: str, seconds: int) -> None:
     assert duration_s(text) == seconds
 
 
@@ -68,7 +68,7 @@ def test_durations_are_seconds_minutes_or_hours(text: str, seconds: int) -> None
         (["more"], r"unrecognized arguments: more"),
     ],
 )
-def test_bad_arguments_are_refused_in_one_sentence(
+def test_explore_rejects_bad_arguments_with_one_line(
     arguments: list[str], said: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as ended:
@@ -78,27 +78,27 @@ def test_bad_arguments_are_refused_in_one_sentence(
 
 
 @pytest.mark.parametrize("option", ["--json", "--trails"])
-def test_what_cannot_be_written_is_found_out_before_the_campaign(
+def test_explore_rejects_an_unwritable_output_before_the_campaign(
     option: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(["explore", option, str(tmp_path / "none" / "there")]) == 2
     assert str(tmp_path) in capsys.readouterr().err
 
 
-def test_without_options_a_thousand_seeds_are_played_from_a_random_one_on() -> None:
+def test_explore_defaults_to_a_thousand_seeds_from_a_random_start() -> None:
     options = [parse_arguments([]) for _ in range(2)]
     assert {each.plan.count for each in options} == {1000}
     assert options[0].plan.first != options[1].plan.first
     assert options[0].jobs == (os.cpu_count() or 1)
 
 
-def test_few_seeds_are_divided_so_that_every_process_has_some() -> None:
+def test_few_seeds_are_divided_among_all_processes() -> None:
     assert parse_arguments(["--seeds", "16", "--jobs", "2"]).plan.batch_seeds == 4
     assert parse_arguments(["--seeds", "1", "--jobs", "2"]).plan.batch_seeds == 1
     assert parse_arguments(["--for", "1m", "--jobs", "2"]).plan.batch_seeds == 8
 
 
-def test_help_names_every_option_that_is_documented(capsys: pytest.CaptureFixture[str]) -> None:
+def test_explore_help_matches_the_documented_options(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["explore", "--help"])
     options = set(re.findall(r"--[a-z]+", capsys.readouterr().out)) - {"--help"}
@@ -107,7 +107,7 @@ def test_help_names_every_option_that_is_documented(capsys: pytest.CaptureFixtur
     assert rows == options
 
 
-def test_the_simulator_names_its_commands_in_its_help(capsys: pytest.CaptureFixture[str]) -> None:
+def test_simulator_help_names_its_subcommands(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["--help"])
     shown = capsys.readouterr().out
@@ -115,7 +115,7 @@ def test_the_simulator_names_its_commands_in_its_help(capsys: pytest.CaptureFixt
     assert "typed-raft shrink" in shown
 
 
-def test_a_file_of_the_commands_name_can_still_be_run(
+def test_scenario_file_named_like_a_subcommand_can_be_run_by_path(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "explore").write_text("{}")
@@ -124,17 +124,17 @@ def test_a_file_of_the_commands_name_can_still_be_run(
     assert "explore: `lifetime` is missing." in capsys.readouterr().err
 
 
-def test_a_campaign_says_how_it_ended() -> None:
+def test_campaign_reports_why_it_ended() -> None:
     options = parse_arguments(["--seeds", "20", "--seed", "0", "--plain"])
-    assert run(options, OneByOne(pretend)).explored.end == "all seeds played"
-    assert run(parse_arguments(["--seed", "0", "--stop", "--plain"]), OneByOne(pretend)).explored.seeds == 8
-    timed = run(parse_arguments(["--for", "3", "--seed", "0", "--plain"]), OneByOne(pretend))
+    assert run(options, OneByOne(fake_batch)).explored.end == "all seeds played"
+    assert run(parse_arguments(["--seed", "0", "--stop", "--plain"]), OneByOne(fake_batch)).explored.seeds == 8
+    timed = run(parse_arguments(["--for", "3", "--seed", "0", "--plain"]), OneByOne(fake_batch))
     assert timed.explored.end == "time over"
     assert timed.explored.seeds > 0
 
 
-def test_a_campaign_that_is_interrupted_is_summed_up_as_far_as_it_came() -> None:
-    workers = OneByOne(_interrupt_at_the_third_lot)
+def test_interrupted_campaign_summarizes_the_seeds_run_so_far() -> None:
+    workers = OneByOne(_interrupt_at_the_third_batch)
     ended = run(parse_arguments(["--seeds", "800", "--seed", "0", "--plain"]), workers)
     assert ended.interrupted is not None
     assert ended.interrupted.exit_code == 130
@@ -143,14 +143,14 @@ def test_a_campaign_that_is_interrupted_is_summed_up_as_far_as_it_came() -> None
     assert workers.closed == [True]
 
 
-def _interrupt_at_the_third_lot(batch: SeedBatch) -> batches.BatchResult:
+def _interrupt_at_the_third_batch(batch: SeedBatch) -> batches.BatchResult:
     if batch.seeds.start == 16:
         signal.raise_signal(signal.SIGINT)
-    return pretend(batch)
+    return fake_batch(batch)
 
 
 def playing(findings: tuple[Finding, ...]) -> Callable[..., RunResult]:
-    """Playing as it is, but for what is found."""
+    """Return a `simulate` that runs normally but reports these findings."""
 
     def play_so(config: Config, seed: int, *, scenario: str = "", trails: Path | None = None) -> RunResult:
         if trails is not None:
@@ -161,7 +161,7 @@ def playing(findings: tuple[Finding, ...]) -> Callable[..., RunResult]:
     return play_so
 
 
-def test_a_seed_for_which_the_simulator_itself_raises_is_a_failure(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_exception_counts_as_a_failure_of_its_seed(monkeypatch: pytest.MonkeyPatch) -> None:
     def raises(config: Config, seed: int, *, scenario: str = "", trails: Path | None = None) -> RunResult:
         raise ArithmeticError(f"{seed} is not lucky")
 
@@ -171,11 +171,11 @@ def test_a_seed_for_which_the_simulator_itself_raises_is_a_failure(monkeypatch: 
     assert played.results[0].findings[0].sentence.startswith("ArithmeticError: 3 is not lucky (test_command.py, line ")
 
 
-def test_the_first_failure_is_played_again_for_its_trails(
+def test_first_failing_seed_is_rerun_to_record_its_trails(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(batches, "simulate", playing((BROKEN,)))
-    monkeypatch.setattr(command, "Processes", lambda jobs: Quick(run_batch))
+    monkeypatch.setattr(command, "Processes", lambda jobs: InstantWorkers(run_batch))
     trails = tmp_path / "runs"
     assert main([*EASY, "--trails", str(trails)]) == 1
     assert [path.name for path in trails.iterdir()] == ["random-1"]
@@ -185,15 +185,15 @@ def test_the_first_failure_is_played_again_for_its_trails(
     assert sorted(path.name for path in trails.iterdir()) == ["random-1", "random-1-2"]
 
 
-class Quick(Handmade):
-    """Workers that play a lot the moment it is asked for."""
+class InstantWorkers(ManualWorkers):
+    """Workers that run a batch as soon as it is submitted."""
 
     def submit(self, batch: SeedBatch) -> Done:
         return Done(self._work(batch))
 
 
 class Done:
-    """A lot that is over."""
+    """A finished batch."""
 
     def __init__(self, played: batches.BatchResult) -> None:
         self._played = played
@@ -206,7 +206,7 @@ class Done:
 
 
 @pytest.mark.processes
-def test_seeds_are_really_played_and_the_report_is_written(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_explore_runs_real_seeds_and_writes_the_json_report(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     out = tmp_path / "report.json"
     code = main([*EASY, "--json", str(out)])
     report = json.loads(out.read_bytes())
@@ -218,7 +218,7 @@ def test_seeds_are_really_played_and_the_report_is_written(tmp_path: Path, capsy
 
 
 @pytest.mark.sweep
-def test_a_seed_comes_to_the_same_wherever_it_is_played() -> None:
+def test_seed_gives_the_same_result_in_a_batch_and_alone() -> None:
     (here,) = run_batch(SeedBatch(seeds=range(3, 4))).results
     again = simulate(generate_scenario(3), 3, scenario="random")
     assert (here.steps, here.virtual_s, here.events, here.faults, here.findings) == (

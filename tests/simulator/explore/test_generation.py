@@ -1,4 +1,4 @@
-"""Random scenarios are within all bounds, have every kind of trouble among them, and leave nothing wrong behind."""
+"""Random scenarios stay within all limits, include every kind of fault, and heal at the end."""
 
 from __future__ import annotations
 
@@ -82,17 +82,17 @@ def scenarios(*, amnesia: bool = False) -> tuple[Config, ...]:
 
 
 def of(rare: str | None, *, amnesia: bool = False) -> tuple[Config, ...]:
-    """Those that are made of one rare situation, or of none."""
+    """Return the scenarios of one rare situation, or of none."""
     return tuple(config for seed, config in enumerate(scenarios(amnesia=amnesia)) if situation(seed) == rare)
 
 
-def test_the_replicas_accept_the_settings_of_every_scenario() -> None:
+def test_replicas_accept_the_settings_of_every_random_scenario() -> None:
     for config in scenarios():
         settings_from(config.environment)
 
 
 @pytest.mark.parametrize("amnesia", [False, True])
-def test_every_scenario_can_be_written_as_a_file_and_is_read_as_the_same_one(amnesia: bool) -> None:
+def test_every_random_scenario_round_trips_through_json(amnesia: bool) -> None:
     """So it is within the limits of a configuration, too: `parse` raises an error for one that is not."""
     for config in sampled(scenarios(amnesia=amnesia), every=11):
         loaded = parse(msgspec.json.encode(config), "scenario")
@@ -100,20 +100,20 @@ def test_every_scenario_can_be_written_as_a_file_and_is_read_as_the_same_one(amn
         assert loaded.ignored == ()
 
 
-def test_every_kind_of_event_occurs() -> None:
+def test_random_scenarios_include_every_event_type() -> None:
     drawn_kinds = {type(event) for config in scenarios() for event in config.all_events}
     assert drawn_kinds == set(get_args(AnyEvent)) - {Caption}
     assert any(isinstance(event, Restart) for config in scenarios(amnesia=True) for event in config.all_events)
 
 
-def test_every_setting_is_drawn_in_some_scenarios_and_left_to_its_default_in_others() -> None:
+def test_every_setting_is_randomized_in_some_scenarios_and_default_in_others() -> None:
     drawn_settings = Counter(name for config in scenarios() for name in config.environment)
     settings = {name for name in known_variables() if not name.startswith(("RAFT_DATA", "RAFT_TRAIL"))}
     assert set(drawn_settings) == settings - _LEFT_TO_DEFAULTS
     assert all(SEEDS / 50 < count < SEEDS * 0.95 for count in drawn_settings.values())
 
 
-def test_every_size_of_cluster_and_every_kind_of_machine_occurs() -> None:
+def test_random_scenarios_include_every_cluster_size_and_machine_type() -> None:
     assert {config.replicas for config in scenarios()} == {*range(3, 11)}
     assert {config.virtual.haste for config in scenarios()} == {0.0, 0.001, 0.01, 0.1}
     assert {config.virtual.clocks for config in scenarios()} == {"exact", "random", "extreme", "drifting"}
@@ -128,27 +128,27 @@ def test_every_size_of_cluster_and_every_kind_of_machine_occurs() -> None:
     assert max(config.virtual.latency_ms[1] for config in scenarios()) == 40.0
 
 
-def test_a_majority_of_all_replicas_survives() -> None:
+def test_random_scenarios_never_kill_a_majority() -> None:
     for config in scenarios():
         kills = sum(isinstance(event, KillLeader | KillNonLeader) for event in config.all_events)
         assert config.replicas - kills > config.replicas / 2
 
 
-def test_a_majority_keeps_its_disks_and_its_votes() -> None:
-    """Whatever dies, loses its disk or has it damaged counts together."""
+def test_random_scenarios_never_destroy_the_disks_of_a_majority() -> None:
+    """Kills, wiped disks and damaged disks count together."""
     for config in scenarios():
         lost = sum(isinstance(event, FOR_GOOD) for event in config.all_events)
         assert config.replicas - lost > config.replicas / 2
 
 
-def test_disks_are_damaged_in_either_way_and_in_every_kind_of_row() -> None:
+def test_random_scenarios_include_both_kinds_of_disk_damage_on_every_row_type() -> None:
     damage = [event for config in scenarios() for event in config.all_events if isinstance(event, DAMAGE)]
     assert {type(event) for event in damage} == set(DAMAGE)
     assert {event.row for event in damage} == set(get_args(DiskRow))
     assert len(damage) > SEEDS / 50
 
 
-def test_some_scenarios_are_made_of_one_rare_situation() -> None:
+def test_random_scenarios_include_every_rare_situation() -> None:
     found = Counter(situation(seed) for seed in range(SEEDS))
     assert found.pop("unheard") > SEEDS / 100
     assert found.pop("latecomers") > 0
@@ -161,14 +161,14 @@ def test_some_scenarios_are_made_of_one_rare_situation() -> None:
     assert all(count > SEEDS / 35 for count in found.values())
 
 
-def test_some_clusters_of_one_and_of_two_nodes_take_load_without_a_fault() -> None:
+def test_random_scenarios_include_fault_free_one_and_two_node_clusters() -> None:
     found = of("small_clusters")
     assert {config.founders for config in found} == {1, 2}
     assert all(event.time == config.lifetime for config in found for event in config.all_events)
     assert not any(config.drops or config.virtual.haste for config in found)
 
 
-def test_some_leaders_are_heard_by_nobody_and_take_a_few_writes() -> None:
+def test_random_scenarios_include_writes_to_a_leader_whose_appends_are_lost() -> None:
     for config in of("unheard"):
         (lost,) = (event for event in config.all_events if isinstance(event, Drops))
         (asked,) = (event for event in config.all_events if isinstance(event, Flood))
@@ -176,8 +176,8 @@ def test_some_leaders_are_heard_by_nobody_and_take_a_few_writes() -> None:
         assert lost.time < asked.time < config.lifetime
 
 
-def test_some_clusters_serve_redis_clients_and_mostly_have_disks() -> None:
-    """All that can go wrong goes wrong there, too, but for datagrams of strangers."""
+def test_random_redis_scenarios_are_mostly_durable_and_include_all_faults() -> None:
+    """Every fault occurs there too, except hostile datagrams."""
     found = [config for name in ("redis", "wrong_clocks", "streams", *FOCUSED, *WORK) for config in of(name)]
     assert SEEDS / 8 < len(found) < SEEDS / 5
     assert all(config.redis is not None for config in found)
@@ -186,7 +186,7 @@ def test_some_clusters_serve_redis_clients_and_mostly_have_disks() -> None:
     assert set(get_args(AnyEvent)) - {Caption, Hostile, ChangeMembers} == kinds
 
 
-def test_redis_clients_do_some_of_what_they_can_in_each_scenario() -> None:
+def test_each_redis_client_feature_is_used_in_only_some_scenarios() -> None:
     wishes = [config.redis for config in scenarios() if config.redis is not None]
     for field in (
         "transactions",
@@ -205,15 +205,15 @@ def test_redis_clients_do_some_of_what_they_can_in_each_scenario() -> None:
         assert len(wishes) / 5 < some < len(wishes) * 0.8
 
 
-def test_some_leaders_are_cut_off_while_somebody_has_lost_patience() -> None:
-    """Just behind a restart, or with clocks that are as wrong as may be."""
+def test_random_scenarios_partition_the_leader_while_a_follower_times_out() -> None:
+    """This happens just after a restart, or with the maximum clock error."""
     found = of("usurpers")
     assert {config.durable for config in found} == {True, False}
     assert {config.virtual.clocks for config in found} == {"random", "extreme", "drifting"}
     assert all({CutLink, PartLeader} <= {type(event) for event in config.all_events} for config in found)
 
 
-def test_some_leaders_are_cut_off_that_have_seen_their_cluster_grow() -> None:
+def test_random_scenarios_partition_a_leader_after_its_cluster_grew() -> None:
     found = [config for config in of("members") if any(isinstance(event, Unseat) for event in config.all_events)]
     grown = [config for config in found if config.founders == 3 and not config.drops]
     assert any([event.change for event in changes(config)] == ["join", "join"] for config in grown)
@@ -223,13 +223,13 @@ def changes(config: Config) -> list[ChangeMembers]:
     return [event for event in config.all_events if isinstance(event, ChangeMembers)]
 
 
-def test_some_replicas_lose_their_disks_before_they_have_met_all_others() -> None:
+def test_random_scenarios_wipe_disks_before_all_replicas_have_met() -> None:
     found = of("strangers")
     assert {config.replicas for config in found} == {3, 5}
     assert all(Wipe in {type(event) for event in config.all_events} for config in found)
 
 
-def test_some_scenarios_are_of_followers_that_lag_too_far_behind() -> None:
+def test_random_scenarios_include_followers_that_lag_far_behind() -> None:
     found = of("laggards")
     assert SEEDS / 13 < len(found) < SEEDS / 8
     assert {config.durable for config in found} == {True, False}
@@ -237,7 +237,7 @@ def test_some_scenarios_are_of_followers_that_lag_too_far_behind() -> None:
     assert kinds >= {PartLeader, PartOneway, Pause, KillLeader, Restart, Wipe, Flood, Drops, Delay, Duplicate}
 
 
-def test_some_clients_send_what_they_want_twice() -> None:
+def test_some_random_scenarios_repeat_client_requests() -> None:
     of_replicas = [config for config in scenarios() if config.redis is None]
     assert len(of_replicas) / 5 < sum(config.repeats > 0 for config in of_replicas) < len(of_replicas) / 3
 
@@ -258,14 +258,14 @@ def test_only_durable_replicas_are_restarted_unless_amnesia_is_asked_for() -> No
         assert any(isinstance(event, Restart) for event in config.all_events)
 
 
-def test_everything_is_healed_at_the_end_of_the_lifetime() -> None:
+def test_random_scenarios_heal_all_faults_at_the_end_of_the_lifetime() -> None:
     for config in (*scenarios(), *scenarios(amnesia=True)):
         heal, resume, *_ = [event for event in config.all_events if event.time == config.lifetime]
         assert heal == Heal(time=config.lifetime)
         assert resume == Resume(time=config.lifetime, replica="all")
 
 
-def test_some_scenarios_leave_a_minority_cut_off_or_standing_still_behind_that() -> None:
+def test_some_random_scenarios_leave_a_minority_partitioned_or_paused() -> None:
     lasting = Counter(
         type(event) for config in scenarios() for event in config.all_events[-2:] if is_lasting(config, event)
     )
@@ -277,7 +277,7 @@ def is_lasting(config: Config, event: AnyEvent) -> bool:
     return event.time == config.lifetime and not isinstance(event, Heal | Resume)
 
 
-def test_the_fewest_scenarios_have_most_kinds_of_trouble_and_some_have_a_single_one() -> None:
+def test_few_scenarios_have_most_fault_types_and_many_have_only_one() -> None:
     """Swarm testing: a scenario with everything in it hides as much as it shows."""
     kinds = [
         len({type(event) for event in config.all_events if not is_lasting(config, event)} - {Heal, Resume, PartEnd})
@@ -289,13 +289,13 @@ def test_the_fewest_scenarios_have_most_kinds_of_trouble_and_some_have_a_single_
     assert 0 < sum(count > 12 for count in kinds) < SEEDS / 5
 
 
-def test_events_follow_one_another_closely_in_many_scenarios() -> None:
+def test_many_random_scenarios_have_events_in_quick_succession() -> None:
     gaps = [later.time - earlier.time for config in scenarios() for earlier, later in pairwise(config.all_events)]
     close = sum(0 < gap <= 0.1 for gap in gaps)
     assert close > len(gaps) / 5
 
 
-def test_leaders_are_paused_for_longer_than_a_lease_and_for_less() -> None:
+def test_random_leader_pauses_are_both_longer_and_shorter_than_a_lease() -> None:
     longer, less = 0, 0
     for config in scenarios():
         lease_s = settings_from(config.environment).lease_ms / 1000
@@ -310,7 +310,7 @@ def test_leaders_are_paused_for_longer_than_a_lease_and_for_less() -> None:
     assert less > SEEDS / 50
 
 
-def test_who_starts_late_says_hello_before_anybody_may_talk_to_it() -> None:
+def test_late_starter_sends_hello_before_any_peer_may_contact_it() -> None:
     """By the fastest clock that the settings allow for, and however long its process takes to start."""
     for config in scenarios():
         if config.late_start is not None:
@@ -320,8 +320,8 @@ def test_who_starts_late_says_hello_before_anybody_may_talk_to_it() -> None:
             assert config.late_start.delay + 0.4 <= first_ms / 1000 + 0.001
 
 
-def test_a_campaign_has_time_to_be_answered() -> None:
-    """Two round trips of the slowest datagrams, well within the least timeout, or nobody would ever lead."""
+def test_random_election_timeouts_leave_time_for_a_round_trip() -> None:
+    """Two of the slowest round trips must fit well within the shortest timeout, or no leader is ever elected."""
     for config in scenarios():
         settings = settings_from(config.environment)
         latency_ms = config.virtual.latency_ms[1]
@@ -329,13 +329,13 @@ def test_a_campaign_has_time_to_be_answered() -> None:
         assert settings.campaign_retry_ms >= 4 * latency_ms
 
 
-def test_a_burst_is_all_that_is_asked() -> None:
-    """What waits for answers to the first requests might not be through by the end of the lifetime."""
+def test_random_burst_is_either_off_or_covers_all_requests() -> None:
+    """Requests that wait for earlier replies might not finish within the lifetime."""
     assert all(config.burst in {0, config.requests} for config in scenarios())
 
 
-def test_floods_and_refusals_do_not_meet() -> None:
-    """Hundreds of clients that are refused, and ask again at once, for as long as nobody leads."""
+def test_random_scenarios_never_combine_floods_with_a_request_limit() -> None:
+    """Hundreds of refused clients would retry at once for as long as there is no leader."""
     for config in scenarios():
         if "RAFT_REQUESTS_OPEN_MAX" in config.environment and config.redis is None:
             assert not config.burst
@@ -355,7 +355,7 @@ def test_a_typical_scenario_is_small() -> None:
 
 
 @pytest.mark.processes
-def test_a_seed_is_the_same_scenario_in_a_process_that_hashes_otherwise() -> None:
+def test_seed_generates_the_same_scenario_under_any_hash_seed() -> None:
     script = (
         "import hashlib, msgspec; from simulator.explore.generation.generator import generate_scenario; "
         "texts = [msgspec.json.encode(generate_scenario(n, amnesia=n % 2 == 1)) for n in range(200)]; "
@@ -376,8 +376,8 @@ def test_different_seeds_are_different_scenarios() -> None:
     assert len({msgspec.json.encode(config) for config in scenarios()}) == SEEDS
 
 
-def test_amnesia_adds_restarts_to_the_same_cluster() -> None:
-    """But to those that are drawn for what is rarest: there, everybody had better remember."""
+def test_amnesia_option_adds_restarts_to_the_same_scenario() -> None:
+    """Scenarios of a rare situation are excluded, because they need replicas that keep their state."""
     same = tuple(zip(of(None), of(None, amnesia=True), strict=True))
     assert SEEDS * 0.42 < len(same) < SEEDS * 0.53
     for plain, forgetful in same:
@@ -387,7 +387,7 @@ def test_amnesia_adds_restarts_to_the_same_cluster() -> None:
 
 
 @pytest.mark.parametrize("kind", sorted(EPISODES.keys() - {"heal"}))
-def test_every_kind_of_trouble_is_drawn_alone_in_some_scenario(kind: str) -> None:
+def test_every_fault_type_occurs_alone_in_some_scenario(kind: str) -> None:
     assert any(_signature(config) == kind for config in scenarios())
 
 
@@ -421,7 +421,7 @@ def test_log_uniform_gives_each_order_of_magnitude_its_share() -> None:
         assert 900 < sum(low <= number < 10 * low for number in numbers) < 1100
 
 
-def test_times_are_whole_milliseconds() -> None:
+def test_event_times_are_rounded_to_milliseconds() -> None:
     assert milliseconds(1.23456) == 1.235
 
 

@@ -1,4 +1,4 @@
-"""A campaign small enough for every run of the tests: random scenarios break no rule."""
+"""A campaign small enough for every test run: random scenarios violate no rule."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ pytestmark = pytest.mark.sweep
 
 SEEDS: Final = range(int(os.environ.get("EXPLORE_SEEDS", sized(200, sample=20))))
 EVENTS: Final[dict[int, Mapping[str, int]]] = {}
-"""What happened in each scenario that was played."""
+"""The event counts of each scenario that has run."""
 
 
 def findings_of(seed: int) -> tuple[Finding, ...]:
-    """Play the scenario of a seed; what is wrong."""
+    """Run the scenario of a seed, and return its findings."""
     played = simulate(generate_scenario(seed), seed)
     EVENTS[seed] = played.events
     return played.findings
@@ -28,12 +28,12 @@ def findings_of(seed: int) -> tuple[Finding, ...]:
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_random_scenario_breaks_no_rule(seed: int) -> None:
-    """Raft Figure 3 holds after every step, clients get what they are owed, and the cluster settles when it can."""
+    """Raft's Figure 3 holds after every step, replies are correct, and the cluster converges when it can."""
     findings = findings_of(seed)
     assert not findings, f"{findings[0]}: typed-raft simulate --virtual random --seed {seed}"
 
 
-def test_the_scenarios_are_eventful() -> None:
+def test_random_scenarios_include_elections_conflicts_and_served_requests() -> None:
     """A test that nothing happens in could not fail: leaders change, logs conflict, reads and writes get through."""
     for seed in range(20):
         if seed not in EVENTS:

@@ -13,24 +13,24 @@ from simulator.explore.shrinking.text import describe_event
 from simulator.scenarios.events import CutLink, Delay, KillLeader
 from simulator.scenarios.loading import load
 from simulator.scenarios.scenario import Scenario
-from tests.simulator.explore.shrinking_stage import SAFE, Replayed, has, lavish
+from tests.simulator.explore.shrinking_stage import SAFE, FakeRun, has, large_config
 
-HOLDS = Replayed(lambda *_: None)
+HOLDS = FakeRun(lambda *_: None)
 
 
-def kill_fails() -> Replayed:
-    return Replayed(lambda config, _: 1.5 if has(config, KillLeader) else None)
+def kill_fails() -> FakeRun:
+    return FakeRun(lambda config, _: 1.5 if has(config, KillLeader) else None)
 
 
 @pytest.fixture
 def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A directory to work in, with a scenario that fails."""
     monkeypatch.chdir(tmp_path)
-    (tmp_path / "mine.json").write_bytes(Scenario(description="", config=lavish()).as_file())
+    (tmp_path / "mine.json").write_bytes(Scenario(description="", config=large_config()).as_file())
     return tmp_path
 
 
-def test_the_small_scenario_is_written_with_its_seed_and_fails_again(directory: Path) -> None:
+def test_shrunk_scenario_is_written_with_its_seed_and_fails_again(directory: Path) -> None:
     assert main(["mine.json", "--seed", "5"], play := kill_fails()) == 0
     config = load(directory / "shrunk-mine-5.json").config
     assert [type(event) for event in config.all_events] == [KillLeader]
@@ -38,48 +38,48 @@ def test_the_small_scenario_is_written_with_its_seed_and_fails_again(directory: 
     assert play(config, config.seed).findings
 
 
-def test_the_file_does_not_name_what_is_as_by_default(directory: Path) -> None:
+def test_shrunk_scenario_file_omits_default_values(directory: Path) -> None:
     main(["mine.json", "--seed", "5"], kill_fails())
     given = json.loads((directory / "shrunk-mine-5.json").read_bytes())
     assert given.keys() >= {"lifetime", "replicas", "requests", "seed", "extra_events"}
     assert given.keys().isdisjoint({"mix", "drops", "value_size", "shared_keys", "burst", "environment", "late_start"})
 
 
-def test_it_is_played_once_more_for_its_trail(directory: Path) -> None:
+def test_shrink_reruns_the_result_to_record_its_trail(directory: Path) -> None:
     main(["mine.json", "--seed", "5", "--tries", "20"], play := kill_fails())
     assert [str(path) for path in play.trails] == ["runs/shrunk-mine-5"]
 
 
-def test_an_earlier_trail_is_left_alone(directory: Path) -> None:
+def test_shrink_does_not_overwrite_an_earlier_trail(directory: Path) -> None:
     (directory / "runs" / "shrunk-mine-5").mkdir(parents=True)
     main(["mine.json", "--seed", "5", "--tries", "20"], play := kill_fails())
     assert [str(path) for path in play.trails] == ["runs/shrunk-mine-5-2"]
 
 
-def test_files_are_written_where_the_user_wants_them(directory: Path) -> None:
+def test_shrink_writes_to_the_given_out_and_trails_paths(directory: Path) -> None:
     main(["mine.json", "--seed", "5", "--out", "small.json", "--trails", "here", "--tries", "20"], play := kill_fails())
     assert load(directory / "small.json").config.replicas == 3
     assert [str(path) for path in play.trails] == ["here"]
 
 
-def test_a_number_is_the_seed_of_a_random_scenario(directory: Path) -> None:
-    play = Replayed(lambda *_: 0.5)
+def test_shrink_takes_a_number_as_the_seed_of_a_random_scenario(directory: Path) -> None:
+    play = FakeRun(lambda *_: 0.5)
     assert main(["31"], play) == 0
     assert play.configs[0] == generate_scenario(31)
     assert (directory / "shrunk-31.json").exists()
 
 
-def test_with_amnesia_it_is_that_of_the_other_kind(directory: Path) -> None:
-    main(["31", "--amnesia", "--tries", "1"], play := Replayed(lambda *_: 0.5))
+def test_shrink_with_amnesia_uses_the_amnesia_scenario_of_the_seed(directory: Path) -> None:
+    main(["31", "--amnesia", "--tries", "1"], play := FakeRun(lambda *_: 0.5))
     assert play.configs[0] == generate_scenario(31, amnesia=True)
 
 
-def test_a_small_scenario_can_be_shrunk_again_with_its_own_seed(directory: Path) -> None:
+def test_shrunk_scenario_can_be_shrunk_again_with_its_own_seed(directory: Path) -> None:
     main(["mine.json", "--seed", "5", "--tries", "20"], kill_fails())
     assert main(["shrunk-mine-5.json"], kill_fails()) == 0
 
 
-def test_it_says_what_was_gained_what_breaks_and_how_to_go_on(
+def test_shrink_prints_the_gain_the_violation_and_next_commands(
     directory: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     main(["mine.json", "--seed", "5"], kill_fails())
@@ -96,7 +96,7 @@ def test_it_says_what_was_gained_what_breaks_and_how_to_go_on(
         assert part in said
 
 
-def test_when_nothing_fails_it_says_so_and_writes_nothing(directory: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_shrink_of_a_passing_scenario_exits_1_and_writes_nothing(directory, capsys) -> None:
     assert main(["mine.json", "--seed", "5"], HOLDS) == 1
     assert "Nothing failed: the scenario passes with seed 5" in capsys.readouterr().out
     assert sorted(path.name for path in directory.iterdir()) == ["mine.json"]
@@ -115,7 +115,7 @@ def test_when_nothing_fails_it_says_so_and_writes_nothing(directory: Path, capsy
         (["7", "--trails", "no/where"], "no/where: the trail cannot be written there; name a directory in one"),
     ],
 )
-def test_bad_input_is_refused_with_a_sentence(
+def test_shrink_rejects_bad_input_with_exit_code_2(
     directory: Path, capsys: pytest.CaptureFixture[str], arguments: list[str], sentence: str
 ) -> None:
     (directory / "full").mkdir()
@@ -125,12 +125,12 @@ def test_bad_input_is_refused_with_a_sentence(
 
 
 @pytest.mark.parametrize("arguments", [[], ["7", "--tries", "0"], ["7", "--for", "soon"]])
-def test_bad_options_are_refused_as_everywhere(directory: Path, arguments: list[str]) -> None:
+def test_shrink_rejects_bad_options_with_exit_code_2(directory: Path, arguments: list[str]) -> None:
     with pytest.raises(SystemExit, match="2"):
         main(arguments, HOLDS)
 
 
-def test_events_are_told_with_their_parameters() -> None:
+def test_events_are_described_with_their_parameters() -> None:
     assert describe_event(KillLeader(time=1.25)) == "   1.250 s  kill_leader"
     assert (
         describe_event(Delay(time=0, max_ms=50.0))

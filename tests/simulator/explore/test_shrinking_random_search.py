@@ -1,4 +1,4 @@
-"""Changes at random, several at once, find what no orderly move leads to, and respect what a scenario must keep."""
+"""Random search combines changes that systematic shrinking misses, and keeps the scenario's constraints."""
 
 from __future__ import annotations
 
@@ -9,29 +9,29 @@ from simulator.explore.shrinking.shrinking import ShrinkResult, shrink
 from simulator.explore.shrinking.validity import allowed_from
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import Heal, KillLeader, PartHard, PartLeader, Pause, Restart, Resume
-from tests.simulator.explore.shrinking_stage import LIVE, Replayed, Why, has, lavish
+from tests.simulator.explore.shrinking_stage import LIVE, FakeRun, Why, has, large_config
 
 SEED = 77
 LATE_S = 9.0
 
 
-def reduced(play: Replayed, config: Config | None = None) -> ShrinkResult:
-    found = shrink(config or lavish(), SEED, play=play, tries=4000)
+def reduced(play: FakeRun, config: Config | None = None) -> ShrinkResult:
+    found = shrink(config or large_config(), SEED, play=play, tries=4000)
     assert found is not None
     return found
 
 
-def sooner_if(why: Why) -> Replayed:
-    """A play that fails late in any case, and sooner as `why` says."""
+def sooner_if(why: Why) -> FakeRun:
+    """A fake run that always fails late, and sooner as `why` says."""
 
     def fails(config: Config, seed: int) -> float | None:
         at = why(config, seed)
         return LATE_S if at is None else at
 
-    return Replayed(fails)
+    return FakeRun(fails)
 
 
-def test_changes_that_gain_nothing_alone_are_found_together() -> None:
+def test_random_search_finds_changes_that_help_only_together() -> None:
     def slow_and_busy(config: Config, _: int) -> float | None:
         machines = config.virtual
         return 0.5 if machines.tick_ms >= 1 and machines.haste >= 0.01 else None
@@ -43,19 +43,22 @@ def test_changes_that_gain_nothing_alone_are_found_together() -> None:
 
 
 @pytest.mark.sweep
-def test_trouble_that_nobody_had_may_be_what_shows_it_sooner() -> None:
+def test_random_search_adds_a_fault_that_shows_the_failure_sooner() -> None:
     def cut(config: Config, _: int) -> float | None:
         return next((event.time for event in config.all_events if isinstance(event, PartLeader)), None)
 
-    assert not has(lavish(), PartLeader)
+    assert not has(large_config(), PartLeader)
     after = reduced(sooner_if(cut)).after
     assert [type(event) for event in after.config.all_events] == [PartLeader]
     assert after.finding.at <= 0
 
 
-def test_replicas_that_keep_their_promises_are_not_made_to_forget_them() -> None:
-    """Nobody is to blame for what follows upon that."""
-    play, durable = Replayed(lambda config, _: 1.0 if has(config, Restart) else None), replace(lavish(), durable=True)
+def test_shrinking_does_not_make_durable_replicas_amnesiac() -> None:
+    """Correct code fails under amnesia."""
+    play, durable = (
+        FakeRun(lambda config, _: 1.0 if has(config, Restart) else None),
+        replace(large_config(), durable=True),
+    )
     found = reduced(play, durable)
     assert not any(config.is_amnesiac for config in play.configs)
     assert not allowed_from(found.before)(replace(durable, durable=False))
@@ -64,22 +67,22 @@ def test_replicas_that_keep_their_promises_are_not_made_to_forget_them() -> None
 def test_shrinking_does_not_turn_on_leases_while_a_clock_stops() -> None:
     """Correct code returns stale reads then, which would replace the failure that is being shrunk."""
     events = (Pause(time=1, stops_clock=True), Resume(time=2))
-    majority = replace(lavish(), environment={"RAFT_LEASE_READS": "0"}, events=(), extra_events=events)
+    majority = replace(large_config(), environment={"RAFT_LEASE_READS": "0"}, events=(), extra_events=events)
 
     def fails(config: Config, _: int) -> float | None:
         return 1.0 if any(isinstance(each, Pause) and each.stops_clock for each in config.all_events) else None
 
-    assert reduced(Replayed(fails), majority).after.config.environment == {"RAFT_LEASE_READS": "0"}
+    assert reduced(FakeRun(fails), majority).after.config.environment == {"RAFT_LEASE_READS": "0"}
 
 
-def test_where_forgetting_is_what_fails_it_may_stay() -> None:
-    after = reduced(Replayed(lambda config, _: 1.0 if config.is_amnesiac else None)).after
+def test_shrinking_keeps_amnesia_if_the_failure_needs_it() -> None:
+    after = reduced(FakeRun(lambda config, _: 1.0 if config.is_amnesiac else None)).after
     assert [type(event) for event in after.config.all_events] == [Restart]
 
 
 @pytest.mark.sweep
-def test_the_healing_at_the_end_stays_the_last_that_happens() -> None:
-    play = Replayed(
+def test_random_search_keeps_the_final_heal_last() -> None:
+    play = FakeRun(
         lambda config, _: config.lifetime + 4 if has(config, KillLeader) else None, rule=LIVE, checker="liveness"
     )
     reduced(play)
@@ -90,7 +93,7 @@ def test_the_healing_at_the_end_stays_the_last_that_happens() -> None:
 
 
 @pytest.mark.sweep
-def test_it_is_the_same_whenever_it_is_made() -> None:
+def test_random_search_is_deterministic() -> None:
     def in_order(config: Config, seed: int) -> float | None:
         return 0.25 if has(config, PartHard, KillLeader) and seed % 3 == 0 else None
 
@@ -98,9 +101,9 @@ def test_it_is_the_same_whenever_it_is_made() -> None:
     assert (first.after, first.tries) == (second.after, second.tries)
 
 
-def test_a_replica_is_not_blamed_for_waiting_after_its_start_as_it_was_told() -> None:
-    """After a restart it waits again, and nobody can lead before that is over."""
-    first = Replayed(lambda config, _: config.lifetime + 4, rule=LIVE, checker="liveness")
+def test_shrinking_rejects_a_start_wait_that_would_itself_delay_convergence() -> None:
+    """A replica waits again after a restart, and there is no leader until then."""
+    first = FakeRun(lambda config, _: config.lifetime + 4, rule=LIVE, checker="liveness")
     is_allowed = allowed_from(reduced(first).before)
-    assert is_allowed(replace(lavish(), environment={"RAFT_START_WAIT_MS": "1000"}))
-    assert not is_allowed(replace(lavish(), environment={"RAFT_START_WAIT_MS": "5000"}))
+    assert is_allowed(replace(large_config(), environment={"RAFT_START_WAIT_MS": "1000"}))
+    assert not is_allowed(replace(large_config(), environment={"RAFT_START_WAIT_MS": "5000"}))

@@ -1,4 +1,4 @@
-"""A campaign is summed up for people and as JSON, and each failure comes with what reproduces it."""
+"""A campaign is summarized as text and as JSON, with the command that reproduces each failure."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from simulator.explore.campaign.summary import FAILURES_KEPT, CampaignReport, Fa
 from simulator.explore.campaign.summary_text import FAILURES_SHOWN, closing_text
 from simulator.virtual import Finding
 from tests.layout import ROOT
-from tests.simulator.explore.players import BROKEN, result
+from tests.simulator.explore.fake_workers import BROKEN, result
 
 BRANCHES = (
     Branch(event="role.changed: elected", place="actors/consensus/core.py:102"),
@@ -28,7 +28,7 @@ BRANCHES = (
 
 
 class Clock:
-    """A clock that a test turns."""
+    """A clock that a test advances."""
 
     def __init__(self) -> None:
         self.now = 100.0
@@ -49,7 +49,7 @@ def explored(*results: Result, amnesia: bool = False) -> CampaignReport:
     return summary_of(results, plan).conclude("all seeds played", code="abc", wall_s=2.0, branches=BRANCHES)
 
 
-def test_everything_is_summed_up() -> None:
+def test_summary_totals_seeds_steps_faults_and_coverage() -> None:
     whole = explored(result(5), result(6), result(7, broken=True))
     assert not whole.passed
     assert (whole.first_seed, whole.seeds, whole.failures) == (5, 3, 1)
@@ -69,7 +69,7 @@ def test_a_campaign_that_found_nothing_has_passed() -> None:
     assert text.endswith("\nVerdict: all held in 1 seed\n")
 
 
-def test_a_failure_is_told_with_what_reproduces_it() -> None:
+def test_summary_gives_the_commands_that_reproduce_a_failure() -> None:
     text = closing_text(explored(result(5), result(6), result(7, broken=True)))
     assert "DID NOT HOLD in 1 of 3 seeds" in text
     assert "  seed 7, 4 replicas, Raft's rules: seven is lucky\n    this one is not\n" in text
@@ -84,7 +84,7 @@ def test_a_failure_of_amnesia_is_reproduced_with_amnesia() -> None:
     assert failure.shrink == "typed-raft shrink 7 --amnesia"
 
 
-def test_what_else_did_not_hold_is_kept_with_the_first_finding() -> None:
+def test_summary_keeps_further_findings_with_the_first_one() -> None:
     second = Finding(rule="eight is even", sentence="not here", at=2.0, step=80)
     (failure,) = explored(replace(result(7), findings=(BROKEN, second))).failed
     assert failure.rule == BROKEN.rule
@@ -92,7 +92,7 @@ def test_what_else_did_not_hold_is_kept_with_the_first_finding() -> None:
     assert "at step 70, and 1 finding more\n" in closing_text(explored(replace(result(7), findings=(BROKEN, second))))
 
 
-def test_where_everything_fails_the_first_failures_are_kept_and_all_are_counted() -> None:
+def test_summary_keeps_the_first_failures_and_counts_all() -> None:
     whole = explored(*(result(seed, broken=True) for seed in range(FAILURES_KEPT + 50)))
     assert whole.failures == FAILURES_KEPT + 50
     assert [failure.seed for failure in whole.failed] == list(range(FAILURES_KEPT))
@@ -107,20 +107,20 @@ def test_branches_that_were_never_exercised_are_named() -> None:
     assert "Never exercised:\n  role.changed: elected  actors/consensus/core.py:102\n" in text
 
 
-def test_figures_say_how_much_faster_than_real_time_a_core_plays() -> None:
+def test_summary_gives_the_speedup_over_real_time_per_core() -> None:
     text = closing_text(explored(result(5), result(6)))
     assert "2 seeds in 2.0 s, 1.0 a second; 0 failures" in text
     assert "0.00 virtual hours in 0.5 s of processor time: 6.0 times faster than real time per core" in text
     assert "110 messages processed by actors" in text
 
 
-def test_a_campaign_without_a_single_seed_can_be_told() -> None:
+def test_summary_of_a_campaign_without_seeds_says_none_was_run() -> None:
     text = closing_text(Summary(Plan(first=5, count=9)).conclude("interrupted", code="", wall_s=0.0, branches=()))
     assert text.startswith("random (interrupted): no seed was run\n")
     assert text.endswith("\nVerdict: no seed was run\n")
 
 
-def test_the_json_report_says_the_same() -> None:
+def test_json_report_of_a_campaign_matches_its_summary() -> None:
     whole = explored(result(7, broken=True))
     read = json.loads(encode(whole))
     assert read["version"] == 1
@@ -149,13 +149,13 @@ def test_plain_progress_is_a_line_every_five_seconds() -> None:
     ]
 
 
-def test_plain_progress_tells_a_failure_at_once() -> None:
+def test_plain_progress_prints_a_failure_at_once() -> None:
     out, summary = io.StringIO(), summary_of([result(7, broken=True)], Plan(first=7, count=1))
     PlainProgress(summary, Clock(), None, out).failed(summary.failed[0])
     assert out.getvalue() == "FAILED  seed 7: seven is lucky: this one is not\n"
 
 
-def test_live_progress_shows_how_the_campaign_stands() -> None:
+def test_live_progress_shows_counts_and_failures() -> None:
     screen, clock = io.StringIO(), Clock()
     console = Console(file=screen, width=100, force_terminal=True, color_system=None)
     summary = summary_of([result(6), result(7, broken=True)], Plan(first=6, count=100))

@@ -1,4 +1,4 @@
-"""Processes play lots, are renewed, are missed when they end, and do not outlive who started them."""
+"""Worker processes run batches, are recycled, are reported when they die, and do not outlive their parent."""
 
 from __future__ import annotations
 
@@ -16,7 +16,14 @@ from simulator.explore.campaign import workers as workers_module
 from simulator.explore.campaign.batches import Result, code_digest
 from simulator.explore.campaign.campaign import Campaign, Plan
 from simulator.explore.campaign.workers import Processes, Work, WorkersError
-from tests.simulator.explore.players import FIFO_VARIABLE, end_the_process, fail, play_other_code, pretend, result
+from tests.simulator.explore.fake_workers import (
+    FIFO_VARIABLE,
+    end_the_process,
+    fail,
+    fake_batch,
+    play_other_code,
+    result,
+)
 
 pytestmark = pytest.mark.processes
 
@@ -29,37 +36,41 @@ def results_of(work: Work, plan: Plan, jobs: int = 2) -> list[Result]:
     return list(campaign.results())
 
 
-def test_two_processes_play_what_one_would() -> None:
-    found = results_of(pretend, Plan(first=0, count=30, batch_seeds=2))
+def test_two_worker_processes_give_the_same_results_as_one() -> None:
+    found = results_of(fake_batch, Plan(first=0, count=30, batch_seeds=2))
     assert found == [result(seed, broken=seed % 10 == 7) for seed in range(30)]
     assert multiprocessing.active_children() == []
 
 
-def test_processes_are_renewed_after_so_many_lots(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_worker_processes_are_recycled_after_a_number_of_batches(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(workers_module, "_BATCHES_PER_POOL", 3)
-    found = results_of(pretend, Plan(first=0, count=8, batch_seeds=1), jobs=1)
+    found = results_of(fake_batch, Plan(first=0, count=8, batch_seeds=1), jobs=1)
     assert [each.seed for each in found] == list(range(8))
     assert multiprocessing.active_children() == []
 
 
-def test_a_process_that_ends_by_itself_is_an_error_in_one_sentence() -> None:
+def test_worker_process_exit_is_a_one_line_error() -> None:
     with pytest.raises(WorkersError, match=r"^A worker process exited unexpectedly: .*\.$"):
         results_of(end_the_process, Plan(first=0, count=8), jobs=1)
 
 
-def test_a_lot_that_raises_is_an_error_in_one_sentence() -> None:
+def test_exception_in_a_batch_is_a_one_line_error() -> None:
     with pytest.raises(WorkersError, match=r"^A worker process failed: ArithmeticError: seven is not lucky\.$"):
         results_of(fail, Plan(first=0, count=8), jobs=1)
 
 
-def test_a_process_that_runs_other_code_is_an_error() -> None:
+def test_worker_process_with_different_code_is_an_error() -> None:
     with pytest.raises(WorkersError, match="different code"):
         results_of(play_other_code, Plan(first=0, count=8), jobs=1)
 
 
-def test_a_campaign_that_is_broken_off_leaves_no_process_behind() -> None:
+def test_aborted_campaign_leaves_no_process_behind() -> None:
     campaign = Campaign(
-        Plan(first=0, count=None), Processes(1, pretend), code=code_digest(), poll=lambda: None, has_time=lambda: True
+        Plan(first=0, count=None),
+        Processes(1, fake_batch),
+        code=code_digest(),
+        poll=lambda: None,
+        has_time=lambda: True,
     )
     results = campaign.results()
     next(results)
@@ -68,13 +79,13 @@ def test_a_campaign_that_is_broken_off_leaves_no_process_behind() -> None:
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux ends children with their parent")
-def test_a_process_that_plays_does_not_outlive_a_parent_that_is_killed(tmp_path: Path) -> None:
+def test_worker_process_exits_when_its_parent_is_killed(tmp_path: Path) -> None:
     fifo = tmp_path / "fifo"
     os.mkfifo(fifo)
     script = (
         "from simulator.explore.campaign.workers import Processes; "
         "from simulator.explore.campaign.batches import SeedBatch; "
-        "from tests.simulator.explore.players import say_so_and_wait; "
+        "from tests.simulator.explore.fake_workers import say_so_and_wait; "
         "Processes(1, say_so_and_wait).submit(SeedBatch(seeds=range(1))).result()"
     )
     guarded = f"if __name__ == '__main__':\n    {script}"
@@ -88,5 +99,5 @@ def test_a_process_that_plays_does_not_outlive_a_parent_that_is_killed(tmp_path:
         assert pipe.read(4) == b"here"
         parent.send_signal(signal.SIGKILL)
         parent.wait(PATIENCE_S)
-        assert select.select([pipe], [], [], PATIENCE_S)[0], "the process that plays still lives"
+        assert select.select([pipe], [], [], PATIENCE_S)[0], "the worker process is still running"
         assert pipe.read(4) == b""

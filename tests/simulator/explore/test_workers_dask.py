@@ -1,4 +1,4 @@
-"""A Dask cluster plays what processes play; what keeps it from doing so is said in one sentence."""
+"""A Dask cluster gives the same results as local processes, and its failures are one-line errors."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from simulator.explore.campaign.batches import BatchResult, Result, SeedBatch, c
 from simulator.explore.campaign.campaign import Campaign, Plan
 from simulator.explore.campaign.workers import Pending, Processes, Work, Workers, WorkersError
 from simulator.explore.campaign.workers_dask import Client, Dask
-from tests.simulator.explore.players import Task, fail, play_other_code, pretend
+from tests.simulator.explore.fake_workers import Task, fail, fake_batch, play_other_code
 
 pytestmark = [pytest.mark.processes, pytest.mark.filterwarnings("ignore")]  # the warnings come from distributed
 
@@ -47,58 +47,58 @@ def results_of(workers: Workers, plan: Plan = PLAN) -> list[Result]:
     return list(campaign.results())
 
 
-def test_a_cluster_plays_what_processes_play(address: str) -> None:
-    assert results_of(Dask(address, pretend)) == results_of(Processes(1, pretend))
+def test_dask_gives_the_same_fake_results_as_local_processes(address: str) -> None:
+    assert results_of(Dask(address, fake_batch)) == results_of(Processes(1, fake_batch))
 
 
-def test_a_cluster_comes_to_the_same_as_processes_when_seeds_are_really_played(address: str) -> None:
+def test_dask_gives_the_same_results_as_local_processes_for_real_seeds(address: str) -> None:
     plan = Plan(first=1, count=4, batch_seeds=2)
     there, here = (results_of(workers, plan) for workers in (Dask(address), Processes(1)))
     assert [replace(each, cpu_s=0.0) for each in there] == [replace(each, cpu_s=0.0) for each in here]
     assert all(each.steps > 0 for each in there)
 
 
-def test_a_cluster_can_be_left_and_entered_again(address: str) -> None:
+def test_dask_cluster_can_be_reused_after_an_aborted_campaign(address: str) -> None:
     results = Campaign(
-        PLAN, Dask(address, pretend), code=code_digest(), poll=lambda: None, has_time=lambda: True
+        PLAN, Dask(address, fake_batch), code=code_digest(), poll=lambda: None, has_time=lambda: True
     ).results()
     next(results)
     results.close()
-    assert len(results_of(Dask(address, pretend))) == 20
+    assert len(results_of(Dask(address, fake_batch))) == 20
 
 
-def test_a_lot_that_fails_on_the_cluster_is_an_error_in_one_sentence(address: str) -> None:
+def test_failed_batch_on_dask_is_a_one_line_error(address: str) -> None:
     with pytest.raises(
         WorkersError, match=r"^The Dask workers at .* failed to finish a batch of seeds: seven is not lucky\.$"
     ):
         results_of(Dask(address, fail))
 
 
-def test_a_worker_that_joins_later_with_other_code_is_found_out_by_its_results(address: str) -> None:
+def test_late_dask_worker_with_different_code_is_detected_by_its_results(address: str) -> None:
     with pytest.raises(WorkersError, match=r"^A worker runs different code"):
         results_of(Dask(address, play_other_code))
 
 
-def test_a_scheduler_that_cannot_be_reached_is_an_error_in_one_sentence() -> None:
+def test_unreachable_dask_scheduler_is_a_one_line_error() -> None:
     with pytest.raises(
         WorkersError, match=r"^The Dask scheduler at tcp://127.0.0.1:9 cannot be reached within 0.2 s: .*\.$"
     ):
         Dask("tcp://127.0.0.1:9", timeout_s=0.2)
 
 
-def test_what_is_no_address_is_an_error_in_one_sentence() -> None:
+def test_invalid_dask_address_is_a_one_line_error() -> None:
     with pytest.raises(WorkersError, match=r"^The Dask scheduler at no://where cannot be reached within .*\.$"):
         Dask("no://where", timeout_s=0.2)
 
 
-def test_without_the_package_that_is_said(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_distributed_package_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "distributed", None)
     with pytest.raises(WorkersError, match=r"^--dask needs the package 'distributed', which is not installed; .*\.$"):
         Dask("tcp://127.0.0.1:9")
 
 
-class Pretended:
-    """A cluster of which a test decides everything."""
+class FakeCluster:
+    """A fake Dask cluster."""
 
     def __init__(self, codes: Mapping[str, str], *, lacks: str = "", workers: int = 1) -> None:
         self._codes = codes
@@ -107,7 +107,7 @@ class Pretended:
         self.closed = False
 
     def submit(self, work: Work, batch: SeedBatch, /, *, pure: bool) -> Pending:
-        assert not pure, "a lot that is played again is played again"
+        assert not pure, "a resubmitted batch must run again"
         return Task(work, batch)
 
     def run(self, function: Callable[[], str], /) -> Mapping[str, str]:
@@ -130,39 +130,39 @@ class Pretended:
         return self
 
 
-def test_a_cluster_with_other_code_is_refused_before_anything_is_played() -> None:
-    cluster = Pretended({"a": code_digest(), "b": "other"})
+def test_dask_cluster_with_different_code_is_refused_before_any_run() -> None:
+    cluster = FakeCluster({"a": code_digest(), "b": "other"})
     with pytest.raises(WorkersError, match=r"^A worker runs different code \(other\)"):
         Dask("tcp://there:1", connect=cluster.connect)
     assert cluster.closed
 
 
-def test_a_worker_that_cannot_import_the_program_is_an_error_in_one_sentence() -> None:
-    cluster = Pretended({}, lacks="No module named 'simulator'")
+def test_dask_worker_that_cannot_import_the_program_is_a_one_line_error() -> None:
+    cluster = FakeCluster({}, lacks="No module named 'simulator'")
     with pytest.raises(WorkersError, match=r"^A Dask worker cannot run this program .*\.$"):
         Dask("tcp://there:1", connect=cluster.connect)
     assert cluster.closed
 
 
-def test_a_scheduler_that_cannot_import_the_program_is_an_error_in_one_sentence() -> None:
-    workers = Dask("tcp://there:1", connect=Pretended({"a": code_digest()}).connect)
+def test_dask_scheduler_that_cannot_import_the_program_is_a_one_line_error() -> None:
+    workers = Dask("tcp://there:1", connect=FakeCluster({"a": code_digest()}).connect)
     error = workers.explain(RuntimeError("Error during deserialization of the task graph. This frequently\noccurs"))
     assert str(error).startswith("The Dask scheduler at tcp://there:1 cannot import this program: start it in ")
 
 
-def test_a_cluster_without_workers_is_an_error_in_one_sentence() -> None:
-    cluster = Pretended({}, workers=0)
+def test_dask_cluster_without_workers_is_a_one_line_error() -> None:
+    cluster = FakeCluster({}, workers=0)
     with pytest.raises(WorkersError, match=r"^The Dask scheduler at tcp://there:1 has no workers: .*\.$"):
         Dask("tcp://there:1", connect=cluster.connect)
     assert cluster.closed
 
 
-def test_every_thread_of_a_cluster_has_a_lot_and_one_in_reserve() -> None:
-    assert Dask("tcp://there:1", connect=Pretended({"a": code_digest()}).connect).capacity == 10
+def test_dask_capacity_is_two_batches_per_thread() -> None:
+    assert Dask("tcp://there:1", connect=FakeCluster({"a": code_digest()}).connect).capacity == 10
 
 
 class Lost:
-    """A lot that was played, by a worker that has left with the result: whoever asks for that waits until `found`."""
+    """A batch whose worker left with the result: reading it blocks until `found`."""
 
     def __init__(self, found: threading.Event) -> None:
         self._found = found
@@ -175,8 +175,8 @@ class Lost:
         raise TimeoutError
 
 
-class Deserted(Pretended):
-    """A cluster whose workers leave, all of them, as soon as there is something to do."""
+class AbandonedCluster(FakeCluster):
+    """A cluster whose workers all leave as soon as a batch is submitted."""
 
     def __init__(self) -> None:
         super().__init__({"a": code_digest()})
@@ -195,8 +195,8 @@ class InterruptedLookError(Exception):
     pass
 
 
-def test_who_waits_for_a_result_whose_worker_has_left_can_be_interrupted() -> None:
-    cluster = Deserted()
+def test_wait_for_the_result_of_a_lost_dask_worker_can_be_interrupted() -> None:
+    cluster = AbandonedCluster()
     looks = iter(range(3))
 
     def poll() -> None:
@@ -210,8 +210,8 @@ def test_who_waits_for_a_result_whose_worker_has_left_can_be_interrupted() -> No
     cluster.found.set()
 
 
-def test_a_cluster_that_all_workers_have_left_is_an_error_in_one_sentence() -> None:
-    cluster = Deserted()
+def test_loss_of_all_dask_workers_is_a_one_line_error() -> None:
+    cluster = AbandonedCluster()
     with pytest.raises(WorkersError, match=r"^The Dask scheduler at tcp://there:1 has had no workers for 0.1 s: .*\.$"):
         results_of(Dask("tcp://there:1", timeout_s=0.1, connect=cluster.connect))
     cluster.found.set()

@@ -1,4 +1,4 @@
-"""The network's own trail: it changes no run, and says of each message what became of it."""
+"""The network trail does not change a run, and records the fate of each message."""
 
 from collections import Counter, defaultdict
 from dataclasses import replace
@@ -37,12 +37,12 @@ def recorded(tmp_path_factory):
     return report, told(directory)
 
 
-def test_a_run_is_the_same_with_its_record_and_without(recorded):
+def test_network_trail_does_not_change_the_run(recorded):
     report, _ = recorded
     assert simulate(RESTLESS, 7).report == replace(report, trail="")
 
 
-def test_it_counts_what_the_report_counts(recorded):
+def test_network_trail_counts_match_the_report(recorded):
     report, found = recorded
     sent = of(events.DatagramSent, found)
     fates = Counter(event.fate for event in sent)
@@ -56,7 +56,7 @@ def test_it_counts_what_the_report_counts(recorded):
     assert len(answered) == report.requests.ok + report.requests.redirects + report.requests.fails
 
 
-def test_what_is_under_way_arrives_once_or_twice(recorded):
+def test_network_trail_shows_each_message_in_flight_arriving_once_or_twice(recorded):
     report, found = recorded
     under_way = {event.number for event in of(events.DatagramSent, found) if event.fate == "under way"}
     arrivals = Counter(event.number for event in of(events.DatagramArrived, found))
@@ -66,7 +66,7 @@ def test_what_is_under_way_arrives_once_or_twice(recorded):
     assert 0 < twice <= report.traffic.network.duplicated <= twice + last
 
 
-def test_it_tells_of_processes_leaders_and_what_happened(recorded):
+def test_network_trail_records_processes_leaders_and_events(recorded):
     report, found = recorded
     named = of(events.LeaderNamed, found)
     assert [(each.leader, each.term) for each in named] == [(each.leader, each.term) for each in report.leaders]
@@ -78,8 +78,8 @@ def test_it_tells_of_processes_leaders_and_what_happened(recorded):
     )
 
 
-def test_it_says_what_is_wrong_with_an_answer(tmp_path):
-    """The same answer twice, one to nobody's question, and bytes that are no message."""
+def test_network_trail_records_why_a_reply_is_incorrect(tmp_path):
+    """A duplicate reply, a reply to no request, and bytes that are not a message."""
     observer = NetworkTrail(tmp_path)
     observer.begin(config(), scenario="x", program="y", seed=1)
     stage = Stage(config(), observer=observer)
@@ -96,7 +96,7 @@ def test_it_says_what_is_wrong_with_an_answer(tmp_path):
     assert msgspec.json.decode(incorrect.message) == {"base64": "/2dhcmJhZ2U="}
 
 
-def test_attempts_of_one_wish_have_its_first_mid_in_common(recorded):
+def test_attempts_of_one_request_share_its_first_mid(recorded):
     _, found = recorded
     wishes = defaultdict(set)
     for event in of(events.RequestSent, found):

@@ -1,1 +1,1 @@
-"""Replicas that break the contract, one way each, for showing that the simulator finds them out."""
+"""Replicas that each violate the simulator protocol in one way, to show that the simulator detects it."""

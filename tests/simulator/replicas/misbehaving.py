@@ -1,4 +1,4 @@
-"""One replica as a process that breaks the contract in the way that its first argument names.
+"""A replica process that violates the simulator protocol in the way that its first argument names.
 
 Otherwise it is obedient: 0000 leads for good, tells the others of every put, and answers; the others redirect.
 """
@@ -18,7 +18,7 @@ Message = dict[str, object]
 
 
 class Replica:
-    """What every one of them does, and the ways to differ."""
+    """The common behaviour, and its faulty variants."""
 
     def __init__(self, fault: str, port: int, name: str) -> None:
         self.fault = fault
@@ -74,7 +74,7 @@ class Replica:
         self.send(client, "ok", MID=mid)
 
     def end(self) -> None:
-        """Say a lot, and end."""
+        """Send many messages, and exit."""
         for _ in range(FAREWELLS):
             self.send(LEADER, "farewell")
         sys.exit()

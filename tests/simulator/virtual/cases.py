@@ -1,4 +1,4 @@
-"""Runs that must be the same wherever they are played, and a program that plays all of them.
+"""Runs that must be identical in any process, and a program that runs them all.
 
 `python -m tests.simulator.virtual.cases DIRECTORY` writes the trails of each into `DIRECTORY/<case>/`, and beside it,
 as `<case>.txt`, what came of it: for comparing what processes, and copies of the code, make of the same seed.
@@ -29,13 +29,13 @@ from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
 
 Case: TypeAlias = Callable[[Path], str]
-"""Plays one run, with trails in a directory; all that came of it, as a text."""
+"""A function that runs one case, with trails in a directory, and returns its result as text."""
 
 SEED: Final = 11
 
 
 def small(virtual: Virtual) -> Config:
-    """A short run with some trouble."""
+    """A short run with some faults."""
     return Config(
         lifetime=3,
         replicas=3,
@@ -70,11 +70,11 @@ FORGETFUL: Final = Config(
     ),
     environment={"RAFT_START_WAIT_MS": "0"},
 )
-"""Replicas that come back without a memory, soon enough to vote again: it breaks Raft's rules with most seeds."""
+"""Replicas that restart with amnesia soon enough to vote again, which violates Raft's rules for most seeds."""
 
 
 class FullStorage(MonitoredStorage):
-    """A storage that has room for so many entries."""
+    """A storage with a limited number of entries."""
 
     def __init__(self, node: Node, room: int) -> None:
         super().__init__(node, MemoryStorage())
@@ -96,7 +96,7 @@ class ShortOfSpace(RecordedFactory):
 
 
 def full(trails: Path) -> str:
-    """A run in which a storage raises; all that its world found."""
+    """Run with a storage that raises, and return the findings."""
     config = Config(lifetime=3, replicas=3, requests=30, mix=0.0, start_wait=3.0)
     run = Run(config, SEED)
     factory = ShortOfSpace(tuple(NodeId(name) for name in run.cluster.replicas), Settings(), SEED, trails)
@@ -108,7 +108,7 @@ def full(trails: Path) -> str:
 
 
 def whole(config: Config) -> Case:
-    """A run that is played as any other."""
+    """Return a case that runs normally."""
     return lambda trails: repr(simulate(config, SEED, scenario="case", trails=trails))
 
 
@@ -121,11 +121,11 @@ CASES: Final[dict[str, Case]] = {
     "full": full,
 }
 BREAKING: Final = frozenset({"forgetful", "full"})
-"""Those in which something breaks a rule."""
+"""The cases that violate a rule."""
 
 
 def main(directory: Path) -> None:
-    """Play all."""
+    """Run all cases."""
     for name, case in CASES.items():
         directory.joinpath(f"{name}.txt").write_text(case(directory / name), encoding="utf-8")
 

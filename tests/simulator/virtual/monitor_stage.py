@@ -1,4 +1,4 @@
-"""A world's watch, and nodes that show it what a test says: each deed is a step."""
+"""A world's monitor, and nodes that report to it what a test says."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ from tests.actors.samples import at, index
 from tests.simulator.virtual.stage import FIRST, NAMES, as_the_run_sees, config, nothing, world
 
 
-class Scene:
-    """Three nodes that a test has show what they do; each deed is a step."""
+class MonitoredNodes:
+    """Three nodes whose actions a test reports to the monitor, one per step."""
 
     def __init__(self, storage: Literal["memory", "synced"] = "memory") -> None:
         self._world: Final = world(nothing, config(virtual=Virtual(storage=storage)))
@@ -30,7 +30,7 @@ class Scene:
         self._steps = 0
 
     def enter(self, name: NodeId, incarnation: int = 1) -> Node:
-        """A process of that name begins."""
+        """Start a process of that name."""
         node = Node(self._world, name, incarnation, clock_start=0.0, clock_rate=1.0)
         node.spawn(
             "state_machine",
@@ -46,7 +46,7 @@ class Scene:
 
     @property
     def found(self) -> list[str]:
-        """The rules that were broken, in the order in which it showed."""
+        """The violated rules, in order."""
         return [finding.rule for finding in self.monitor.findings]
 
     def _step(self, name: NodeId) -> Node:
@@ -84,7 +84,7 @@ class Scene:
         self.monitor.check()
 
     def asks(self, at_s: float) -> Get:
-        """A client asks for what it reads."""
+        """A client sends a read request."""
         for name in NAMES:
             as_the_run_sees(self._world, name).state = State.UP
         clients = self._world.run.clients
@@ -104,7 +104,7 @@ class Scene:
         self.monitor.check()
 
     def says(self, name: NodeId, event: str, **fields: object) -> None:
-        """A named event is said."""
+        """A node emits an audit event."""
         self.monitor.said(self._step(name), event, fields)
         self.monitor.check()
 
@@ -116,7 +116,7 @@ class Scene:
         self.says(name, "role.changed", role="leader", term=term)
 
     def steps_down(self, name: NodeId, term: int) -> None:
-        """A leader gives up."""
+        """A leader steps down."""
         self.says(name, "role.changed", role="follower", term=term)
 
 

@@ -1,4 +1,4 @@
-"""Worlds of virtual time whose nodes a test furnishes: small actors that do what the test says."""
+"""Virtual worlds whose nodes a test fills with small scripted actors."""
 
 from __future__ import annotations
 
@@ -29,22 +29,22 @@ Furnish: TypeAlias = Callable[[Node], None]
 
 
 def nothing(_: object) -> None:
-    """What an actor does with a message that does not matter."""
+    """Ignore a message."""
 
 
-class Doing:
-    """An actor, or a reader, that does with each message what the test says."""
+class ScriptedActor:
+    """An actor or reader that passes each message to a function."""
 
     def __init__(self, do: Callable[[object], object]) -> None:
         self._do: Final = do
 
     def on_receive(self, message: object) -> None:
-        """Do it."""
+        """Call the function."""
         self._do(message)
 
 
 class Probes:
-    """A factory that furnishes nodes as the test says, and notes how they end."""
+    """A factory that builds nodes as the test says, and records how they end."""
 
     def __init__(self, build: Furnish) -> None:
         self._furnish: Final = build
@@ -52,22 +52,22 @@ class Probes:
         self.stops: Final[list[Node]] = []
 
     def build(self, node: Node) -> None:
-        """Build actors, and a reader to which nothing matters, unless it is built anew."""
+        """Build the actors, with a default reader that ignores everything."""
         reader(node, nothing)
         self._furnish(node)
 
     def failed(self, node: Node, error: Exception) -> None:
-        """Note it."""
+        """Record the call."""
         self.failures.append((node, str(error)))
 
     def stopped(self, node: Node) -> None:
-        """Note it."""
+        """Record the call."""
         self.stops.append(node)
 
 
 def actor(node: Node, name: str, do: Callable[[object], object]) -> Address[object]:
     """An actor of `node`."""
-    return node.spawn(name, Doing, do)
+    return node.spawn(name, ScriptedActor, do)
 
 
 def reader(node: Node, do: Callable[[Datagrams], object]) -> None:
@@ -77,7 +77,7 @@ def reader(node: Node, do: Callable[[Datagrams], object]) -> None:
         assert isinstance(message, Datagrams)
         do(message)
 
-    node.spawn_reader("reader", Doing, read)
+    node.spawn_reader("reader", ScriptedActor, read)
 
 
 def hello(node: Node) -> None:
@@ -87,7 +87,7 @@ def hello(node: Node) -> None:
 
 
 def only(name: NodeId, build: Furnish) -> Furnish:
-    """Furnish one node so; the others have nothing to do."""
+    """Build only this node's actors; the other nodes are idle."""
 
     def furnish_one(node: Node) -> None:
         if node.name == name:
@@ -97,7 +97,7 @@ def only(name: NodeId, build: Furnish) -> Furnish:
 
 
 def config(*events: AnyEvent, start_wait: float = 2.0, virtual: Virtual | None = None) -> Config:
-    """Three replicas, and ten requests; a run in which nobody says hello is over at `start_wait`."""
+    """Three replicas and ten requests; a run without any hello ends at `start_wait`."""
     return Config(
         lifetime=1,
         replicas=3,
@@ -120,7 +120,7 @@ def world(
     dice: Random | None = None,
     steps_max: int | None = None,
 ) -> World:
-    """A world that is ready to be played; what the seed would decide, `dice` does, if there are any."""
+    """A world that is ready to run; `dice`, if given, replaces the seeded generator."""
     factory = build if isinstance(build, Probes) else Probes(build)
     run = Run(asked if asked is not None else config(), seed)
     random = dice if dice is not None else Random(f"{seed}/world")
@@ -132,12 +132,12 @@ def world(
 def play(
     build: Furnish | Probes, asked: Config | None = None, *, seed: int = 1, settings: Settings | None = None
 ) -> World:
-    """A world that was played to its end."""
+    """Run a world to its end, and return it."""
     played = world(build, asked, seed=seed, settings=settings)
     played.play()
     return played
 
 
 def as_the_run_sees(played: World, name: NodeId) -> Replica:
-    """A replica from outside."""
+    """Return the run's view of a replica."""
     return played.run.cluster.replicas[RunId(name)]

@@ -1,4 +1,4 @@
-"""Runs in which disks are damaged: who notices stops, and is not started again, and the others go on."""
+"""Runs with disk damage: a replica that detects it stops for good, and the others continue."""
 
 from __future__ import annotations
 
@@ -55,19 +55,19 @@ def test_a_replica_whose_disk_is_damaged_is_not_started_again(row: DiskRow) -> N
     assert run.faults["stopped by damage"] == 1
 
 
-def test_nor_is_one_on_whose_disk_something_stands_in_the_wrong_place() -> None:
+def test_replica_with_a_misdirected_write_is_not_started_again() -> None:
     run = played(DiskMisdirect(time=3.0, replica=VICTIM, row="entry"), restart(3.0))
     assert (run.findings, state(run.report)) == ((), State.KILLED.value)
     assert any(entry.text == "on the disk of 0001, something stands in the wrong place" for entry in run.report.journal)
 
 
-def test_a_replica_that_never_reads_what_is_damaged_goes_on() -> None:
+def test_replica_that_never_reads_the_damaged_row_keeps_running() -> None:
     run = played(flip("entry"))
     assert (run.findings, state(run.report)) == ((), State.ENDED.value)
 
 
-def test_a_leader_that_reads_it_for_somebody_else_stops_and_another_one_leads() -> None:
-    """All entries are kept; the one who was cut off lacks some that its leader must read."""
+def test_leader_that_reads_a_damaged_entry_stops_and_is_replaced() -> None:
+    """All entries are kept, and the partitioned follower lacks some that the leader must read."""
     away = (PartEasy(time=1.0), PartEnd(time=4.0))
     flips = [DiskFlip(time=3.9, replica="leader", row="entry") for _ in range(40)]
     run = played(away[0], *flips, away[1])
@@ -76,20 +76,20 @@ def test_a_leader_that_reads_it_for_somebody_else_stops_and_another_one_leads() 
     assert len(run.report.leaders) > 1
 
 
-def test_an_empty_disk_in_its_place_is_as_good_as_new() -> None:
+def test_replica_with_a_damaged_disk_recovers_after_a_wipe() -> None:
     run = played(flip("record"), Wipe(time=3.2, replica=VICTIM, after_s=0.2), restart(4.5))
     assert (run.findings, state(run.report)) == ((), State.ENDED.value)
 
 
-def test_where_there_is_no_row_of_that_kind_another_one_is_damaged() -> None:
+def test_damage_to_a_missing_row_type_hits_another_row_and_stops_the_replica() -> None:
     run = played(flip("record"), restart(3.0), every=1000)
     assert (run.findings, state(run.report)) == ((), State.KILLED.value)
     assert "damaged: record" not in run.faults
 
 
 @pytest.mark.sweep
-def test_a_transaction_is_torn_now_and_then() -> None:
-    """The more is under way, the more often the power goes while it is being written."""
+def test_restarts_sometimes_tear_a_disk_transaction() -> None:
+    """The more writes are in flight, the more often a power loss interrupts one."""
     restarts = [Restart(time=float(number), replica="random", after_s=0.05) for number in range(1, 5)]
     runs = [played(*restarts, replicas=5, seed=seed, requests=1000, mix=0.05) for seed in (19, 31)]
     assert [run.findings for run in runs] == [()] * 2

@@ -1,4 +1,4 @@
-"""Machines without a battery: the time of day goes back whenever a replica starts again."""
+"""Machines whose wall clock goes back whenever a replica restarts."""
 
 from pathlib import Path
 
@@ -34,7 +34,7 @@ def test_no_trail_shows_an_effect_before_its_cause(seed: int, tmp_path: Path) ->
     assert (verdict.code, verdict.unchecked) == (HELD, ())
 
 
-def test_a_clock_that_follows_the_date_alone_is_found_out(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_logical_clock_that_follows_only_the_date_fails_verification(tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(Disk, "_reserve_clock", lambda _, time: time + 1)
     simulate(RESTARTED, 1, trails=tmp_path)
     assert verify(read(tmp_path)).code != HELD

@@ -1,4 +1,4 @@
-"""A transaction takes a while in virtual time: meanwhile nothing of it is durable, and its actor takes nothing else."""
+"""A disk transaction takes virtual time, during which it is not durable and its actor is blocked."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from tests.sizes import sized
 LONGEST_S: Final = 0.02
 
 
-class Desk:
-    """What an actor of that name took, and when; a number is written, and a note to itself makes it durable."""
+class WritingActor:
+    """An actor that records its messages and their times; it writes each number, and syncs on a message to itself."""
 
     def __init__(self, name: str) -> None:
         self._name: Final = name
@@ -27,7 +27,7 @@ class Desk:
         self.durable: Final[list[Term]] = []
 
     def build(self, node: Node) -> None:
-        """Build it on the first node, and tell it three times; the others have a storage, and nothing to do."""
+        """Build the actor on the first node and send it three messages; the other nodes are idle."""
         disk = node.disk
         assert disk is not None
         storage = node.storage = DiskStorage(disk)
@@ -48,33 +48,33 @@ class Desk:
             me.tell(number)
 
     def play(self, seed: int) -> World:
-        """A run with it, of durable nodes."""
+        """Run it on durable nodes."""
         return play(self.build, replace(config(), durable=True), seed=seed)
 
 
 @pytest.mark.parametrize("seed", range(sized(5)))
-def test_the_log_store_waits_for_what_it_has_written_and_takes_nothing_meanwhile(seed: int) -> None:
-    desk = Desk("log_store")
-    desk.play(seed)
-    messages, times = zip(*desk.took, strict=True)
+def test_log_store_handles_no_message_while_its_sync_is_in_progress(seed: int) -> None:
+    writer = WritingActor("log_store")
+    writer.play(seed)
+    messages, times = zip(*writer.took, strict=True)
     assert messages == (1, 2, 3, *[Flush(moves_on=False)] * 3)
     assert times[0] == times[2], "to write takes no time"
     assert 0 < times[3] - times[2] <= LONGEST_S
     assert times[3] == times[5], "once it is durable, there is nothing to wait for"
-    assert desk.durable == [0, 0, 0, 0, 3, 3]
+    assert writer.durable == [0, 0, 0, 0, 3, 3]
 
 
-def test_transactions_take_more_or_less_time() -> None:
+def test_disk_latency_varies_with_the_seed() -> None:
     spans = []
     for seed in range(20):
-        desk = Desk("log_store")
-        desk.play(seed)
-        spans.append(desk.took[3][1] - desk.took[2][1])
+        writer = WritingActor("log_store")
+        writer.play(seed)
+        spans.append(writer.took[3][1] - writer.took[2][1])
     assert min(spans) < LONGEST_S / 10
     assert max(spans) > LONGEST_S / 3
 
 
-def test_nobody_else_waits_for_the_disk() -> None:
-    desk = Desk("state_machine")
-    desk.play(1)
-    assert len({at for _, at in desk.took}) == 1
+def test_only_the_log_store_waits_for_the_disk() -> None:
+    writer = WritingActor("state_machine")
+    writer.play(1)
+    assert len({at for _, at in writer.took}) == 1

@@ -1,4 +1,4 @@
-"""A simulated disk keeps snapshots, and drops what they include: all of it as one transaction, or nothing."""
+"""A simulated disk stores a snapshot and compacts the log in one atomic transaction."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from simulator.virtual.world.disk_storage import DiskStorage
 from simulator.virtual.world.monitored_storage import MonitoredStorage
 from tests.actors.probes import of_kind
 from tests.actors.samples import index, puts
-from tests.simulator.virtual.monitor_stage import Scene
+from tests.simulator.virtual.monitor_stage import MonitoredNodes
 from tests.simulator.virtual.stage import FIRST
 
 LOG: Final = (*puts(1, 6), *puts(3, 4, first=7))
@@ -41,14 +41,14 @@ def with_snapshot() -> tuple[Disk, DiskStorage]:
 
 
 def held(disk: Disk) -> tuple[int, int, tuple[Entry, ...], dict[str, str]]:
-    """What a process that begins finds: the snapshot's index, the first entry's, the entries, and the records."""
+    """Return what a new process finds: the snapshot index, the first index, the entries and the records."""
     storage = DiskStorage(disk)
     first = storage.first_index()
     records = dict(storage.read_snapshot(0, "", 1000))
     return storage.snapshot_index(), first, storage.read(first, 1000), records
 
 
-def test_a_snapshot_comes_back_in_several_parts_before_the_log() -> None:
+def test_snapshot_is_restored_in_chunks_before_the_log() -> None:
     disk, _ = with_snapshot()
     parts = disk.restored()
     chunks = [part.chunk for part in of_kind(parts, RestoredChunk)]
@@ -63,7 +63,7 @@ def test_a_snapshot_comes_back_in_several_parts_before_the_log() -> None:
     assert (log.first, log.entries) == (7, LOG[6:])
 
 
-def test_an_empty_snapshot_comes_back_in_one_part() -> None:
+def test_empty_snapshot_is_restored_as_one_chunk() -> None:
     disk, storage = with_log()
     storage.save_snapshot(index(4), (), index(5))
     storage.sync()
@@ -71,7 +71,7 @@ def test_an_empty_snapshot_comes_back_in_one_part() -> None:
     assert [(chunk.records, chunk.done) for chunk in chunks] == [((), True)]
 
 
-def test_each_part_of_a_log_says_where_it_begins() -> None:
+def test_each_restored_log_chunk_carries_its_first_index() -> None:
     disk = Disk()
     storage = DiskStorage(disk)
     storage.append(puts(1, 120))
@@ -89,7 +89,7 @@ def test_a_snapshot_is_changed_record_by_record() -> None:
     assert records == {**dict(RECORDS[2:]), "v/001": "y", "v/new": "z"}
 
 
-def test_a_log_may_be_dropped_as_a_whole() -> None:
+def test_snapshot_may_compact_the_whole_log() -> None:
     disk, storage = with_log()
     storage.save_snapshot(index(10), RECORDS[:1], index(11))
     storage.sync()
@@ -99,7 +99,7 @@ def test_a_log_may_be_dropped_as_a_whole() -> None:
     assert held(disk)[2] == puts(3, 1, first=11)
 
 
-def test_an_installed_snapshot_takes_the_place_of_all_that_was_there() -> None:
+def test_installed_snapshot_replaces_the_whole_disk_content() -> None:
     disk, storage = with_snapshot()
     storage.install_snapshot(index(40), Term(5), (("v/other", "1"),))
     storage.append(puts(5, 2, first=41))
@@ -108,7 +108,7 @@ def test_an_installed_snapshot_takes_the_place_of_all_that_was_there() -> None:
     assert DiskStorage(disk).term_at(index(40)) == 5
 
 
-def test_what_follows_an_installed_snapshot_may_be_truncated_in_the_same_transaction() -> None:
+def test_entries_after_an_installed_snapshot_can_be_truncated_before_the_sync() -> None:
     disk, storage = with_snapshot()
     storage.install_snapshot(index(40), Term(5), ())
     storage.append(puts(5, 2, first=41))
@@ -140,7 +140,7 @@ def test_a_snapshot_may_move_twice_and_the_log_be_rewritten_in_one_transaction()
 
 
 def crashed(drawn: float) -> Disk:
-    """A disk whose power went while a snapshot was installed, and an entry behind it was written."""
+    """A disk that lost power while installing a snapshot and writing an entry after it."""
     disk, storage = with_snapshot()
     storage.install_snapshot(index(40), Term(5), (("v/other", "1"),))
     storage.append(puts(5, 1, first=41))
@@ -149,27 +149,27 @@ def crashed(drawn: float) -> Disk:
 
 
 @pytest.mark.parametrize("drawn", [0.0, 0.25, 0.49])
-def test_a_transaction_that_was_written_is_there_though_nobody_was_told(drawn: float) -> None:
+def test_fully_written_snapshot_install_survives_a_crash_before_its_ack(drawn: float) -> None:
     disk = crashed(drawn)
     assert held(disk) == (40, 41, puts(5, 1, first=41), {"v/other": "1"})
     assert disk.torn_count == 0
 
 
 @pytest.mark.parametrize(("drawn", "torn"), [(0.5, 0), (0.6, 0), (0.7, 1), (0.99, 1)])
-def test_of_a_transaction_that_was_written_in_part_nothing_is_there(drawn: float, torn: int) -> None:
-    """Its snapshot, its record and its entry, one after another, and then what makes them count."""
+def test_partly_written_snapshot_install_is_lost_entirely(drawn: float, torn: int) -> None:
+    """The write order is snapshot, record, entry, and then the commit mark."""
     disk = crashed(drawn)
     assert held(disk) == (8, 7, LOG[6:], dict(RECORDS))
     assert disk.torn_count == torn
 
 
-def test_what_was_synced_outlives_any_crash() -> None:
+def test_synced_snapshot_survives_any_crash() -> None:
     disk, storage = with_snapshot()
     disk.crash(storage.unfinished(), lambda: 0.9)
     assert held(disk) == (8, 7, LOG[6:], dict(RECORDS))
 
 
-def test_a_process_goes_on_with_what_its_predecessor_left() -> None:
+def test_new_process_continues_from_the_disk_left_by_a_crash() -> None:
     disk = crashed(0.9)
     storage = DiskStorage(disk)
     storage.save_snapshot(index(10), (), index(10))
@@ -180,8 +180,8 @@ def test_a_process_goes_on_with_what_its_predecessor_left() -> None:
 # --- what is shown -----------------------------------------------------------------------------------------------
 
 
-def test_snapshots_are_shown_and_kept() -> None:
-    scene = Scene()
+def test_monitored_storage_reports_and_stores_snapshots() -> None:
+    scene = MonitoredNodes()
     storage = MonitoredStorage(scene.nodes[FIRST], with_log()[1])
     shown = scene.monitor.replicas[FIRST]
     storage.install_snapshot(index(40), Term(3), RECORDS)
@@ -192,8 +192,8 @@ def test_snapshots_are_shown_and_kept() -> None:
     assert storage.read_snapshot(0, "", 1) == (("v/001", "x"),)
 
 
-def test_that_somebody_reads_a_snapshot_is_noted() -> None:
-    node = Scene().nodes[FIRST]
+def test_monitored_storage_records_a_snapshot_read() -> None:
+    node = MonitoredNodes().nodes[FIRST]
     storage = MonitoredStorage(node, with_snapshot()[1])
     assert not node.gives_snapshot
     storage.read_snapshot(0, "", 1)

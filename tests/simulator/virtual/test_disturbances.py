@@ -1,4 +1,4 @@
-"""What machines do to actors: they are scheduled late, but get on, and sockets lose what finds no room."""
+"""Machine disturbances: actors are scheduled late but make progress, and full sockets drop datagrams."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from simulator.virtual.world.disturbances import Disturbances
 from simulator.virtual.world.mailbox import Mailbox
 from simulator.virtual.world.node import Node
 from tests.simulator.stage import datagram
-from tests.simulator.virtual.stage import FIRST, Doing, actor, config, nothing, only, play, reader
+from tests.simulator.virtual.stage import FIRST, ScriptedActor, actor, config, nothing, only, play, reader
 
 FROM_A_REPLICA = datagram("0001", "0000", "append")
 
 
 def drawing(*numbers: float) -> Disturbances:
-    """Disturbances that draw these numbers, over and over."""
+    """Disturbances whose generator repeats these numbers."""
     drawn: list[float] = []
 
     def draw() -> float:
@@ -47,7 +47,7 @@ def request() -> bytes:
 
 
 @pytest.mark.parametrize("event", [Slow(time=0), LateTimers(time=0), Buffers(time=0)])
-def test_while_a_disturbance_is_on_nobody_knows_when_it_will_be_over(event: Slow | LateTimers | Buffers) -> None:
+def test_active_disturbance_has_no_known_end_time(event: Slow | LateTimers | Buffers) -> None:
     disturbances = drawing(0.5)
     assert disturbances.until == 0.0
     disturbances.set(event, now=3.0)
@@ -63,7 +63,7 @@ def test_while_a_disturbance_is_on_nobody_knows_when_it_will_be_over(event: Slow
         (LateTimers(time=0, max_ms=400), None),
     ],
 )
-def test_a_disturbance_is_over_when_the_last_of_what_it_held_up_has_gone_on(
+def test_disturbance_ends_when_its_last_delayed_action_has_run(
     begin: Slow | LateTimers, end: Slow | LateTimers | None
 ) -> None:
     disturbances = drawing(0.5)
@@ -86,7 +86,7 @@ def test_a_disturbance_that_ends_leaves_those_of_other_kinds_on() -> None:
 # --- timers and buffers ------------------------------------------------------------------------------------------
 
 
-def test_timers_are_always_a_little_late_and_counted_only_when_they_are_made_so() -> None:
+def test_timer_lateness_is_counted_only_when_injected() -> None:
     disturbances = drawing(0.5)
     assert disturbances.lateness_s() == 0.0005
     assert not disturbances.counts
@@ -95,7 +95,7 @@ def test_timers_are_always_a_little_late_and_counted_only_when_they_are_made_so(
     assert disturbances.counts == {"rang late": 1}
 
 
-def test_a_buffer_that_is_full_loses_what_replicas_send() -> None:
+def test_full_socket_buffer_drops_replica_messages() -> None:
     disturbances = drawing(0.5)
     disturbances.set(Buffers(time=0, datagrams=4), now=0.0)
     assert disturbances.has_capacity(3, FROM_A_REPLICA)
@@ -103,18 +103,18 @@ def test_a_buffer_that_is_full_loses_what_replicas_send() -> None:
     assert disturbances.counts == {"found no room": 1}
 
 
-def test_a_buffer_that_is_full_never_loses_what_clients_send() -> None:
+def test_full_socket_buffer_never_drops_client_requests() -> None:
     disturbances = drawing(0.5)
     disturbances.set(Buffers(time=0, datagrams=1), now=0.0)
     assert disturbances.has_capacity(1000, request())
     assert not disturbances.counts
 
 
-def test_without_the_event_buffers_have_room_for_all() -> None:
+def test_socket_buffers_are_unlimited_without_the_event() -> None:
     assert drawing(0.5).has_capacity(1_000_000, FROM_A_REPLICA)
 
 
-def test_a_socket_loses_the_datagrams_of_replicas_that_find_no_room_and_keeps_those_of_clients() -> None:
+def test_node_with_a_full_buffer_drops_replica_datagrams_and_keeps_client_ones() -> None:
     batches: list[Datagrams] = []
     asked = request()
 
@@ -152,7 +152,7 @@ def increases(times: Iterable[float]) -> bool:
     return all(first < second for first, second in pairwise(times))
 
 
-def test_a_slow_actor_waits_before_each_of_its_messages_and_gets_on_even_at_a_rate_of_1() -> None:
+def test_slow_actor_is_delayed_before_each_message_and_still_progresses() -> None:
     order = taken(Slow(time=0, rate=1.0, max_ms=20))
     assert [number for _, number in order] == list(range(20))
     assert increases(time for time, _ in order)
@@ -170,18 +170,18 @@ def test_actors_are_not_slow_without_the_event() -> None:
 
 
 @pytest.mark.parametrize(("slow", "waits"), [("log_store", True), ("replicator", False), ("any", True)])
-def test_only_actors_of_the_kind_that_is_named_wait(slow: SlowActor, waits: bool) -> None:
+def test_slow_event_delays_only_the_named_kind_of_actor(slow: SlowActor, waits: bool) -> None:
     disturbances = drawing(0.0)
     event = Slow(time=0, rate=1.0, max_ms=20, actor=slow)
     mailboxes: list[Mailbox[object]] = []
-    play(only(FIRST, lambda node: mailboxes.append(Mailbox(node, "log_store", Doing(nothing)))))
+    play(only(FIRST, lambda node: mailboxes.append(Mailbox(node, "log_store", ScriptedActor(nothing)))))
     assert disturbances.falls_asleep(mailboxes[0], event, 0.0) == waits
 
 
-def test_the_replicator_of_any_peer_is_one_of_its_kind() -> None:
+def test_slow_event_for_replicators_matches_that_of_any_peer() -> None:
     disturbances = drawing(0.0)
     mailboxes: list[Mailbox[object]] = []
-    play(only(FIRST, lambda node: mailboxes.append(Mailbox(node, "replicator/0001", Doing(nothing)))))
+    play(only(FIRST, lambda node: mailboxes.append(Mailbox(node, "replicator/0001", ScriptedActor(nothing)))))
     assert disturbances.falls_asleep(mailboxes[0], Slow(time=0, rate=1.0, actor="replicator"), 0.0)
 
 
@@ -197,11 +197,11 @@ def test_a_slow_actor_does_not_hold_up_another() -> None:
     assert len({time for time, _ in order}) == 2
 
 
-def test_an_actor_takes_nothing_before_it_wakes_whatever_it_is_told_meanwhile() -> None:
+def test_delayed_actor_handles_no_message_before_it_wakes() -> None:
     order: list[tuple[float, object]] = []
 
     def build(node: Node) -> None:
-        clerk = Mailbox(node, "clerk", Doing(lambda message: order.append((node.world.now, message))))
+        clerk = Mailbox(node, "clerk", ScriptedActor(lambda message: order.append((node.world.now, message))))
         clerk.wakes_at = 1.0
         clerk.tell("one")
         node.world.at(0.7, clerk.tell, "two")
@@ -212,7 +212,7 @@ def test_an_actor_takes_nothing_before_it_wakes_whatever_it_is_told_meanwhile() 
 
 
 def test_heal_ends_every_disturbance() -> None:
-    """The events are at times before the first request, for in this world nobody is there to be asked."""
+    """The events come before the first request, because this world has no replica that could serve it."""
     played = play(nothing, config(Slow(time=-1.9), LateTimers(time=-1.9), Buffers(time=-1.9), Heal(time=-1.0)))
     assert played.disturbances.slow is None
     assert played.disturbances.until == pytest.approx(1.1)

@@ -17,7 +17,7 @@ THREE = Config(
 
 
 def of_size(nodes: int) -> Config:
-    """A cluster of so many nodes that takes only writes from Redis clients."""
+    """A cluster of this many nodes that takes only writes from Redis clients."""
     redis = Redis(transactions=0.0)
     return replace(THREE, founders=nodes, requests=200, shared_keys=20, durable=True, redis=redis)
 

@@ -1,4 +1,4 @@
-"""A full disk is no matter for a leader from whom nobody wants anything."""
+"""A full disk does not depose an idle leader."""
 
 from __future__ import annotations
 
@@ -35,8 +35,8 @@ def idle(seed: int) -> Config:
 
 
 @pytest.mark.parametrize("seed", range(sized(3)))
-def test_a_leader_whose_snapshot_waits_for_room_leads_on(seed: int) -> None:
+def test_idle_leader_keeps_leading_while_its_snapshot_waits_for_disk_space(seed: int) -> None:
     played = simulate(idle(seed), seed)
     assert broken(played.report) == set()
     leaders = [leader_term.leader for leader_term in played.report.leaders]
-    assert len(leaders) == 1, "it leads on"
+    assert len(leaders) == 1, "the leader did not change"

@@ -1,4 +1,4 @@
-"""A replica without a disk that is started again has lost what it promised, and its leader finds out."""
+"""A restarted replica without a disk has lost its entries, and its leader detects that."""
 
 import pytest
 
@@ -18,7 +18,7 @@ CONFIG = Config(
 
 
 @pytest.mark.parametrize("seed", range(sized(4)))
-def test_a_follower_that_comes_back_with_nothing_is_repaired_in_the_same_term(seed: int) -> None:
+def test_follower_restarted_with_an_empty_log_is_repaired_in_the_same_term(seed: int) -> None:
     run = simulate(CONFIG, seed)
     assert run.findings == ()
     assert run.events["follower.lost_entries"] == 1

@@ -1,4 +1,4 @@
-"""The machines of virtual time: processes that begin, end and come back, each on a clock of its own."""
+"""Virtual machines: processes that start, exit and restart, each with its own clock."""
 
 from __future__ import annotations
 
@@ -30,8 +30,8 @@ from tests.simulator.virtual.stage import (
 )
 
 
-class Register:
-    """A factory whose nodes say hello, and which keeps all that there ever were."""
+class NodeRecorder:
+    """A factory whose nodes send hello, and which records every node that it builds."""
 
     def __init__(self) -> None:
         self.nodes: Final[list[Node]] = []
@@ -82,11 +82,11 @@ def test_random_clocks_are_wrong_within_what_the_settings_allow_for(error_percen
     assert 1 - error <= min(shown) < 1 - error / 2 < 1 + error / 2 < max(shown) <= 1 + error
 
 
-def test_exact_clocks_go_as_fast_as_time() -> None:
+def test_exact_clocks_run_at_rate_one() -> None:
     assert rates("exact", 2) == {1.0}
 
 
-def test_drifting_clocks_are_at_one_bound_and_then_at_the_other() -> None:
+def test_drifting_clocks_alternate_between_both_bounds() -> None:
     """Each of them, within some of the longest election timeouts."""
     settings = Settings(clock_error_percent=10, election_timeout_min_ms=20, election_timeout_max_ms=40, heartbeat_ms=5)
     seen: dict[NodeId, set[float]] = {name: set() for name in NAMES}
@@ -104,7 +104,7 @@ def test_drifting_clocks_are_at_one_bound_and_then_at_the_other() -> None:
 
 @pytest.mark.parametrize(("stops_clock", "lost_s"), [(False, 0.0), (True, 2.0)])
 def test_a_pause_that_stops_the_clock_postpones_all_later_instants(stops_clock: bool, lost_s: float) -> None:
-    started = world(Register().factory, config(virtual=Virtual(clocks="exact")))
+    started = world(NodeRecorder().factory, config(virtual=Virtual(clocks="exact")))
     due_s: list[float] = []
 
     def pause(_: None) -> None:
@@ -129,87 +129,87 @@ def test_no_two_clocks_begin_at_the_same_time() -> None:
 # --- how they begin ----------------------------------------------------------------------------------------------
 
 
-def test_every_replica_begins_within_some_tenths_of_a_second_at_a_time_of_its_own() -> None:
-    register = Register()
-    play(register.factory)
-    assert {node.name for node in register.nodes} == set(NAMES)
-    assert len(set(register.began)) == 3
-    assert all(0.1 <= time <= 0.4 for time in register.began)
+def test_replicas_start_at_distinct_times_within_tenths_of_a_second() -> None:
+    recorder = NodeRecorder()
+    play(recorder.factory)
+    assert {node.name for node in recorder.nodes} == set(NAMES)
+    assert len(set(recorder.began)) == 3
+    assert all(0.1 <= time <= 0.4 for time in recorder.began)
 
 
 def test_a_process_that_is_ended_before_it_began_never_begins() -> None:
-    register = Register()
-    started = world(register.factory)
+    recorder = NodeRecorder()
+    started = world(recorder.factory)
     exits: list[Exit] = []
     started.at(0.05, lambda name: exits.append(killed(started, name)), SECOND)
     started.play()
     assert exits == [Exit(code=0)]
-    assert register.of(SECOND) == []
+    assert recorder.of(SECOND) == []
     assert SECOND not in started.machines.nodes
 
 
 def test_a_process_that_is_started_again_before_it_began_begins_once() -> None:
-    register = Register()
-    started = world(register.factory)
+    recorder = NodeRecorder()
+    started = world(recorder.factory)
     started.at(0.05, started.machines.start, SECOND)
     started.play()
-    assert [node.incarnation for node in register.of(SECOND)] == [2]
+    assert [node.incarnation for node in recorder.of(SECOND)] == [2]
 
 
 # --- how they end ------------------------------------------------------------------------------------------------
 
 
 def test_a_process_that_is_ended_is_dead_and_is_stopped_once() -> None:
-    register = Register()
-    started = world(register.factory)
+    recorder = NodeRecorder()
+    started = world(recorder.factory)
     started.at(1.0, lambda name: (killed(started, name), killed(started, name), None)[-1], SECOND)
     started.at(1.1, lambda _: living.append(set(started.machines.living)), None)
     living: list[set[NodeId]] = []
     started.play()
     assert living == [set(NAMES) - {SECOND}]
-    assert [node.name for node in register.factory.stops].count(SECOND) == 1
+    assert [node.name for node in recorder.factory.stops].count(SECOND) == 1
 
 
 def test_every_process_is_stopped_at_the_end_of_the_run() -> None:
-    register = Register()
-    played = play(register.factory)
-    assert {node.name for node in register.factory.stops} == set(NAMES)
+    recorder = NodeRecorder()
+    played = play(recorder.factory)
+    assert {node.name for node in recorder.factory.stops} == set(NAMES)
     assert not played.machines.living
 
 
 # --- how they come back ------------------------------------------------------------------------------------------
 
 
-def restarted(*more: AnyEvent) -> tuple[Register, World]:
+def restarted(*more: AnyEvent) -> tuple[NodeRecorder, World]:
     """A world in which a replica is ended a second before the first request, and comes back."""
-    register = Register()
-    return register, play(register.factory, config(Restart(time=-1.0, replica=FIRST, after_s=0.1), *more))
+    recorder = NodeRecorder()
+    return recorder, play(recorder.factory, config(Restart(time=-1.0, replica=FIRST, after_s=0.1), *more))
 
 
 def test_a_restart_makes_a_new_node() -> None:
-    register, played = restarted()
-    before, after = register.of(FIRST)
+    recorder, played = restarted()
+    before, after = recorder.of(FIRST)
     assert (before.incarnation, after.incarnation) == (1, 2)
     assert before.is_dead
     assert played.machines.nodes[FIRST] is after
     assert as_the_run_sees(played, FIRST).incarnation == 2
 
 
-def test_a_restarted_replica_has_other_dice() -> None:
-    register, played = restarted()
+def test_restarted_replica_gets_another_random_seed() -> None:
+    recorder, played = restarted()
     factory = WiredFactory(NAMES, played.settings, 7)
-    assert [factory.seed_of(node) for node in register.of(FIRST)] == ["7", "7.2"]
+    assert [factory.seed_of(node) for node in recorder.of(FIRST)] == ["7", "7.2"]
 
 
-def test_a_restarted_replicas_memory_is_gone() -> None:
+def test_restarted_replica_without_a_disk_loses_its_log_and_vote() -> None:
     """What an earlier process of its name held no longer counts as stored."""
-    register, played = restarted()
+    recorder, played = restarted()
     replica = played.monitor.replicas[FIRST]
     assert (replica.incarnation, replica.log.last_index, replica.hard_state) == (2, 0, (0, None))
-    assert len(register.of(FIRST)) == 2
+    assert len(recorder.of(FIRST)) == 2
 
 
-def test_what_waits_for_a_process_that_ended_does_not_reach_the_next_one() -> None:
+def test_messages_queued_for_a_dead_process_do_not_reach_its_successor() -> None:
     taken: list[tuple[int, object]] = []
 
     def build(node: Node) -> None:

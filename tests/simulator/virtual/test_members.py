@@ -22,13 +22,13 @@ from simulator.virtual.world.node import Node
 from tests.simulator.virtual.stage import FIRST, NAMES, SECOND, THIRD
 
 SEEDS: Final = (1, 2)
-"""In these, who is killed is one of the two founders."""
+"""Seeds with which one of the two initial members is killed."""
 JOINS_AFTER_S: Final = 0.5
-"""So long somebody has led by then."""
+"""A leader has been elected by this time."""
 
 
 def founding(node: Node, replica: Replica) -> Replica:
-    """The two founders know only each other at first."""
+    """The two initial members know only each other at first."""
     if node.name == THIRD:
         return replica
     return replace(replica, peers=(SECOND if node.name == FIRST else FIRST,))
@@ -86,7 +86,7 @@ def _founded_by_two(monkeypatch) -> None:
 
 @pytest.mark.parametrize("durable", [False, True])
 @pytest.mark.parametrize("seed", SEEDS)
-def test_one_that_joined_takes_the_place_of_a_founder_that_is_lost(seed, durable) -> None:
+def test_joined_node_replaces_a_lost_initial_member(seed, durable) -> None:
     run = simulate(config(durable=durable), seed)
     assert run.findings == ()
     assert run.events["members.replaced"] == 2
@@ -94,7 +94,7 @@ def test_one_that_joined_takes_the_place_of_a_founder_that_is_lost(seed, durable
     assert killed in ([FIRST], [SECOND])
 
 
-def test_a_recorded_run_is_run_again_with_its_new_replicators(tmp_path) -> None:
+def test_recorded_run_replays_with_replicators_added_later(tmp_path) -> None:
     assert simulate(config(durable=True), SEEDS[0], trails=tmp_path).findings == ()
     trails = read(tmp_path).nodes
     assert [check_replay(trail).divergence for trail in trails] == [None] * len(NAMES)

@@ -1,4 +1,4 @@
-"""Each kind of fact that a node shows reaches the rules: they notice when one is broken, and are silent otherwise."""
+"""Everything that a node reports reaches the monitor's rules, which flag violations and nothing else."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from messages.entry import no_op
 from messages.ids import NOBODY, ClientId, NodeId, RequestId, Term
 from messages.wire import GetOk, PutOk, VoteReply
 from simulator.virtual.world.reply_check import READS_SEE_COMMITS
-from tests.simulator.virtual.monitor_stage import Scene, accepted, append, ask, granted
+from tests.simulator.virtual.monitor_stage import MonitoredNodes, accepted, append, ask, granted
 from tests.simulator.virtual.stage import FIRST, SECOND, THIRD
 
 
-def test_a_small_correct_history_breaks_nothing() -> None:
-    scene = Scene("synced")
+def test_monitor_accepts_a_small_correct_history() -> None:
+    scene = MonitoredNodes("synced")
     scene.saves(FIRST, 1, FIRST)
     scene.syncs(FIRST)
     scene.sends(FIRST, ask(FIRST, SECOND, 1))
@@ -40,65 +40,65 @@ def test_a_small_correct_history_breaks_nothing() -> None:
 # --- elections ---------------------------------------------------------------------------------------------------
 
 
-def test_a_storage_that_is_told_of_two_votes_in_a_term_is_noticed() -> None:
-    scene = Scene()
+def test_monitor_reports_two_stored_votes_in_one_term() -> None:
+    scene = MonitoredNodes()
     scene.saves(THIRD, 1, FIRST)
     scene.saves(THIRD, 1, SECOND)
     assert scene.found == [Rule.ONE_VOTE]
 
 
-def test_votes_that_are_given_to_two_candidates_in_a_term_are_noticed() -> None:
-    scene = Scene()
+def test_monitor_reports_votes_sent_to_two_candidates_in_one_term() -> None:
+    scene = MonitoredNodes()
     scene.saves(THIRD, 1, FIRST)
     scene.sends(THIRD, granted(THIRD, FIRST, 1))
     scene.sends(THIRD, granted(THIRD, SECOND, 1))
     assert set(scene.found) == {Rule.ONE_VOTE, Rule.DURABLE_BEFORE_ANSWER}
 
 
-def test_a_refused_vote_is_no_vote() -> None:
-    scene = Scene()
+def test_monitor_does_not_count_a_refused_vote() -> None:
+    scene = MonitoredNodes()
     scene.saves(THIRD, 1, FIRST)
     scene.sends(THIRD, VoteReply(src=THIRD, dst=SECOND, leader=NOBODY, term=Term(1), granted=False))
     assert scene.found == []
 
 
-def test_a_leader_without_the_votes_of_a_majority_is_noticed_when_it_says_so() -> None:
-    scene = Scene()
+def test_monitor_reports_an_announced_leader_without_a_majority() -> None:
+    scene = MonitoredNodes()
     scene.elects(FIRST, 1)
     assert scene.found == [Rule.ELECTED_BY_A_MAJORITY]
 
 
-def test_a_leader_without_the_votes_of_a_majority_is_noticed_when_it_sends_entries() -> None:
-    scene = Scene()
+def test_monitor_reports_appends_from_a_leader_without_a_majority() -> None:
+    scene = MonitoredNodes()
     scene.saves(FIRST, 1, FIRST)
     scene.sends(FIRST, append(FIRST, SECOND, 1))
     assert scene.found == [Rule.ELECTED_BY_A_MAJORITY]
 
 
-def test_two_leaders_of_one_term_are_noticed() -> None:
-    scene = Scene()
+def test_monitor_reports_two_leaders_in_one_term() -> None:
+    scene = MonitoredNodes()
     scene.elects(FIRST, 1, THIRD)
     scene.sends(SECOND, append(SECOND, THIRD, 1))
     assert scene.found == [Rule.ELECTION_SAFETY]
 
 
-def test_a_term_that_is_entered_twice_is_noticed() -> None:
-    scene = Scene()
+def test_monitor_reports_a_term_entered_twice() -> None:
+    scene = MonitoredNodes()
     scene.says(FIRST, "term.advanced", term=2)
     scene.says(FIRST, "term.advanced", term=2)
     assert scene.found == [Rule.TERM_GROWS]
 
 
-def test_a_replica_that_votes_after_it_came_back_without_a_memory_is_noticed() -> None:
-    scene = Scene()
+def test_monitor_reports_a_vote_after_an_amnesiac_restart() -> None:
+    scene = MonitoredNodes()
     scene.saves(THIRD, 1, FIRST)
     scene.nodes[THIRD] = scene.enter(THIRD, 2)
     scene.saves(THIRD, 2, SECOND)
     assert scene.found == [Rule.AMNESIA]
 
 
-def test_a_replica_that_came_back_and_only_takes_over_a_term_is_not_complained_of() -> None:
-    scene = Scene()
+def test_monitor_allows_adopting_a_term_after_an_amnesiac_restart() -> None:
+    scene = MonitoredNodes()
     scene.saves(THIRD, 1, FIRST)
     scene.nodes[THIRD] = scene.enter(THIRD, 2)
     scene.saves(THIRD, 1, None)
@@ -108,8 +108,8 @@ def test_a_replica_that_came_back_and_only_takes_over_a_term_is_not_complained_o
 # --- clients, and what is said of a finding ----------------------------------------------------------------------
 
 
-def test_an_answer_that_is_not_true_is_noticed_in_the_step_in_which_it_is_sent() -> None:
-    scene = Scene()
+def test_monitor_reports_a_false_reply_in_the_step_that_sends_it() -> None:
+    scene = MonitoredNodes()
     ok = PutOk(src=FIRST, dst=ClientId("0015"), leader=FIRST, MID=RequestId("0015-000000"))
     scene.sends(FIRST, ok)
     (finding,) = scene.monitor.findings
@@ -118,7 +118,7 @@ def test_an_answer_that_is_not_true_is_noticed_in_the_step_in_which_it_is_sent()
 
 @pytest.mark.parametrize(("name", "found"), [(FIRST, []), (SECOND, [READS_SEE_COMMITS])])
 def test_a_read_is_compared_with_what_the_answering_node_has_applied(name: NodeId, found: list[str]) -> None:
-    scene = Scene()
+    scene = MonitoredNodes()
     scene.elects(FIRST, 1, SECOND)
     for each in (FIRST, SECOND):
         scene.appends(each, no_op(Term(1)))
@@ -130,7 +130,7 @@ def test_a_read_is_compared_with_what_the_answering_node_has_applied(name: NodeI
 
 
 def test_a_finding_names_its_steps_and_is_reported_once() -> None:
-    scene = Scene()
+    scene = MonitoredNodes()
     scene.monitor.now = 3.5
     scene.saves(THIRD, 1, FIRST)
     scene.saves(SECOND, 1, FIRST)

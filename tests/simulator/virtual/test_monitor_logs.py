@@ -1,4 +1,4 @@
-"""What nodes store, commit and promise reaches the rules: where storages sync, only what was synced counts."""
+"""Stored, committed and acknowledged entries reach the rules; on a syncing storage only synced data counts."""
 
 from __future__ import annotations
 
@@ -11,21 +11,21 @@ from messages.entry import no_op
 from messages.ids import NodeId, Term
 from messages.wire import Outbound, VoteReply
 from tests.actors.samples import put
-from tests.simulator.virtual.monitor_stage import Scene, accepted, append, ask, granted
+from tests.simulator.virtual.monitor_stage import MonitoredNodes, accepted, append, ask, granted
 from tests.simulator.virtual.stage import FIRST, SECOND
 
 # --- logs and commits --------------------------------------------------------------------------------------------
 
 
-def test_entries_that_differ_at_one_index_and_term_are_noticed() -> None:
-    scene = Scene()
+def test_monitor_reports_different_entries_at_one_index_and_term() -> None:
+    scene = MonitoredNodes()
     scene.appends(FIRST, put(1, "this"))
     scene.appends(SECOND, put(1, "that"))
     assert scene.found == [Rule.LOG_MATCHING]
 
 
-def test_a_commit_that_no_majority_stores_is_noticed() -> None:
-    scene = Scene()
+def test_monitor_reports_a_commit_without_a_majority() -> None:
+    scene = MonitoredNodes()
     scene.elects(FIRST, 1, SECOND)
     scene.appends(FIRST, no_op(Term(1)))
     scene.applies(FIRST, 1, no_op(Term(1)))
@@ -36,7 +36,7 @@ def test_a_commit_that_no_majority_stores_is_noticed() -> None:
 def test_on_storages_that_sync_a_commit_needs_a_majority_that_has_synced(
     synced: tuple[NodeId, ...], found: list[str]
 ) -> None:
-    scene = Scene("synced")
+    scene = MonitoredNodes("synced")
     scene.elects(FIRST, 1, SECOND)
     scene.appends(FIRST, no_op(Term(1)))
     scene.appends(SECOND, no_op(Term(1)))
@@ -45,8 +45,8 @@ def test_on_storages_that_sync_a_commit_needs_a_majority_that_has_synced(
     assert scene.found == found
 
 
-def test_what_a_process_held_that_is_gone_does_not_count_for_a_majority() -> None:
-    scene = Scene()
+def test_log_of_a_dead_process_does_not_count_towards_a_majority() -> None:
+    scene = MonitoredNodes()
     scene.elects(FIRST, 1, SECOND)
     scene.appends(FIRST, no_op(Term(1)))
     scene.appends(SECOND, no_op(Term(1)))
@@ -58,7 +58,7 @@ def test_what_a_process_held_that_is_gone_does_not_count_for_a_majority() -> Non
 @pytest.mark.parametrize(("leads", "found"), [(True, [Rule.COMMIT_OWN_TERM]), (False, [])])
 def test_a_leader_must_not_commit_by_an_entry_of_an_older_term(leads: bool, found: list[str]) -> None:
     """A follower may apply it: it was told that it is committed (Raft §5.4.2)."""
-    scene = Scene()
+    scene = MonitoredNodes()
     scene.elects(FIRST, 1, SECOND)
     for name in (FIRST, SECOND):
         scene.appends(name, no_op(Term(1)))
@@ -69,8 +69,8 @@ def test_a_leader_must_not_commit_by_an_entry_of_an_older_term(leads: bool, foun
     assert scene.found == found
 
 
-def test_a_leader_that_never_said_that_it_leads_is_seen_to_do_so_when_it_sends_entries() -> None:
-    scene = Scene()
+def test_monitor_infers_leadership_from_sent_appends() -> None:
+    scene = MonitoredNodes()
     scene.elects(FIRST, 1, SECOND)
     for name in (FIRST, SECOND):
         scene.appends(name, no_op(Term(1)))
@@ -81,8 +81,8 @@ def test_a_leader_that_never_said_that_it_leads_is_seen_to_do_so_when_it_sends_e
     assert scene.found == [Rule.COMMIT_OWN_TERM]
 
 
-def test_what_was_applied_is_not_truncated_unnoticed() -> None:
-    scene = Scene()
+def test_monitor_reports_truncation_of_applied_entries() -> None:
+    scene = MonitoredNodes()
     scene.elects(FIRST, 1, SECOND)
     for name in (FIRST, SECOND):
         scene.appends(name, no_op(Term(1)))
@@ -93,7 +93,7 @@ def test_what_was_applied_is_not_truncated_unnoticed() -> None:
 
 
 def test_the_committed_log_is_what_was_first_committed_at_each_index() -> None:
-    scene = Scene()
+    scene = MonitoredNodes()
     entries = no_op(Term(1)), no_op(Term(1))
     scene.applies(FIRST, 1, entries[0])
     scene.applies(SECOND, 1, *entries)
@@ -106,10 +106,10 @@ def test_the_committed_log_is_what_was_first_committed_at_each_index() -> None:
 
 
 @pytest.mark.parametrize(("storage", "found"), [("synced", [Rule.DURABLE_BEFORE_ANSWER]), ("memory", [])])
-def test_acknowledging_what_is_not_durable_is_noticed_where_a_storage_syncs(
+def test_monitor_reports_an_acknowledgement_before_the_sync(
     storage: Literal["memory", "synced"], found: list[str]
 ) -> None:
-    scene = Scene(storage)
+    scene = MonitoredNodes(storage)
     scene.saves(SECOND, 1, None)
     if storage == "synced":
         scene.syncs(SECOND)
@@ -119,15 +119,15 @@ def test_acknowledging_what_is_not_durable_is_noticed_where_a_storage_syncs(
 
 
 @pytest.mark.parametrize("message", [granted(SECOND, FIRST, 1), ask(SECOND, FIRST, 1)])
-def test_a_vote_that_leaves_before_it_is_durable_is_noticed(message: Outbound) -> None:
-    scene = Scene("synced")
+def test_monitor_reports_a_vote_sent_before_it_is_durable(message: Outbound) -> None:
+    scene = MonitoredNodes("synced")
     scene.saves(SECOND, 1, message.dst if isinstance(message, VoteReply) else SECOND)
     scene.sends(SECOND, message)
     assert scene.found == [Rule.DURABLE_BEFORE_ANSWER]
 
 
-def test_a_commit_index_that_falls_is_noticed_in_what_is_sent() -> None:
-    scene = Scene()
+def test_monitor_reports_a_decreasing_commit_index_in_appends() -> None:
+    scene = MonitoredNodes()
     scene.elects(FIRST, 1, SECOND)
     scene.sends(FIRST, append(FIRST, SECOND, 1, commit_index=3))
     scene.sends(FIRST, append(FIRST, SECOND, 1, commit_index=2))

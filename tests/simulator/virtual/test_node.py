@@ -1,4 +1,4 @@
-"""A node in virtual time: its clock, its socket, its timers, and what becomes of them while it is paused, or dead."""
+"""A node in virtual time: its clock, socket and timers, also while it is paused or dead."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ from messages.timer import Rang
 from simulator.scenarios.events import LateTimers
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
-from tests.simulator.virtual.stage import FIRST, Doing, actor, nothing, play, reader, world
+from tests.simulator.virtual.stage import FIRST, ScriptedActor, actor, nothing, play, reader, world
 
 
 class Lowest(Random):
-    """Dice that always show the lowest number."""
+    """A random generator that always returns the lowest number."""
 
     def random(self) -> float:
-        """The lowest."""
+        """Return the lowest number."""
         return 0.0
 
 
-class Diary:
-    """A node in a world in which nothing else happens, and what its actors took, at which time of the run."""
+class NodeProbe:
+    """A node in an otherwise idle world, with a record of its actors' messages and their times."""
 
     def __init__(self, *, clock_start: float = 0.0, clock_rate: float = 1.0, dice: Random | None = None) -> None:
         self.world: Final = world(nothing, dice=dice)
@@ -64,7 +64,7 @@ class Diary:
         self.node.is_dead = True
 
     def play(self) -> World:
-        """To the end, which is at two seconds."""
+        """Run to the end, at two seconds."""
         self.world.play()
         return self.world
 
@@ -72,26 +72,26 @@ class Diary:
 # --- its clock ---------------------------------------------------------------------------------------------------
 
 
-def test_a_nodes_clock_begins_anywhere_and_goes_at_its_rate() -> None:
-    diary = Diary(clock_start=1000.0, clock_rate=1.02)
+def test_node_clock_has_its_own_offset_and_rate() -> None:
+    probe = NodeProbe(clock_start=1000.0, clock_rate=1.02)
     shown: list[float] = []
-    diary.at(1.5, lambda: shown.append(diary.node.now()))
-    diary.play()
+    probe.at(1.5, lambda: shown.append(probe.node.now()))
+    probe.play()
     assert shown == [pytest.approx(1000.0 + 1.5 * 1.02)]
 
 
-def test_the_time_of_an_instant_is_when_the_nodes_clock_shows_it() -> None:
-    diary = Diary(clock_start=1000.0, clock_rate=0.98)
-    assert diary.node.time_of(Instant(1000.98)) == pytest.approx(1.0)
+def test_node_instant_converts_to_world_time_by_its_clock_rate() -> None:
+    probe = NodeProbe(clock_start=1000.0, clock_rate=0.98)
+    assert probe.node.time_of(Instant(1000.98)) == pytest.approx(1.0)
 
 
-def test_a_clock_that_drifts_goes_on_from_what_it_showed_at_another_rate() -> None:
-    diary = Diary(clock_start=1000.0, clock_rate=1.02)
+def test_drifting_clock_continues_from_its_reading_at_the_new_rate() -> None:
+    probe = NodeProbe(clock_start=1000.0, clock_rate=1.02)
     shown: list[float] = []
-    diary.at(0.5, lambda: diary.node.drift(0.98))
+    probe.at(0.5, lambda: probe.node.drift(0.98))
     for time_s in (0.5, 1.5):
-        diary.at(time_s, lambda: shown.append(diary.node.now()))
-    diary.play()
+        probe.at(time_s, lambda: shown.append(probe.node.now()))
+    probe.play()
     assert shown == [pytest.approx(1000.0 + 0.5 * 1.02), pytest.approx(1000.0 + 0.5 * 1.02 + 0.98)]
 
 
@@ -99,12 +99,12 @@ def test_a_clock_that_drifts_goes_on_from_what_it_showed_at_another_rate() -> No
 
 
 @pytest.mark.parametrize("rate", [0.98, 1.0, 1.02])
-def test_a_timer_never_rings_before_it_is_due_by_its_nodes_clock_and_soon_after(rate: float) -> None:
-    diary = Diary(clock_start=5e5, clock_rate=rate)
+def test_timer_fires_soon_after_it_is_due_and_never_before(rate: float) -> None:
+    probe = NodeProbe(clock_start=5e5, clock_rate=rate)
     for number in range(100):
-        diary.node.timer(diary.clerk).set(Instant(5e5 + number / 100), number)
-    diary.play()
-    rings = [(now, message) for now, message in diary.taken if isinstance(message, Rang)]
+        probe.node.timer(probe.clerk).set(Instant(5e5 + number / 100), number)
+    probe.play()
+    rings = [(now, message) for now, message in probe.taken if isinstance(message, Rang)]
     assert len(rings) == 100
     for now, rang in rings:
         due_s = rang.epoch / 100 / rate
@@ -113,63 +113,63 @@ def test_a_timer_never_rings_before_it_is_due_by_its_nodes_clock_and_soon_after(
 
 
 @pytest.mark.parametrize("rate", [0.7, 1.3])
-def test_a_timer_rings_when_it_is_due_by_a_clock_that_has_drifted(rate: float) -> None:
-    diary = Diary(clock_rate=1.0, dice=Lowest())
-    timer = diary.node.timer(diary.clerk)
+def test_timer_fires_when_due_by_a_drifted_clock(rate: float) -> None:
+    probe = NodeProbe(clock_rate=1.0, dice=Lowest())
+    timer = probe.node.timer(probe.clerk)
     timer.set(Instant(1.0), 7)
-    diary.at(0.5, lambda: diary.node.drift(rate))
-    diary.play()
-    ((rang_s, _),) = diary.taken
+    probe.at(0.5, lambda: probe.node.drift(rate))
+    probe.play()
+    ((rang_s, _),) = probe.taken
     assert rang_s == pytest.approx(0.5 + 0.5 / rate)
 
 
-def test_a_timer_that_has_rung_does_not_ring_again_when_the_clock_drifts() -> None:
-    diary = Diary(dice=Lowest())
-    diary.node.timer(diary.clerk).set(Instant(0.5), 7)
-    diary.at(1.0, lambda: diary.node.drift(1.3))
-    diary.play()
-    assert len(diary.taken) == 1
+def test_fired_timer_does_not_fire_again_when_the_clock_drifts() -> None:
+    probe = NodeProbe(dice=Lowest())
+    probe.node.timer(probe.clerk).set(Instant(0.5), 7)
+    probe.at(1.0, lambda: probe.node.drift(1.3))
+    probe.play()
+    assert len(probe.taken) == 1
 
 
-def test_a_timer_that_is_not_late_at_all_says_that_it_is_due() -> None:
-    """However the times are rounded: an actor that is told an earlier time would set it again."""
-    diary = Diary(clock_rate=0.98, dice=Lowest())
+def test_punctual_timer_never_reports_a_time_before_its_deadline() -> None:
+    """This holds despite rounding: an actor that saw an earlier time would set the timer again."""
+    probe = NodeProbe(clock_rate=0.98, dice=Lowest())
     dues = [Instant(number / 77) for number in range(100)]
     for number, due in enumerate(dues):
-        diary.node.timer(diary.clerk).set(due, number)
-    diary.play()
-    rings = [message for _, message in diary.taken if isinstance(message, Rang)]
+        probe.node.timer(probe.clerk).set(due, number)
+    probe.play()
+    rings = [message for _, message in probe.taken if isinstance(message, Rang)]
     assert len(rings) == 100
     assert all(rang.at >= dues[rang.epoch] for rang in rings)
 
 
-def test_a_timer_that_was_set_anew_rings_only_for_the_latest() -> None:
-    diary = Diary()
-    timer = diary.node.timer(diary.clerk)
+def test_reset_timer_fires_only_for_its_latest_setting() -> None:
+    probe = NodeProbe()
+    timer = probe.node.timer(probe.clerk)
     timer.set(Instant(0.5), 1)
     timer.set(Instant(1.0), 2)
     timer.set(Instant(0.7), 3)
-    diary.play()
-    assert [message.epoch for _, message in diary.taken if isinstance(message, Rang)] == [3]
+    probe.play()
+    assert [message.epoch for _, message in probe.taken if isinstance(message, Rang)] == [3]
 
 
-def test_a_timer_that_is_due_in_the_past_rings_at_once() -> None:
-    diary = Diary()
-    timer = diary.node.timer(diary.clerk)
-    diary.at(1.0, lambda: timer.set(Instant(0.25), 1))
-    diary.play()
-    (ring,) = diary.taken
+def test_timer_set_in_the_past_fires_at_once() -> None:
+    probe = NodeProbe()
+    timer = probe.node.timer(probe.clerk)
+    probe.at(1.0, lambda: timer.set(Instant(0.25), 1))
+    probe.play()
+    (ring,) = probe.taken
     assert ring[0] == pytest.approx(1.0, abs=0.002)
 
 
-def test_timers_ring_in_order_unless_they_are_made_late() -> None:
+def test_timers_fire_in_order_unless_they_are_made_late() -> None:
     def order(event: LateTimers | None) -> list[int]:
-        diary = Diary()
-        diary.world.disturbances.set(event, 0.0)
+        probe = NodeProbe()
+        probe.world.disturbances.set(event, 0.0)
         for number in range(20):
-            diary.node.timer(diary.clerk).set(Instant(number / 100), number)
-        diary.play()
-        return [message.epoch for _, message in diary.taken if isinstance(message, Rang)]
+            probe.node.timer(probe.clerk).set(Instant(number / 100), number)
+        probe.play()
+        return [message.epoch for _, message in probe.taken if isinstance(message, Rang)]
 
     assert order(None) == list(range(20))
     late = order(LateTimers(time=0, max_ms=200))
@@ -180,107 +180,107 @@ def test_timers_ring_in_order_unless_they_are_made_late() -> None:
 # --- its socket --------------------------------------------------------------------------------------------------
 
 
-def test_all_datagrams_that_have_come_are_handed_to_the_reader_at_once_in_their_order() -> None:
-    diary = Diary(clock_start=100.0)
+def test_pending_datagrams_reach_the_reader_as_one_ordered_batch() -> None:
+    probe = NodeProbe(clock_start=100.0)
     payloads = tuple(b"%d" % number for number in range(5))
     for payload in payloads:
-        diary.node.arrive(payload)
-    diary.play()
-    assert diary.batches == [Datagrams(payloads=payloads, at=Instant(100.0), stamps=(0,) * 5)]
+        probe.node.arrive(payload)
+    probe.play()
+    assert probe.batches == [Datagrams(payloads=payloads, at=Instant(100.0), stamps=(0,) * 5)]
 
 
-def test_no_batch_is_larger_than_on_threads() -> None:
-    diary = Diary()
+def test_datagram_batch_has_the_same_size_limit_as_on_threads() -> None:
+    probe = NodeProbe()
     for _ in range(DATAGRAMS_AT_ONCE + 3):
-        diary.node.arrive(b"{}")
-    diary.play()
-    assert [len(batch.payloads) for batch in diary.batches] == [DATAGRAMS_AT_ONCE, 3]
+        probe.node.arrive(b"{}")
+    probe.play()
+    assert [len(batch.payloads) for batch in probe.batches] == [DATAGRAMS_AT_ONCE, 3]
 
 
-def test_the_reader_is_never_handed_nothing() -> None:
-    """Although something comes while more waits than one batch holds."""
-    diary = Diary()
+def test_reader_never_gets_an_empty_batch() -> None:
+    """This holds even if a datagram arrives while more than one batch is pending."""
+    probe = NodeProbe()
     for _ in range(DATAGRAMS_AT_ONCE + 3):
-        diary.node.arrive(b"{}")
-    diary.on_read = lambda: diary.node.arrive(b"[]") if len(diary.batches) < 3 else None
-    diary.play()
-    assert [len(batch.payloads) for batch in diary.batches] == [DATAGRAMS_AT_ONCE, 4, 1]
+        probe.node.arrive(b"{}")
+    probe.on_read = lambda: probe.node.arrive(b"[]") if len(probe.batches) < 3 else None
+    probe.play()
+    assert [len(batch.payloads) for batch in probe.batches] == [DATAGRAMS_AT_ONCE, 4, 1]
 
 
-def test_a_batch_moves_the_nodes_logical_clock_beyond_the_sendings() -> None:
-    diary = Diary()
-    diary.node.arrive(stamped(b'{"type":"x"}', 41))
-    diary.play()
-    assert diary.node.clock.value == 42
+def test_received_datagram_advances_the_logical_clock_past_its_stamp() -> None:
+    probe = NodeProbe()
+    probe.node.arrive(stamped(b'{"type":"x"}', 41))
+    probe.play()
+    assert probe.node.clock.value == 42
 
 
 # --- its life ----------------------------------------------------------------------------------------------------
 
 
-def disturbed(diary: Diary) -> None:
-    """From half a second on, things come to a node that is paused, or dead, by then."""
-    timer = diary.node.timer(diary.clerk)
-    diary.at(0.5, lambda: diary.clerk.tell("one"))
-    diary.at(0.6, lambda: diary.clerk.tell("two"))
-    diary.at(0.7, lambda: diary.node.arrive(b"{}"))
-    diary.at(0.8, lambda: diary.node.arrive(b"[]"))
+def disturbed(probe: NodeProbe) -> None:
+    """From half a second on, send messages, datagrams and timers to a node that is paused or dead by then."""
+    timer = probe.node.timer(probe.clerk)
+    probe.at(0.5, lambda: probe.clerk.tell("one"))
+    probe.at(0.6, lambda: probe.clerk.tell("two"))
+    probe.at(0.7, lambda: probe.node.arrive(b"{}"))
+    probe.at(0.8, lambda: probe.node.arrive(b"[]"))
     timer.set(Instant(0.9), 7)
 
 
-def test_a_paused_node_takes_nothing() -> None:
-    diary = Diary()
-    diary.at(0.4, diary.pause)
-    disturbed(diary)
-    assert diary.play().steps == 0
+def test_paused_node_handles_nothing() -> None:
+    probe = NodeProbe()
+    probe.at(0.4, probe.pause)
+    disturbed(probe)
+    assert probe.play().steps == 0
 
 
-def test_a_node_that_goes_on_takes_all_that_was_told_sent_and_rang_meanwhile() -> None:
-    diary = Diary()
-    diary.at(0.4, diary.pause)
-    disturbed(diary)
-    diary.at(1.2, diary.node.resume)
-    diary.play()
-    assert {now for now, _ in diary.taken} == {1.2}
-    told = [message for _, message in diary.taken if isinstance(message, str) and message != "datagrams"]
+def test_resumed_node_handles_queued_messages_datagrams_and_timers() -> None:
+    probe = NodeProbe()
+    probe.at(0.4, probe.pause)
+    disturbed(probe)
+    probe.at(1.2, probe.node.resume)
+    probe.play()
+    assert {now for now, _ in probe.taken} == {1.2}
+    told = [message for _, message in probe.taken if isinstance(message, str) and message != "datagrams"]
     assert told == ["one", "two"]
-    assert [message for _, message in diary.taken if isinstance(message, Rang)] == [Rang(epoch=7, at=Instant(1.2))]
-    assert [batch.payloads for batch in diary.batches] == [(b"{}", b"[]")]
+    assert [message for _, message in probe.taken if isinstance(message, Rang)] == [Rang(epoch=7, at=Instant(1.2))]
+    assert [batch.payloads for batch in probe.batches] == [(b"{}", b"[]")]
 
 
-def test_a_node_that_went_on_goes_on_as_before() -> None:
-    diary = Diary()
-    diary.at(0.1, diary.pause)
-    diary.at(0.2, diary.node.resume)
-    disturbed(diary)
-    diary.play()
-    assert [round(now, 2) for now, _ in diary.taken] == [0.5, 0.6, 0.7, 0.8, 0.9]
+def test_resumed_node_handles_later_messages_on_time() -> None:
+    probe = NodeProbe()
+    probe.at(0.1, probe.pause)
+    probe.at(0.2, probe.node.resume)
+    disturbed(probe)
+    probe.play()
+    assert [round(now, 2) for now, _ in probe.taken] == [0.5, 0.6, 0.7, 0.8, 0.9]
 
 
-def test_a_timer_that_was_replaced_while_its_node_was_paused_does_not_ring() -> None:
-    diary = Diary()
-    timer = diary.node.timer(diary.clerk)
+def test_timer_replaced_during_a_pause_does_not_fire() -> None:
+    probe = NodeProbe()
+    timer = probe.node.timer(probe.clerk)
     timer.set(Instant(0.5), 1)
-    diary.at(0.4, diary.pause)
-    diary.at(0.6, lambda: timer.set(Instant(1.5), 2))
-    diary.at(0.7, diary.node.resume)
-    diary.play()
-    assert [message.epoch for _, message in diary.taken if isinstance(message, Rang)] == [2]
+    probe.at(0.4, probe.pause)
+    probe.at(0.6, lambda: timer.set(Instant(1.5), 2))
+    probe.at(0.7, probe.node.resume)
+    probe.play()
+    assert [message.epoch for _, message in probe.taken if isinstance(message, Rang)] == [2]
 
 
-def test_what_comes_to_a_dead_node_is_lost() -> None:
-    diary = Diary()
-    diary.at(0.4, diary.die)
-    disturbed(diary)
-    assert diary.play().steps == 0
+def test_dead_node_handles_nothing() -> None:
+    probe = NodeProbe()
+    probe.at(0.4, probe.die)
+    disturbed(probe)
+    assert probe.play().steps == 0
 
 
-def test_what_waits_in_a_node_that_dies_is_lost() -> None:
-    diary = Diary()
-    disturbed(diary)
-    diary.at(0.4, diary.pause)
-    diary.at(1.0, diary.die)
-    diary.at(1.1, diary.node.resume)
-    assert diary.play().steps == 0
+def test_messages_queued_at_a_node_are_lost_when_it_dies() -> None:
+    probe = NodeProbe()
+    disturbed(probe)
+    probe.at(0.4, probe.pause)
+    probe.at(1.0, probe.die)
+    probe.at(1.1, probe.node.resume)
+    assert probe.play().steps == 0
 
 
 def test_of_two_nodes_one_that_is_paused_does_not_hold_up_the_other() -> None:
@@ -288,7 +288,7 @@ def test_of_two_nodes_one_that_is_paused_does_not_hold_up_the_other() -> None:
 
     def build(node: Node) -> None:
         node.is_paused = node.name == FIRST
-        address = node.spawn("clerk", Doing, lambda _: took.append(node.name))
+        address = node.spawn("clerk", ScriptedActor, lambda _: took.append(node.name))
         address.tell("begin")
 
     play(build)

@@ -1,4 +1,4 @@
-"""Who can talk to whom, both ways, and whether a majority can: on partitions that are made by hand."""
+"""Two-way reachability, and whether a connected majority exists, on given partitions."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ ALL: Final = frozenset(NAMES)
 
 
 def cluster(cut: Callable[[Partition], None] | None = None) -> Run:
-    """Five replicas that run, and a network that is cut so."""
+    """Five running replicas with this partition."""
     run = Run(Config(lifetime=1, replicas=5, requests=1), seed=1)
     for replica in run.cluster.replicas.values():
         replica.state = State.UP
@@ -50,13 +50,13 @@ def test_without_a_partition_everybody_reaches_everybody() -> None:
     assert reachable_peers(cluster()) == dict.fromkeys(NAMES, ALL)
 
 
-def test_in_a_split_everybody_reaches_his_own_side() -> None:
+def test_in_a_split_each_replica_reaches_its_own_side() -> None:
     reached = reachable_peers(cluster(lambda partition: partition.split({A, B, C})))
     assert reached == {**dict.fromkeys((A, B, C), frozenset({A, B, C})), **dict.fromkeys((D, E), frozenset({D, E}))}
 
 
 @pytest.mark.parametrize("way", [Partition.silence, Partition.deafen])
-def test_whoever_can_only_send_or_only_receive_reaches_himself_alone(way: Callable[[Partition, NodeId], None]) -> None:
+def test_replica_with_only_one_direction_reaches_only_itself(way: Callable[[Partition, NodeId], None]) -> None:
     reached = reachable_peers(cluster(lambda partition: way(partition, B)))
     assert reached == {**dict.fromkeys(NAMES, all_but(B)), B: frozenset({B})}
 
@@ -66,7 +66,7 @@ def test_in_a_star_all_reach_the_hub_and_the_hub_all() -> None:
     assert reached == {**{name: frozenset({name, C}) for name in NAMES}, C: ALL}
 
 
-def test_a_link_that_is_cut_one_way_is_cut_for_both() -> None:
+def test_link_cut_one_way_counts_as_unreachable_both_ways() -> None:
     reached = reachable_peers(cluster(links((A, B))))
     assert reached == {**dict.fromkeys(NAMES, ALL), A: all_but(B), B: all_but(A)}
 
@@ -98,21 +98,21 @@ def test_a_replica_that_does_not_run_reaches_nobody_and_is_reached_by_nobody(sta
         (links((A, B), (C, D), (D, E), (E, C)), False),
     ],
 )
-def test_there_is_a_core_where_a_majority_can_all_talk_to_one_another(
+def test_connected_majority_exists_if_a_majority_is_mutually_reachable(
     cut: Callable[[Partition], None], *, expected: bool
 ) -> None:
     run = cluster(cut)
     assert has_connected_majority(reachable_peers(run), run.cluster.majority) is expected
 
 
-def test_a_split_in_which_no_side_has_a_majority_that_runs_has_no_core() -> None:
+def test_split_without_a_running_majority_has_no_connected_majority() -> None:
     run = cluster(lambda partition: partition.split({A, B, C}))
     run.cluster.replicas[A].state = State.KILLED
     assert not has_connected_majority(reachable_peers(run), run.cluster.majority)
 
 
 @pytest.mark.parametrize(("down", "expected"), [(0, True), (2, True), (3, False), (5, False)])
-def test_there_is_a_core_while_a_majority_runs(down: int, *, expected: bool) -> None:
+def test_connected_majority_exists_while_a_majority_runs(down: int, *, expected: bool) -> None:
     run = cluster()
     for name in NAMES[:down]:
         run.cluster.replicas[name].state = State.PAUSED

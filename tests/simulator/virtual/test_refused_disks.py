@@ -1,4 +1,4 @@
-"""Machines whose disk is damaged: no process begins on them, and nobody else is affected."""
+"""No process starts on a damaged disk, and the other replicas are not affected."""
 
 from __future__ import annotations
 
@@ -41,12 +41,12 @@ def beginning(config: Config) -> World:
 
 
 def flip_state(started: World) -> None:
-    """Damage what is on an empty disk, too: term and vote."""
+    """Damage the term and vote, which even an empty disk has."""
     disk = started.machines.disks[FIRST]
     disk.damage.flip(STATE, disk.content(STATE), 0.5)
 
 
-def test_where_there_is_no_row_of_that_kind_another_is_damaged() -> None:
+def test_damage_to_a_missing_row_type_hits_the_hard_state() -> None:
     """Before anything was written, there is no record."""
     started = beginning(asked())
     started.machines.inject_disk_fault(FIRST, DiskFlip(time=0, replica="0000", row="record"))
@@ -55,7 +55,7 @@ def test_where_there_is_no_row_of_that_kind_another_is_damaged() -> None:
     assert all(list(started.machines.disks[name].damage.found()) == [STATE] for name in (FIRST, SECOND))
 
 
-def test_a_process_that_does_not_begin_has_no_node_and_says_why() -> None:
+def test_process_refusing_a_damaged_disk_builds_no_node_and_gives_the_reason() -> None:
     started = beginning(asked())
     flip_state(started)
     seen = as_the_run_sees(started, FIRST)
@@ -71,7 +71,7 @@ def test_a_process_that_does_not_begin_has_no_node_and_says_why() -> None:
     assert not BLAMED & broken(make_report(started.run, "", ""))
 
 
-def test_a_process_that_does_not_begin_though_no_event_has_damaged_its_disk_has_died() -> None:
+def test_startup_refusal_without_injected_damage_counts_as_a_crash() -> None:
     started = beginning(asked())
     flip_state(started)
     started.play()
@@ -79,7 +79,7 @@ def test_a_process_that_does_not_begin_though_no_event_has_damaged_its_disk_has_
     assert broken(make_report(started.run, "", "")) >= BLAMED
 
 
-def test_of_all_that_are_started_again_only_the_one_with_the_damaged_disk_does_not_begin() -> None:
+def test_restart_of_all_leaves_only_the_damaged_replica_down() -> None:
     played = simulate(asked(DiskFlip(time=1, replica="0001"), RestartAll(time=1.001, after_s=0.1)), SEED)
     assert played.findings == ()
     states = {replica.name: replica.state for replica in played.report.replicas}

@@ -1,4 +1,4 @@
-"""What clients are owed: each rule about answers notices when it is broken, and is silent when it is not."""
+"""The reply check: each rule flags its violation and nothing else."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ LEADER: Final = NodeId("0000")
 
 
 class Stage:
-    """A run whose clients have asked, and what was found of the answers to them; `bound` is what replicas hold open."""
+    """A run with pending requests, and the findings about their replies; `bound` is the limit of open requests."""
 
     def __init__(self, *, bound: int = 20_000) -> None:
         self.run: Final = Run(Config(lifetime=5, replicas=3, requests=10, shared_keys=1), seed=1)
@@ -54,7 +54,7 @@ class Stage:
         self.answers.committed(at, index, Entry(term=Term(1), write=write))
 
     def reads(self, attempt: Attempt, applied: int, value: str | None = None) -> None:
-        """A state machine serves a get, having applied so much: with what the key holds by now, or with `value`."""
+        """Serve a get at this applied index, with the key's current value or with `value`."""
         get = Get(
             src=ClientId(attempt.request.client),
             dst=LEADER,
@@ -78,7 +78,7 @@ def fail(attempt: Attempt) -> Fail:
     return Fail(src=LEADER, dst=ClientId(attempt.request.client), leader=LEADER, MID=RequestId(attempt.mid))
 
 
-def test_a_put_that_is_answered_when_it_is_committed_breaks_nothing() -> None:
+def test_put_acknowledged_when_committed_is_no_violation() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.answers.committed(0.0, 1, no_op(Term(1)))
@@ -89,14 +89,14 @@ def test_a_put_that_is_answered_when_it_is_committed_breaks_nothing() -> None:
     assert stage.found == []
 
 
-def test_ok_to_a_put_that_is_not_committed_by_the_end_of_the_step_is_noticed() -> None:
+def test_ok_for_a_put_uncommitted_at_the_end_of_the_step_is_a_violation() -> None:
     stage = Stage()
     stage.answers.answered(ok(stage.asks("put")))
     stage.answers.check_promised()
     assert stage.found == [Rule.OK_MEANS_COMMITTED]
 
 
-def test_an_ok_that_a_client_got_for_nothing_is_noticed_at_the_end() -> None:
+def test_ok_for_a_put_that_never_commits_is_a_violation_at_the_end() -> None:
     stage = Stage()
     put = stage.asks("put")
     put.outcome = Outcome.OK
@@ -104,7 +104,7 @@ def test_an_ok_that_a_client_got_for_nothing_is_noticed_at_the_end() -> None:
     assert stage.found == [Rule.OK_MEANS_COMMITTED]
 
 
-def test_a_redirected_put_that_is_committed_later_is_noticed() -> None:
+def test_commit_of_a_redirected_put_is_a_violation() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.answers.answered(redirect(put))
@@ -112,7 +112,7 @@ def test_a_redirected_put_that_is_committed_later_is_noticed() -> None:
     assert stage.found == [Rule.ANSWER_KEPT]
 
 
-def test_a_redirect_of_a_put_that_was_committed_before_is_noticed() -> None:
+def test_redirect_of_a_committed_put_is_a_violation() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.commits(put, 1)
@@ -120,7 +120,7 @@ def test_a_redirect_of_a_put_that_was_committed_before_is_noticed() -> None:
     assert stage.found == [Rule.ANSWER_KEPT]
 
 
-def test_two_answers_to_one_request_are_noticed() -> None:
+def test_two_replies_to_one_request_are_a_violation() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.commits(put, 1)
@@ -129,7 +129,7 @@ def test_two_answers_to_one_request_are_noticed() -> None:
     assert stage.found == [Rule.ANSWERED_ONCE]
 
 
-def test_a_put_that_is_committed_twice_is_noticed() -> None:
+def test_put_committed_twice_is_a_violation() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.commits(put, 1)
@@ -137,7 +137,7 @@ def test_a_put_that_is_committed_twice_is_noticed() -> None:
     assert stage.found == [COMMITTED_ONCE]
 
 
-def test_a_write_that_nobody_asked_for_is_noticed() -> None:
+def test_commit_of_an_unrequested_write_is_a_violation() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.commits(put, 1, value="another")
@@ -161,7 +161,7 @@ def test_a_read_need_not_see_what_was_committed_after_it_was_asked() -> None:
     assert stage.found == []
 
 
-def test_a_read_that_claims_to_have_applied_all_must_return_what_the_key_has_held_since_it_was_asked() -> None:
+def test_up_to_date_read_that_returns_an_overwritten_value_is_a_violation() -> None:
     stage = Stage()
     stage.commits(stage.asks("put"), 1, at=1.0)
     before = stage.held
@@ -170,13 +170,13 @@ def test_a_read_that_claims_to_have_applied_all_must_return_what_the_key_has_hel
     assert stage.found == [READS_SEE_COMMITS]
 
 
-def test_a_refusal_far_from_any_bound_is_noticed() -> None:
+def test_refusal_below_the_request_limit_is_a_violation() -> None:
     stage = Stage()
     stage.answers.answered(fail(stage.asks("put")))
     assert stage.found == [NOTHING_REFUSED]
 
 
-def test_a_refusal_is_legitimate_where_more_was_asked_than_a_replica_holds_open() -> None:
+def test_refusal_above_the_request_limit_is_allowed() -> None:
     stage = Stage(bound=2)
     for replica in list(stage.run.cluster.replicas.values())[1:]:
         replica.state = State.KILLED
@@ -185,7 +185,7 @@ def test_a_refusal_is_legitimate_where_more_was_asked_than_a_replica_holds_open(
     assert stage.found == []
 
 
-def test_the_sentence_names_the_request() -> None:
+def test_reply_violation_names_the_request() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.answers.answered(ok(put))

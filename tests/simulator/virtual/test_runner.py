@@ -1,4 +1,4 @@
-"""A run in virtual time is a function of its configuration and its seed, in whatever process it is played."""
+"""A virtual run depends only on its configuration and seed, in any process."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ PLAIN: Final = small(Virtual())
 
 
 def start(directory: Path, *, code: Path = ROOT, hash_seed: str) -> subprocess.Popen[str]:
-    """A process that plays all cases, with code that lies in `code`."""
+    """Start a process that runs all cases with the code in `code`."""
     directory.mkdir()
     return subprocess.Popen(
         [sys.executable, "-m", "tests.simulator.virtual.cases", str(directory)],
@@ -65,7 +65,7 @@ def copied(to: Path) -> Path:
 
 @pytest.fixture(scope="module")
 def places(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path, Path]:
-    """What three processes made of the cases: two that hash differently, and one with a copy of the code."""
+    """The results of three processes: two with different hash seeds, and one with a copy of the code."""
     base = tmp_path_factory.mktemp("played")
     directories = base / "one", base / "other", base / "copied"
     processes = (
@@ -89,7 +89,7 @@ def contents(directory: Path) -> dict[str, bytes]:
 
 @pytest.mark.processes
 @pytest.mark.parametrize("case", CASES)
-def test_processes_make_the_same_of_a_configuration_and_a_seed(places: tuple[Path, Path, Path], case: str) -> None:
+def test_configuration_and_seed_give_the_same_result_in_any_process(places: tuple[Path, Path, Path], case: str) -> None:
     one, other, copy = (place.joinpath(f"{case}.txt").read_text(encoding="utf-8") for place in places)
     assert one == other == copy
 
@@ -104,7 +104,7 @@ def test_processes_write_the_same_trail_byte_for_byte(places: tuple[Path, Path, 
 
 @pytest.mark.processes
 @pytest.mark.parametrize("case", CASES)
-def test_where_the_code_lies_makes_no_difference_to_a_trail(places: tuple[Path, Path, Path], case: str) -> None:
+def test_trail_does_not_depend_on_the_location_of_the_code(places: tuple[Path, Path, Path], case: str) -> None:
     one, _, copy = (contents(place / case) for place in places)
     assert one == copy
     assert not any(str(ROOT).encode() in content for content in one.values())
@@ -117,11 +117,11 @@ def test_a_trail_ends_with_why_its_replica_failed(places: tuple[Path, Path, Path
     assert sum(b'"event":"node.stopped"' in words for words in last_words) == 2
 
 
-def test_a_configuration_and_a_seed_are_played_alike_twice() -> None:
+def test_same_configuration_and_seed_give_the_same_result_twice() -> None:
     assert simulate(PLAIN, SEED) == simulate(PLAIN, SEED)
 
 
-def test_a_run_that_fails_is_played_alike_twice() -> None:
+def test_failing_run_gives_the_same_result_twice() -> None:
     first = simulate(FORGETFUL, SEED)
     assert first.findings
     assert first == simulate(FORGETFUL, SEED)
@@ -143,7 +143,7 @@ def test_a_run_is_the_same_whether_it_is_recorded_or_not(config: Config, tmp_pat
 
 @pytest.mark.processes
 @pytest.mark.parametrize("case", sorted(CASES.keys() - BREAKING))
-def test_the_trail_of_a_run_in_which_all_held_is_verified(places: tuple[Path, Path, Path], case: str) -> None:
+def test_trail_of_a_passing_run_verifies(places: tuple[Path, Path, Path], case: str) -> None:
     verdict = verify(read(places[0] / case))
     assert verdict.code == HELD
     assert verdict.replayed > 500
@@ -157,21 +157,19 @@ def test_the_trail_of_a_built_in_scenario_is_verified(name: str, tmp_path: Path)
 
 
 def shorter(config: Config) -> Config:
-    """The same trouble, and fewer requests."""
+    """The same faults, with fewer requests."""
     return msgspec.structs.replace(config, requests=40)
 
 
 @pytest.mark.processes
-def test_the_trail_of_a_run_that_broke_a_rule_shows_the_same_to_the_audit(places: tuple[Path, Path, Path]) -> None:
+def test_audit_finds_the_same_violations_in_the_trail_as_the_monitor(places: tuple[Path, Path, Path]) -> None:
     found = {finding.rule for finding in simulate(FORGETFUL, SEED).findings if finding.checker == "Raft's rules"}
     assert found
     assert {str(violation.rule) for violation in verify(read(places[0] / "forgetful")).violations} == found
 
 
-def test_the_trail_holds_all_that_was_told_in_the_step_that_broke_a_rule(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """A leader that commits what only it has: what is wrong is that it tells its state machine so."""
+def test_trail_includes_the_messages_of_the_violating_step(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A leader commits an entry that only it has; the violation is its message to the state machine."""
     monkeypatch.setattr(Leading, "committable", lambda leading: leading._core.log.last_index)
     (finding,) = simulate(PLAIN, SEED, trails=tmp_path).findings
     assert "an entry of term 1, which is stored by no replica" in finding.sentence
@@ -194,7 +192,7 @@ def test_every_built_in_scenario_holds_in_virtual_time(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["steady-writes", "kill-leader", "pause-leader", "contention"])
-def test_a_built_in_scenario_in_which_all_is_well_in_the_end_is_played_until_it_is_known_to_settle(name: str) -> None:
+def test_healed_built_in_scenario_runs_until_it_converges(name: str) -> None:
     played = simulate(shorter(SCENARIOS[name].config), SEED, scenario=name)
     (settles,) = (check for check in played.report.checks if check.name == "settles, and stays quiet")
     assert settles.detail.startswith("settled ")
@@ -205,18 +203,18 @@ def held(played: RunResult, name: str) -> bool:
     return {check.name: check.held for check in played.report.checks}[name]
 
 
-def test_what_broke_a_rule_is_a_check_of_the_report_that_did_not_hold() -> None:
+def test_rule_violation_fails_its_check_in_the_report() -> None:
     played = simulate(FORGETFUL, SEED)
     assert not played.report.passed
     assert not held(played, "Raft's rules at every step")
     assert held(played, "clients get what they are owed")
 
 
-def test_a_run_that_was_stopped_by_a_finding_is_not_judged_by_what_it_did_not_come_to() -> None:
+def test_run_stopped_by_a_finding_gets_no_findings_from_later_checks() -> None:
     assert {finding.checker for finding in simulate(FORGETFUL, SEED).findings} == {"Raft's rules"}
 
 
-def test_a_finding_says_at_which_step_and_when_it_showed() -> None:
+def test_finding_gives_its_step_and_time() -> None:
     played = simulate(FORGETFUL, SEED)
     assert {finding.step for finding in played.findings} == {played.steps}
     assert {finding.at for finding in played.findings} == {played.virtual_s - FORGETFUL.start_wait}
@@ -228,13 +226,13 @@ def test_the_faults_that_were_injected_are_counted() -> None:
     assert all(faults[kind] for kind in ("lost", "duplicated", "reordered", "cut off"))
 
 
-def test_of_what_machines_do_each_time_counts() -> None:
+def test_every_machine_disturbance_is_counted() -> None:
     faults = simulate(PLAIN, SEED).faults
     assert faults["waited"] > 5
     assert faults["rang late"] > 5
 
 
-def test_the_named_events_are_counted_by_what_tells_them_apart() -> None:
+def test_audit_events_are_counted_by_name_and_reason() -> None:
     played = simulate(PLAIN, SEED)
     assert played.events["role.changed: elected"] >= 1
     assert played.events["request.answered: ok"] == played.report.requests.ok
@@ -252,14 +250,14 @@ def test_the_environment_of_the_file_sets_the_replicas_settings() -> None:
     assert often.report.traffic.total > 2 * seldom.report.traffic.total
 
 
-def test_variables_of_the_process_that_plays_do_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_virtual_run_ignores_the_environment_of_its_process(monkeypatch: pytest.MonkeyPatch) -> None:
     expected = simulate(PLAIN, SEED)
     monkeypatch.setenv("RAFT_HEARTBEAT_MS", "20")
     monkeypatch.setenv("RAFT_TRAIL", "somewhere")
     assert simulate(PLAIN, SEED) == expected
 
 
-def test_variables_that_are_no_settings_mean_nothing() -> None:
+def test_environment_variables_that_are_no_settings_have_no_effect() -> None:
     environment = {"LANG": "C", "RAFT_TRAIL_LEVEL": "off", "RAFT_SEED": "7"}
     played = simulate(msgspec.structs.replace(PLAIN, environment=environment), SEED)
     assert replace(played, config=PLAIN) == simulate(PLAIN, SEED)
@@ -273,7 +271,7 @@ def test_variables_that_are_no_settings_mean_nothing() -> None:
         ("RAFT_HEARTBEAT_MS", "700", "RAFT_HEARTBEAT_MS (700) must be at most a third"),
     ],
 )
-def test_settings_that_cannot_be_are_refused_in_one_sentence(variable: str, value: str, text: str) -> None:
+def test_invalid_replica_settings_are_a_one_line_error(variable: str, value: str, text: str) -> None:
     with pytest.raises(ConfigError) as caught:
         simulate(msgspec.structs.replace(PLAIN, environment={variable: value}), SEED)
     assert str(caught.value).startswith(f"`environment`: {text}")
@@ -283,7 +281,7 @@ def test_settings_that_cannot_be_are_refused_in_one_sentence(variable: str, valu
 def test_the_summary_of_a_trail_counts_latencies_by_the_clock_of_its_records(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """A node's own clock began anywhere: what its actors were told by it is no time of the trail's."""
+    """A node's own clock has an arbitrary offset, so its instants are not trail times."""
     simulate(PLAIN, SEED, trails=tmp_path)
     audit_main(["summary", str(tmp_path)])
     lines = [line for line in capsys.readouterr().out.splitlines() if "answered in" in line]

@@ -1,4 +1,4 @@
-"""Where a round trip takes longer than a candidate asks for, somebody is elected all the same."""
+"""A leader is elected even if a round trip takes longer than a candidate's retry interval."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from simulator.virtual import simulate
 
 
 @pytest.mark.parametrize(("profile", "latency_ms"), [("simulator", (185.0, 190.0)), ("cluster", (92.0, 95.0))])
-def test_over_a_slow_network_somebody_is_elected(profile: str, latency_ms: tuple[float, float]) -> None:
+def test_leader_is_elected_over_a_slow_network(profile: str, latency_ms: tuple[float, float]) -> None:
     asked = Config(
         lifetime=12,
         replicas=3,

@@ -1,4 +1,4 @@
-"""The built-in scenarios of snapshots show what they are about, and hold."""
+"""The built-in snapshot scenarios exercise snapshots, and pass."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A replica's storage in virtual time: what is written is shown, and durable at once, or when it was synced."""
+"""Virtual storage reports its writes to the monitor; they are durable at once, or after a sync."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from simulator.virtual.world.disk_storage import DiskStorage
 from simulator.virtual.world.monitored_storage import MonitoredStorage
 from tests.actors.probes import of_kind
 from tests.actors.samples import puts
-from tests.simulator.virtual.monitor_stage import Scene
+from tests.simulator.virtual.monitor_stage import MonitoredNodes
 from tests.simulator.virtual.stage import FIRST
 
 
-def test_all_that_is_written_is_shown_and_kept() -> None:
-    scene = Scene()
+def test_monitored_storage_reports_and_stores_every_write() -> None:
+    scene = MonitoredNodes()
     storage = MonitoredStorage(scene.nodes[FIRST], MemoryStorage())
     storage.save_hard_state(Term(1), FIRST)
     storage.append((no_op(Term(1)), no_op(Term(1))))
@@ -32,10 +32,8 @@ def test_all_that_is_written_is_shown_and_kept() -> None:
 @pytest.mark.parametrize(
     ("kind", "syncs"), [(MemoryStorage(), False), (SyncedMemoryStorage(), True), (DiskStorage(Disk()), True)]
 )
-def test_a_storage_needs_to_be_synced_once_for_what_was_written_if_it_syncs(
-    kind: MemoryStorage, *, syncs: bool
-) -> None:
-    storage = MonitoredStorage(Scene("synced").nodes[FIRST], kind)
+def test_syncing_storage_needs_one_sync_after_a_write(kind: MemoryStorage, *, syncs: bool) -> None:
+    storage = MonitoredStorage(MonitoredNodes("synced").nodes[FIRST], kind)
     storage.append((no_op(Term(1)),))
     needed = [storage.needs_sync()]
     storage.sync()
@@ -43,8 +41,8 @@ def test_a_storage_needs_to_be_synced_once_for_what_was_written_if_it_syncs(
     assert needed == [syncs, False]
 
 
-def test_what_was_written_is_durable_when_it_was_synced() -> None:
-    scene = Scene("synced")
+def test_write_becomes_durable_at_the_sync() -> None:
+    scene = MonitoredNodes("synced")
     storage = MonitoredStorage(scene.nodes[FIRST], SyncedMemoryStorage())
     shown = scene.monitor.replicas[FIRST]
     storage.save_hard_state(Term(1), FIRST)
@@ -54,8 +52,8 @@ def test_what_was_written_is_durable_when_it_was_synced() -> None:
     assert (shown.durable_state, shown.durable_index) == ((1, FIRST), 1)
 
 
-def test_in_memory_what_was_written_is_as_durable_as_it_will_ever_be() -> None:
-    scene = Scene()
+def test_write_to_memory_storage_counts_as_durable_at_once() -> None:
+    scene = MonitoredNodes()
     MonitoredStorage(scene.nodes[FIRST], MemoryStorage()).append((no_op(Term(1)),))
     assert scene.monitor.replicas[FIRST].durable_index == 1
 
@@ -78,7 +76,7 @@ def written(disk: Disk) -> DiskStorage:
     return storage
 
 
-def test_a_disk_gives_back_what_was_synced_in_several_parts() -> None:
+def test_disk_restores_synced_entries_in_several_chunks() -> None:
     disk = Disk()
     written(disk)
     parts = of_kind(disk.restored(), Restored)
@@ -88,19 +86,19 @@ def test_a_disk_gives_back_what_was_synced_in_several_parts() -> None:
     assert not again.needs_sync()
 
 
-def test_an_empty_disk_gives_back_one_part_with_nothing_in_it() -> None:
+def test_empty_disk_restores_one_empty_chunk() -> None:
     (part,) = of_kind(Disk().restored(), Restored)
     assert (part.term, part.voted_for, part.entries) == (0, None, ())
 
 
-def test_what_was_written_replaces_what_was_durable_when_it_is_synced() -> None:
+def test_sync_replaces_the_durable_state_with_the_written_one() -> None:
     disk = Disk()
     written(disk).sync()
     assert (disk.term, disk.voted_for, disk.entries) == (4, None, [*LOG[:100], *puts(4, 1, first=101)])
 
 
 @pytest.mark.parametrize(("drawn", "is_there"), [(0.4, True), (0.6, False)])
-def test_a_crash_leaves_all_that_was_being_written_or_nothing(drawn: float, *, is_there: bool) -> None:
+def test_crash_keeps_all_of_a_pending_transaction_or_nothing(drawn: float, *, is_there: bool) -> None:
     disk = Disk()
     storage = written(disk)
     disk.crash(storage.unfinished(), lambda: drawn)
@@ -115,7 +113,7 @@ def test_a_crash_changes_nothing_when_all_was_synced() -> None:
     assert disk.transactions == 2
 
 
-def test_a_full_disk_takes_nothing_and_can_be_tried_again() -> None:
+def test_sync_to_a_full_disk_writes_nothing_and_can_be_retried() -> None:
     disk = Disk()
     storage = written(disk)
     disk.is_full = True
@@ -127,7 +125,7 @@ def test_a_full_disk_takes_nothing_and_can_be_tried_again() -> None:
     assert (disk.term, len(disk.entries), storage.needs_sync()) == (4, 101, False)
 
 
-def test_what_is_aside_needs_no_room() -> None:
+def test_staged_records_sync_without_disk_space() -> None:
     disk = Disk(is_full=True)
     storage = DiskStorage(disk)
     storage.stage_records(0, (("v/k", "v"),))
@@ -136,7 +134,7 @@ def test_what_is_aside_needs_no_room() -> None:
     assert (storage.needs_sync(), disk.full_count) == (False, 0)
 
 
-def test_a_disk_that_reports_an_error_does_so_for_good() -> None:
+def test_disk_error_is_permanent() -> None:
     disk = Disk(is_broken=True)
     storage = DiskStorage(disk)
     storage.append(LOG)

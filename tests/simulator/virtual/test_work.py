@@ -52,13 +52,13 @@ def test_large_commands_take_seconds_and_cause_no_election_and_no_error() -> Non
     assert "slow handlers" in busy.faults.keys() - instant.faults.keys()
 
 
-def test_a_run_is_the_same_with_trails(tmp_path: Path) -> None:
+def test_run_with_simulated_work_is_the_same_with_trails(tmp_path: Path) -> None:
     config = replace(BUSY, requests=2, redis=replace(LARGE, work_ms=1.0))
     plain, recorded = simulate(config, SEED), simulate(config, SEED, trails=tmp_path)
     assert (plain.steps, plain.virtual_s, plain.findings) == (recorded.steps, recorded.virtual_s, ())
 
 
-def test_a_store_that_keeps_the_consensus_thread_is_reported_and_shrunk(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_store_that_blocks_the_consensus_thread_is_reported_and_shrunk(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("simulator.virtual.world.threaded_node.DETACHABLE", ("gateway",))
     assert rules(BUSY) in ({NO_ELECTION}, {SHOWS_ITSELF})
     small = shrink(BUSY, SEED, play=simulate, tries=15, left=lambda: 1.0)

@@ -1,4 +1,4 @@
-"""Who runs next, and when time passes: one seed decides, within what threads and networks may do."""
+"""The virtual scheduler: one seed decides which actor runs next and when time passes."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from tests.simulator.virtual.stage import (
 
 
 def taken(seed: int, counts: dict[str, int]) -> list[tuple[str, object]]:
-    """In which order actors of one node take so many messages each."""
+    """Return the order in which one node's actors handle the given numbers of messages."""
     order: list[tuple[str, object]] = []
 
     def build(node: Node) -> None:
@@ -43,7 +43,7 @@ def taken(seed: int, counts: dict[str, int]) -> list[tuple[str, object]]:
     return order
 
 
-def test_an_actor_takes_its_messages_in_the_order_in_which_they_were_told() -> None:
+def test_actor_handles_its_messages_in_the_order_sent() -> None:
     order = taken(1, {"a": 20, "b": 20})
     assert [number for name, number in order if name == "a"] == list(range(20))
     assert [number for name, number in order if name == "b"] == list(range(20))
@@ -55,12 +55,12 @@ def test_the_seed_decides_which_of_several_actors_is_next() -> None:
     assert len({tuple(order) for order in orders}) == 3
 
 
-def test_an_actor_is_the_more_likely_next_the_more_messages_wait_for_it() -> None:
+def test_actor_with_more_pending_messages_is_more_likely_to_run_next() -> None:
     first = taken(1, {"busy": 900, "idle": 100})[:100]
     assert 80 < sum(name == "busy" for name, _ in first) < 100
 
 
-def test_each_message_taken_is_a_step() -> None:
+def test_each_handled_message_is_one_step() -> None:
     def build(node: Node) -> None:
         for number in range(7):
             actor(node, f"{number}", nothing).tell("begin")
@@ -69,7 +69,7 @@ def test_each_message_taken_is_a_step() -> None:
 
 
 @pytest.mark.parametrize(("least_ms", "most_ms"), [(0.05, 0.25), (30.0, 50.0), (10.0, 10.0)])
-def test_a_datagram_takes_as_long_as_the_configuration_allows(least_ms: float, most_ms: float) -> None:
+def test_datagram_latency_stays_within_the_configured_range(least_ms: float, most_ms: float) -> None:
     arrivals: list[float] = []
 
     def build(node: Node) -> None:
@@ -84,7 +84,7 @@ def test_a_datagram_takes_as_long_as_the_configuration_allows(least_ms: float, m
     assert all(least_ms - 1e-6 <= each <= most_ms + 1e-6 for each in took_ms)
 
 
-def test_what_an_actor_sends_leaves_when_it_has_handled_its_message() -> None:
+def test_actor_output_is_sent_after_its_handler_returns() -> None:
     seen: list[float | None] = []
 
     def build(node: Node) -> None:
@@ -103,7 +103,7 @@ def test_what_an_actor_sends_leaves_when_it_has_handled_its_message() -> None:
 
 
 def failing(node: Node) -> None:
-    """Its one actor says hello and raises; another would have been told more."""
+    """Build an actor that sends hello and raises, and another with pending messages."""
 
     def fail(_: object) -> None:
         node.send(Hello(src=node.name, dst=NOBODY, leader=NOBODY))
@@ -136,7 +136,7 @@ def test_a_run_ends_with_the_step_in_which_an_actor_raises() -> None:
     assert played.now < 0.5
 
 
-def test_what_an_actor_sent_before_it_raised_has_left() -> None:
+def test_output_sent_before_an_actor_raises_is_delivered() -> None:
     assert as_the_run_sees(play(only(SECOND, failing)), SECOND).ready_at is not None
 
 
@@ -144,21 +144,21 @@ def test_what_an_actor_sent_before_it_raised_has_left() -> None:
 
 
 def endless(node: Node) -> None:
-    """Two actors that always have something to tell each other."""
+    """Build two actors that message each other forever."""
     left = actor(node, "left", lambda _: right.tell("you"))
     right = actor(node, "right", lambda _: left.tell("no, you"))
     left.tell("begin")
 
 
 @pytest.mark.parametrize("haste", [0.0, 0.1])
-def test_actors_that_tell_one_another_for_ever_at_one_instant_are_found(haste: float) -> None:
+def test_livelock_of_actors_at_one_instant_is_reported(haste: float) -> None:
     played = play(only(FIRST, endless), config(Caption(time=-1.0, text=""), virtual=Virtual(haste=haste)))
     (found,) = played.monitor.findings
     assert (found.checker, found.rule) == ("liveness", COMES_TO_REST)
 
 
 def instants(haste: float, *, starts_s: float = 0.0) -> set[float]:
-    """When an actor takes 200 messages that it tells itself one after another, from `starts_s` on.
+    """Return the times at which an actor handles 200 messages to itself, from `starts_s` on.
 
     The last event is at half a second; nobody says hello, so that time is before that of the first request.
     """
@@ -181,13 +181,13 @@ def instants(haste: float, *, starts_s: float = 0.0) -> set[float]:
     return seen
 
 
-def test_without_haste_no_time_passes_while_somebody_has_something_to_do() -> None:
+def test_without_haste_no_time_passes_while_an_actor_has_work() -> None:
     assert len(instants(0.0)) == 1
 
 
-def test_with_haste_time_passes_although_somebody_has_something_to_do() -> None:
+def test_with_haste_time_passes_while_an_actor_has_work() -> None:
     assert len(instants(0.3)) > 10
 
 
-def test_behind_the_last_event_there_is_no_haste() -> None:
+def test_haste_stops_after_the_last_event() -> None:
     assert len(instants(0.9, starts_s=0.6)) == 1

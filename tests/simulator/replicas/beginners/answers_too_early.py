@@ -1,4 +1,4 @@
-"""Answers a write as soon as it has it itself; the others get it with the next heartbeat."""
+"""Acknowledges a write before replicating it; the others get it with the next heartbeat."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Votes for whoever asks first in a term, however little is in the candidate's log."""
+"""Votes for the first candidate of a term, without comparing logs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Takes half of the others for a majority."""
+"""Counts half of the other replicas as a majority."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tells the others that its log is long, by a type of message that nobody has a function for."""
+"""Announces a long log with a message type that no replica handles."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Has nothing to say to clients while it knows no leader."""
+"""Drops client requests while it knows no leader."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Answers each acknowledgement with what may be new, and there is an acknowledgement for that, too."""
+"""Sends an append for every acknowledgement, which is acknowledged in turn."""
 
 from __future__ import annotations
 

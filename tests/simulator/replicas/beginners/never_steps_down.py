@@ -1,4 +1,4 @@
-"""Leads until it is ended: a newer term concerns only those who follow."""
+"""Never steps down as leader, even for a newer term."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The least that is right while nobody is killed: 0000 leads for good, and answers when a majority has a copy."""
+"""The simplest replica that is correct without kills: 0000 always leads, and replies once a majority has a copy."""
 
 from __future__ import annotations
 
@@ -29,19 +29,19 @@ class Primary(Replica):
                 self.put(message)
 
     def put(self, request: Message) -> None:
-        """Let the others know."""
+        """Replicate a put."""
         self.waiting[request["MID"]] = request
         self.copied[request["MID"]] = {self.name}
         self.send(EVERYBODY, "copy", MID=request["MID"], key=request["key"], value=request["value"])
 
     def count(self, message: Message) -> None:
-        """One more has it."""
+        """Count one more copy."""
         self.copied[message["MID"]].add(message["src"])
         if len(self.copied[message["MID"]]) == self.majority and message["MID"] in self.waiting:
             self.done(self.waiting.pop(message["MID"]))
 
     def done(self, request: Message) -> None:
-        """Enough have it."""
+        """Reply, now that a majority has it."""
         self.values[request["key"]] = request["value"]
         self.answer(request, "ok")
 

@@ -1,4 +1,4 @@
-"""A small Raft that is right: it elects, compares logs, and answers what a majority has, reads as well as writes."""
+"""A small, correct Raft: it elects, compares logs, and commits reads as well as writes on a majority."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from tests.simulator.replicas.beginners.replica import EVERYBODY, NOBODY, Messag
 HEARTBEAT_S = 0.1
 ELECTION_S = 0.4
 PATIENCE_S = 2.0
-"""Others may start so much later."""
+"""Maximum delay with which the other replicas start."""
 
 
 class Raft(Replica):
@@ -112,7 +112,7 @@ class Raft(Replica):
     # The log.
 
     def replicate(self) -> None:
-        """Send everybody what it lacks, as far as that is known."""
+        """Send each follower the entries that it is known to lack."""
         self.due = self.now + HEARTBEAT_S
         for other in self.others:
             self.append_to(other)
@@ -175,7 +175,7 @@ class Raft(Replica):
     # Clients.
 
     def hold(self, request: Message) -> None:
-        """Nobody knows whether the leader still lives: let the client wait until it is heard."""
+        """Hold a request until the leader is known to be alive."""
         self.held.append(request)
 
     def redirect_held(self) -> None:
@@ -191,7 +191,7 @@ class Raft(Replica):
         self.replicate()
 
     def done(self, request: Message) -> None:
-        """It is committed."""
+        """Reply to a committed request."""
         if request["type"] == "get":
             self.answer(request, "ok", value=self.values.get(request["key"], ""))
         else:

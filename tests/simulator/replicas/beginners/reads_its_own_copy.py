@@ -1,4 +1,4 @@
-"""As the leader, answers gets at once: it does not ask whether anybody follows it still."""
+"""As the leader, serves gets without confirming its leadership."""
 
 from __future__ import annotations
 

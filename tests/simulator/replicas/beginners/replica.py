@@ -1,4 +1,4 @@
-"""What each of them is: it takes messages and time, and says what it sends; and a process around it."""
+"""The base class of these replicas, which take messages and time and return messages, and a process to run one."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ Message = dict[str, object]
 
 
 class Replica:
-    """Knows its own name and those of the others; what it sends is in `outbox` until somebody takes it.
+    """A replica that knows all names; its outgoing messages collect in `outbox`.
 
     Times are seconds on any clock.
     """

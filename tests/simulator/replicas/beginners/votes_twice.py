@@ -1,4 +1,4 @@
-"""Votes for everybody who asks: it does not remember whom it voted for."""
+"""Votes for every candidate, because it does not remember its vote."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Waits for a majority where no message can reach it, and prints that it does."""
+"""Waits for a majority in a loop that receives no messages, and prints meanwhile."""
 
 from __future__ import annotations
 

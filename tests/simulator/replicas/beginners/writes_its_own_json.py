@@ -1,4 +1,4 @@
-"""Puts its answers together by hand, and now and then a quote is missing."""
+"""Builds its JSON by hand, and sometimes omits a quote."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Clusters that serve Redis clients live under the explorer's eyes: it finds nothing wrong, and sees what happens."""
+"""Clusters that serve Redis clients under the simulator's checks: correct ones pass, and a bug is detected."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def config(*events: AnyEvent, **wishes: float) -> Config:
 
 @pytest.fixture
 def history(monkeypatch: pytest.MonkeyPatch) -> list[object]:
-    """What is noted of what clients see, in whatever run."""
+    """Capture the client history of any run."""
     noted: list[object] = []
     note = RedisClients._note
 
@@ -49,7 +49,7 @@ def history(monkeypatch: pytest.MonkeyPatch) -> list[object]:
     return noted
 
 
-def test_where_nothing_is_wrong_every_request_is_answered(history) -> None:
+def test_redis_cluster_without_faults_answers_every_request(history) -> None:
     played = simulate(config(expiry=20.0), 1)
     assert played.findings == ()
     assert played.report.passed
@@ -58,7 +58,7 @@ def test_where_nothing_is_wrong_every_request_is_answered(history) -> None:
 
 
 @pytest.mark.parametrize("seed", range(sized(5)))
-def test_nothing_is_wrong_with_a_cluster_in_trouble(seed: int, history) -> None:
+def test_redis_cluster_with_faults_violates_no_rule(seed: int, history) -> None:
     trouble = (
         KillLeader(time=1.0),
         PartLeader(time=3.0),
@@ -71,7 +71,7 @@ def test_nothing_is_wrong_with_a_cluster_in_trouble(seed: int, history) -> None:
 
 
 @pytest.mark.sweep
-def test_the_same_seed_is_the_same_run_with_a_trail_and_without_and_the_trail_verifies(tmp_path: Path) -> None:
+def test_redis_run_is_the_same_with_a_trail_and_the_trail_verifies(tmp_path: Path) -> None:
     asked = config(Restart(time=2.0, after_s=0.5), scripts=30.0, breaks=10.0)
     first, second = simulate(asked, 7), simulate(asked, 7, trails=tmp_path)
     assert _essence(first) == _essence(second)
@@ -84,8 +84,8 @@ def _essence(played: RunResult) -> tuple[object, ...]:
     return played.steps, played.virtual_s, played.events, played.report.traffic
 
 
-def test_a_lost_write_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A leader answers as if it had done everything, and forgets every change but the first of each entry."""
+def test_lost_redis_write_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The leader acknowledges everything, but keeps only the first change of each entry."""
     propose = LeaderState._propose
 
     def forgetful(self, batch, done) -> None:

@@ -1,4 +1,4 @@
-"""A connection carries bytes in order, until it breaks; a node hears of it as it would of a socket."""
+"""A virtual connection carries bytes in order until it breaks, and a node sees it as it would a socket."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from simulator.virtual.redis.connections import Connection, NodeConnections
 
 
 class Line:
-    """A connection to a node whose gateway only listens; it is the node, its world and its gateway."""
+    """A connection to a node whose gateway only records; this object is the node, its world and its gateway."""
 
     def __init__(self, pause_s: float = 0.0) -> None:
         self.world = self
@@ -30,7 +30,7 @@ class Line:
 
     @property
     def now(self) -> object:
-        """What a world has, and a node is asked for."""
+        """The current time, for both the world and the node."""
         return _Now(self.now_s)
 
     def at(self, time_s, event, value) -> None:
@@ -43,7 +43,7 @@ class Line:
         self.told += [event.data if isinstance(event, Received) else type(event) for event in message.events]
 
     def wait(self, seconds: float = 9.0) -> list[object]:
-        """Let time pass; what the gateway has been told by then."""
+        """Advance time, and return what the gateway has received."""
         end = self.now_s + seconds
         while self._events and self._events[0][0] <= end:
             self.now_s, _, event, value = heapq.heappop(self._events)
@@ -61,7 +61,7 @@ class _Now(float):
         return float(self)
 
 
-def test_a_node_is_told_of_a_connection_when_that_first_says_something() -> None:
+def test_node_learns_of_a_connection_with_its_first_bytes() -> None:
     line = Line()
     assert line.wait() == []
     for piece in (b"PI", b"NG", b"\r\n"):
@@ -69,7 +69,7 @@ def test_a_node_is_told_of_a_connection_when_that_first_says_something() -> None
     assert line.wait() == [Connected, b"PI", b"NG", b"\r\n"]
 
 
-def test_what_has_not_arrived_when_a_connection_breaks_never_does() -> None:
+def test_bytes_in_flight_are_lost_when_a_connection_breaks() -> None:
     line = Line()
     line.connection.send(b"a")
     line.wait()
@@ -81,7 +81,7 @@ def test_what_has_not_arrived_when_a_connection_breaks_never_does() -> None:
     assert line.heard == []
 
 
-def test_what_is_held_waits_in_its_order() -> None:
+def test_paused_connection_delivers_its_bytes_in_order_on_resume() -> None:
     line = Line()
     line.connection.send(b"a")
     line.wait()
@@ -93,7 +93,7 @@ def test_what_is_held_waits_in_its_order() -> None:
     assert line.wait() == [Connected, b"a", b"b", b"c"]
 
 
-def test_a_node_that_closes_a_connection_is_not_told_of_its_end() -> None:
+def test_node_gets_no_disconnect_event_for_a_connection_it_closed() -> None:
     line = Line()
     line.connection.send(b"QUIT\r\n")
     line.wait()
@@ -104,7 +104,7 @@ def test_a_node_that_closes_a_connection_is_not_told_of_its_end() -> None:
     assert line.heard == [b"+OK\r\n", None]
 
 
-def test_clients_hear_that_a_process_is_gone() -> None:
+def test_client_sees_a_disconnect_when_the_node_dies() -> None:
     line = Line()
     line.connection.send(b"a")
     line.wait()
@@ -114,7 +114,7 @@ def test_clients_hear_that_a_process_is_gone() -> None:
     assert line.heard == [None]
 
 
-def test_a_client_that_reads_late_hears_all_in_order() -> None:
+def test_slow_client_receives_all_replies_in_order() -> None:
     line = Line(pause_s=0.5)
     line.connection.send(b"a")
     line.wait()
@@ -126,7 +126,7 @@ def test_a_client_that_reads_late_hears_all_in_order() -> None:
     assert line.heard == [b"1", b"2", b"3"]
 
 
-def test_a_node_hears_when_a_client_has_read_all_of_the_much_that_it_was_sent() -> None:
+def test_node_is_notified_when_a_client_has_drained_a_large_output() -> None:
     """Its session stops until then."""
     told, heard = [], []
     world = SimpleNamespace(now=0.0, at=lambda at, task, piece: task(piece))

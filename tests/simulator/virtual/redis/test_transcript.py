@@ -1,4 +1,4 @@
-"""What a connection asked and was answered becomes a history; and what no server may answer is reported."""
+"""A connection's requests and replies become a history, and impossible replies are reported."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ OK = b"OK"
 QUEUED = b"QUEUED"
 
 
-class Told:
-    """A connection that asks all commands at 1 s, one after the other, and is answered at 2 s."""
+class Exchange:
+    """A connection that sends all commands at 1 s, in order, and gets the replies at 2 s."""
 
     def __init__(
         self,
@@ -34,19 +34,19 @@ class Told:
     def _report(self, rule: str, _sentence: str) -> None:
         self.reports.append(rule)
 
-    def asks(self, *commands: str) -> Told:
+    def asks(self, *commands: str) -> Exchange:
         for command in commands:
             self.transcript.asked(tuple(command.split()), 1.0)
         return self
 
-    def hears(self, *answers: object) -> Told:
+    def hears(self, *answers: object) -> Exchange:
         for answer in answers:
             self.transcript.answered(answer, 2.0)
         return self
 
     @property
     def seen(self) -> list[tuple[object, object, bool]]:
-        """What was asked, what was answered, and whether that is known."""
+        """The requests, their replies, and whether each outcome is known."""
         return [(request.asked, request.answered, request.returned_at is not None) for request in self.history]
 
 
@@ -54,48 +54,52 @@ def error(text: str) -> Exception:
     return hiredis.ReplyError(text)
 
 
-def test_each_command_on_data_is_a_request() -> None:
-    told = Told().asks("GET k", "ECHO a", "INCR c").hears(b"v", b"a", 3)
-    assert told.seen == [(("GET", "k"), b"v", True), (("INCR", "c"), 3, True)]
-    assert told.reports == []
+def test_transcript_records_each_data_command_as_a_request() -> None:
+    exchange = Exchange().asks("GET k", "ECHO a", "INCR c").hears(b"v", b"a", 3)
+    assert exchange.seen == [(("GET", "k"), b"v", True), (("INCR", "c"), 3, True)]
+    assert exchange.reports == []
 
 
-def test_a_transaction_is_one_request_and_what_was_read_from_a_watched_key_is_part_of_it() -> None:
-    told = Told().asks("WATCH k", "GET k", "MULTI", "SET k w", "INCR c", "EXEC")
-    told.hears(OK, b"v", OK, QUEUED, QUEUED, [OK, 1])
-    assert told.seen[1:] == [((("GET", "k"), ("SET", "k", "w"), ("INCR", "c")), (b"v", OK, 1), True)]
-    assert told.reports == []
+def test_transcript_records_a_transaction_and_its_watched_reads_as_one_request() -> None:
+    exchange = Exchange().asks("WATCH k", "GET k", "MULTI", "SET k w", "INCR c", "EXEC")
+    exchange.hears(OK, b"v", OK, QUEUED, QUEUED, [OK, 1])
+    assert exchange.seen[1:] == [((("GET", "k"), ("SET", "k", "w"), ("INCR", "c")), (b"v", OK, 1), True)]
+    assert exchange.reports == []
 
 
-def test_a_refused_transaction_says_that_the_key_has_changed() -> None:
-    told = Told({"v": 0.5}).asks("WATCH k", "GET k", "MULTI", "SET k w", "EXEC").hears(OK, b"v", OK, QUEUED, None)
-    assert told.seen[1:] == [((CHANGED, "k", b"v"), None, True)]
+def test_aborted_transaction_is_recorded_as_a_change_of_the_watched_key() -> None:
+    exchange = (
+        Exchange({"v": 0.5}).asks("WATCH k", "GET k", "MULTI", "SET k w", "EXEC").hears(OK, b"v", OK, QUEUED, None)
+    )
+    assert exchange.seen[1:] == [((CHANGED, "k", b"v"), None, True)]
 
 
-def test_it_says_nothing_where_the_key_may_have_changed_before_it_was_read() -> None:
-    told = Told({"v": 1.5}).asks("WATCH k", "GET k", "MULTI", "SET k w", "EXEC").hears(OK, b"v", OK, QUEUED, None)
-    assert len(told.seen) == 1
+def test_aborted_transaction_is_omitted_if_the_key_may_have_changed_earlier() -> None:
+    exchange = (
+        Exchange({"v": 1.5}).asks("WATCH k", "GET k", "MULTI", "SET k w", "EXEC").hears(OK, b"v", OK, QUEUED, None)
+    )
+    assert len(exchange.seen) == 1
 
 
-def test_what_is_discarded_is_no_request() -> None:
-    assert Told().asks("MULTI", "INCR c", "DISCARD", "GET k").hears(OK, QUEUED, OK, None).seen == [
+def test_discarded_transaction_is_not_recorded() -> None:
+    assert Exchange().asks("MULTI", "INCR c", "DISCARD", "GET k").hears(OK, QUEUED, OK, None).seen == [
         (("GET", "k"), None, True)
     ]
 
 
-def test_of_what_was_not_done_nothing_is_said_and_of_what_nobody_knows_no_answer() -> None:
-    told = Told().asks("INCR a", "INCR b", "MULTI", "INCR c", "EXEC", "MULTI", "INCR d", "EXEC")
-    told.hears(error("UNAVAILABLE x"), error("UNKNOWN x"), OK, QUEUED, error("UNKNOWN x"), OK, QUEUED)
-    told.hears(error("UNAVAILABLE x"))
-    assert told.seen == [(("INCR", "b"), None, False), ((("INCR", "c"),), None, False)]
-    assert told.reports == []
+def test_transcript_omits_unavailable_requests_and_leaves_unknown_ones_open() -> None:
+    exchange = Exchange().asks("INCR a", "INCR b", "MULTI", "INCR c", "EXEC", "MULTI", "INCR d", "EXEC")
+    exchange.hears(error("UNAVAILABLE x"), error("UNKNOWN x"), OK, QUEUED, error("UNKNOWN x"), OK, QUEUED)
+    exchange.hears(error("UNAVAILABLE x"))
+    assert exchange.seen == [(("INCR", "b"), None, False), ((("INCR", "c"),), None, False)]
+    assert exchange.reports == []
 
 
-def test_when_a_connection_breaks_all_that_was_asked_may_have_been_done() -> None:
-    told = Told().asks("INCR a", "MULTI", "INCR b", "EXEC", "INCR c", "MULTI", "INCR d").hears(1)
-    told.transcript.broken()
-    assert told.seen[1:] == [((("INCR", "b"),), None, False), (("INCR", "c"), None, False)]
-    assert not told.transcript.is_waiting
+def test_broken_connection_leaves_all_pending_requests_unknown() -> None:
+    exchange = Exchange().asks("INCR a", "MULTI", "INCR b", "EXEC", "INCR c", "MULTI", "INCR d").hears(1)
+    exchange.transcript.broken()
+    assert exchange.seen[1:] == [((("INCR", "b"),), None, False), (("INCR", "c"), None, False)]
+    assert not exchange.transcript.is_waiting
 
 
 @pytest.mark.parametrize(
@@ -108,17 +112,17 @@ def test_when_a_connection_breaks_all_that_was_asked_may_have_been_done() -> Non
         (("MULTI", "INCR c", "EXEC"), (OK, QUEUED, None)),
     ],
 )
-def test_answers_have_their_order_and_their_shape(commands: tuple[str, ...], answers: tuple[object, ...]) -> None:
-    assert set(Told().asks(*commands).hears(*answers).reports) == {IN_ORDER}
+def test_reply_out_of_order_or_of_the_wrong_shape_is_reported(commands, answers) -> None:
+    assert set(Exchange().asks(*commands).hears(*answers).reports) == {IN_ORDER}
 
 
-def test_other_errors_are_one_too_many() -> None:
-    assert Told().asks("INCR c").hears(error("ERR internal error")).reports == [EXPLAINED]
+def test_unexpected_error_reply_is_reported() -> None:
+    assert Exchange().asks("INCR c").hears(error("ERR internal error")).reports == [EXPLAINED]
 
 
-def test_nothing_is_given_up_while_the_same_node_leads() -> None:
+def test_unavailable_or_unknown_under_a_stable_leader_is_reported() -> None:
     for answer in ("UNAVAILABLE x", "UNKNOWN x"):
-        assert Told(steady_since=0.5).asks("INCR c").hears(error(answer)).reports == [SERVED]
+        assert Exchange(steady_since=0.5).asks("INCR c").hears(error(answer)).reports == [SERVED]
 
 
 # --- the order in which it takes effect ---
@@ -134,16 +138,16 @@ def test_nothing_is_given_up_while_the_same_node_leads() -> None:
         (("INCR c", "INCR c"), (5, 5 - 1)),
     ],
 )
-def test_a_connection_sees_what_it_did_before_and_nothing_that_it_does_later(
+def test_reply_that_violates_the_connection_order_is_reported(
     commands: tuple[str, ...], answers: tuple[object, ...]
 ) -> None:
-    told = Told({"old": 0.5}).asks(*commands).hears(*answers)
-    assert told.reports == [TAKES_EFFECT_IN_ORDER]
+    exchange = Exchange({"old": 0.5}).asks(*commands).hears(*answers)
+    assert exchange.reports == [TAKES_EFFECT_IN_ORDER]
 
 
-def test_it_may_see_what_somebody_else_has_written_since() -> None:
-    told = Told({"old": 0.5}).asks("SET k a", "GET k", "GET k").hears(OK, b"other", b"a")
-    assert told.reports == []
+def test_connection_may_read_a_later_write_of_another_client() -> None:
+    exchange = Exchange({"old": 0.5}).asks("SET k a", "GET k", "GET k").hears(OK, b"other", b"a")
+    assert exchange.reports == []
 
 
 BOTH = " ".join(scripts.together(scripts.TOGETHER, [("SET", "k", "v"), ("INCR", "c")]))
@@ -151,29 +155,29 @@ IN_VAIN = " ".join(scripts.together(scripts.FAILING, [("SET", "k", "v")]))
 IF_SAME = " ".join(scripts.call(scripts.IF_SAME, "k", "v", "SET", "k", "w"))
 
 
-def test_a_script_is_one_request_like_a_transaction() -> None:
-    told = Told().asks(BOTH, IF_SAME, IF_SAME).hears([OK, 3], OK, None)
-    assert told.seen == [
+def test_transcript_records_a_script_as_one_request() -> None:
+    exchange = Exchange().asks(BOTH, IF_SAME, IF_SAME).hears([OK, 3], OK, None)
+    assert exchange.seen == [
         ((("SET", "k", "v"), ("INCR", "c")), (OK, 3), True),
         ((("GET", "k"), ("SET", "k", "w")), (b"v", OK), True),
         ((CHANGED, "k", "v"), None, True),
     ]
-    assert told.reports == []
+    assert exchange.reports == []
 
 
-def test_of_a_script_that_was_lost_all_may_have_been_done_but_for_one_that_fails() -> None:
-    told = Told().asks(BOTH, IF_SAME, IN_VAIN)
-    told.hears(error("UNKNOWN x"), error("UNKNOWN x"), error("UNKNOWN x"))
-    assert told.seen == [((("SET", "k", "v"), ("INCR", "c")), None, False), (("SET", "k", "w"), None, False)]
+def test_script_with_an_unknown_outcome_may_have_run_unless_it_must_fail() -> None:
+    exchange = Exchange().asks(BOTH, IF_SAME, IN_VAIN)
+    exchange.hears(error("UNKNOWN x"), error("UNKNOWN x"), error("UNKNOWN x"))
+    assert exchange.seen == [((("SET", "k", "v"), ("INCR", "c")), None, False), (("SET", "k", "w"), None, False)]
 
 
-def test_a_script_that_fails_is_to_say_so() -> None:
-    told = Told().asks(IN_VAIN, IN_VAIN).hears(error("ERR user_script:9: in vain"), [OK])
-    assert told.seen == []
-    assert told.reports == [EXPLAINED]
+def test_success_reply_to_a_script_that_must_fail_is_reported() -> None:
+    exchange = Exchange().asks(IN_VAIN, IN_VAIN).hears(error("ERR user_script:9: in vain"), [OK])
+    assert exchange.seen == []
+    assert exchange.reports == [EXPLAINED]
 
 
 @pytest.mark.parametrize(("since", "reports"), [(0.5, [STAYS_KNOWN]), (1.5, [])])
-def test_a_script_may_be_unknown_only_until_it_was_run(since: float, reports: list[str]) -> None:
-    told = Told(known={scripts.TOGETHER: since}).asks(BOTH).hears(error("NOSCRIPT x"))
-    assert (told.seen, told.reports) == ([], reports)
+def test_noscript_is_allowed_only_until_the_script_has_run(since: float, reports: list[str]) -> None:
+    exchange = Exchange(known={scripts.TOGETHER: since}).asks(BOTH).hears(error("NOSCRIPT x"))
+    assert (exchange.seen, exchange.reports) == ([], reports)

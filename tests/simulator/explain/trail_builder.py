@@ -1,4 +1,4 @@
-"""Small stories for tests: a few events of a network, told by their times and words."""
+"""A builder of short network trails for tests."""
 
 from __future__ import annotations
 
@@ -31,8 +31,8 @@ def raw(**fields: object) -> msgspec.Raw:
     return msgspec.Raw(json.dumps(fields).encode())
 
 
-class Scene:
-    """Tells events in order; times are seconds from the first request, and the trail's clock began at 100."""
+class TrailBuilder:
+    """Records events in order. Times are seconds from the first request; the trail's clock starts at 100."""
 
     def __init__(self, replicas: tuple[str, ...] = REPLICAS) -> None:
         self.replicas = replicas
@@ -51,38 +51,40 @@ class Scene:
         ]
         self._number = 0
 
-    def begin(self) -> Scene:
-        """All start and say hello, and the first request is due."""
+    def begin(self) -> TrailBuilder:
+        """Start all replicas and send their hellos, up to the first request."""
         for name in self.replicas:
             self.starts(-5.0, name).hello(-4.5, name)
         self.events.append(RequestsBegan(at=100.0))
         return self
 
-    def starts(self, at: float, replica: str) -> Scene:
+    def starts(self, at: float, replica: str) -> TrailBuilder:
         return self.add(ReplicaStarted(at=100 + at, replica=replica, process=1))
 
-    def hello(self, at: float, replica: str) -> Scene:
+    def hello(self, at: float, replica: str) -> TrailBuilder:
         return self.add(ReplicaReady(at=100 + at, replica=replica, process=1))
 
-    def ends(self, at: float, replica: str, how: str, last_words: str = "", code: int = 1) -> Scene:
+    def ends(self, at: float, replica: str, how: str, last_words: str = "", code: int = 1) -> TrailBuilder:
         return self.add(
             ReplicaEnded(at=100 + at, replica=replica, process=1, how=how, code=code, last_words=last_words)
         )
 
-    def notes(self, at: float, text: str) -> Scene:
+    def notes(self, at: float, text: str) -> TrailBuilder:
         return self.add(RunNoted(at=100 + at, text=text))
 
     def sends(
         self, at: float, src: str, dst: str, kind: str, leader: str = "FFFF", fate: Fate = "delivered", **fields: object
-    ) -> Scene:
+    ) -> TrailBuilder:
         self._number += 1
         message = raw(src=src, dst=dst, type=kind, leader=leader, **fields)
         return self.add(
             DatagramSent(at=100 + at, number=self._number, src=src, dst=dst, type=kind, fate=fate, message=message)
         )
 
-    def asks(self, at: float, replica: str, mid: str, key: str, value: str | None = None, first: str = "") -> Scene:
-        """A client puts, or gets where there is no value."""
+    def asks(
+        self, at: float, replica: str, mid: str, key: str, value: str | None = None, first: str = ""
+    ) -> TrailBuilder:
+        """Send a client's put, or a get if there is no value."""
         what = {"type": "get"} if value is None else {"type": "put", "value": value}
         message = raw(src=CLIENT, dst=replica, leader="FFFF", MID=mid, key=key, **what)
         return self.add(RequestSent(at=100 + at, replica=replica, first=first or mid, message=message))
@@ -96,11 +98,11 @@ class Scene:
         leader: str = "0000",
         verdict: str = "",
         **fields: object,
-    ) -> Scene:
+    ) -> TrailBuilder:
         message = raw(src=replica, dst=CLIENT, leader=leader, type=kind, MID=mid, **fields)
         return self.add(RequestAnswered(at=100 + at, replica=replica, verdict=verdict, message=message))
 
-    def add(self, event: Event) -> Scene:
+    def add(self, event: Event) -> TrailBuilder:
         self.events.append(event)
         return self
 

@@ -1,4 +1,4 @@
-"""What people see: the live display, plain lines, and the text of reports."""
+"""The live display, plain progress lines, and the text of reports."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ class Screen:
         return len(self.text.getvalue())
 
 
-def test_the_display_waits_until_nothing_is_under_way() -> None:
+def test_display_defers_redrawing_while_requests_are_in_flight() -> None:
     stage, screen = staged(), Screen()
     screen.display.refresh(stage.run, 2.0, idle=False)
     first = screen.size()
@@ -85,7 +85,7 @@ def test_the_display_is_drawn_soon_when_idle() -> None:
     screen.display.close()
 
 
-def test_plain_lines_tell_every_event_once_and_the_standing_from_time_to_time(
+def test_plain_display_prints_each_event_once_and_a_periodic_status(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     stage = staged()
@@ -97,19 +97,19 @@ def test_plain_lines_tell_every_event_once_and_the_standing_from_time_to_time(
     assert sum("3 replicas up, leader 0000, 3 requests sent" in line for line in lines) == 2
 
 
-def test_the_full_text_has_the_verdict_first_and_last() -> None:
+def test_full_report_has_the_verdict_first_and_last() -> None:
     lines = full_text(play(config())).splitlines()
     assert lines[0] == "virtual: all held"
     assert lines[-1] == "Verdict: all held"
 
 
-def test_the_full_text_names_what_broke() -> None:
+def test_full_report_names_the_failed_check() -> None:
     text = full_text(play(config(), AnswersTwice))
     assert "Verdict: DID NOT HOLD (no duplicate answers)" in text
     assert "BROKEN  no duplicate answers: 20, allowed 0" in text
 
 
-def test_of_incorrect_answers_in_a_row_the_first_are_shown_and_where_to_look_further() -> None:
+def test_full_report_shows_the_first_incorrect_replies_and_a_next_command() -> None:
     wrong = tuple(Entry(at=float(number), text=f"incorrect: {number}") for number in range(9))
     report = replace(play(config(), AnswersTwice), journal=wrong, trail="runs/here")
     lines = full_text(report).splitlines()
@@ -119,14 +119,14 @@ def test_of_incorrect_answers_in_a_row_the_first_are_shown_and_where_to_look_fur
     assert any(line.startswith("  typed-raft audit summary runs/here ") for line in lines)
 
 
-def test_the_full_text_tells_who_was_restarted_and_how_often() -> None:
+def test_full_report_counts_the_restarts_of_each_replica() -> None:
     restarts = [Restart(time=number, replica="0001", after_s=0.5) for number in (1, 2)]
     lines = full_text(play(config(*restarts))).splitlines()
     told = {line.split()[0]: line.endswith(", restarts 2") for line in lines if " ready " in line}
     assert told == {"0000": False, "0001": True, "0002": False}
 
 
-def test_the_full_text_has_of_a_replica_only_what_is_known() -> None:
+def test_full_report_omits_unknown_replica_figures() -> None:
     report = play(config())
     first = replace(report.replicas[0], ready_ms=12.0, ready_cpu_ms=9.0, cpu_s=0.5, memory_peak_kb=20_480, exit_ms=3.0)
     virtual = replace(report.replicas[1], ready_ms=12.0, ready_cpu_ms=None, cpu_s=None, exit_ms=None)
@@ -139,7 +139,7 @@ def test_the_full_text_has_of_a_replica_only_what_is_known() -> None:
     ]
 
 
-def test_a_failed_run_is_a_line_with_scenario_and_seed_and_another_with_what_broke() -> None:
+def test_summary_of_a_failed_run_gives_scenario_seed_and_failed_check() -> None:
     line, broken = summary_line(play(config(), AnswersTwice, seed=9)).splitlines()
     assert line.startswith("FAILED  virtual")
     assert "seed 9" in line
@@ -159,7 +159,7 @@ def test_json_tells_whether_all_runs_passed() -> None:
     assert b'"passed": false' in encode_reports([play(config()), play(config(), AnswersTwice)])[:60]
 
 
-def test_a_latency_of_nothing_is_none_not_zero() -> None:
+def test_unmeasured_latency_is_shown_as_none_not_zero() -> None:
     report = play(SETTING, Silent)
     shown = full_text(report)
     assert "every answer        none" in shown

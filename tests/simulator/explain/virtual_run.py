@@ -1,4 +1,4 @@
-"""Plays beginners' replicas in virtual time, network's trail included: no process, and the same for the same seed."""
+"""Runs beginners' replicas deterministically in virtual time, without processes, and writes the network trail."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def short(*events: AnyEvent, **fields: object) -> Config:
     return msgspec.structs.replace(config, **fields)
 
 
-class Theatre:
+class VirtualRun:
     """One run; a datagram takes a millisecond or two, a process up to half a second to start."""
 
     def __init__(self, config: Config, kind: type[Replica], trails: Path, seed: int) -> None:
@@ -56,7 +56,7 @@ class Theatre:
         self._observer.begin(config, scenario="test", program=kind.__name__, seed=seed)
 
     def play(self) -> Report:
-        """Play to the end, and explain it."""
+        """Run to the end, and explain the result."""
         while (due := self.run.next_time) is not None:
             if self._scheduler and self._scheduler[0][0] <= due:
                 self._now, _, what, name, payload = heapq.heappop(self._scheduler)
@@ -78,7 +78,7 @@ class Theatre:
             self._act(name, payload)
 
     def _act(self, name: NodeId, payload: bytes) -> None:
-        """Let it take a message, or do what is due."""
+        """Deliver a message to the replica, or run its timers."""
         replica = self._replicas[name]
         replica.now = self._now
         try:
@@ -123,5 +123,5 @@ class Theatre:
 
 
 def play(kind: type[Replica], trails: Path, config: Config | None = None, seed: int = 1) -> Report:
-    """Play one run, explained; its trail is in `trails`."""
-    return Theatre(config or short(), kind, trails, seed).play()
+    """Run once and return the report with explanations; the trail is in `trails`."""
+    return VirtualRun(config or short(), kind, trails, seed).play()

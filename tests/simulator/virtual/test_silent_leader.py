@@ -1,4 +1,4 @@
-"""A leader that goes silent towards anybody is found, unless its own machine keeps it from sending."""
+"""A leader that stops sending to a follower is reported, unless its machine prevents it from sending."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ import pytest
 from messages.ids import NodeId
 from simulator.scenarios.events import AnyEvent, Heal, LateTimers, Slow
 from simulator.virtual.checks.heartbeats import SHOWS_ITSELF
-from tests.simulator.virtual.settling_stage import SETTINGS, Cluster
+from tests.simulator.virtual.convergence_stage import SETTINGS, Cluster
 from tests.simulator.virtual.stage import FIRST, SECOND, THIRD
 
 BOUND_S = SETTINGS.probe_max_ms / 1000 / 0.98 + 0.3
 
 
 def found(cluster: Cluster, prepare: Callable[[], object] | None = None) -> list[str]:
-    """What is said of leaders that are silent."""
+    """Return the findings about silent leaders."""
     cluster.play(prepare)
     return [sentence for rule, sentence in cluster.found() if rule == SHOWS_ITSELF]
 
@@ -27,18 +27,18 @@ def silent_towards(*names: NodeId) -> Cluster:
     return cluster
 
 
-def test_a_leader_that_goes_on_sending_is_not_found() -> None:
+def test_leader_that_keeps_sending_is_not_reported() -> None:
     assert found(Cluster()) == []
 
 
 @pytest.mark.parametrize("name", [SECOND, THIRD])
-def test_a_leader_that_sends_somebody_nothing_is_found(name: NodeId) -> None:
+def test_leader_silent_towards_one_follower_is_reported(name: NodeId) -> None:
     (sentence,) = found(silent_towards(name))
     assert sentence.startswith(f"0000 leads, and has sent {name} nothing for ")
     assert sentence.endswith("; 0.4 s are allowed")
 
 
-def test_it_is_found_as_soon_as_the_time_is_over_that_it_may_be_silent_for() -> None:
+def test_silent_leader_is_reported_as_soon_as_the_limit_has_passed() -> None:
     cluster = silent_towards(SECOND)
     cluster.play()
     (finding,) = cluster.monitor.findings
@@ -46,13 +46,13 @@ def test_it_is_found_as_soon_as_the_time_is_over_that_it_may_be_silent_for() -> 
     assert BOUND_S <= finding.at - leads_since <= BOUND_S + 0.3
 
 
-def test_nothing_is_asked_of_who_does_not_lead() -> None:
+def test_heartbeats_are_not_required_of_followers() -> None:
     cluster = Cluster()
     cluster.silent_towards = frozenset({FIRST})
     assert found(cluster) == []
 
 
-def test_nothing_is_asked_of_a_leader_that_stands_still() -> None:
+def test_heartbeats_are_not_required_of_a_paused_leader() -> None:
     cluster = silent_towards(SECOND)
 
     def paused() -> None:
@@ -63,7 +63,7 @@ def test_nothing_is_asked_of_a_leader_that_stands_still() -> None:
 
 
 @pytest.mark.parametrize("event", [Slow(time=-1.5), LateTimers(time=-1.5)])
-def test_nothing_is_asked_while_machines_keep_actors_or_timers_waiting(event: AnyEvent) -> None:
+def test_heartbeats_are_not_required_while_actors_or_timers_are_delayed(event: AnyEvent) -> None:
     cluster = Cluster(event, Heal(time=0.9))
     cluster.silent_towards = frozenset({SECOND})
     cluster.play()

@@ -1,4 +1,4 @@
-"""A run may be given so many steps, and no more: what would show later is not looked for."""
+"""A run can be limited to a number of steps; later violations are not looked for."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ PLAIN = small(Virtual())
 
 
 def counting_to(number: int, steps_max: int) -> World:
-    """A world with an actor that fails at its message of that number, played for so many steps."""
+    """Run a world with a step limit and an actor that fails at the given message."""
 
     def build(node: Node) -> None:
         def take(message: object) -> None:
@@ -33,17 +33,17 @@ def counting_to(number: int, steps_max: int) -> World:
     return played
 
 
-def test_so_many_steps_are_taken() -> None:
+def test_run_stops_at_the_step_limit() -> None:
     played = counting_to(20, steps_max=7)
     assert (played.steps, played.is_cut_short) == (7, True)
 
 
-def test_what_the_last_step_shows_is_found() -> None:
+def test_violation_in_the_last_allowed_step_is_found() -> None:
     (found,) = counting_to(7, steps_max=7).monitor.findings
     assert (found.rule, found.step) == (ASSERTIONS, 7)
 
 
-def test_what_the_next_one_would_show_is_not() -> None:
+def test_violation_after_the_step_limit_is_not_found() -> None:
     assert counting_to(8, steps_max=7).monitor.findings == []
 
 
@@ -52,14 +52,14 @@ def test_a_run_that_has_as_many_steps_as_it_needs_is_not_cut_short() -> None:
     assert (whole.steps, whole.is_cut_short) == (19, False)
 
 
-def test_a_failure_is_the_same_within_as_many_steps_as_it_takes() -> None:
+def test_failure_is_reproduced_with_its_own_step_count_as_the_limit() -> None:
     failed = simulate(FORGETFUL, SEED)
     assert failed.findings
     again = simulate(FORGETFUL, SEED, steps_max=failed.steps)
     assert (again.findings, again.steps) == (failed.findings, failed.steps)
 
 
-def test_a_run_that_is_cut_short_is_judged_by_nothing_that_it_had_not_come_to() -> None:
+def test_run_cut_short_has_no_findings_but_does_not_pass() -> None:
     played = simulate(PLAIN, SEED, steps_max=150)
     assert (played.findings, played.steps) == ((), 150)
     (whole,) = (check for check in played.report.checks if check.name == WHOLE)
@@ -69,5 +69,5 @@ def test_a_run_that_is_cut_short_is_judged_by_nothing_that_it_had_not_come_to() 
 
 
 @pytest.mark.parametrize("steps_max", [0, 1])
-def test_no_steps_at_all_or_one_is_a_run_too(steps_max: int) -> None:
+def test_step_limit_of_zero_or_one_is_respected(steps_max: int) -> None:
     assert simulate(PLAIN, SEED, steps_max=steps_max).steps == steps_max

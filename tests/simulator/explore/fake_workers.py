@@ -1,4 +1,4 @@
-"""Works that tests have workers do instead of playing seeds, and workers that do them at a test's word."""
+"""Fake batch functions for workers, and workers that a test controls."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ BROKEN: Final = Finding(rule="seven is lucky", sentence="this one is not", at=1.
 
 
 def result(seed: int, *, broken: bool = False) -> Result:
-    """What comes of a seed that is not played."""
+    """A made-up result for a seed."""
     return Result(
         seed=seed,
         replicas=3 + seed % 3,
@@ -31,13 +31,13 @@ def result(seed: int, *, broken: bool = False) -> Result:
     )
 
 
-def pretend(batch: SeedBatch) -> BatchResult:
-    """Every seed that ends in 7 breaks something."""
+def fake_batch(batch: SeedBatch) -> BatchResult:
+    """Return made-up results in which every seed that ends in 7 fails."""
     return BatchResult(code=code_digest(), results=tuple(result(seed, broken=seed % 10 == 7) for seed in batch.seeds))
 
 
 def play_other_code(batch: SeedBatch) -> BatchResult:
-    return BatchResult(code="other", results=pretend(batch).results)
+    return BatchResult(code="other", results=fake_batch(batch).results)
 
 
 def end_the_process(_lot: SeedBatch) -> BatchResult:
@@ -57,7 +57,7 @@ def say_so_and_wait(_lot: SeedBatch) -> BatchResult:
 
 
 class Task:
-    """A lot that a test lets be played when it likes."""
+    """A batch that runs when the test decides."""
 
     def __init__(self, work: Work, batch: SeedBatch) -> None:
         self.batch: Final = batch
@@ -75,10 +75,10 @@ class Task:
         self._done(self)
 
 
-class Handmade:
-    """Workers that finish one of their lots, any, whenever the campaign looks around."""
+class ManualWorkers:
+    """Workers that finish one arbitrary batch each time the campaign polls."""
 
-    def __init__(self, work: Work = pretend, *, capacity: int = 4, order: int = 0) -> None:
+    def __init__(self, work: Work = fake_batch, *, capacity: int = 4, order: int = 0) -> None:
         self._work: Final = work
         self._random: Final = Random(order)
         self.capacity: Final = capacity

@@ -1,4 +1,4 @@
-"""Sends clients to the leader that it heard last, for ever: once there was one, it begins no election."""
+"""Redirects clients to the last known leader forever, and never starts another election."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from tests.simulator.replicas.beginners.raft import Raft
 from tests.simulator.replicas.beginners.replica import NOBODY, Message, run
 
 
-class BelievesInTheDead(Raft):
+class TrustsDeadLeader(Raft):
     def campaign(self) -> None:
         if self.leader == NOBODY:
             super().campaign()
@@ -20,4 +20,4 @@ class BelievesInTheDead(Raft):
 
 
 if __name__ == "__main__":
-    run(BelievesInTheDead)
+    run(TrustsDeadLeader)

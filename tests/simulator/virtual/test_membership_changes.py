@@ -1,4 +1,4 @@
-"""Members that come and go in virtual time, by entries of the log, while leaders crash."""
+"""Membership changes through the log in virtual time, while leaders crash."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ def test_verify_reports_the_missing_trail_of_a_later_member_and_no_violation(tmp
     assert verdict.unchecked[0].startswith("0001 left no trail")
 
 
-def test_who_was_removed_and_runs_on_disturbs_nobody() -> None:
+def test_removed_node_that_keeps_running_causes_no_election() -> None:
     run = simulate(config(ChangeMembers(time=2.0, change="remove", replica="leader")), 2)
     assert run.findings == ()
     assert run.events["leadership.transferred"] == 1
@@ -89,21 +89,21 @@ def test_who_was_removed_and_runs_on_disturbs_nobody() -> None:
 
 
 @pytest.mark.parametrize("later", [(), (RestartAll(time=6.0, after_s=0.2),)])
-def test_one_of_two_that_goes_lets_the_other_know_it_however_late(later: tuple[AnyEvent, ...]) -> None:
-    """Cut off just then, only the leader has the entry that removes it, and the other can be elected by nobody."""
+def test_leader_removed_from_two_nodes_hands_over_even_after_a_partition(later: tuple[AnyEvent, ...]) -> None:
+    """Only the partitioned leader has the entry that removes it, so the other node cannot be elected."""
     run = simulate(config(*REMOVED_ALONE, *later, founders=2, replicas=3), 1)
     assert run.findings == ()
     assert run.events["leadership.transferred"] == 1
 
 
-def test_that_nobody_leads_is_found_though_clients_ask_until_long_after_the_end(monkeypatch) -> None:
+def test_missing_leader_is_reported_although_clients_keep_retrying(monkeypatch) -> None:
     monkeypatch.setattr(Configurations, "is_taking_vote_of", lambda _, node: False)
     (finding,) = simulate(config(*REMOVED_ALONE, founders=2, replicas=3), 1).findings
     assert (finding.rule, finding.sentence.endswith("no replica leads")) == (SETTLES, True)
 
 
-def test_each_wish_lets_one_replica_join_and_a_learner_votes_when_it_is_promoted(tmp_path) -> None:
-    """However often it is asked for, until somebody says that it is done."""
+def test_each_change_adds_one_replica_and_a_promoted_learner_votes(tmp_path) -> None:
+    """This holds however often the change is retried."""
     changes = (("join", 1.0), ("learn", 3.0), ("promote", 6.0))
     events = (ChangeMembers(time=time, change=change) for change, time in changes)
     assert simulate(config(*events), 1, trails=tmp_path).findings == ()
@@ -112,7 +112,7 @@ def test_each_wish_lets_one_replica_join_and_a_learner_votes_when_it_is_promoted
     assert (last.voters, last.learners) == (("0000", "0001", "0002", "0003", "0004"), ())
 
 
-def test_a_name_that_could_be_given_again_is_noticed_before_anybody_joins(monkeypatch) -> None:
+def test_reusable_node_id_is_reported_before_any_node_joins(monkeypatch) -> None:
     right = changes.removed
 
     def removed(configuration: Configuration, node: str) -> Configuration:
@@ -123,7 +123,7 @@ def test_a_name_that_could_be_given_again_is_noticed_before_anybody_joins(monkey
     assert {finding.rule for finding in found} == {Rule.NAMES_ONCE}
 
 
-def test_a_recorded_run_is_run_again(tmp_path) -> None:
+def test_recorded_run_with_membership_changes_replays(tmp_path) -> None:
     events = ChangeMembers(time=1.0), ChangeMembers(time=3.0, change="remove", replica="leader")
     assert simulate(config(*events, replicas=4), 1, trails=tmp_path).findings == ()
     trails = read(tmp_path)
@@ -133,7 +133,7 @@ def test_a_recorded_run_is_run_again(tmp_path) -> None:
     assert any("replicator/0003" in state.taken for state in states), "actors that were built meanwhile are shown, too"
 
 
-def test_who_counts_by_other_members_than_its_log_says_is_found(monkeypatch) -> None:
+def test_quorum_that_differs_from_the_logged_configuration_is_reported(monkeypatch) -> None:
     heard = Operator.heard
 
     def misheard(self, node, message) -> None:
@@ -146,7 +146,7 @@ def test_who_counts_by_other_members_than_its_log_says_is_found(monkeypatch) -> 
     assert finding.rule == COUNTS_BY_ITS_LOG
 
 
-def test_a_request_that_is_lost_to_a_change_of_members_is_found(monkeypatch) -> None:
+def test_request_lost_in_a_membership_change_is_reported(monkeypatch) -> None:
     def lose(self: LeaderState, index: LogIndex) -> None:
         if self._in_flight is not None and self._in_flight[0] == index:
             self._in_flight = (index, [])

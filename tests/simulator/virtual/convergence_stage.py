@@ -1,4 +1,4 @@
-"""A cluster whose replicas do as a test says, so that it settles, or does not."""
+"""A cluster whose replicas a test controls, so that it converges or does not."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ from tests.actors.samples import index
 from tests.simulator.virtual.stage import FIRST, NAMES, SECOND, THIRD, Probes, config, hello, reader, world
 
 SETTINGS: Final = Settings(election_timeout_min_ms=50, election_timeout_max_ms=100, heartbeat_ms=10, probe_max_ms=100)
-"""So it must settle within a second, and then be quiet for 0.7 seconds."""
+"""With these settings it must converge within a second, and then stay quiet for 0.7 seconds."""
 
 ENDS_AT: Final = 8.0
 
 
 class Cluster:
-    """Three replicas that say hello and answer gets; what they store, and who leads, the test says.
+    """Three replicas that send hello and answer gets; the test decides their logs and their leader.
 
     The first request is asked at two seconds, the last within a second of it; by then, nothing is wrong any more.
     """
@@ -93,23 +93,23 @@ class Cluster:
         self.applies(name, no_op(Term(1)))
 
     def applies(self, name: NodeId, entry: Entry) -> None:
-        """A state machine applies what it likes."""
+        """A state machine applies arbitrary entries."""
         self.world.machines.nodes[name].state_machine.on_receive(Apply(first=index(1), entries=(entry,)))
 
     def _send_heartbeats(self) -> None:
-        """Everybody sends everybody something, now and every tenth of a second."""
+        """Let every replica send to every other, now and every tenth of a second."""
         for src, dst in permutations(NAMES, 2):
             if dst not in self.silent_towards and (src, dst) not in self.silent:
                 self.monitor.sent_at[src, dst] = self.world.now
         self.at(self.world.now + 0.1, self._send_heartbeats)
 
     def agrees(self) -> None:
-        """All is as it should be: one leads, all store the same."""
+        """Put the cluster in a converged state: one leader, and equal logs."""
         self.elects(FIRST, 1, SECOND, THIRD)
         self.stores(*NAMES)
 
     def play(self, prepare: Callable[[], object] | None = None) -> World:
-        """Play to the end; `prepare` says how the cluster stands before the first request."""
+        """Run to the end; `prepare` sets up the cluster before the first request."""
         self.at(1.0, self.agrees if prepare is None else prepare)
         self.at(1.0, self._send_heartbeats)
         self.world.play()
@@ -129,7 +129,7 @@ def _answer(me: NodeId, get: Get) -> GetOk | Redirect:
 
 
 def lacking(cluster: Cluster, prepare: Callable[[], object] | None = None, *, bound_s: float = 1.0) -> str:
-    """What is missing in the end, which is just behind the bound."""
+    """Return the reason why the cluster has not converged just after the deadline."""
     cluster.play(prepare)
     ((rule, sentence),) = cluster.found()
     assert rule == SETTLES

@@ -1,4 +1,4 @@
-"""What clients are owed when they send a request twice: it has an effect once, and may be answered as often."""
+"""The reply check for a repeated request: it takes effect once, and may be answered once per copy."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.simulator.virtual.test_reply_check import LEADER, Stage, fail, ok, re
 
 
 def twice(stage: Stage, attempt: Attempt, at: float = 0.0) -> Attempt:
-    """The same, sent a second time, to the replica that leads."""
+    """Send the request a second time, to the leader."""
     attempt.transmissions.append(Transmission(replica=NodeId(LEADER), sent_at=at))
     return attempt
 
@@ -31,7 +31,7 @@ def test_a_put_that_was_sent_twice_may_be_committed_and_answered_twice() -> None
     assert stage.found == []
 
 
-def test_but_not_three_times() -> None:
+def test_put_sent_twice_but_committed_three_times_is_a_violation() -> None:
     stage = Stage()
     put = twice(stage, stage.asks("put"))
     for index in (1, 2, 3):
@@ -40,7 +40,7 @@ def test_but_not_three_times() -> None:
     assert stage.found == [COMMITTED_ONCE, Rule.ANSWERED_ONCE]
 
 
-def test_the_second_entry_has_no_effect() -> None:
+def test_second_entry_of_a_repeated_put_must_have_no_effect() -> None:
     stage = Stage()
     put = twice(stage, stage.asks("put"))
     stage.commits(put, 1)
@@ -55,7 +55,7 @@ def test_the_second_entry_has_no_effect() -> None:
 
 
 @pytest.mark.parametrize(("behind", "is_again"), [(DEDUPLICATION_WINDOW, False), (DEDUPLICATION_WINDOW + 1, True)])
-def test_unless_the_first_is_forgotten_by_then(behind: int, *, is_again: bool) -> None:
+def test_repeated_put_applies_again_once_the_first_has_left_the_window(behind: int, *, is_again: bool) -> None:
     stage = Stage()
     put = twice(stage, stage.asks("put"))
     stage.commits(put, 1)
@@ -67,7 +67,7 @@ def test_unless_the_first_is_forgotten_by_then(behind: int, *, is_again: bool) -
     assert list(stage.answers.values.values()) == [put.request.value if is_again else newer]
 
 
-def test_a_redirect_of_one_of_them_says_nothing_of_the_other() -> None:
+def test_redirect_of_one_copy_does_not_rule_out_the_other() -> None:
     stage = Stage()
     put = twice(stage, stage.asks("put"))
     stage.answers.answered(redirect(put))
@@ -76,7 +76,7 @@ def test_a_redirect_of_one_of_them_says_nothing_of_the_other() -> None:
     assert stage.found == []
 
 
-def test_what_both_redirect_must_not_be_committed() -> None:
+def test_commit_of_a_put_redirected_twice_is_a_violation() -> None:
     stage = Stage()
     put = twice(stage, stage.asks("put"))
     stage.answers.answered(redirect(put))
@@ -85,7 +85,7 @@ def test_what_both_redirect_must_not_be_committed() -> None:
     assert stage.found == [Rule.ANSWER_KEPT]
 
 
-def test_a_read_that_was_asked_again_must_see_what_was_committed_when_it_was_asked_first() -> None:
+def test_repeated_read_must_see_commits_before_its_first_send() -> None:
     stage = Stage()
     stage.commits(stage.asks("put"), 1, at=1.0)
     get = twice(stage, stage.asks("get", at=2.0), at=3.0)
@@ -95,7 +95,7 @@ def test_a_read_that_was_asked_again_must_see_what_was_committed_when_it_was_ask
     assert stage.found == [READS_SEE_COMMITS], "it was asked there at 3.0"
 
 
-def test_a_replica_may_refuse_where_what_is_repeated_may_be_too_much() -> None:
+def test_refusal_is_allowed_if_repeats_may_exceed_the_request_limit() -> None:
     stage = Stage(bound=1)
     put = stage.asks("put")
     stage.answers.answered(fail(put))

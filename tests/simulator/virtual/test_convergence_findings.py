@@ -1,4 +1,4 @@
-"""Liveness: whatever is missing once nothing is wrong is found, and so is whatever disturbs the quiet behind that."""
+"""Liveness: a cluster that fails to converge after the last fault, or does not stay quiet, is reported."""
 
 from __future__ import annotations
 
@@ -17,17 +17,17 @@ from simulator.virtual.checks.convergence import HEARS_ALL, SAYS_LITTLE, STAYS_Q
 from simulator.virtual.checks.elections import NO_ELECTION
 from simulator.virtual.world.node import Node
 from tests.actors.samples import put
-from tests.simulator.virtual.settling_stage import SETTINGS, Cluster, lacking
+from tests.simulator.virtual.convergence_stage import SETTINGS, Cluster, lacking
 from tests.simulator.virtual.stage import FIRST, SECOND, THIRD, actor
 
 # --- what may be missing -----------------------------------------------------------------------------------------
 
 
-def test_that_nobody_leads_is_found() -> None:
+def test_liveness_check_reports_a_missing_leader() -> None:
     assert lacking(Cluster(), lambda: None) == "no replica leads"
 
 
-def test_two_leaders_are_found() -> None:
+def test_liveness_check_reports_two_leaders() -> None:
     cluster = Cluster()
 
     def two() -> None:
@@ -37,7 +37,7 @@ def test_two_leaders_are_found() -> None:
     assert lacking(cluster, two) == "0000 and 0001 leads"
 
 
-def test_a_leader_that_can_talk_to_no_majority_is_found() -> None:
+def test_liveness_check_reports_a_leader_that_reaches_no_majority() -> None:
     cluster = Cluster()
 
     def cut_off() -> None:
@@ -47,27 +47,25 @@ def test_a_leader_that_can_talk_to_no_majority_is_found() -> None:
     assert lacking(cluster, cut_off) == "0000 leads, but can reach only 0 others"
 
 
-def test_a_leader_that_no_majority_talks_to_is_found_though_it_could() -> None:
+def test_liveness_check_reports_a_leader_that_gets_no_replies() -> None:
     cluster = Cluster()
     cluster.silent_towards = frozenset({FIRST})
     assert lacking(cluster, cluster.agrees) == "0000 leads, but has received messages from only 0 others"
 
 
-def test_requests_that_are_not_answered_are_found() -> None:
+def test_liveness_check_reports_unanswered_requests() -> None:
     missing = lacking(Cluster(answers=False))
     assert missing.endswith("requests to 0000 are not answered")
 
 
-def test_a_replica_that_stays_in_an_older_term_is_found() -> None:
+def test_liveness_check_reports_a_replica_in_an_older_term() -> None:
     cluster = Cluster()
     missing = lacking(cluster, lambda: cluster.elects(FIRST, 1, SECOND))
     assert missing == "the replicas are in different terms: {'0000': 1, '0001': 1, '0002': 0}"
 
 
 @pytest.mark.parametrize(("margin", "bound_s"), [(0, 1.9), (1, 1.0)])
-def test_a_replica_that_lacks_what_was_dropped_may_take_as_long_as_its_snapshot_takes(
-    margin: int, bound_s: float
-) -> None:
+def test_liveness_deadline_allows_for_a_snapshot_transfer(margin: int, bound_s: float) -> None:
     """One entry is one record at most, so one part, and behind it the leader pauses."""
     settings = replace(SETTINGS, snapshot_margin=margin, snapshot_pause_ms=900)
     cluster = Cluster(settings=settings)
@@ -80,7 +78,7 @@ def test_a_replica_that_lacks_what_was_dropped_may_take_as_long_as_its_snapshot_
     assert missing == "0002 has a log of 0 entries, 0 of them applied; 1 are committed"
 
 
-def test_a_replica_that_lags_for_ever_is_found() -> None:
+def test_liveness_check_reports_a_replica_that_keeps_lagging() -> None:
     cluster = Cluster()
 
     def lag() -> None:
@@ -90,7 +88,7 @@ def test_a_replica_that_lags_for_ever_is_found() -> None:
     assert lacking(cluster, lag) == "0002 has a log of 0 entries, 0 of them applied; 1 are committed"
 
 
-def test_a_replica_that_does_not_apply_what_it_has_is_found() -> None:
+def test_liveness_check_reports_a_replica_that_does_not_apply_its_log() -> None:
     cluster = Cluster()
 
     def lag() -> None:
@@ -101,7 +99,7 @@ def test_a_replica_that_does_not_apply_what_it_has_is_found() -> None:
     assert lacking(cluster, lag) == "0002 has a log of 1 entries, 0 of them applied; 1 are committed"
 
 
-def test_a_map_that_is_not_what_the_log_makes_is_found() -> None:
+def test_liveness_check_reports_a_state_that_differs_from_the_log() -> None:
     cluster = Cluster()
 
     def another() -> None:
@@ -113,7 +111,7 @@ def test_a_map_that_is_not_what_the_log_makes_is_found() -> None:
     assert lacking(cluster, another) == "0002 has applied all entries, but its state differs from the committed log"
 
 
-def test_of_a_replica_that_is_cut_off_only_little_is_asked() -> None:
+def test_partitioned_replica_need_not_catch_up() -> None:
     cluster = Cluster()
 
     def cut_off() -> None:
@@ -128,7 +126,7 @@ def test_of_a_replica_that_is_cut_off_only_little_is_asked() -> None:
 # --- and then it is quiet ----------------------------------------------------------------------------------------
 
 
-def test_a_term_that_begins_in_the_quiet_is_found() -> None:
+def test_new_term_after_convergence_is_reported() -> None:
     cluster = Cluster()
     cluster.at(3.3, lambda: cluster.monitor.saved(cluster.world.machines.nodes[THIRD], Term(2), None))
     cluster.play()
@@ -148,35 +146,35 @@ def chatter(cluster: Cluster, count: int) -> None:
 
 
 @pytest.mark.parametrize(("count", "found"), [(200, []), (1000, [SAYS_LITTLE])])
-def test_more_messages_in_the_quiet_than_heartbeats_need_are_found(count: int, found: list[str]) -> None:
+def test_excess_messages_after_convergence_are_reported(count: int, found: list[str]) -> None:
     cluster = Cluster()
     cluster.at(3.3, lambda: chatter(cluster, count))
     cluster.play()
     assert [rule for rule, _ in cluster.found()] == found
 
 
-def test_a_follower_that_its_leader_never_hears_is_found() -> None:
+def test_follower_that_never_replies_to_its_leader_is_reported() -> None:
     cluster = Cluster()
     cluster.silent = frozenset({(THIRD, FIRST)})
     cluster.play()
     assert cluster.found() == [(HEARS_ALL, "0000 got no reply from 0002 for 0.8 s; 0.4 s are allowed")]
 
 
-def test_followers_need_not_hear_one_another() -> None:
+def test_followers_need_not_exchange_messages() -> None:
     cluster = Cluster()
     cluster.silent = frozenset({(THIRD, SECOND), (SECOND, THIRD)})
     cluster.play()
     assert cluster.found() == []
 
 
-def test_who_cannot_talk_to_the_leader_need_not_be_heard_by_it() -> None:
+def test_follower_cut_off_from_the_leader_need_not_reply_to_it() -> None:
     cluster = Cluster(CutLink(time=0.0, a=FIRST, b=THIRD))
     cluster.silent = frozenset({(THIRD, FIRST)})
     cluster.play()
     assert cluster.found() == []
 
 
-def test_messages_are_not_counted_while_somebody_is_cut_off() -> None:
+def test_message_limit_is_not_checked_during_a_partition() -> None:
     cluster = Cluster()
 
     def cut_off() -> None:
@@ -189,7 +187,7 @@ def test_messages_are_not_counted_while_somebody_is_cut_off() -> None:
 
 
 class Muted(Cluster):
-    """A cluster of which one replica, that cannot talk to the leader but to the others, answers nobody."""
+    """A cluster with a replica that reaches all but the leader, and answers no client."""
 
     def __init__(self) -> None:
         super().__init__(CutLink(time=0.0, a=FIRST, b=THIRD))
@@ -199,11 +197,11 @@ class Muted(Cluster):
             super()._answer(node, batch)
 
 
-def test_clients_of_who_hears_of_the_leader_from_others_are_not_left_waiting() -> None:
+def test_replica_cut_off_only_from_the_leader_must_still_answer_clients() -> None:
     assert re.fullmatch(rf"\d+ requests to {THIRD} are not answered", lacking(Muted()))
 
 
-def test_a_write_in_a_log_waits_as_long_as_only_the_log_can_tell_its_fate() -> None:
+def test_logged_write_may_stay_unanswered_while_its_outcome_is_unknown() -> None:
     cluster = Muted()
     cluster.at(3.2, lambda: cluster.monitor.logged.update(each.mid for each in cluster.world.run.clients.attempts()))
     cluster.play()

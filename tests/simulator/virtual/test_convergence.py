@@ -1,4 +1,4 @@
-"""Liveness: a run that settles ends early, and nothing is asked of it while anything is wrong."""
+"""Liveness: a run that converges ends early, and convergence is not required during a fault."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ from simulator.scenarios.events import (
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual import simulate as play_run
 from tests.simulator.virtual.cases import small
-from tests.simulator.virtual.settling_stage import ENDS_AT, Cluster
+from tests.simulator.virtual.convergence_stage import ENDS_AT, Cluster
 from tests.simulator.virtual.stage import FIRST, SECOND, THIRD
 
 # --- a run that settles ------------------------------------------------------------------------------------------
 
 
-def test_a_run_that_settles_ends_early_and_says_so() -> None:
+def test_converged_run_ends_early_and_reports_it() -> None:
     cluster = Cluster()
     played = cluster.play()
     assert cluster.found() == []
@@ -37,7 +37,7 @@ def test_a_run_that_settles_ends_early_and_says_so() -> None:
     assert described.startswith("settled 0.1 s after the last fault and request, and quiet for 0.")
 
 
-def test_a_real_run_settles_and_its_report_says_so() -> None:
+def test_real_cluster_converges_and_its_report_says_so() -> None:
     asked = msgspec.structs.replace(small(Virtual()), drops=0.0, end_wait=60.0)
     played = play_run(asked, 1)
     assert played.virtual_s < 20.0
@@ -62,38 +62,38 @@ def test_a_real_run_settles_and_its_report_says_so() -> None:
         (Caption(time=5.5, text="the last event"),),
     ],
 )
-def test_nothing_is_asked_while_anything_is_wrong_or_to_come(events: tuple[AnyEvent, ...]) -> None:
+def test_convergence_is_not_required_while_a_fault_is_active_or_pending(events: tuple[AnyEvent, ...]) -> None:
     cluster = Cluster(*events)
     played = cluster.play(lambda: None)
     assert cluster.found() == []
     assert played.now == pytest.approx(ENDS_AT)
 
 
-def test_a_run_that_is_never_left_alone_says_so() -> None:
+def test_run_with_a_fault_until_the_end_reports_convergence_as_unchecked() -> None:
     played = Cluster(Slow(time=0.1)).play(lambda: None)
     assert played.world_check.convergence.describe() == "not checked, because a fault lasted until the end"
 
 
-def test_nothing_is_asked_while_requests_are_not_sent() -> None:
-    """In a burst, no more are sent while those that were are not answered."""
+def test_convergence_is_not_required_while_requests_are_unsent() -> None:
+    """A burst sends no more requests until earlier ones are answered."""
     cluster = Cluster(answers=False, burst=2)
     cluster.play(lambda: None)
     assert cluster.world.run.workload.unsent == 8
     assert cluster.found() == []
 
 
-def test_a_restart_is_an_event_until_its_process_is_to_start() -> None:
+def test_restart_counts_as_a_fault_until_its_process_starts() -> None:
     assert Cluster(Restart(time=0.5, after_s=3.0)).world.world_check.convergence.events_until == 2.0 + 0.5 + 3.0
 
 
-def test_what_a_slow_actor_still_waits_for_when_that_ends_is_waited_for() -> None:
+def test_convergence_check_waits_for_the_last_delay_of_a_slow_actor() -> None:
     cluster = Cluster(Slow(time=-0.9, rate=0.0001, max_ms=4000), Slow(time=0.9, rate=0))
     cluster.play(lambda: None)
     assert cluster.found() == []
     assert cluster.world.disturbances.until == pytest.approx(6.9)
 
 
-def test_nothing_is_asked_while_a_majority_does_not_run() -> None:
+def test_convergence_is_not_required_without_a_running_majority() -> None:
     cluster = Cluster()
 
     def pause() -> None:
@@ -104,7 +104,7 @@ def test_nothing_is_asked_while_a_majority_does_not_run() -> None:
     assert cluster.found() == []
 
 
-def test_nothing_is_asked_while_a_replica_is_to_come_back() -> None:
+def test_convergence_is_not_required_while_a_restart_is_pending() -> None:
     cluster = Cluster()
 
     def kill() -> None:
@@ -115,7 +115,7 @@ def test_nothing_is_asked_while_a_replica_is_to_come_back() -> None:
     assert cluster.found() == []
 
 
-def test_what_goes_wrong_again_before_all_agree_begins_the_time_anew() -> None:
+def test_new_fault_restarts_the_convergence_deadline() -> None:
     cluster = Cluster()
     faults = cluster.world.run.network.faults
     for time in (3.6, 4.5, 5.4, 6.3, 7.2):

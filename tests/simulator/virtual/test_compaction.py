@@ -1,4 +1,4 @@
-"""How much of its log a replica keeps: what a snapshot includes is dropped, unless somebody is to have it."""
+"""The log compaction check: a replica drops the entries in its snapshot, unless a follower needs them."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from simulator.virtual.world.monitored_storage import MonitoredStorage
 def rules(
     *events: AnyEvent, durable: bool = False, every: int = 5, requests: int = 80, redis: Redis | None = None
 ) -> list[str]:
-    """What was found in a run with many entries."""
+    """Return the violated rules of a run with many entries."""
     config = Config(
         lifetime=5,
         replicas=3,
@@ -43,27 +43,27 @@ def keep_everything(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("durable", [False, True])
-def test_who_drops_what_its_snapshot_includes_breaks_nothing(*, durable: bool) -> None:
+def test_replica_that_compacts_its_log_passes_the_check(*, durable: bool) -> None:
     assert rules(durable=durable) == []
 
 
 @pytest.mark.parametrize("durable", [False, True])
-def test_who_keeps_everything_is_found_out(monkeypatch: pytest.MonkeyPatch, *, durable: bool) -> None:
+def test_replica_that_never_compacts_its_log_is_reported(monkeypatch: pytest.MonkeyPatch, *, durable: bool) -> None:
     keep_everything(monkeypatch)
     assert KEEPS_LITTLE in rules(durable=durable)
 
 
-def test_who_has_come_back_may_keep_what_its_disk_held(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_restarted_replica_may_keep_the_log_found_on_its_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     keep_everything(monkeypatch)
     assert rules(durable=True, every=20) == [KEEPS_LITTLE] * 3
     assert rules(RestartAll(time=4.99, after_s=0.1), durable=True, every=20) == []
 
 
-def test_who_gives_its_snapshot_keeps_what_is_to_follow() -> None:
+def test_leader_sending_a_snapshot_may_keep_the_entries_after_it() -> None:
     assert rules(Pause(time=1.0, replica="follower"), Resume(time=4.0)) == []
 
 
-def test_who_stands_still_to_the_end_could_drop_nothing_any_more() -> None:
-    """A store tells its log store in steps; the next one was due when it stopped."""
+def test_replica_paused_until_the_end_is_excused_from_compaction() -> None:
+    """The store compacts in steps, and the next one was due when it was paused."""
     found = rules(Pause(time=4.7, replica="follower"), every=1, requests=400, redis=Redis(clients=4))
     assert KEEPS_LITTLE not in found

@@ -1,4 +1,4 @@
-"""Begins its first election at once, whether the others are there or not."""
+"""Starts its first election at once, before the others are up."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from tests.simulator.replicas.beginners.raft import Raft
 from tests.simulator.replicas.beginners.replica import run
 
 
-class IsImpatient(Raft):
+class CampaignsAtOnce(Raft):
     def __init__(self, *arguments) -> None:
         super().__init__(*arguments)
         self.due = self.now + 0.05
 
 
 if __name__ == "__main__":
-    run(IsImpatient)
+    run(CampaignsAtOnce)
