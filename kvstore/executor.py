@@ -1,6 +1,4 @@
-"""Command execution: runs commands in order, including those that scripts call, and yields replies and changes for the
-log.
-"""
+"""Command execution: runs commands in order, also for scripts, and yields replies and changes for the log."""
 
 from collections.abc import Callable, Container, Iterator, Sequence
 from dataclasses import dataclass
@@ -12,21 +10,21 @@ from kvstore.commands.admin.acl_users import DEFAULT, DIGEST_CALL, digest_reply
 from kvstore.commands.admin.permissions import Permissions, is_rule, permissions_of
 from kvstore.commands.streams import reading
 from kvstore.commands.table import find, quoted
-from kvstore.execution import errors, field_expiry
+from kvstore.execution import field_expiry
 from kvstore.execution.blocking import RESOLVED, BlockedCommand
 from kvstore.execution.context import ExecutionContext, ScriptCallsFactory
-from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, TooLargeError, parse_integer, wrong_arity
+from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, parse_integer, wrong_arity
 from kvstore.execution.missing_keys import MissingKeys
 from kvstore.execution.notifications import events, messages
 from kvstore.execution.spec import Command
 from kvstore.execution.subscriber_counts import NO_SUBSCRIBERS, REPORT, SubscriberCounts
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, database_of
-from kvstore.keyspace.work import BYTES_PER_UNIT, WORK
 from kvstore.lua.engine import ACL_CHECK
 from kvstore.lua.runner import SIMULATED, ScriptRunner
 from kvstore.resp import replies
-from kvstore.resp.replies import OK, Protocol
+from kvstore.resp.replies import OK, Protocol, TooLargeError
+from kvstore.work import BYTES_PER_UNIT, WORK
 from messages.call import Call, Transaction
 from messages.leadership import Usable
 from messages.sizes import PART_BYTES_MAX
@@ -37,24 +35,20 @@ _NOT_ALLOWED: Final = "ERR This Redis command is not allowed from script"
 _READ_ONLY: Final = "ERR Write commands are not allowed from read-only scripts."
 
 BATCH_WORK: Final = 20_000
-"""Units of work (see `kvstore.keyspace.work`) after which a batch ends, so that other clients get their turn."""
+"""Units of work (see `kvstore.work`) after which a batch ends, so that other clients get their turn."""
 
 _COMMAND_WORK: Final = 2
 """Units of work for any command, besides those for its arguments, its changes and its reply."""
 
 _REPLY_MAX: Final = PART_BYTES_MAX + 2 * KEY_BYTES_MAX
-"""Maximum length of any reply: what `errors.bounded` allows, with headers and a key around it."""
+"""Maximum length of any reply: what `replies.bounded` allows, with headers and a key around it."""
 
 TOO_NEW: Final = "ERR '{}' is too new for a node of this cluster: {}"
-"""The error for a command that some node's release does not support yet. Audit trails record the text, so changing it
-breaks their replay.
-"""
+"""The error for a command that a node's release lacks. Trails record the text, so a change breaks their replay."""
 
 
 class ScriptCalls:
-    """The handler of `redis.call` for one script. Like a client, a script has a current database, which SELECT
-    changes.
-    """
+    """The handler of `redis.call` for one script, which has its own current database, like a client."""
 
     def __init__(
         self,
@@ -64,9 +58,7 @@ class ScriptCalls:
         only_reads: bool,
         check: Callable[[Command, tuple[str, ...]], None] | None = None,
     ) -> None:
-        """Run commands through `execute`; `check` raises `CommandError` for a command that the script's user may not
-        call.
-        """
+        """Run commands through `execute`; `check` raises `CommandError` if the script's user may not call one."""
         self._check: Final = check
         self._execute: Final = execute
         self._db = db
@@ -83,17 +75,17 @@ class ScriptCalls:
             if command.run is None:
                 if self._check is not None:
                     self._check(command, arguments)
-                return self._answered_here(command, arguments)
-        except CommandError as refusal:
-            return replies.error(str(refusal))
+                return self._execute_locally(command, arguments)
+        except CommandError as error:
+            return replies.error(str(error))
         return self._execute(Call(db=self._db, protocol=protocol, arguments=arguments))
 
     def _check_acl(self, arguments: tuple[str, ...]) -> str:
         """Reply to `redis.acl_check_cmd`: 1 if the script's user may run the command, otherwise 0."""
         try:
             command = find(arguments)
-        except CommandError as refusal:
-            if str(refusal).startswith("ERR wrong number"):
+        except CommandError as error:
+            if str(error).startswith("ERR wrong number"):
                 return replies.error("ERR Wrong number of args for redis.acl_check_cmd()")
             return replies.error("ERR Invalid command passed to redis.acl_check_cmd()")
         try:
@@ -103,10 +95,8 @@ class ScriptCalls:
             return replies.integer(0)
         return replies.integer(1)
 
-    def _answered_here(self, command: Command, arguments: tuple[str, ...]) -> str:
-        """Handle the connection commands that a script may call (PING, ECHO, SELECT), and reject all other local
-        commands.
-        """
+    def _execute_locally(self, command: Command, arguments: tuple[str, ...]) -> str:
+        """Handle PING, ECHO and SELECT, which a script may call, and reject all other local commands."""
         match command.name, len(arguments):
             case "ping", 1:
                 return "+PONG\r\n"
@@ -127,8 +117,8 @@ class ScriptCalls:
 def _allowed(arguments: tuple[str, ...]) -> Command:
     try:
         command = find(arguments)
-    except CommandError as refusal:
-        if str(refusal).startswith("ERR wrong number"):
+    except CommandError as error:
+        if str(error).startswith("ERR wrong number"):
             raise CommandError("ERR Wrong number of args calling Redis command from script") from None
         raise CommandError(f"ERR Unknown Redis command '{quoted(arguments[0])}' called from script") from None
     if "noscript" in command.flags:
@@ -138,9 +128,7 @@ def _allowed(arguments: tuple[str, ...]) -> Command:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failure:
-    """A command that raised an unexpected exception. This is a bug: the command changes nothing, and is logged in the
-    trail.
-    """
+    """A command that raised an unexpected exception, which is a bug. It changes nothing, and is audited."""
 
     call: Call
     error: Exception
@@ -172,46 +160,40 @@ class BatchExecutor:
         replicas: int = 0,
         missing_keys: MissingKeys | None = None,
     ) -> None:
-        self._state = ExecutionContext(
+        self._context = ExecutionContext(
             keyspace, index=index, now_ms=now_ms, seed=seed, uncertainty_ms=uncertainty_ms, missing_keys=missing_keys
         )
-        self._state.calls = _script_calls_factory(ref(self))
-        self._state.is_rule = is_rule
-        self._state.subscribers = subscribers
-        self._state.replicas = replicas
-        self._state.script_runner = scripts
+        self._context.calls = _script_calls_factory(ref(self))
+        self._context.is_rule = is_rule
+        self._context.subscribers = subscribers
+        self._context.replicas = replicas
+        self._context.script_runner = scripts
         self._users = keyspace.users
         self._are_users_changed = False
         """True if the last call may have changed the ACL users."""
-        self._rights: Permissions | None = None
+        self._permissions: Permissions | None = None
         """The permissions of the current call's user, also inside transactions and scripts; None if unrestricted."""
-        self._full = memory_max is not None and keyspace.bytes > memory_max
+        self._is_full = memory_max is not None and keyspace.bytes > memory_max
         self._usable: Final = usable
         self._work = -WORK.units
-        """The units of work that the executor counts itself, minus the initial `WORK.units`; `work` adds the current
-        value.
-        """
+        """The units of work that the executor counts itself, minus the initial `WORK.units`."""
         self.needs = FIRST
         """The data version (of the replicated data's format) that a node must support to apply the batch's changes."""
         self.failures: list[Failure] = []
         self.blocked: BlockedCommand | None = None
-        """The keys that the last call is blocked on; None if it did not block. Commands in transactions and scripts
-        never block.
-        """
+        """The keys that the last call is blocked on, if any. Commands in transactions and scripts never block."""
 
     @property
     def changes(self) -> tuple[Change, ...]:
-        """The record changes of all calls so far. If there are none, the replies are valid once leadership is
-        confirmed.
-        """
-        return self._state.changes
+        """The record changes of all calls so far. Without any, the replies only need leadership to be confirmed."""
+        return self._context.overlay.changes
 
     def for_log(self) -> tuple[tuple[Change, ...], int]:
         """Return the changes for the log entry, and the data format version that a node needs to apply them.
 
         Large strings are logged as deltas (see `keyspace.edits`) if all nodes support that.
         """
-        edits = self._state.edits() if self._usable.version >= EDITS else None
+        edits = self._context.overlay.edits() if self._usable.version >= EDITS else None
         if not edits:
             return self.changes, self.needs
         return tuple((name, edits.get(name, content)) for name, content in self.changes), max(self.needs, EDITS)
@@ -219,124 +201,120 @@ class BatchExecutor:
     @property
     def bytes(self) -> int:
         """The size of the changes in a message between nodes, in bytes."""
-        return self._state.bytes
+        return self._context.overlay.bytes
 
     @property
     def work(self) -> int:
         """The units of work that the batch has done so far."""
-        return self._work + WORK.units + self._state.bytes // BYTES_PER_UNIT
+        return self._work + WORK.units + self._context.overlay.bytes // BYTES_PER_UNIT
 
     def ready(self, awaited: Container[tuple[int, str]]) -> Iterator[tuple[int, str]]:
         """Yield those of the `awaited` (database, key) pairs that the last call has changed or deleted."""
-        for db, key in tuple(self._state.touched()):
+        for db, key in tuple(self._context.overlay.touched()):
             if (db, key) in awaited:
                 yield db, key
 
     def is_ready(self, db: int, key: str, waits: BlockedCommand) -> bool:
         """Return True if a blocked stream read would now reply because of this key."""
-        self._state.use(db, 2)
-        return reading.is_ready(self._state, key, waits)
+        self._context.use(db, 2)
+        return reading.is_ready(self._context, key, waits)
 
     def type_of(self, db: int, key: str) -> str | None:
         """Return the current type of a key, as the code used in records; None if the key does not exist."""
-        self._state.use(db, 2)
-        value = self._state.header(key)
+        self._context.use(db, 2)
+        value = self._context.header(key)
         return value and value.type
 
     def expire_fields(self, names: Sequence[str], fields_max: int, bytes_max: int) -> bool:
         """Delete expired fields of the hashes with these record names; return True if a limit has ended the work."""
-        state = self._state
-        bytes_max += state.bytes
+        context = self._context
+        bytes_max += context.overlay.bytes
         for name in names:
-            state.begin()
-            state.use(database_of(name), 2)
-            fields_max -= max(field_expiry.delete_oldest(state, name.split("/", 2)[2], fields_max), 1)
-            if fields_max <= 0 or state.bytes >= bytes_max:
+            context.begin()
+            context.use(database_of(name), 2)
+            fields_max -= max(field_expiry.delete_oldest(context, name.split("/", 2)[2], fields_max), 1)
+            if fields_max <= 0 or context.overlay.bytes >= bytes_max:
                 return True
         return False
 
     def execute(self, call: Call) -> str:
-        """Execute one call after the earlier ones of the batch, and return its RESP reply, with one character
-        per byte.
-        """
-        self._state.begin()
-        self._state.is_retry = call.is_retry is True
+        """Execute one call after the earlier ones of the batch, and return its RESP reply as Latin-1 text."""
+        self._context.begin()
+        self._context.is_retry = call.is_retry is True
         self.blocked = None
         if self._are_users_changed:
-            self._users, self._are_users_changed = self._state.users(), False
+            self._users, self._are_users_changed = self._context.users(), False
         if call.arguments == DIGEST_CALL.arguments:
             return digest_reply(self._users)
         if call.arguments[0] == REPORT:
-            return self._state.subscribers.take(call.arguments)
+            return self._context.subscribers.take(call.arguments)
         try:
-            self._rights = permissions_of(call.user or DEFAULT, self._users) if self._users or call.user else None
+            self._permissions = permissions_of(call.user or DEFAULT, self._users) if self._users or call.user else None
             if call.transaction is not None:
                 return self._execute_all(call, call.transaction)
-            answer = self._execute(call)
-            waits = self._state.blocked
+            reply = self._execute(call)
+            waits = self._context.blocked
             if waits is not None and waits.arguments is call.arguments:
                 if waits.resolved:
-                    answer = f"{RESOLVED}{' '.join(waits.resolved)}\r\n"
+                    reply = f"{RESOLVED}{' '.join(waits.resolved)}\r\n"
                 else:
                     self.blocked = waits
-            return answer  # noqa: TRY300 - clearer than an else block
-        except (TooLargeError, CommandError) as refusal:
-            self._state.abandon()
-            return replies.error(str(refusal))
+            return reply  # noqa: TRY300 - clearer than an else block
+        except (TooLargeError, CommandError) as error:
+            self._context.overlay.abandon()
+            return replies.error(str(error))
         except Exception as error:  # noqa: BLE001 - a bug in one command must not stop a replica
-            self._state.abandon()
+            self._context.overlay.abandon()
             self.failures.append(Failure(call=call, error=error))
             return replies.error(f"ERR internal error in '{call.arguments[0]}': nothing was changed")
 
     def _execute(self, call: Call) -> str:
-        state = self._state
-        if call.db != state.db or call.protocol != state.protocol:
-            state.use(call.db, call.protocol)
+        context = self._context
+        if call.db != context.db or call.protocol != context.protocol:
+            context.use(call.db, call.protocol)
         try:
             command = find(call.arguments)
-            if self._rights is not None or self._full or command.needs > FIRST:
+            if self._permissions is not None or self._is_full or command.needs > FIRST:
                 self._check(command, call)
-            assert command.run is not None, f"{command.name} is answered by the node that is asked"
-            answer, changes = command.run(state, call.arguments)
-        except CommandError as refusal:
+            assert command.run is not None, f"{command.name} is handled by the client's node"
+            reply, changes = command.run(context, call.arguments)
+        except CommandError as error:
             self._work += _COMMAND_WORK + len(call.arguments)
-            return replies.error(str(refusal))
-        if len(answer) > _REPLY_MAX:
-            raise TooLargeError(errors.REPLY_TOO_LARGE)
-        self._work += _COMMAND_WORK + len(call.arguments) + len(changes) + len(answer) // BYTES_PER_UNIT
+            return replies.error(str(error))
+        if len(reply) > _REPLY_MAX:
+            raise TooLargeError(replies.REPLY_TOO_LARGE)
+        self._work += _COMMAND_WORK + len(call.arguments) + len(changes) + len(reply) // BYTES_PER_UNIT
         if changes:
             if command.needs > FIRST:
                 self.needs = max(self.needs, command.needs)
             if command.may_write and command.name.startswith("acl|"):
                 self._are_users_changed = True
-            state.change(changes)
-            if state.events:
-                state.publish(messages(events(call.arguments, changes), state.events))
-        return answer
+            context.overlay.change(changes)
+            if context.overlay.events:
+                context.publish(messages(events(call.arguments, changes), context.overlay.events))
+        return reply
 
     def _check(self, command: Command, call: Call) -> None:
-        """Reject a command that the user may not run, that adds data at the memory limit, or that a node's release
-        lacks.
-        """
-        if self._rights is not None:
-            self._rights.check(command, call.arguments)
-            self._state.may_read_all_keys = self._rights.may_read_all_keys
-        if self._full and "denyoom" in command.flags:
+        """Reject a command that is forbidden, adds data at the memory limit, or is too new for some node."""
+        if self._permissions is not None:
+            self._permissions.check(command, call.arguments)
+            self._context.may_read_all_keys = self._permissions.may_read_all_keys
+        if self._is_full and "denyoom" in command.flags:
             raise CommandError(OUT_OF_MEMORY)
         if command.needs > self._usable.version:
             raise CommandError(TOO_NEW.format(command.name, self._usable.obstacle))
 
     def _execute_all(self, call: Call, transaction: Transaction) -> str:
         """Execute a transaction or a batched pipeline. It is all-or-nothing, even at the memory limit or on a bug."""
-        if self._full and any(
+        if self._is_full and any(
             "denyoom" in find(each.arguments).flags for each in transaction.calls if type(each) is Call
         ):
             return replies.error(f"EXECABORT Transaction discarded because of: {OUT_OF_MEMORY}")
-        state = self._state
-        state.use(call.db, call.protocol)
+        context = self._context
+        context.use(call.db, call.protocol)
         if transaction.is_pipeline is True:
-            return errors.array(self._execute_pipeline(transaction))
-        return transactions.execute_transaction(state, transaction, self._execute)
+            return replies.bounded_array(self._execute_pipeline(transaction))
+        return transactions.execute_transaction(context, transaction, self._execute)
 
     def _execute_pipeline(self, pipeline: Transaction) -> Iterator[str]:
         """Execute a pipeline's calls and yield their replies, stopping early once they have used `BATCH_WORK`."""
@@ -348,14 +326,12 @@ class BatchExecutor:
 
 
 def _script_calls_factory(batch: "ref[BatchExecutor]") -> ScriptCallsFactory:
-    """Return the factory of `ScriptCalls` for a batch. The weak reference avoids a cycle that would delay freeing the
-    batch.
-    """
+    """Return the factory of `ScriptCalls` for a batch. A strong reference would delay freeing the batch."""
 
     def calls(db: int, /, *, only_reads: bool) -> ScriptCalls:
-        there = batch()
-        assert there is not None, "the batch is alive while it runs the script"
-        check = None if there._rights is None else there._rights.check
-        return ScriptCalls(there._execute, db, only_reads=only_reads, check=check)
+        executor = batch()
+        assert executor is not None, "the batch is alive while it runs the script"
+        check = None if executor._permissions is None else executor._permissions.check
+        return ScriptCalls(executor._execute, db, only_reads=only_reads, check=check)
 
     return calls

@@ -34,7 +34,19 @@ MAY_IMPORT: Mapping[str, Set[str]] = {
 """The root packages that each may import, besides itself and `util`."""
 
 LAYERS: Mapping[str, tuple[str, ...]] = {
-    "kvstore": ("resp", "rdb", "keyspace", "lua", "execution", "commands", "executor", "session", "store", "gateway"),
+    "kvstore": (
+        "work",
+        "resp",
+        "rdb",
+        "keyspace",
+        "lua",
+        "execution",
+        "commands",
+        "executor",
+        "session",
+        "store",
+        "gateway",
+    ),
     "server": ("net", "peers", "backup", "monitoring", "bootstrap", "security"),
 }
 """The parts of a package, lowest first. A part imports only lower ones; modules not listed may import all."""

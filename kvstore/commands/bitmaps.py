@@ -6,14 +6,13 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import reduce
 from typing import Final, NamedTuple
 
-from kvstore.execution import errors
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.key_specs import READ, READ_UPDATE
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
-from kvstore.keyspace.work import BYTES_PER_UNIT, WORK
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower, integer
+from kvstore.work import BYTES_PER_UNIT, WORK
 from messages.snapshot import Change
 
 BITOP_BYTES_MAX: Final = 2**29
@@ -117,12 +116,12 @@ def bitfield(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     WORK.units += 5 * len(operations)
     if all(operation.name == "get" for operation in operations):
         record, start = context.string_in_place(key)
-        return errors.array(replies.integer(each.field.read(record, start)) for each in operations), UNCHANGED
+        return replies.bounded_array(replies.integer(each.field.read(record, start)) for each in operations), UNCHANGED
     if ascii_lower(name) == "bitfield_ro":
         raise CommandError("ERR BITFIELD_RO only supports the GET subcommand")
     results, changes = _modify(context, key, operations)
     null = replies.null(context.protocol)
-    return errors.array(null if result is None else replies.integer(result) for result in results), changes
+    return replies.bounded_array(null if result is None else replies.integer(result) for result in results), changes
 
 
 def bitcount(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

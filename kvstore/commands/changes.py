@@ -38,9 +38,7 @@ _CURSOR: Final = re.compile(
 
 
 class ChangesOptions(NamedTuple):
-    """The parsed arguments of `CHANGES`. `since` is the last log index that the client has seen; None means the
-    newest.
-    """
+    """The parsed arguments of `CHANGES`. `since` is the last log index that the client has seen, or None for now."""
 
     since: int | None
     prefix: str

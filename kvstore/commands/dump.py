@@ -5,18 +5,10 @@ from typing import Final, NamedTuple, TypeVar
 
 from kvstore.execution import collections, conversion, field_expiry
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import (
-    REPLY_TOO_LARGE,
-    SYNTAX,
-    WRITE_TOO_LARGE,
-    CommandError,
-    TooLargeError,
-    parse_integer,
-)
+from kvstore.execution.errors import SYNTAX, WRITE_TOO_LARGE, CommandError, parse_integer
 from kvstore.execution.key_specs import READ
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.records import STRING
-from kvstore.keyspace.work import BYTES_PER_UNIT, WORK
 from kvstore.rdb.model import Item, UnsupportedError, Value
 from kvstore.rdb.primitives import STRING_BYTES_MAX, VERSION, RdbError, open_payload
 from kvstore.rdb.reader import read_payload
@@ -24,6 +16,7 @@ from kvstore.rdb.writer import FIELD_TTL_VERSION, encode_payload
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import INTEGER_MAX, ascii_lower
+from kvstore.work import BYTES_PER_UNIT, WORK
 from messages.sizes import PART_BYTES_MAX
 from messages.snapshot import Change
 from messages.versions import STREAMS
@@ -49,7 +42,7 @@ def dump(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         return replies.null(context.protocol), UNCHANGED
     if stored.type == STRING:
         return replies.bulk(encode_payload(Value("string", [(stored.data,)]), VERSION)), UNCHANGED
-    members = dict(_bounded(collections.for_read(context, key, stored.type).items(), REPLY_TOO_LARGE))
+    members = dict(_bounded(collections.for_read(context, key, stored.type).items(), replies.REPLY_TOO_LARGE))
     expiries = field_expiry.expiries_of(context, stored)
     WORK.units += 2 * len(members)
     value = conversion.value_of(stored.type, members, expiries)
@@ -142,7 +135,7 @@ def _bounded(items: Iterable[_T], error: str, overhead: int = 0) -> Iterator[_T]
         size += sum(map(len, item)) + overhead
         if size > PART_BYTES_MAX:
             WORK.units += size // BYTES_PER_UNIT
-            raise TooLargeError(error)
+            raise replies.TooLargeError(error)
         yield item
 
 

@@ -24,9 +24,7 @@ _NO_TTL: Final = -1
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Options:
-    """The options of SET or GETEX: flags in lower case, and the expiry option (such as `ex`) with its unparsed
-    amount.
-    """
+    """The options of SET or GETEX: flags in lower case, and the expiry option (such as `ex`) with its amount."""
 
     words: frozenset[str]
     unit: str = ""

@@ -7,7 +7,7 @@ from itertools import islice, takewhile
 from typing import Final, NamedTuple
 
 from kvstore.commands.sorted_sets import zadd
-from kvstore.execution import collections, errors, geohash, scores
+from kvstore.execution import collections, geohash, scores
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.geohash import LATITUDE_MAX, LONGITUDE_MAX, Point, Shape
@@ -16,10 +16,10 @@ from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import SORTED_SET
 from kvstore.keyspace.sorted_index import SCORE_LENGTH, encode_score, sorted_in_runs
-from kvstore.keyspace.work import WORK
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
 from kvstore.resp.text import ascii_lower
+from kvstore.work import WORK
 
 _METERS_PER_UNIT: Final = {"m": 1.0, "km": 1000.0, "ft": 0.3048, "mi": 1609.34}
 _ADD_OPTIONS: Final = frozenset({"nx", "xx", "ch"})
@@ -68,13 +68,15 @@ def geoadd(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 def geopos(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """GEOPOS key [member ...]."""
     null, points = replies.null_array(context.protocol), _points(context, arguments[1], arguments[2:])
-    return errors.array(null if each is None else _point_reply(each, context.protocol) for each in points), UNCHANGED
+    return replies.bounded_array(
+        null if each is None else _point_reply(each, context.protocol) for each in points
+    ), UNCHANGED
 
 
 def geohash_(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """GEOHASH key [member ...]."""
     texts = (point and geohash.to_text(point) for point in _points(context, arguments[1], arguments[2:]))
-    return errors.array(replies.bulk_or_null(text, context.protocol) for text in texts), UNCHANGED
+    return replies.bounded_array(replies.bulk_or_null(text, context.protocol) for text in texts), UNCHANGED
 
 
 def geodist(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -105,7 +107,7 @@ def search(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     _check_options(parsed, arguments[0])
     matches = _select(members, parsed)
     if parsed.destination is None:
-        return errors.array(_match_reply(match, parsed, context.protocol) for match in matches), UNCHANGED
+        return replies.bounded_array(_match_reply(match, parsed, context.protocol) for match in matches), UNCHANGED
     stores_distance = "storedist" in parsed.options
     stored = {
         match.member: scores.format_score(match.distance_m / parsed.meters_per_unit if stores_distance else match.score)

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import Final, NamedTuple
 
 from kvstore.commands.expire import UNITS, expiry_time, invalid_expiry, meets_conditions
-from kvstore.execution import collections, errors, field_expiry
+from kvstore.execution import collections, field_expiry
 from kvstore.execution.collections import CollectionHandle
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
@@ -96,7 +96,7 @@ def hgetex(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     hash_ = collections.for_update(context, arguments[1], HASH, fields)
     if end is not None:
         return _get_and_expire(hash_, fields, end)
-    reply = errors.array(replies.bulk_or_null(hash_.members.get(field), context.protocol) for field in fields)
+    reply = replies.bounded_array(replies.bulk_or_null(hash_.members.get(field), context.protocol) for field in fields)
     return reply, _set_expiry(hash_, [field for field in fields if ttl and _expiry_ms(hash_, field) >= 0], None)
 
 
@@ -128,7 +128,7 @@ def _get_and_expire(hash_: CollectionHandle, fields: tuple[str, ...], end: int) 
         values.append(None if field in found and end <= context.now_ms else hash_.members.get(field))
         if values[-1] is not None:
             found[field] = None
-    reply = errors.array(replies.bulk_or_null(value, context.protocol) for value in values)
+    reply = replies.bounded_array(replies.bulk_or_null(value, context.protocol) for value in values)
     return reply, _set_expiry(hash_, found, end)
 
 
@@ -163,7 +163,7 @@ def _expiry_ms(hash_: CollectionHandle, field: str) -> int:
 
 
 def _integers(numbers: Iterable[int]) -> str:
-    return errors.array(map(replies.integer, numbers))
+    return replies.bounded_array(map(replies.integer, numbers))
 
 
 def _parse_expiry(context: ExecutionContext, unit: str, amount: str, command: str) -> int:

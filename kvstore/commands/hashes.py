@@ -4,17 +4,17 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from kvstore.commands import random_members, scan
-from kvstore.execution import collections, errors, field_expiry, long_double
+from kvstore.execution import collections, field_expiry, long_double
 from kvstore.execution.collections import CollectionHandle
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer, wrong_arity
 from kvstore.execution.key_specs import DELETE, INSERT, INSPECT, READ, READ_UPDATE, UPDATE
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.records import HASH
-from kvstore.keyspace.work import interruptible
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import INTEGER_MAX, INTEGER_MIN, ascii_lower, integer
+from kvstore.work import interruptible
 from messages.snapshot import Change
 
 
@@ -48,25 +48,27 @@ def hmget(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HMGET key field [field ...]."""
     _, key, *fields = arguments
     collection = collections.for_read(context, key, HASH, fields)
-    return errors.array(replies.bulk_or_null(collection.get(field), context.protocol) for field in fields), UNCHANGED
+    return replies.bounded_array(
+        replies.bulk_or_null(collection.get(field), context.protocol) for field in fields
+    ), UNCHANGED
 
 
 def hgetall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HGETALL key."""
     collection = collections.for_read(context, arguments[1], HASH)
-    parts = errors.bounded(_bulk_pairs(collection.items()))
+    parts = replies.bounded(_bulk_pairs(collection.items()))
     return replies.mapping(list(zip(interruptible(parts[::2]), parts[1::2], strict=True)), context.protocol), UNCHANGED
 
 
 def hkeys(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HKEYS key."""
-    return errors.array(map(replies.bulk, collections.for_read(context, arguments[1], HASH))), UNCHANGED
+    return replies.bounded_array(map(replies.bulk, collections.for_read(context, arguments[1], HASH))), UNCHANGED
 
 
 def hvals(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HVALS key: the values, in the same order as the fields of HKEYS."""
     collection = collections.for_read(context, arguments[1], HASH)
-    return errors.array(replies.bulk(text) for _, text in collection.items()), UNCHANGED
+    return replies.bounded_array(replies.bulk(text) for _, text in collection.items()), UNCHANGED
 
 
 def hdel(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -123,7 +125,7 @@ def _get(context: ExecutionContext, key: str, field: str) -> str | None:
 def _overwrite(collection: CollectionHandle, fields: Mapping[str, str | None]) -> list[Change]:
     """Return the changes that set or remove (None) these fields, and remove their TTLs."""
     context, changes = collection.context, collection.change(fields)
-    if context.has_field_ttls:
+    if context.overlay.has_field_ttls:
         return field_expiry.with_expiries(context, changes, dict.fromkeys(interruptible(fields)))
     return changes
 

@@ -3,19 +3,19 @@
 from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
-from kvstore.commands import scan
-from kvstore.execution import collections, errors, field_expiry
+from kvstore.commands import key_scan, scan
+from kvstore.execution import collections, field_expiry
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import SYNTAX, WRITE_TOO_LARGE, CommandError, TooLargeError, parse_integer
+from kvstore.execution.errors import SYNTAX, WRITE_TOO_LARGE, CommandError, parse_integer
 from kvstore.execution.glob import matcher
 from kvstore.execution.key_specs import INSPECT, INSPECT_ALL, READ_UPDATE
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import DATABASES, HASH, LIST, SET, SORTED_SET, STREAM, STRING, Value
-from kvstore.keyspace.work import interruptible
 from kvstore.resp import replies
-from kvstore.resp.replies import OK
+from kvstore.resp.replies import OK, TooLargeError
 from kvstore.resp.text import ascii_lower, integer
+from kvstore.work import interruptible
 from messages.sizes import PART_BYTES_MAX
 from messages.snapshot import Change
 
@@ -62,7 +62,7 @@ def type_(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 def keys(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """KEYS pattern."""
     matches = matcher(arguments[1])
-    return errors.array(replies.bulk(key) for key, _ in context.all_keys() if matches(key)), UNCHANGED
+    return replies.bounded_array(replies.bulk(key) for key, _ in key_scan.all_keys(context) if matches(key)), UNCHANGED
 
 
 def rename(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -118,9 +118,9 @@ def swapdb(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         raise CommandError(_DB_OUT_OF_RANGE)
     if dbs[0] == dbs[1]:
         return OK, UNCHANGED
-    _check_rewritten("SWAPDB", sum(map(context.record_count, dbs)))
+    _check_rewritten("SWAPDB", sum(map(context.overlay.record_count, dbs)))
     first, second = (_read_database(context, db) for db in dbs)
-    context.change([change for db in dbs for change in context.flush_db(db)])
+    context.overlay.change([change for db in dbs for change in context.overlay.flush_db(db)])
     changes: list[Change] = []
     for db, found in zip(dbs, (second, first), strict=True):
         context.use(db, context.protocol)
@@ -130,7 +130,7 @@ def swapdb(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 def randomkey(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - handler signature
     """RANDOMKEY: a random key of the selected database, or null if it is empty."""
-    return replies.bulk_or_null(context.random_key(), context.protocol), UNCHANGED
+    return replies.bulk_or_null(key_scan.random_key(context), context.protocol), UNCHANGED
 
 
 def object_encoding(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -165,19 +165,19 @@ def object_freq(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcom
 
 def dbsize(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - handler signature
     """DBSIZE: the number of keys in the selected database."""
-    return replies.integer(context.count()), UNCHANGED
+    return replies.integer(key_scan.count_keys(context.overlay)), UNCHANGED
 
 
 def flushdb(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """FLUSHDB [ASYNC | SYNC]; both modes free the keys in the background."""
     _check_flush_mode(arguments)
-    return OK, context.flush_db(context.db)
+    return OK, context.overlay.flush_db(context.db)
 
 
 def flushall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """FLUSHALL [ASYNC | SYNC]."""
     _check_flush_mode(arguments)
-    return OK, [change for db in range(DATABASES) for change in context.flush_db(db)]
+    return OK, [change for db in range(DATABASES) for change in context.overlay.flush_db(db)]
 
 
 def time(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - handler signature
@@ -200,7 +200,7 @@ def _rename_changes(context: ExecutionContext, value: Value, key: str, new: str)
 
 
 def _has_field_ttls(context: ExecutionContext, key: str) -> bool:
-    expiries = context.field_expiries(_existing_value(context, key).data)
+    expiries = context.overlay.field_expiries(_existing_value(context, key).data)
     return expiries is not None and expiries.count > 0
 
 
@@ -213,7 +213,7 @@ def _exists_in(context: ExecutionContext, db: int, key: str) -> bool:
 
 
 def _read(context: ExecutionContext, value: Value) -> _Contents:
-    members = None if value.type == STRING else dict(context.collection(value.data).items())
+    members = None if value.type == STRING else dict(context.overlay.collection(value.data).items())
     return _Contents(value, members, field_expiry.expiries_of(context, value))
 
 
@@ -230,7 +230,7 @@ def _read_database(context: ExecutionContext, db: int) -> dict[str, _Contents]:
     """Read all keys of a database, unless its strings alone exceed the size of a write."""
     context.use(db, context.protocol)
     found, size = {}, 0
-    for key, _ in list(context.all_keys()):
+    for key, _ in list(key_scan.all_keys(context)):
         value = _existing_value(context, key)
         size += len(value.data)
         if size > PART_BYTES_MAX:
@@ -242,8 +242,8 @@ def _read_database(context: ExecutionContext, db: int) -> dict[str, _Contents]:
 def _record_count(context: ExecutionContext, value: Value) -> int:
     if value.type == STRING:
         return 1
-    expiries = context.field_expiries(value.data)
-    return 1 + context.collection(value.data).count + (0 if expiries is None else expiries.count)
+    expiries = context.overlay.field_expiries(value.data)
+    return 1 + context.overlay.collection(value.data).count + (0 if expiries is None else expiries.count)
 
 
 def _check_rewritten(name: str, count: int) -> None:

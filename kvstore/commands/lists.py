@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Final
 
-from kvstore.execution import collections, errors
+from kvstore.execution import collections
 from kvstore.execution.collections import CollectionHandle, parse_mpop
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer, parse_non_negative, wrong_arity
@@ -50,7 +50,7 @@ def pop(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     if collection.value is None:
         return (replies.null_array if options else replies.null)(context.protocol), UNCHANGED
     words, changes = pop_elements(collection, count, is_left=ascii_lower(name) == "lpop")
-    return errors.array(map(replies.bulk, words)) if options else replies.bulk(words[0]), changes
+    return replies.bounded_array(map(replies.bulk, words)) if options else replies.bulk(words[0]), changes
 
 
 def lmpop(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -60,7 +60,7 @@ def lmpop(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         collection = collections.for_update(context, key, LIST)
         if collection.value is not None:
             words, changes = pop_elements(collection, count, is_left=where == "left")
-            return replies.array([replies.bulk(key), errors.array(map(replies.bulk, words))]), changes
+            return replies.array([replies.bulk(key), replies.bounded_array(map(replies.bulk, words))]), changes
     return replies.null_array(context.protocol), UNCHANGED
 
 
@@ -75,7 +75,7 @@ def lrange(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     first, last = parse_integer(start), parse_integer(stop)
     collection = collections.for_read(context, key, LIST)
     names = collection.order.between(*index_range(first, last, collection.count))
-    return errors.array(map(replies.bulk, _elements(collection, names))), UNCHANGED
+    return replies.bounded_array(map(replies.bulk, _elements(collection, names))), UNCHANGED
 
 
 def ltrim(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

@@ -7,23 +7,16 @@ from collections.abc import Callable, Iterator
 from functools import cache
 from typing import Final
 
-from kvstore.execution import collections, errors, scores
+from kvstore.execution import collections, scores
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import (
-    REPLY_TOO_LARGE,
-    SYNTAX,
-    CommandError,
-    TooLargeError,
-    parse_integer,
-    parse_non_negative,
-)
+from kvstore.execution.errors import SYNTAX, CommandError, parse_integer, parse_non_negative
 from kvstore.execution.spec import UNCHANGED, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import HASH, SET, SORTED_SET
-from kvstore.keyspace.work import interruptible
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
 from kvstore.resp.text import INTEGER_MAX, ascii_lower
+from kvstore.work import interruptible
 from messages.sizes import PART_BYTES_MAX
 
 _LEAST_BYTES: Final = len(replies.bulk(""))
@@ -99,12 +92,12 @@ def _pick_many(
     A reply that is too large even with the shortest member is refused before any member is picked.
     """
     if count >= 0 or not collection.count:
-        return errors.bounded(map(encode, collection.sample(context.random, max(count, 0))))
+        return replies.bounded(map(encode, collection.sample(context.random, max(count, 0))))
     if -count * _LEAST_BYTES > PART_BYTES_MAX or (
         -count >= collection.count and all(-count * len(encode(name)) > PART_BYTES_MAX for name in collection)
     ):
-        raise TooLargeError(REPLY_TOO_LARGE)
-    return errors.bounded(map(cache(encode), _choices(context, collection, -count)))
+        raise replies.TooLargeError(replies.REPLY_TOO_LARGE)
+    return replies.bounded(map(cache(encode), _choices(context, collection, -count)))
 
 
 def _choices(context: ExecutionContext, collection: CollectionView, count: int) -> Iterator[str]:
@@ -125,7 +118,7 @@ def spop(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         return replies.null(context.protocol), UNCHANGED
     removed = collection.members.sample(context.random, count)
     if options:
-        reply = replies.unordered(errors.bounded(map(replies.bulk, removed)), context.protocol)
+        reply = replies.unordered(replies.bounded(map(replies.bulk, removed)), context.protocol)
     else:
         reply = replies.bulk(removed[0])
     return reply, collection.change(dict.fromkeys(interruptible(removed))) if removed else UNCHANGED

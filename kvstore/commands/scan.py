@@ -4,7 +4,8 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from kvstore.execution import collections, errors
+from kvstore.commands import key_scan
+from kvstore.execution import collections
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.glob import matcher
@@ -24,7 +25,7 @@ def scan(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     start = _cursor(arguments[1])
     options = _options(arguments[2:], {"match", "count", "type"})
     matches, wanted = matcher(options.get("match", "*")), options.get("type")
-    found, next_start = context.scan_keys(start, _count(options))
+    found, next_start = key_scan.scan_keys(context, start, _count(options))
     return _scan_reply(next_start, (key for key, type_ in found if matches(key) and wanted in {None, type_}))
 
 
@@ -59,7 +60,7 @@ def _scan_members(context: ExecutionContext, arguments: tuple[str, ...], type_: 
 
 
 def _scan_reply(next_start: int, found: Iterable[str]) -> Outcome:
-    return replies.array([replies.bulk(str(next_start)), errors.array(map(replies.bulk, found))]), UNCHANGED
+    return replies.array([replies.bulk(str(next_start)), replies.bounded_array(map(replies.bulk, found))]), UNCHANGED
 
 
 def _cursor(text: str) -> int:

@@ -8,7 +8,7 @@ from itertools import islice
 from typing import Final, TypeAlias
 
 from kvstore.commands import random_members, scan
-from kvstore.execution import collections, errors
+from kvstore.execution import collections
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError
 from kvstore.execution.key_specs import DELETE, INSERT, INSPECT, MOVE, POP, READ, READ_ALL, READ_COUNTED
@@ -53,7 +53,7 @@ def smismember(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome
 def smembers(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SMEMBERS key."""
     collection = collections.for_read(context, arguments[1], SET)
-    return replies.unordered(errors.bounded(map(replies.bulk, collection)), context.protocol), UNCHANGED
+    return replies.unordered(replies.bounded(map(replies.bulk, collection)), context.protocol), UNCHANGED
 
 
 def scard(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -110,7 +110,7 @@ def _read_sets(context: ExecutionContext, keys: Iterable[str]) -> list[Collectio
 def _replying_handler(combine: _Combine) -> Callable[[ExecutionContext, tuple[str, ...]], Outcome]:
     def run(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         members = combine(_read_sets(context, arguments[1:]))
-        return replies.unordered(errors.bounded(map(replies.bulk, members)), context.protocol), UNCHANGED
+        return replies.unordered(replies.bounded(map(replies.bulk, members)), context.protocol), UNCHANGED
 
     return run
 

@@ -14,9 +14,9 @@ from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.list_positions import FIRST_POSITION, step_position
 from kvstore.keyspace.records import HASH, LIST, SET, SORTED_SET, STRING
 from kvstore.keyspace.sorted_index import SCORE_LENGTH, encode_score, sorted_in_runs
-from kvstore.keyspace.work import BYTES_PER_UNIT, WORK, interruptible
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
+from kvstore.work import BYTES_PER_UNIT, WORK, interruptible
 
 SORT_LOOKUPS_MAX: Final = 2_000_000
 """Maximum number of lookups for the BY and GET patterns of one command. Each kB of a pattern counts as one more."""
@@ -55,8 +55,8 @@ def sort(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     elements = _select(context, collections.for_read(context, key, type_), type_, options)
     values = (_look_up(context, pattern, element) for element in elements for pattern in options.gets or ("#",))
     if options.destination is None:
-        return errors.array(replies.bulk_or_null(value, context.protocol) for value in values), UNCHANGED
-    texts = errors.bounded((value or "" for value in values), errors.WRITE_TOO_LARGE)
+        return replies.bounded_array(replies.bulk_or_null(value, context.protocol) for value in values), UNCHANGED
+    texts = replies.bounded((value or "" for value in values), errors.WRITE_TOO_LARGE)
     stored = {step_position(FIRST_POSITION, number): text for number, text in enumerate(texts)}
     return replies.integer(len(stored)), collections.replace(context, options.destination, LIST, stored)
 

@@ -10,7 +10,7 @@ from itertools import takewhile
 from typing import Final, NamedTuple, TypeAlias
 
 from kvstore.commands import random_members, scan
-from kvstore.execution import collections, errors, ranges, scores
+from kvstore.execution import collections, ranges, scores
 from kvstore.execution.collections import CollectionHandle, parse_mpop
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, WRONG_TYPE, CommandError, parse_integer, parse_non_negative, wrong_arity
@@ -163,7 +163,7 @@ def zrange(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         return _reply_with_scores(
             ((member, collection.get(member) or "") for member in found), context.protocol
         ), UNCHANGED
-    return errors.array(map(replies.bulk, found)), UNCHANGED
+    return replies.bounded_array(map(replies.bulk, found)), UNCHANGED
 
 
 def zrangestore(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -308,8 +308,8 @@ def _reply_with_scores(pairs: Iterable[tuple[str, str]], protocol: Protocol) -> 
     """Encode members with their scores: a flat array in RESP2, an array of pairs in RESP3."""
     parts = ((replies.bulk(member), scores.score_reply(score, protocol)) for member, score in pairs)
     if protocol == 2:
-        return errors.array(word for part in parts for word in part)
-    return errors.array(map(replies.array, parts))
+        return replies.bounded_array(word for part in parts for word in part)
+    return replies.bounded_array(map(replies.array, parts))
 
 
 def _select_range(

@@ -4,7 +4,7 @@ from collections import deque
 from typing import Final
 
 from kvstore.commands import expire
-from kvstore.execution import errors, long_double
+from kvstore.execution import long_double
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer, wrong_arity
 from kvstore.execution.key_specs import INSERT, INSPECT, POP, READ, READ_ALL, READ_UPDATE, UPDATE
@@ -32,23 +32,23 @@ def set_(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         return OK, (context.put(arguments[1], arguments[2]),)
     _, key, text, *rest = arguments
     options = expire.parse_options(tuple(rest), _SET_OPTIONS)
-    deadline = expire.parse_expiry(context, options.unit, options.amount, "set") if options.unit else None
+    expires_at_ms = expire.parse_expiry(context, options.unit, options.amount, "set") if options.unit else None
     old = context.string_value(key) if "get" in options.words else context.header(key)
     if "keepttl" in options.words and old is not None:
-        deadline = old.expires_at_ms
+        expires_at_ms = old.expires_at_ms
     done = ("nx" if old is not None else "xx") not in options.words
     if "get" in options.words:
         reply = replies.bulk_or_null(old and old.data, context.protocol)
     else:
         reply = OK if done else replies.null(context.protocol)
-    return reply, (context.put(key, text, expires_at_ms=deadline),) if done else UNCHANGED
+    return reply, (context.put(key, text, expires_at_ms=expires_at_ms),) if done else UNCHANGED
 
 
 def mget(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """MGET key [key ...]; a key of another type yields null."""
     found = map(context.value, arguments[1:])  # lazy, because each lookup copies a value
     texts = (value.data if value is not None and value.type == STRING else None for value in found)
-    return errors.array(replies.bulk_or_null(text, context.protocol) for text in texts), UNCHANGED
+    return replies.bounded_array(replies.bulk_or_null(text, context.protocol) for text in texts), UNCHANGED
 
 
 def strlen(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -193,7 +193,7 @@ def lcs(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     runs = common_runs(first, second)
     length = replies.integer(sum(run.length for run in runs))
     if "idx" in options:
-        matches = errors.array(_run_reply(run, options) for run in runs if run.length >= length_min)
+        matches = replies.bounded_array(_run_reply(run, options) for run in runs if run.length >= length_min)
         fields = [(replies.bulk("matches"), matches), (replies.bulk("len"), length)]
         return replies.mapping(fields, context.protocol), UNCHANGED
     if "len" in options:

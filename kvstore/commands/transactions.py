@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Final
 
-from kvstore.execution import errors, field_expiry
+from kvstore.execution import field_expiry
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.key_specs import INSPECT_ALL
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
@@ -12,17 +12,15 @@ from messages.call import Call, Transaction, Watched
 
 
 def watch(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """WATCH key [key ...]: return the keys' versions to the session, which stores them and replies `OK` to the
-    client.
-    """
-    missing = context.missing_keys
+    """WATCH key [key ...]: return the keys' versions to the session, which stores them and replies `OK`."""
+    missing = context.overlay.missing_keys
     versions = (_version(context, key) or missing.watch(context.db, key, context.index) for key in arguments[1:])
     return replies.simple(" ".join(versions)), UNCHANGED
 
 
 def _version(context: ExecutionContext, key: str) -> str | None:
     """Return the version of a key, or None if it does not exist."""
-    if context.has_field_ttls:  # the expiry of a field is a change of its key
+    if context.overlay.has_field_ttls:  # the expiry of a field is a change of its key
         field_expiry.delete_oldest(context, key, field_expiry.FIELDS_MAX)
     value = context.header(key)
     return None if value is None else value.number
@@ -30,7 +28,7 @@ def _version(context: ExecutionContext, key: str) -> str | None:
 
 def _has_changed(context: ExecutionContext, watched: Watched) -> bool:
     context.use(watched.db, context.protocol)
-    version = _version(context, watched.key) or context.missing_keys.versions.get((watched.db, watched.key))
+    version = _version(context, watched.key) or context.overlay.missing_keys.versions.get((watched.db, watched.key))
     return version != watched.number
 
 
@@ -39,7 +37,7 @@ def execute_transaction(context: ExecutionContext, transaction: Transaction, exe
     protocol = context.protocol
     if any(_has_changed(context, watched) for watched in transaction.watched):
         return replies.null_array(protocol)
-    return errors.array(call if isinstance(call, str) else execute(call) for call in transaction.calls)
+    return replies.bounded_array(call if isinstance(call, str) else execute(call) for call in transaction.calls)
 
 
 _FLAGS: Final = "noscript loading stale fast allow_busy"

@@ -31,8 +31,8 @@ class BlockedCommand(NamedTuple):
     arguments: tuple[str, ...]
     keys: tuple[str, ...]
     type: str
-    before: tuple[str, ...] = ()
-    behind: tuple[str, ...] = ()
+    before_key: tuple[str, ...] = ()
+    after_key: tuple[str, ...] = ()
     after: Mapping[str, int] = {}
     """For XREAD, the ID after which it reads each key."""
     group: str | None = None
@@ -42,7 +42,7 @@ class BlockedCommand(NamedTuple):
 
     def on(self, key: str) -> tuple[str, ...]:
         """Return the command's arguments with `key` as the only key; a stream read keeps all its keys."""
-        return (*self.before, key, *self.behind) if self.type != STREAM else self.arguments
+        return (*self.before_key, key, *self.after_key) if self.type != STREAM else self.arguments
 
 
 def stream_options(arguments: tuple[str, ...]) -> Iterator[tuple[str, int]]:

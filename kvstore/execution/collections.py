@@ -10,9 +10,9 @@ from kvstore.execution.errors import SYNTAX, WRONG_TYPE, CommandError
 from kvstore.execution.spec import UNCHANGED, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import HASH, Value
-from kvstore.keyspace.work import interruptible
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower, integer
+from kvstore.work import interruptible
 from messages.snapshot import Change
 
 _EMPTY: Final = CollectionView()
@@ -21,9 +21,7 @@ REWRITE_MIN: Final = 1000
 
 
 class CollectionHandle(NamedTuple):
-    """A collection that a command is about to modify, with its key and current members. `value` is None for a
-    new key.
-    """
+    """A collection that a command will modify, with its key and current members. `value` is None for a new key."""
 
     context: ExecutionContext
     key: str
@@ -46,9 +44,7 @@ class CollectionHandle(NamedTuple):
         ]
 
     def remove(self, removed: Collection_[str]) -> Collection_[Change]:
-        """Return the changes that remove these members. If most of a large collection goes, rewrite the rest
-        instead.
-        """
+        """Return the changes that remove these members. If most of a large collection goes, rewrite the rest."""
         if not removed:
             return UNCHANGED
         if len(removed) < REWRITE_MIN or 2 * len(removed) < self.members.count:
@@ -75,9 +71,9 @@ def for_update(
         return CollectionHandle(context, key, type_, None, _EMPTY)
     if value.type != type_:
         raise CommandError(WRONG_TYPE)
-    if context.has_field_ttls and type_ == HASH:
+    if context.overlay.has_field_ttls and type_ == HASH:
         field_expiry.delete_expired(context, key, value, fields)
-    return CollectionHandle(context, key, type_, value, context.collection(value.data))
+    return CollectionHandle(context, key, type_, value, context.overlay.collection(value.data))
 
 
 def for_read(context: ExecutionContext, key: str, type_: str, fields: Iterable[str] | None = None) -> CollectionView:
@@ -88,9 +84,7 @@ def for_read(context: ExecutionContext, key: str, type_: str, fields: Iterable[s
 def replace(
     context: ExecutionContext, key: str, type_: str, contents: Mapping[str, str], expires_at_ms: int | None = None
 ) -> list[Change]:
-    """Return the changes that overwrite a key of any type with a new collection, or delete it if `contents` is
-    empty.
-    """
+    """Return the changes that overwrite a key of any type with a new collection; empty `contents` delete it."""
     if not contents:
         return [context.remove(key)] if context.has(key) else []
     collection_id = context.new_collection_id(type_)

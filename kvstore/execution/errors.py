@@ -1,20 +1,16 @@
-"""Command errors in Redis' wording, and the argument parsers and reply size checks that raise them.
+"""Command errors in Redis' wording, and the argument parsers that raise them.
 
 Client libraries choose their exception class by the first word of an error.
 """
 
-from collections.abc import Iterable
 from typing import Final
 
-from kvstore.keyspace.work import BYTES_PER_UNIT, WORK
-from kvstore.resp import replies
 from kvstore.resp.text import integer
 from messages.sizes import PART_BYTES_MAX
 
 WRONG_TYPE: Final = "WRONGTYPE Operation against a key holding the wrong kind of value"
 NOT_AN_INTEGER: Final = "ERR value is not an integer or out of range"
 SYNTAX: Final = "ERR syntax error"
-REPLY_TOO_LARGE: Final = f"ERR reply is too large (maximum {PART_BYTES_MAX} bytes); nothing was changed"
 WRITE_TOO_LARGE: Final = f"ERR write is too large (maximum {PART_BYTES_MAX} bytes per request); nothing was changed"
 OUT_OF_MEMORY: Final = "OOM command not allowed when used memory > 'maxmemory'."
 
@@ -36,10 +32,6 @@ class AccessDeniedError(CommandError):
         self.user: Final = user
 
 
-class TooLargeError(Exception):
-    """The changes or the reply of a request exceed the size of a message between nodes; the whole request fails."""
-
-
 def wrong_arity(name: str) -> CommandError:
     """Return the error for a call with the wrong number of arguments."""
     return CommandError(f"ERR wrong number of arguments for '{name}' command")
@@ -59,22 +51,3 @@ def parse_non_negative(text: str) -> int:
     if number is None or number < 0:
         raise CommandError("ERR value is out of range, must be positive")
     return number
-
-
-def bounded(parts: Iterable[str], error: str = REPLY_TOO_LARGE) -> list[str]:
-    """Collect the parts of a reply, raising `TooLargeError` as soon as they exceed the maximum reply size."""
-    made: list[str] = []
-    size = 0
-    for part in parts:
-        size += len(part)
-        if size > PART_BYTES_MAX:
-            WORK.units += size // BYTES_PER_UNIT
-            raise TooLargeError(error)
-        made.append(part)
-    WORK.units += len(made)
-    return made
-
-
-def array(parts: Iterable[str]) -> str:
-    """Encode an array reply, raising `TooLargeError` if it exceeds the maximum reply size."""
-    return replies.array(bounded(parts))

@@ -25,14 +25,14 @@ _BACKLOG: Final = "ERR too many fields have expired just now and are still being
 
 def expiry_of(context: ExecutionContext, value: Value | None, field: str) -> int | None:
     """Return the expiry time of a field of the hash `value` in Unix milliseconds; None if it has no TTL."""
-    expiries = value and context.field_expiries(value.data)
+    expiries = value and context.overlay.field_expiries(value.data)
     text = expiries and expiries.get(field)
     return int(text) if text else None
 
 
 def expiries_of(context: ExecutionContext, value: Value) -> dict[str, int]:
     """Return the expiry times in Unix milliseconds of all fields that have a TTL; none unless `value` is a hash."""
-    expiries = context.field_expiries(value.data) if value.type == HASH else None
+    expiries = context.overlay.field_expiries(value.data) if value.type == HASH else None
     return {} if expiries is None else {field: int(text) for field, text in expiries.items()}
 
 
@@ -41,7 +41,7 @@ def with_expiries(context: ExecutionContext, changes: list[Change], expiries: Ma
     content = changes[0][1]
     if content is not None:
         collection_id = records.collection_id_of(content)
-        old = context.field_expiries(collection_id)
+        old = context.overlay.field_expiries(collection_id)
         changes += (
             context.member(records.FIELD_EXPIRIES + collection_id, field, None if end is None else str(end))
             for field, end in expiries.items()
@@ -56,7 +56,7 @@ def delete_expired(context: ExecutionContext, key: str, value: Value, fields: It
     If all are too many for one command, delete some and raise `CommandError`. The key remains: the lookup of `value`
     would have deleted it if all of its fields had expired.
     """
-    expiries = context.field_expiries(value.data)
+    expiries = context.overlay.field_expiries(value.data)
     count = 0 if expiries is None else count_up_to(expiries.order, context.now_ms)
     if count and fields is not None:
         ends = {field: expiry_of(context, value, field) for field in fields}
@@ -68,7 +68,7 @@ def delete_expired(context: ExecutionContext, key: str, value: Value, fields: It
 def delete_oldest(context: ExecutionContext, key: str, limit: int) -> int:
     """Delete up to `limit` expired fields if the key holds a hash, the oldest first, and return their number."""
     value = context.value(key) if context.type_of(key) == "hash" else None
-    expiries = value and context.field_expiries(value.data)
+    expiries = value and context.overlay.field_expiries(value.data)
     if value is None or expiries is None:
         return 0
     fields, characters = [], 0
@@ -85,5 +85,5 @@ def _delete(context: ExecutionContext, key: str, value: Value, fields: list[str]
     if fields:
         changes = [context.put_value(key, value, expires_at_ms=value.expires_at_ms)]
         changes += (context.member(value.data, field, None) for field in fields)
-        context.change(with_expiries(context, changes, dict.fromkeys(fields)))
+        context.overlay.change(with_expiries(context, changes, dict.fromkeys(fields)))
         context.notify(key, ("h", "hexpired"))

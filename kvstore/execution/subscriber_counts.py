@@ -29,9 +29,7 @@ SILENCE_MAX_S: Final = 3.0
 """Seconds without a report after which a gateway's subscribers no longer count."""
 
 _STEP_MAX_S: Final = 0.25
-"""Maximum seconds that one timer tick counts towards `SILENCE_MAX_S`: a busy leader may have reports that it has not
-read.
-"""
+"""Maximum seconds that one timer tick counts towards `SILENCE_MAX_S`: a busy leader may have unread reports."""
 
 
 def report_call(gateway: str, counts: Iterable[tuple[str, int]], *, is_first: bool) -> Call:

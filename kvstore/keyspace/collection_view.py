@@ -8,7 +8,7 @@ from typing import Final
 from kvstore.keyspace.collection import MEMBER_BYTES, SORT_KEY_BYTES, CommittedCollection
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
 from kvstore.keyspace.sorted_index import SortedIndex, SortKey
-from kvstore.keyspace.work import WORK
+from kvstore.work import WORK
 
 FULL_SCAN_MEMBERS_MAX: Final = 512
 FULL_SCAN_BYTES_MAX: Final = 160_000

@@ -10,7 +10,7 @@ from struct import Struct
 from typing import Final, TypeAlias, TypeVar
 
 from kvstore.keyspace.records import FIELD_EXPIRIES, LIST, SORTED_SET, STREAM
-from kvstore.keyspace.work import WORK
+from kvstore.work import WORK
 
 _Sortable = TypeVar("_Sortable", str, tuple[str, str], tuple[float, int])
 

@@ -5,16 +5,24 @@ already be encoded.
 """
 
 import math
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from decimal import Decimal
 from typing import Final, Literal, TypeAlias
+
+from kvstore.work import BYTES_PER_UNIT, WORK
+from messages.sizes import PART_BYTES_MAX
 
 Protocol: TypeAlias = Literal[2, 3]
 """The RESP version that a client has negotiated."""
 
 OK: Final = "+OK\r\n"
 QUEUED: Final = "+QUEUED\r\n"
+REPLY_TOO_LARGE: Final = f"ERR reply is too large (maximum {PART_BYTES_MAX} bytes); nothing was changed"
 _LINE_ENDS: Final = str.maketrans("\r\n", "  ")
+
+
+class TooLargeError(Exception):
+    """The changes or the reply of a request exceed the size of a message between nodes; the whole request fails."""
 
 
 def simple(text: str) -> str:
@@ -55,6 +63,25 @@ def bulk_or_null(text: str | None, protocol: Protocol) -> str:
 def array(items: Collection[str]) -> str:
     """Encode an array of already encoded items."""
     return f"*{len(items)}\r\n{''.join(items)}"
+
+
+def bounded(parts: Iterable[str], error: str = REPLY_TOO_LARGE) -> list[str]:
+    """Collect the parts of a reply, raising `TooLargeError` as soon as they exceed the maximum reply size."""
+    made: list[str] = []
+    size = 0
+    for part in parts:
+        size += len(part)
+        if size > PART_BYTES_MAX:
+            WORK.units += size // BYTES_PER_UNIT
+            raise TooLargeError(error)
+        made.append(part)
+    WORK.units += len(made)
+    return made
+
+
+def bounded_array(parts: Iterable[str]) -> str:
+    """Encode an array reply, raising `TooLargeError` if it exceeds the maximum reply size."""
+    return array(bounded(parts))
 
 
 def unordered(items: Collection[str], protocol: Protocol) -> str:

@@ -47,9 +47,7 @@ from messages.timer import Rang
 from messages.wire import Answers
 
 CLOCKS_WAIT_S: Final = 1.5
-"""Maximum time, in seconds, that a new leader waits for the clock readings of a majority before it uses those
-it has.
-"""
+"""Maximum seconds that a new leader waits for the clock readings of a majority before it uses those it has."""
 
 SNAPSHOT_RECORDS: Final = 500
 """Number of changed records that triggers a snapshot. It is small because no log entry can be persisted while the
@@ -120,10 +118,8 @@ class Store(Actor):
         self._alarm: Final = Alarm(timer)
         self._expires_at = Instant(0.0)
         """The time of the leader's next check for expired keys."""
-        self._asked_at = Instant(0.0)
-        """The latest request timestamp. It keeps time monotonic: a request queued after a blocking one has an older
-        timestamp.
-        """
+        self._requested_at = Instant(0.0)
+        """The latest request timestamp. A request that was queued after a blocking one has an older timestamp."""
         self._frees_at = Instant(0.0)
         """The earliest time of the next step of lazy freeing."""
         self._is_freeing_due = False
@@ -262,9 +258,7 @@ class Store(Actor):
             self._announced_users = users
 
     def _read_locally(self, message: Look) -> None:
-        """Execute stale reads on the applied state if it is recent enough. Reads of expired keys are left to the
-        leader.
-        """
+        """Execute stale reads on the applied state if it is recent enough. Expired keys are left to the leader."""
         answers: tuple[str, ...] = ()
         if self._records.last_applied >= message.applied:
             now_ms = max(message.unix_ms, self._unix_ms(message.at))
@@ -289,10 +283,10 @@ class Store(Actor):
         self._term, self._leader = message.term, message.leader
         self._leading, self._clocks_due = None, None
         self._serve()
-        heard = self._leader if self._term == self._announced_term else None
-        if heard != self._announced_leader:
-            self._announced_leader = heard
-            self._gateway.tell(LeaderHeard(leader=heard))
+        reachable = self._leader if self._term == self._announced_term else None
+        if reachable != self._announced_leader:
+            self._announced_leader = reachable
+            self._gateway.tell(LeaderHeard(leader=reachable))
 
     def _serve(self) -> None:
         """Start serving the current term once an entry of that term is applied.
@@ -341,7 +335,7 @@ class Store(Actor):
             if self._leading is not None:
                 self._leading.skip_blocked_of(message.node)
         elif self._leading is not None:
-            at = self._asked_at = max(self._asked_at, message.at)
+            at = self._requested_at = max(self._requested_at, message.at)
             forwards = message.forwards
             if self._report_wait is not None:
                 forwards = self._report_wait.admit(forwards, self._records.keyspace)
@@ -355,14 +349,12 @@ class Store(Actor):
                 self._leading.count_replicas(message.indexes)
 
     def _on_timer(self, message: Rang) -> None:
-        """Continue queued requests, key expiry and snapshot writing, which run in steps so that clients are not
-        delayed.
-        """
+        """Continue queued requests, key expiry and snapshot writing, which run in steps so as not to delay clients."""
         if not self._alarm.has_rung(message):
             return
         if self._leading is not None:
             if self._leading.is_paused:
-                at = self._asked_at = max(self._asked_at, message.at)
+                at = self._requested_at = max(self._requested_at, message.at)
                 self._leading.resume(at, self._unix_ms(at), self._time.uncertainty_ms)
             self._expire(self._leading, message.at)
             self._end_report_wait(message.at)

@@ -129,9 +129,9 @@ class BlockedClients(Generic[ClientId]):
                 if not has_capacity() or (is_stream_read and self._served and batch.work >= BATCH_WORK):
                     ready.appendleft((db, key))
                     return
-                answer = batch.execute(replace(call, arguments=waits.on(key)))
+                reply = batch.execute(replace(call, arguments=waits.on(key)))
                 self._served[client_id] = waiting
                 self.leave(client_id)
-                yield client_id, answer
+                yield client_id, reply
                 ready.extend(place for place in batch.ready(self._by_key) if place != (db, key))
                 type_ = batch.type_of(db, key)

@@ -120,9 +120,7 @@ class ChangeBuffer:
         return enumerate(reversed([*islice(reversed(self._entries), kept)]), self.first + start)
 
     def read(self, since: LogIndex, follow: Follow) -> Found:
-        """Return the changes after index `since` (at least `first - 1`), in whole entries, up to the limits of one
-        reply.
-        """
+        """Return the changes after index `since` (at least `first - 1`): as many whole entries as fit one reply."""
         items: list[str] = []
         unlisted: list[str] = []
         last, characters, scanned = since, 0, 0
@@ -148,7 +146,7 @@ def expand(changes: tuple[Change, ...], before: Keyspace) -> Expanded:
     members: list[Change] = []
     unlisted: list[str] = []
     edited: list[tuple[str, str, str]] = []
-    room, room_bytes = RENAMED_MEMBERS_MAX, _RENAMED_BYTES_MAX
+    members_left, bytes_left = RENAMED_MEMBERS_MAX, _RENAMED_BYTES_MAX
     for name, content in changes:
         if not content or content[0] == STRING or not name.startswith(KEY):
             continue
@@ -164,10 +162,10 @@ def expand(changes: tuple[Change, ...], before: Keyspace) -> Expanded:
         renamed = owners.of(owner)
         if renamed is None:
             continue
-        if renamed.count > room or renamed.bytes > room_bytes:
+        if renamed.count > members_left or renamed.bytes > bytes_left:
             unlisted.append(name)
         else:
-            room, room_bytes = room - renamed.count, room_bytes - renamed.bytes
+            members_left, bytes_left = members_left - renamed.count, bytes_left - renamed.bytes
             members += sorted((f"{owners.prefix}{owner}/{member}", value) for member, value in renamed.items())
     if members:
         changed = {name for name, _ in changes}
@@ -178,9 +176,7 @@ def expand(changes: tuple[Change, ...], before: Keyspace) -> Expanded:
 
 
 def _without_edits(entry: _Entry, follow: Follow) -> tuple[Change, ...]:
-    """Return an entry's changes, with whole records in place of deltas for the keys that the request `follow`
-    covers.
-    """
+    """Return an entry's changes, with whole records in place of deltas for the keys that `follow` covers."""
     if entry.revisions is None:
         return entry.changes
     whole = {name: revision.content() for name, revision in entry.revisions.items() if _is_followed(name, follow)}

@@ -13,9 +13,7 @@ BLOCKED_REPLY_CHARACTERS: Final = 64_000_000
 """Maximum size of the cached replies to blocked requests, in characters per gateway; one more reply may exceed it."""
 
 OUT_OF_ORDER_MAX: Final = 100
-"""Maximum number of messages buffered after a gap in sequence numbers; large messages travel separately and may be
-late.
-"""
+"""Maximum number of messages buffered after a gap in sequence numbers, as when a large message is late."""
 
 
 class RequestDeduplicator:
@@ -30,7 +28,7 @@ class RequestDeduplicator:
         self.name: Final = name
         self.node: Final = node
         self.taken = 0
-        self._answers: Final[dict[int, str]] = {}
+        self._replies: Final[dict[int, str]] = {}
         self._blocked_replies: Final[dict[int, str]] = {}
         """Cached replies to requests that were blocked, by sequence number."""
         self._blocked_characters = 0
@@ -40,16 +38,14 @@ class RequestDeduplicator:
         self._out_of_order: Final[dict[int, Forward]] = {}
 
     def take(self, forward: Forward) -> Iterator[tuple[int, Asked]]:
-        """Yield the requests that are new and next in sequence, with their numbers; buffer a message that follows a
-        gap.
-        """
+        """Yield the new requests that are next in sequence, with their numbers; buffer a message after a gap."""
         self._settle(forward.settled)
         if forward.waiting is not UNSET:
             self._settle_blocked(forward.settled, frozenset(forward.waiting))
         if forward.unanswered is not UNSET:
-            for number in self._answers.keys() - forward.unanswered:
+            for number in self._replies.keys() - forward.unanswered:
                 if number < forward.first:
-                    del self._answers[number]
+                    del self._replies[number]
         waiting: Forward | None = forward
         while waiting is not None:
             if waiting.first > self.taken + 1:
@@ -74,29 +70,27 @@ class RequestDeduplicator:
         """Drop the cached replies up to sequence number `settled`, which the gateway has acknowledged."""
         for number in range(self._settled + 1, min(settled, self.taken) + 1):
             self._settled = number
-            self._answers.pop(number, None)
+            self._replies.pop(number, None)
 
     def _settle_blocked(self, settled: int, waiting: frozenset[int]) -> None:
-        """Drop the cached replies to blocked requests that are acknowledged and that the gateway no longer lists as
-        waiting.
-        """
+        """Drop the cached replies to acknowledged blocked requests that the gateway no longer lists as waiting."""
         for number in [each for each in self._blocked_replies if each <= settled and each not in waiting]:
             self._drop_blocked_reply(number)
 
-    def cache_reply(self, number: int, answer: str) -> None:
+    def cache_reply(self, number: int, reply: str) -> None:
         """Cache a reply until it is acknowledged. A repeated notice that a request is blocked needs no caching."""
         if number > self._settled:
-            self._answers[number] = answer
+            self._replies[number] = reply
 
-    def cache_blocked_reply(self, number: int, answer: str) -> None:
+    def cache_blocked_reply(self, number: int, reply: str) -> None:
         """Cache the final reply to a request that was blocked, as in BLPOP.
 
         It needs a separate cache, because the gateway acknowledged this sequence number when it learned of the block.
         """
         while self._blocked_characters > BLOCKED_REPLY_CHARACTERS:
             self._drop_blocked_reply(next(iter(self._blocked_replies)))
-        self._blocked_replies[number] = answer
-        self._blocked_characters += len(answer)
+        self._blocked_replies[number] = reply
+        self._blocked_characters += len(reply)
 
     def _drop_blocked_reply(self, number: int) -> None:
         self._blocked_characters -= len(self._blocked_replies.pop(number))
@@ -107,4 +101,4 @@ class RequestDeduplicator:
 
     def cached_replies(self) -> tuple[tuple[int, str], ...]:
         """Return all cached replies, which may not have arrived, in the order of their sequence numbers."""
-        return tuple(sorted((self._answers | self._blocked_replies).items()))
+        return tuple(sorted((self._replies | self._blocked_replies).items()))

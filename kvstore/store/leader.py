@@ -1,6 +1,4 @@
-"""Request execution on the leader: runs the requests of all nodes in batches on the committed state, and sends the
-replies.
-"""
+"""Request execution on the leader: runs the requests of all nodes in batches on the committed state."""
 
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable
@@ -15,7 +13,6 @@ from kvstore.execution.blocking import REPLICAS, BlockedCommand
 from kvstore.execution.missing_keys import MissingKeys
 from kvstore.execution.subscriber_counts import SubscriberCounts
 from kvstore.executor import BATCH_WORK, BatchExecutor
-from kvstore.keyspace.work import interruptible
 from kvstore.lua.runner import SIMULATED, ScriptRunner
 from kvstore.resp.replies import error
 from kvstore.store.batch_wait import BatchWait
@@ -26,12 +23,14 @@ from kvstore.store.reply_sender import Reply, ReplySender, chunk_replies, logged
 from kvstore.store.scheduler import AcceptedRequest, Backlogs, Client, Executed, Scheduler
 from kvstore.store.state import AppliedState
 from kvstore.store.turns import Turns
+from kvstore.work import interruptible
 from messages import batch as entries
 from messages.address import Address
 from messages.forwarding import WAITS
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirm, Propose, ReportDurable, Usable
 from messages.snapshot import Change
+from messages.versions import FIRST
 from messages.wire import Answers, Forward
 
 BATCH_REQUESTS: Final = 10_000
@@ -47,9 +46,7 @@ CLIENT_REPLY_CHARACTERS_MAX: Final = 64 * 1024 * 1024
 """Size of one client's replies in a batch, in characters, at which its further requests are rejected."""
 
 REPLIES_TOO_LONG: Final = "ERR the answers before this one are too long to be kept: read them first, and then ask again"
-"""The error for a request beyond `CLIENT_REPLY_CHARACTERS_MAX`. Audit trails record the text, so changing it breaks
-their replay.
-"""
+"""The error beyond `CLIENT_REPLY_CHARACTERS_MAX`. Trails record the text, so a change breaks their replay."""
 
 
 class LeaderState:
@@ -171,20 +168,20 @@ class LeaderState:
             if gateway.node == node:
                 gateway.last_contact_at = Instant(float("-inf"))
 
-    def _serve(self, batch: BatchExecutor, done: list[Executed], kept: int) -> int:
+    def _serve(self, batch: BatchExecutor, done: list[Executed], reply_bytes: int) -> int:
         """Execute the blocked requests whose keys now have data, and append them to `done`.
 
-        `kept` is the size in bytes of the replies that the log entry holds so far; return its new value.
+        `reply_bytes` is the size in bytes of the replies that the log entry holds so far; return its new value.
         """
 
         def has_capacity() -> bool:
-            return batch.bytes + kept < BATCH_BYTES
+            return batch.bytes + reply_bytes < BATCH_BYTES
 
-        for request, answer in self._blocked.serve(batch, self._now[0], has_capacity):
+        for request, reply in self._blocked.serve(batch, self._now[0], has_capacity):
             self._waiting.occupy((request,))
-            done.append((request, answer))
-            kept += logged_bytes(answer)
-        return kept
+            done.append((request, reply))
+            reply_bytes += logged_bytes(reply)
+        return reply_bytes
 
     # --- execution ---------------------------------------------------------------------------------------------
 
@@ -240,14 +237,14 @@ class LeaderState:
         reply_sizes = self._waiting.reply_sizes()
         done: list[Executed] = []
         self._last_batch = [], []
-        taken, parked = self._last_batch
+        taken, blocked = self._last_batch
         self._blocked.queues.begin()
-        kept = self._serve(batch, done, 0) if self._blocked.queues.has_ready else 0
+        reply_bytes = self._serve(batch, done, 0) if self._blocked.queues.has_ready else 0
         while (
             queue
             and len(done) < BATCH_REQUESTS
             and characters < BATCH_CHARACTERS
-            and batch.bytes + kept < BATCH_BYTES
+            and batch.bytes + reply_bytes < BATCH_BYTES
             and batch.work < BATCH_WORK
         ):
             request = queue.popleft()
@@ -255,18 +252,18 @@ class LeaderState:
             if request.asked.ends is not UNSET:
                 done.append((request, self._blocked.cancel((request.gateway.name, request.asked.ends))))
                 continue
-            answer = execute_request(request, batch, reply_sizes)
+            reply = execute_request(request, batch, reply_sizes)
             if batch.blocked is not None and batch.blocked.arguments is request.asked.call.arguments:
                 self._block(request, batch.blocked, batch)
-                parked.append((request, WAITS))
+                blocked.append((request, WAITS))
                 continue
-            done.append((request, answer))
+            done.append((request, reply))
             characters += request.asked.call.characters
-            kept += logged_bytes(answer)
+            reply_bytes += logged_bytes(reply)
             if self._blocked.requests:
-                kept = self._serve(batch, done, kept)
-        self._waiting.release(parked)
-        self._reply(parked)
+                reply_bytes = self._serve(batch, done, reply_bytes)
+        self._waiting.release(blocked)
+        self._reply(blocked)
         if batch.changes:
             self._propose(batch, done)
         else:
@@ -282,9 +279,7 @@ class LeaderState:
     # --- taking turns ------------------------------------------------------------------------------------------
 
     def _yield_after(self, done: list[Executed]) -> None:
-        """Let other clients go first after a full batch: move its clients' remaining requests to per-client
-        backlogs.
-        """
+        """Let other clients go first after a full batch: move its clients' remaining requests to their backlogs."""
         blocked = {request.client for request in self._blocked.requests.values()}  # their cancellations stay in order
         self._waiting.defer({request.client for request, _ in done} - blocked)
         if self._waiting.backlogs or self._in_flight is None or self._turns.holds_reads:
@@ -327,22 +322,21 @@ class LeaderState:
 
     def _propose(self, batch: BatchExecutor, done: list[Executed]) -> None:
         self._audit_failures(batch)
-        after = self._records.last_applied
-        answers = logged_replies(done)
         if batch.bytes < BATCH_BYTES:
             self._expiry.delete_fields(self._now[1], batch)
+        expired = self._expiry.deletions(self._now[1], batch) if batch.bytes < BATCH_BYTES else ()
+        self._proposed, needs = batch.for_log()
+        self._propose_entry(expired + self._proposed + self._expiry.notifications(expired), done, needs)
+
+    def _propose_entry(self, changes: tuple[Change, ...], done: list[Executed], needs: int = FIRST) -> None:
+        after = self._records.last_applied
         self._in_flight = (LogIndex(after + 1), done)
-        overdue = self._expiry.deletions(self._now[1], batch) if batch.bytes < BATCH_BYTES else ()
-        changes, needs = batch.for_log()
-        made = entries.Batch(changes=overdue + changes + self._expiry.notifications(overdue), answers=answers)
-        self._proposed = changes
-        self._blocked.queues.note_removals(made.changes)
-        self._consensus.tell(Propose(term=self.term, after=after, batch=made, needs=needs, at=self._now[0]))
+        self._blocked.queues.note_removals(changes)
+        entry = entries.Batch(changes=changes, answers=logged_replies(done))
+        self._consensus.tell(Propose(term=self.term, after=after, batch=entry, needs=needs, at=self._now[0]))
 
     def _confirm(self, done: list[Executed], batch: BatchExecutor) -> None:
-        """Request confirmation that this node was still the leader when these requests arrived, before replying (Raft
-        §8).
-        """
+        """Request confirmation that this node still led when these requests arrived, before replying (Raft §8)."""
         self._audit_failures(batch)
         self._confirmations += 1
         self._unconfirmed.append((self._confirmations, done))
@@ -353,9 +347,7 @@ class LeaderState:
             self._audit.error("command.failed", command=failure.call.arguments[0], error=repr(failure.error))
 
     def expire(self, at: Instant, unix_ms: int, uncertainty_ms: int = 0) -> bool:
-        """Delete expired keys, in the next batch or in an entry of their own; return True if more may be left to
-        delete.
-        """
+        """Delete expired keys, in the next batch or in an entry of their own; return True if more may be left."""
         self._now = (at, unix_ms, uncertainty_ms)
         self._subscribers.tick(at)
         if self._blocked.replica_waits:
@@ -369,20 +361,13 @@ class LeaderState:
     def propose_empty(self) -> None:
         """Propose an entry without changes, unless one is in flight. A snapshot can only advance with the log."""
         if self._in_flight is None:
-            after = self._records.last_applied
-            self._in_flight = (LogIndex(after + 1), [])
-            made = entries.Batch(changes=(), answers=())
-            self._consensus.tell(Propose(term=self.term, after=after, batch=made, at=self._now[0]))
+            self._propose_entry((), [])
 
     def _expire_some(self) -> None:
         if self._in_flight is None and self._expiry.has_expired_fields(self._now[1]):
             self._propose(self._batch(), [])
-        if self._in_flight is None and (overdue := self._expiry.deletions(self._now[1])):
-            after = self._records.last_applied
-            self._in_flight = (LogIndex(after + 1), [])
-            made = entries.Batch(changes=overdue + self._expiry.notifications(overdue), answers=())
-            self._blocked.queues.note_removals(overdue)
-            self._consensus.tell(Propose(term=self.term, after=after, batch=made, at=self._now[0]))
+        if self._in_flight is None and (expired := self._expiry.deletions(self._now[1])):
+            self._propose_entry(expired + self._expiry.notifications(expired), [])
 
     # --- replies -----------------------------------------------------------------------------------------------
 
@@ -396,16 +381,14 @@ class LeaderState:
         """Undo the batch in flight, and return its requests for another execution, except those cancelled since."""
         if not done:
             return []
-        taken, parked = self._last_batch
+        taken, blocked = self._last_batch
         self._blocked.queues.roll_back()
-        left = {each for each, _ in parked if self._blocked.queues.leave((each.gateway.name, each.number)) is None}
+        left = {each for each, _ in blocked if self._blocked.queues.leave((each.gateway.name, each.number)) is None}
         self._waiting.release(done)
         return [request for request in taken if request not in left]
 
     def applied(self, index: LogIndex) -> None:
-        """Reply to the batch in flight if it is applied now that the log is applied up to `index`, and start the next
-        batch.
-        """
+        """Reply to the batch in flight if the log, applied up to `index`, includes it, and start the next batch."""
         if self._in_flight is not None and index >= self._in_flight[0]:
             _, done = self._in_flight
             if self._missing_keys.versions:  # a WATCH does not see the entry in flight, which may create its key
@@ -433,22 +416,20 @@ class LeaderState:
         """Send each gateway its replies, and cache them until they are acknowledged."""
         by_gateway: defaultdict[RequestDeduplicator, list[Reply]] = defaultdict(list)
         blocked = self._blocked
-        for request, answer in done:
-            if not blocked.requests or answer == WAITS or not blocked.finish(request, answer):
-                request.gateway.cache_reply(request.number, answer)
-            by_gateway[request.gateway].append((request.number, answer))
-        for gateway, answers in by_gateway.items():
-            for chunk in chunk_replies(answers):
+        for request, reply in done:
+            if not blocked.requests or reply == WAITS or not blocked.finish(request, reply):
+                request.gateway.cache_reply(request.number, reply)
+            by_gateway[request.gateway].append((request.number, reply))
+        for gateway, replies in by_gateway.items():
+            for chunk in chunk_replies(replies):
                 self._sender.send(gateway, chunk, self._records.last_applied)
 
 
 def execute_request(request: AcceptedRequest, batch: BatchExecutor, reply_sizes: dict[Client, int]) -> str:
-    """Execute a request and return its reply, or an error if its client's replies in this batch are already too
-    long.
-    """
+    """Execute a request and return its reply, or an error if its client's replies in this batch are too long."""
     before = reply_sizes.get(request.client, 0)
     if before >= CLIENT_REPLY_CHARACTERS_MAX:
         return error(REPLIES_TOO_LONG)
-    answer = batch.execute(request.asked.call)
-    reply_sizes[request.client] = before + len(answer)
-    return answer
+    reply = batch.execute(request.asked.call)
+    reply_sizes[request.client] = before + len(reply)
+    return reply

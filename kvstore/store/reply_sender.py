@@ -20,9 +20,7 @@ REPLY_FRAME_BYTES: Final = 128
 """Upper bound on the encoding overhead of one reply in a message or a log entry, in bytes."""
 
 LOGGED_REPLY_MAX: Final = 4096
-"""Maximum length of a reply that is stored in the log. If a longer one is lost with the leader, the client gets
-`LOST`.
-"""
+"""Maximum length of a reply that is stored in the log. A longer one that is lost with the leader becomes `LOST`."""
 
 Reply: TypeAlias = tuple[int, str]
 """The sequence number of a request, and its reply."""
@@ -56,41 +54,35 @@ class ReplySender:
 
 
 def logged_replies(done: list[Executed]) -> tuple[Answered, ...]:
-    """Return the records by which a log entry lists the requests that it executed, with their replies if these are
-    short.
-    """
+    """Return a log entry's list of the requests that it executed, with their replies if these are short."""
     return tuple(
         Answered(
             asker=request.gateway.name,
             number=request.number,
-            answer=answer if len(answer) <= LOGGED_REPLY_MAX else None,
+            answer=reply if len(reply) <= LOGGED_REPLY_MAX else None,
         )
-        for request, answer in done
+        for request, reply in done
     )
 
 
-def logged_bytes(answer: str) -> int:
+def logged_bytes(reply: str) -> int:
     """Return an upper bound on the size of a reply in a log entry, in bytes."""
-    return REPLY_FRAME_BYTES + (6 * len(answer) if len(answer) <= LOGGED_REPLY_MAX else 0)
+    return REPLY_FRAME_BYTES + (6 * len(reply) if len(reply) <= LOGGED_REPLY_MAX else 0)
 
 
-def chunk_replies(answers: Iterable[Reply]) -> Iterator[tuple[Reply, ...]]:
-    """Split replies into chunks that each fit into a message, in order; yield at least one chunk, even if it is
-    empty.
-    """
+def chunk_replies(replies: Iterable[Reply]) -> Iterator[tuple[Reply, ...]]:
+    """Split replies, in order, into chunks that each fit into a message; yield at least one, even if empty."""
     chunk: list[Reply] = []
     size = 0
-    for answer in answers:
+    for reply in replies:
         if size >= REPLY_CHUNK_BYTES:
             yield tuple(chunk)
             chunk, size = [], 0
-        chunk.append(answer)
-        size += REPLY_FRAME_BYTES + bytes_at_most(answer[1])
+        chunk.append(reply)
+        size += REPLY_FRAME_BYTES + bytes_at_most(reply[1])
     yield tuple(chunk)
 
 
 def bytes_at_most(text: str) -> int:
-    """Return an upper bound on a text's size in a message: long texts are attached raw, and JSON needs up to 6 bytes
-    each.
-    """
+    """Return an upper bound on a text's size in a message: long texts are raw; JSON needs 6 bytes per character."""
     return len(text) if len(text) >= LONG else 6 * len(text)

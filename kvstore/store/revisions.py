@@ -38,13 +38,11 @@ class Revisions:
         if last is None or last.length >= CHAIN_EDITS_MAX or version_in(last.edits[-1]) != base_of(edit):
             last = Revision(old, [], 0)
         last.edits.append(edit)
-        made = self._chains[name] = last._replace(length=last.length + 1)
-        return made
+        revision = self._chains[name] = last._replace(length=last.length + 1)
+        return revision
 
     def drop(self, name: str, revision: Revision) -> None:
-        """Stop extending the chain of edits that `revision` belongs to, because its entry has left the feed's
-        buffer.
-        """
+        """Stop extending the chain of edits that `revision` belongs to: its entry has left the feed's buffer."""
         if name in self._chains and self._chains[name].edits is revision.edits:
             del self._chains[name]
 

@@ -14,9 +14,7 @@ from messages.members import Configuration
 from messages.snapshot import Change, Record
 
 GARBAGE_RECORDS_MIN: Final = 250
-"""Minimum number of garbage records (invisible to clients) that each snapshot deletes from disk, if there are that
-many.
-"""
+"""Minimum number of garbage records (invisible to clients) that each snapshot deletes from disk, if they exist."""
 
 GARBAGE_STEP_RECORDS: Final = 4_000
 GARBAGE_STEP_BYTES: Final = 16_000_000
@@ -99,14 +97,14 @@ class AppliedState:
         """
         content = self.keyspace.content
         changed = [
-            (name, content(name) if is_there else None)
-            for name, is_there in self._changed.items()
+            (name, content(name) if exists else None)
+            for name, exists in self._changed.items()
             if not name.startswith(MESSAGE)
         ]
         limit = max(garbage_records, 2 * len(self._changed))  # or garbage would pile up, also in memory
         garbage = self.keyspace.take_garbage(limit, max(GARBAGE_STEP_BYTES, 2 * self.changed_bytes))
-        left_over = [(name, None) for name in garbage if name not in self._changed]
-        changes = (*self._changed_terms, *self._changed_members, *changed, *left_over)
+        freed = [(name, None) for name in garbage if name not in self._changed]
+        changes = (*self._changed_terms, *self._changed_members, *changed, *freed)
         self._begin_changes()
         return changes
 

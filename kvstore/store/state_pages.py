@@ -66,9 +66,7 @@ class Page:
         return replace(cursor, pending=tuple(pending), member=member)
 
     def _read_keys(self, start: int, end: int, member: int) -> tuple[int, int]:
-        """Read the keys at scan positions `start` to `end`; return the key and member positions at which to
-        continue.
-        """
+        """Read the keys at scan positions `start` to `end`; return the next key and member positions."""
         names, after = self._database.scan(start, min(end - start, PAGE_RECORDS - self._records))
         for at, same_place in groupby(names, scan_position):
             if at >= end:
@@ -81,9 +79,7 @@ class Page:
         return after, 0
 
     def _read_place(self, names: list[str], member: int) -> int:
-        """Read the keys at one scan position, nearly always a single key; return the position of the first unread
-        member.
-        """
+        """Read the keys at one scan position, nearly always one key; return the first unread member's position."""
         unread = SCAN_POSITIONS
         for name in names:
             if name.startswith(self._prefix):
@@ -99,9 +95,7 @@ class Page:
         return unread
 
     def _read_members(self, owner: str, start: int, found: list[Change]) -> int:
-        """Add at least one member, from scan position `start` on, to `found`; return the position of the first unread
-        one.
-        """
+        """Add at least one member, from scan position `start` on, to `found`; return the next one's position."""
         members = self._database.collections.of(owner)
         assert members is not None, "the collection of an existing key exists"
         names, after = members.scan(start, max(PAGE_RECORDS - self._records, 1))

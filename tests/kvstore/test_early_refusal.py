@@ -2,10 +2,10 @@
 
 import pytest
 
-from kvstore.execution.errors import REPLY_TOO_LARGE
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.keyspace.work import BYTES_PER_UNIT
+from kvstore.resp.replies import REPLY_TOO_LARGE
+from kvstore.work import BYTES_PER_UNIT
 from messages.sizes import PART_BYTES_MAX
 from tests.kvstore.single_leader import call
 

@@ -128,7 +128,7 @@ FORWARDING: Final = (
     Mutant(
         name="leader-forgets-what-it-answered",
         file=_ASKERS,
-        right="        self._answers[number] = answer\n",
+        right="        self._replies[number] = reply\n",
         wrong="        pass\n",
         bug="A leader keeps no answers, so it cannot say again what was lost.",
         shows="An answer to a read is lost, and the client waits for it until it is told that nobody knows.",

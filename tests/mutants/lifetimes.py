@@ -124,8 +124,8 @@ LIFETIMES: Final = (
     Mutant(
         name="cleaning-up-forgets-who-waits",
         file="kvstore/store/leader.py",
-        right="        if self._in_flight is None and (overdue := self._expiry.deletions(self._now[1])):\n",
-        wrong="        if overdue := self._expiry.deletions(self._now[1]):\n",
+        right="        if self._in_flight is None and (expired := self._expiry.deletions(self._now[1])):\n",
+        wrong="        if expired := self._expiry.deletions(self._now[1]):\n",
         bug="A leader that removes keys forgets the batch that is being committed.",
         shows="Keys end while clients write, and these are never answered.",
     ),
@@ -154,13 +154,13 @@ LIFETIMES: Final = (
         file="kvstore/store/leader.py",
         right="""\
 self._expiry.deletions(self._now[1], batch) if batch.bytes < BATCH_BYTES else ()
-        changes, needs = batch.for_log()
-        made = entries.Batch(changes=overdue + changes + self._expiry.notifications(overdue), answers=answers)
+        self._proposed, needs = batch.for_log()
+        self._propose_entry(expired + self._proposed + self._expiry.notifications(expired), done, needs)
 """,
         wrong="""\
 self._expiry.deletions(self._now[1]) if batch.bytes < BATCH_BYTES else ()
-        changes, needs = batch.for_log()
-        made = entries.Batch(changes=changes + overdue + self._expiry.notifications(overdue), answers=answers)
+        self._proposed, needs = batch.for_log()
+        self._propose_entry(self._proposed + expired + self._expiry.notifications(expired), done, needs)
 """,
         bug="What a client sets anew is removed with the key of that name whose time was over.",
         shows="A key was set, and is gone at once.",

@@ -6,7 +6,7 @@ from tests.mutants.mutant import Mutant
 
 _SCRIPTS: Final = "kvstore/commands/scripting/scripts.py"
 _KNOWN: Final = "kvstore/commands/scripting/script_cache.py"
-_STATE: Final = "kvstore/execution/context.py"
+_STATE: Final = "kvstore/execution/overlay.py"
 
 SCRIPTS: Final = (
     Mutant(
@@ -29,15 +29,15 @@ SCRIPTS: Final = (
         name="script-is-many-requests",
         file="kvstore/executor.py",
         right="""\
-        if call.db != state.db or call.protocol != state.protocol:
-            state.use(call.db, call.protocol)
+        if call.db != context.db or call.protocol != context.protocol:
+            context.use(call.db, call.protocol)
         try:
             command = find(call.arguments)
 """,
         wrong="""\
-        state.begin()
-        if call.db != state.db or call.protocol != state.protocol:
-            state.use(call.db, call.protocol)
+        context.begin()
+        if call.db != context.db or call.protocol != context.protocol:
+            context.use(call.db, call.protocol)
         try:
             command = find(call.arguments)
 """,
@@ -49,7 +49,7 @@ SCRIPTS: Final = (
         file=_SCRIPTS,
         right="""\
         if found.stopped == "memory":
-            context.rollback_to(before)
+            context.overlay.rollback_to(before)
 """,
         wrong="        if True:\n",
         bug="A script runs again though it had all the memory that it needs, on top of what it has done.",

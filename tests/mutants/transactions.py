@@ -30,7 +30,7 @@ TRANSACTIONS: Final = (
     Mutant(
         name="watch-misses-a-short-lived-key",
         file=_WORKED_OUT,
-        right="context.missing_keys.versions.get((watched.db, watched.key))\n",
+        right="context.overlay.missing_keys.versions.get((watched.db, watched.key))\n",
         wrong='(watched.number.startswith("0.") and watched.number)\n',
         bug="EXEC takes a key that was created and deleted again for one that has not changed.",
         shows="A client watches a missing key, reads it while it exists, and commits a write that depends on it.",
@@ -63,8 +63,8 @@ TRANSACTIONS: Final = (
     Mutant(
         name="half-a-transaction",
         file="kvstore/store/leader.py",
-        right="changes=overdue + changes + self._expiry.notifications(overdue), answers=answers)\n",
-        wrong="changes=batch.changes[: 2 * len(batch.changes) // 3], answers=answers)\n",
+        right="expired + self._proposed + self._expiry.notifications(expired), done",
+        wrong="batch.changes[: 2 * len(batch.changes) // 3], done",
         bug="An entry holds only the first of the changes that were worked out together.",
         shows="A transaction counts two things up, and only one of them is more.",
     ),

@@ -55,8 +55,8 @@ WAITING: Final = (
     Mutant(
         name="element-given-before-the-commit",
         file=_TERM,
-        right="                kept = self._serve(batch, done, kept)\n",
-        wrong="                self._serve(batch, served := [], kept)\n                self._reply(served)\n",
+        right="                reply_bytes = self._serve(batch, done, reply_bytes)\n",
+        wrong="                self._serve(batch, served := [], reply_bytes)\n                self._reply(served)\n",
         bug="Who waits is given an element before the entry is committed that takes it away.",
         shows="The leader is lost, and the next one gives the same element to somebody else.",
     ),
@@ -71,8 +71,8 @@ WAITING: Final = (
     Mutant(
         name="waits-on-when-served",
         file=_WAITERS,
-        right="                self.leave(client_id)\n                yield client_id, answer\n",
-        wrong="                yield client_id, answer\n",
+        right="                self.leave(client_id)\n                yield client_id, reply\n",
+        wrong="                yield client_id, reply\n",
         bug="Who was given an element waits for another one, which nobody hears of.",
         shows="Of two elements that are pushed one after the other, one is lost.",
     ),

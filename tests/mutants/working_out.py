@@ -29,8 +29,8 @@ WORKING_OUT: Final = (
     Mutant(
         name="answers-before-the-commit",
         file=_TERM,
-        right="        self._in_flight = (LogIndex(after + 1), done)\n        overdue",
-        wrong="        self._in_flight = (LogIndex(after + 1), done)\n        self._reply(done)\n        overdue",
+        right="        self._in_flight = (LogIndex(after + 1), done)\n",
+        wrong="        self._in_flight = (LogIndex(after + 1), done)\n        self._reply(done)\n",
         bug="A leader answers writes when it has worked them out, and not when they are committed.",
         shows="It is cut off or dies, and what it has acknowledged is gone.",
     ),
@@ -47,10 +47,10 @@ WORKING_OUT: Final = (
         name="each-command-on-the-old-state",
         file=_TERM,
         right="""\
-            answer = execute_request(request, batch, reply_sizes)
+            reply = execute_request(request, batch, reply_sizes)
 """,
         wrong="""\
-            answer = execute_request(request, self._batch(), reply_sizes)
+            reply = execute_request(request, self._batch(), reply_sizes)
             batch.execute(request.asked.call)
 """,
         bug="Each command of a batch is answered as if those before it in the batch had not been.",
@@ -110,24 +110,24 @@ WORKING_OUT: Final = (
     Mutant(
         name="entry-tells-half-of-what-was-done",
         file="kvstore/store/reply_sender.py",
-        right="        for request, answer in done\n",
-        wrong="        for request, answer in done[::2]\n",
+        right="        for request, reply in done\n",
+        wrong="        for request, reply in done[::2]\n",
         bug="An entry does not tell of all requests that were done in it.",
         shows="Its leader dies before it answers, and some requests are passed on to the next one, and done again.",
     ),
     Mutant(
         name="answers-for-the-node-before",
         file=_TERM,
-        right="            by_gateway[request.gateway].append((request.number, answer))\n",
-        wrong="            by_gateway[done[0][0].gateway].append((request.number, answer))\n",
+        right="            by_gateway[request.gateway].append((request.number, reply))\n",
+        wrong="            by_gateway[done[0][0].gateway].append((request.number, reply))\n",
         bug="All answers of a batch go to the node that asked first.",
         shows="Two nodes ask at the same time, and clients of one get answers to those of the other, or none.",
     ),
     Mutant(
         name="snapshot-without-the-last-change",
         file="kvstore/store/state.py",
-        right="            for name, is_there in self._changed.items()\n",
-        wrong="            for name, is_there in list(self._changed.items())[:-1]\n",
+        right="            for name, exists in self._changed.items()\n",
+        wrong="            for name, exists in list(self._changed.items())[:-1]\n",
         bug="What was changed last is missing in a snapshot.",
         shows="A follower that gets it, or a node that comes back, lacks a record.",
     ),

@@ -21,12 +21,12 @@ from kvstore.execution.errors import CommandError
 from kvstore.execution.glob import matcher
 from kvstore.execution.spec import Command, Handler, Outcome
 from kvstore.keyspace.records import LIBRARY
-from kvstore.keyspace.work import WORK
 from kvstore.lua.engine import DESCRIBE, LIBRARY_PREFIX, sha1hex
 from kvstore.rdb import primitives
 from kvstore.resp import replies
 from kvstore.resp.replies import OK, Protocol
 from kvstore.resp.text import ascii_lower, integer
+from kvstore.work import WORK
 from messages.snapshot import Change
 from messages.versions import FIRST, STREAMS
 
@@ -60,7 +60,7 @@ def function_load(context: ExecutionContext, arguments: tuple[str, ...]) -> Outc
     for option in options:
         if ascii_lower(option) != "replace":
             raise CommandError(f"ERR Unknown option given: {option}")
-    name, old = libraries.parse_name(code), context.functions()
+    name, old = libraries.parse_name(code), context.overlay.functions()
     if LIBRARY + name in old and not options:
         raise CommandError(f"ERR Library '{name}' already exists")
     new = libraries.without(old, [name])
@@ -92,7 +92,7 @@ def _register(context: ExecutionContext, name: str, code: str) -> Library:
 
 def function_delete(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """FUNCTION DELETE library."""
-    old = context.functions()
+    old = context.overlay.functions()
     if LIBRARY + arguments[2] not in old:
         raise CommandError("ERR Library not found")
     return OK, libraries.changes_between(old, libraries.without(old, [arguments[2]]))
@@ -102,7 +102,7 @@ def function_flush(context: ExecutionContext, arguments: tuple[str, ...]) -> Out
     """FUNCTION FLUSH [ASYNC | SYNC]; both modes behave the same."""
     if _last_option(arguments, 2, "sync") not in {"async", "sync"}:
         raise CommandError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
-    return OK, libraries.changes_between(context.functions(), {})
+    return OK, libraries.changes_between(context.overlay.functions(), {})
 
 
 def _last_option(arguments: tuple[str, ...], position: int, default: str) -> str:
@@ -129,7 +129,7 @@ def function_list(context: ExecutionContext, arguments: tuple[str, ...]) -> Outc
     if pattern is not None and len(pattern) > _PATTERN_BYTES_MAX:
         raise CommandError(f"ERR pattern is too long (maximum {_PATTERN_BYTES_MAX} bytes)")
     matches = matcher("*" if pattern is None else ascii_lower(pattern))
-    found = [each for each in libraries.decode_all(context.functions()) if matches(ascii_lower(each.name))]
+    found = [each for each in libraries.decode_all(context.overlay.functions()) if matches(ascii_lower(each.name))]
     return replies.array([_describe_library(each, context.protocol, with_code=with_code) for each in found]), ()
 
 
@@ -158,7 +158,7 @@ def _describe_library(library: Library, protocol: Protocol, *, with_code: bool) 
 
 def function_stats(context: ExecutionContext, _: tuple[str, ...]) -> Outcome:
     """FUNCTION STATS. No function is running, because the leader executes one command at a time."""
-    records, protocol = context.functions(), context.protocol
+    records, protocol = context.overlay.functions(), context.protocol
     count = len(libraries.codes(records))
     lua = _fields(
         protocol, libraries_count=replies.integer(count), functions_count=replies.integer(len(records) - count)
@@ -173,7 +173,7 @@ def function_kill(_: ExecutionContext, __: tuple[str, ...]) -> Outcome:
 
 def function_dump(context: ExecutionContext, _: tuple[str, ...]) -> Outcome:
     """FUNCTION DUMP, in Redis' format."""
-    codes = libraries.codes(context.functions()).values()
+    codes = libraries.codes(context.overlay.functions()).values()
     body = b"".join(bytes([primitives.FUNCTION]) + primitives.encode_string(code) for code in codes)
     return replies.bulk(primitives.seal_payload(body)), ()
 
@@ -215,7 +215,7 @@ def _restore(context: ExecutionContext, codes: Iterable[str], policy: str) -> li
         count += len(restored[name].functions)
         size += sum(len(each.name) + len(each.description or "") for each in restored[name].functions)
         libraries.check_limits(count, size)
-    old = context.functions()
+    old = context.overlay.functions()
     taken = [name for name in restored if LIBRARY + name in old]
     if taken and policy == "append":
         raise CommandError(f"ERR Library {taken[0]} already exists")

@@ -8,9 +8,9 @@ import msgspec
 
 from kvstore.execution.errors import CommandError
 from kvstore.keyspace.records import FUNCTION, LIBRARY
-from kvstore.keyspace.work import BYTES_PER_UNIT, WORK
 from kvstore.resp.parser import split_inline
 from kvstore.resp.text import ascii_lower
+from kvstore.work import BYTES_PER_UNIT, WORK
 from messages.snapshot import Change
 
 FUNCTIONS_MAX: Final = 5000

@@ -15,9 +15,7 @@ _RUN: Final = "r"
 
 
 class _CachedScript(NamedTuple):
-    """A decoded script record: its origin (`SCRIPT LOAD` or `EVAL`), the index of the entry that cached it, its
-    source.
-    """
+    """A decoded script record: its origin (`SCRIPT LOAD` or `EVAL`), the log index of its caching, its source."""
 
     origin: str
     entry: int
@@ -50,9 +48,7 @@ def load(context: ExecutionContext, digest: str, text: str) -> list[Change]:
 
 
 def cache_evaluated(context: ExecutionContext, digest: str, text: str) -> list[Change]:
-    """Return the changes that cache a script from `EVAL`, if it fits. Such scripts may be evicted; loaded ones
-    never.
-    """
+    """Return the changes that cache a script from `EVAL`, if it fits. Only such scripts may be evicted."""
     if context.record(SCRIPT + digest) is not None:
         return []
     evictions = _evictions(context, digest, text)
@@ -61,7 +57,7 @@ def cache_evaluated(context: ExecutionContext, digest: str, text: str) -> list[C
 
 def _evictions(context: ExecutionContext, digest: str, text: str) -> list[Change] | None:
     """Return the deletions of the oldest `EVAL` scripts that free enough space for this one; None if none suffice."""
-    cached = {name: content for name, content in context.scripts().items() if name != SCRIPT + digest}
+    cached = {name: content for name, content in context.overlay.scripts().items() if name != SCRIPT + digest}
     count, size = len(cached) + 1, len(text) + sum(map(len, cached.values()))
     if count <= SCRIPTS_MAX and size <= SCRIPTS_BYTES_MAX:
         return []
@@ -77,4 +73,4 @@ def _evictions(context: ExecutionContext, digest: str, text: str) -> list[Change
 
 def flush(context: ExecutionContext) -> list[Change]:
     """Return the changes that empty the script cache."""
-    return [(name, None) for name in context.scripts()]
+    return [(name, None) for name in context.overlay.scripts()]

@@ -10,12 +10,12 @@ from kvstore.commands.scripting import script_cache
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.execution.spec import REDIS_VERSION, Command, KeySpec, Outcome
-from kvstore.keyspace.work import WORK
 from kvstore.lua.engine import MEMORY_BYTES_MAX, STEPS_MAX, TEXT_BYTES_MAX, ScriptResult, sha1hex
 from kvstore.lua.isolated import InterpreterLostError
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower
+from kvstore.work import WORK
 
 _SHEBANG_FLAGS: Final = frozenset({"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"})
 _NO_SCRIPT: Final = "NOSCRIPT No matching script. Please use EVAL."
@@ -160,10 +160,8 @@ def run_code(
     only_reads: bool,
     function: str | None = None,
 ) -> str:
-    """Run a compiled script, or a library's `function`, and return its reply. If that is an error, roll back all of
-    its writes.
-    """
-    db, protocol, before = context.db, context.protocol, context.savepoint()
+    """Run a compiled script, or a library's `function`, and return its reply. An error rolls back its writes."""
+    db, protocol, before = context.db, context.protocol, context.overlay.savepoint()
     scripts = context.request_scripts(REDIS_VERSION)
 
     def attempt(*, full_memory: bool) -> ScriptResult:
@@ -185,7 +183,7 @@ def run_code(
     try:
         found = attempt(full_memory=False)
         if found.stopped == "memory":
-            context.rollback_to(before)
+            context.overlay.rollback_to(before)
             found = attempt(full_memory=True)
         reply = found.reply or replies.error(_ABORTED[found.stopped or "steps"].format(scripts.time_limit_ms))
         succeeded = reply[0] != "-"
@@ -193,7 +191,7 @@ def run_code(
         raise CommandError(CRASHED) from None
     finally:
         if not succeeded:
-            context.rollback_to(before)
+            context.overlay.rollback_to(before)
         context.use(db, protocol)
     return reply
 

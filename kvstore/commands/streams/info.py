@@ -7,7 +7,6 @@ from kvstore.commands.streams.entries import BLOCK_ENTRIES
 from kvstore.commands.streams.groups import existing_group
 from kvstore.commands.streams.stream import UNKNOWN, Consumer, Group, Pending, Stream
 from kvstore.commands.streams.syntax import id_reply, limited
-from kvstore.execution import errors
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.execution.spec import UNCHANGED, Command, Handler, KeySpec, Outcome
@@ -57,7 +56,7 @@ def _overview(stream: Stream) -> dict[str, str]:
 def _contents(stream: Stream, count: int) -> dict[str, str]:
     return {
         "entries": syntax.entries_reply(stream, limited(stream.ids(ENTRY), count)),
-        "groups": errors.array(_full_group(group, count) for group in stream.groups()),
+        "groups": replies.bounded_array(_full_group(group, count) for group in stream.groups()),
     }
 
 
@@ -66,10 +65,10 @@ def _full_group(group: Group, count: int) -> str:
         "name": bulk(group.name),
         **_position(group),
         "pel-count": integer(group.pending_count()),
-        "pending": errors.array(
+        "pending": replies.bounded_array(
             _delivery(each, bulk(each.consumer)) for each in limited(group.pending_entries(), count)
         ),
-        "consumers": errors.array(_full_consumer(group, consumer, count) for consumer in group.consumers()),
+        "consumers": replies.bounded_array(_full_consumer(group, consumer, count) for consumer in group.consumers()),
     }
     return _map(group.stream, fields)
 
@@ -80,7 +79,7 @@ def _full_consumer(group: Group, consumer: Consumer, count: int) -> str:
         "seen-time": integer(consumer.seen_at_ms),
         "active-time": integer(consumer.active_at_ms),
         "pel-count": integer(group.pending_count(consumer.name)),
-        "pending": errors.array(map(_delivery, limited(group.pending_entries(consumer.name), count))),
+        "pending": replies.bounded_array(map(_delivery, limited(group.pending_entries(consumer.name), count))),
     }
     return _map(group.stream, fields)
 
@@ -106,7 +105,7 @@ def groups(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         counts = {"consumers": integer(group.consumer_count), "pending": integer(group.pending_count())}
         return _map(stream, {"name": bulk(group.name), **counts, **_position(group)})
 
-    return errors.array(map(describe, stream.groups())), UNCHANGED
+    return replies.bounded_array(map(describe, stream.groups())), UNCHANGED
 
 
 def consumers(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -122,7 +121,7 @@ def consumers(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
             group.stream, fields | {"idle": since(consumer.seen_at_ms), "inactive": since(consumer.active_at_ms)}
         )
 
-    return errors.array(map(describe, group.consumers())), UNCHANGED
+    return replies.bounded_array(map(describe, group.consumers())), UNCHANGED
 
 
 def _existing_stream(context: ExecutionContext, key: str) -> Stream:

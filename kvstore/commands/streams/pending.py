@@ -7,7 +7,6 @@ from typing import Final
 
 from kvstore.commands.streams import syntax
 from kvstore.commands.streams.stream import Group, Pending, Stream, check_name
-from kvstore.execution import errors
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.key_specs import DELETE, READ, UPDATE
@@ -58,7 +57,7 @@ def xpending(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     start, end = syntax.parse_start(rest[0]), syntax.parse_end(rest[1])
     found = _group(context, key, name).pending_entries(rest[3] if len(rest) > 3 else None, start, end)
     idle = (pending for pending in found if _idle_ms(context, pending) >= min_idle_ms)
-    return errors.array(_details(context, pending) for pending in islice(idle, count)), UNCHANGED
+    return replies.bounded_array(_details(context, pending) for pending in islice(idle, count)), UNCHANGED
 
 
 def _summary(group: Group) -> str:
@@ -68,7 +67,7 @@ def _summary(group: Group) -> str:
     ends = (syntax.id_reply(next(group.pending_ids(reverse=reverse))) for reverse in (False, True))
     counts = ((consumer.name, group.pending_count(consumer.name)) for consumer in group.consumers())
     owners = (replies.array([replies.bulk(name), replies.bulk(str(owned))]) for name, owned in counts if owned)
-    return replies.array([replies.integer(count), *ends, errors.array(owners)])
+    return replies.array([replies.integer(count), *ends, replies.bounded_array(owners)])
 
 
 def _details(context: ExecutionContext, pending: Pending) -> str:
@@ -146,7 +145,7 @@ def xautoclaim(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome
         if len(claimed) + len(deleted) == count:
             break
     group.touch_consumer(consumer, is_active=bool(claimed))
-    parts = [_claimed_reply(group.stream, claimed, claim), errors.array(map(syntax.id_reply, deleted))]
+    parts = [_claimed_reply(group.stream, claimed, claim), replies.bounded_array(map(syntax.id_reply, deleted))]
     return replies.array([syntax.id_reply(next(ids, 0)), *parts]), group.stream.changes()
 
 
@@ -178,7 +177,7 @@ def _try_claim(group: Group, id_: int, claim: _Claim) -> bool:
 
 
 def _claimed_reply(stream: Stream, ids: list[int], claim: _Claim) -> str:
-    return errors.array(map(syntax.id_reply, ids)) if claim.only_ids else syntax.entries_reply(stream, ids)
+    return replies.bounded_array(map(syntax.id_reply, ids)) if claim.only_ids else syntax.entries_reply(stream, ids)
 
 
 def _group(context: ExecutionContext, key: str, name: str) -> Group:

@@ -11,7 +11,7 @@ from typing import Final
 
 from kvstore.commands.streams import syntax
 from kvstore.commands.streams.stream import Group, Pending, Stream, check_name
-from kvstore.execution import blocking, errors
+from kvstore.execution import blocking
 from kvstore.execution.blocking import BlockedCommand
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
@@ -51,7 +51,7 @@ def xread(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]."""
     request = _parse(arguments, "xread")
     sources = [_source(context, key, text) for key, text in zip(request.keys, request.positions, strict=True)]
-    found = errors.bounded(
+    found = replies.bounded(
         replies.bulk(stream.key) + syntax.entries_reply(stream, syntax.limited(_ids_after(stream, id_), request.count))
         for stream, id_ in sources
         if _has_entries_after(stream, id_)
@@ -81,7 +81,7 @@ def xreadgroup(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome
     pairs = zip(request.keys, request.positions, strict=True)
     sources = [(_group(context, key, name), _parse_group_position(text)) for key, text in pairs]
     changes: list[Change] = []
-    found = errors.bounded(_read_groups(sources, request, changes))
+    found = replies.bounded(_read_groups(sources, request, changes))
     if not found and request.blocks:
         context.blocked = BlockedCommand(arguments, request.keys, STREAM, group=name)
     return _reply(context, found), changes
@@ -106,7 +106,7 @@ def _read_groups(sources: list[tuple[Group, int]], request: _Request, changes: l
     for source, position in sources:
         group, context, key = source, source.stream.context, source.stream.key
         if key in seen:  # the second read of a key must see the deliveries of the first
-            context.change(changes)
+            context.overlay.change(changes)
             changes.clear()
             group = _group(context, key, group.name)
         seen.add(key)

@@ -14,7 +14,7 @@ from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import STREAM
 from kvstore.keyspace.sorted_index import MAX_SUFFIX
 from kvstore.keyspace.stream_records import ENTRY, GROUP, HEADER, ID_MAX, NAME_BYTES_MAX, id_in, name_with
-from kvstore.keyspace.work import interruptible
+from kvstore.work import interruptible
 from messages.snapshot import Change
 
 UNKNOWN: Final = -1
@@ -113,9 +113,11 @@ class Stream:
             changes = self._handle.change(self._writes)
         else:
             changes = [context.member(value.data, *write) for write in self._writes.items()] if value else []
-        if context.events:
+        if context.overlay.events:
             key = notifications.ChangedKey(context.db, self.key, True)
-            context.publish(notifications.messages((("t", event, key) for event in self._events), context.events))
+            context.publish(
+                notifications.messages((("t", event, key) for event in self._events), context.overlay.events)
+            )
         return changes
 
     def _kept_if_few(self) -> dict[str, str] | None:

@@ -6,7 +6,6 @@ from itertools import islice
 from typing import Final, TypeVar
 
 from kvstore.commands.streams.stream import Stream
-from kvstore.execution import errors
 from kvstore.execution.errors import CommandError
 from kvstore.keyspace.stream_records import ID_MAX, PART_MAX, id_text, make_id
 from kvstore.resp import replies
@@ -89,4 +88,4 @@ def entry_reply(stream: Stream, id_: int) -> str:
 
 def entries_reply(stream: Stream, ids: Iterable[int]) -> str:
     """Encode the entries with these IDs as an array."""
-    return errors.array(entry_reply(stream, id_) for id_ in ids)
+    return replies.bounded_array(entry_reply(stream, id_) for id_ in ids)

@@ -9,8 +9,8 @@ from typing import Final, Generic, ParamSpec, TypeVar
 
 from actors.runtime.threads import Receives
 from actors.runtime.watchdog import WatchdogLimits
-from kvstore.keyspace.work import WORK
 from kvstore.wiring import DETACHABLE
+from kvstore.work import WORK
 from messages.address import Address
 from messages.ids import NodeId
 from messages.leadership import Leadership

@@ -128,15 +128,15 @@ def test_a_transaction_keeps_few_versions_of_a_large_string_and_can_still_undo_a
 
     def append(times: int) -> None:
         for _ in range(times):
-            context.change(strings.append(context, ("APPEND", "k", "x"))[1])
+            context.overlay.change(strings.append(context, ("APPEND", "k", "x"))[1])
 
     append(50)
-    savepoint = context.savepoint()
+    savepoint = context.overlay.savepoint()
     append(50)
-    assert context.savepoint()[0] == 3
-    context.rollback_to(savepoint)
+    assert context.overlay.savepoint()[0] == 3
+    context.overlay.rollback_to(savepoint)
     assert context.string("k") == LARGE + "x" * 50
     context.begin()
     append(5)
-    context.abandon()
+    context.overlay.abandon()
     assert context.string("k") == LARGE + "x" * 50

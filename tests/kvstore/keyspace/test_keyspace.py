@@ -4,6 +4,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from kvstore.commands.key_scan import scan_keys
 from kvstore.execution.context import ExecutionContext
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
@@ -27,7 +28,7 @@ def work(keyspace: Keyspace, index: int, *commands: str, now_ms: int = NOW_MS) -
 
 def scanned(keyspace: Keyspace, cursor: int, count: int) -> tuple[int, set[str]]:
     state = ExecutionContext(keyspace, index=1, now_ms=NOW_MS)
-    keys, end = state.scan_keys(cursor, count)
+    keys, end = scan_keys(state, cursor, count)
     return end, {key for key, _ in keys}
 
 

@@ -4,7 +4,7 @@ import hiredis
 import pytest
 
 from kvstore.executor import BATCH_WORK
-from kvstore.keyspace.work import BYTES_PER_UNIT
+from kvstore.work import BYTES_PER_UNIT
 from messages.gateway import Received
 from messages.leadership import Confirm
 from tests.kvstore.gateway.test_stale_reads import ScriptedClient, followers

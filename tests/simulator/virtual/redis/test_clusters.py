@@ -89,7 +89,7 @@ def test_lost_redis_write_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     propose = LeaderState._propose
 
     def forgetful(self, batch, done) -> None:
-        changes = batch._state._changes
+        changes = batch._context.overlay.changed
         for name in list(changes)[1:]:
             del changes[name]
         propose(self, batch, done)

@@ -1,0 +1,75 @@
+"""Iteration over the keys of the selected database, for `KEYS`, `SCAN`, `RANDOMKEY` and `DBSIZE`."""
+
+from collections.abc import Iterable, Iterator
+from itertools import chain
+from typing import Final
+
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import CommandError
+from kvstore.execution.overlay import Overlay
+from kvstore.keyspace.records import TYPES
+from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
+from kvstore.work import WORK
+
+_EXPIRED_MAX: Final = 10_000
+"""Maximum number of expired keys that one command deletes while it iterates over keys; this bounds the log entry."""
+_EXPIRED_BYTES_MAX: Final = 8_000_000
+_SCAN_STEP_MAX: Final = 1_000
+
+
+def count_keys(overlay: Overlay) -> int:
+    """Count the keys, including expired keys that have not been deleted yet."""
+    count = overlay.committed.count if overlay.committed.prefix == overlay.prefix else 0
+    for name in _changed_names(overlay):
+        count += (overlay.changed[name] is not None) - (overlay.committed.get(name) is not None)
+    return count
+
+
+def all_keys(context: ExecutionContext) -> Iterator[tuple[str, str]]:
+    """Iterate over all (key, type) pairs. Nothing but lazy expiry may change the database during the iteration."""
+    committed = context.overlay.committed
+    new = [name for name in _changed_names(context.overlay) if committed.get(name) is None]
+    return _live_keys(context, chain(committed.names() if committed.prefix == context.overlay.prefix else (), new))
+
+
+def scan_keys(context: ExecutionContext, start: int, count: int) -> tuple[Iterator[tuple[str, str]], int]:
+    """Return about `count` (key, type) pairs from scan position `start` on, and the next position (0 at the end)."""
+    committed = context.overlay.committed
+    names, end = committed.scan(start, count) if committed.prefix == context.overlay.prefix else ([], SCAN_POSITIONS)
+    new = [name for name in _changed_names(context.overlay) if start <= scan_position(name) < end]
+    return _live_keys(context, dict.fromkeys(chain(names, new))), end % SCAN_POSITIONS
+
+
+def random_key(context: ExecutionContext) -> str | None:
+    """Return a random key, or None if there is none. The scan step doubles while only expired keys are found."""
+    before = context.expired_count
+    for first in context.random.randrange(SCAN_POSITIONS), 0:
+        start, count = first, 1
+        while start or count == 1:
+            keys, start = scan_keys(context, start, count)
+            for key, _ in keys:
+                return key
+            _check_expired_limit(context, before)
+            count = min(2 * count, _SCAN_STEP_MAX)
+    return None
+
+
+def _changed_names(overlay: Overlay) -> list[str]:
+    return [name for name in overlay.changed if name.startswith(overlay.prefix)]
+
+
+def _live_keys(context: ExecutionContext, names: Iterable[str]) -> Iterator[tuple[str, str]]:
+    before = context.expired_count
+    for name in names:
+        WORK.units += 1
+        content = context.live(name)
+        if content is not None:
+            yield name[len(context.overlay.prefix) :], TYPES[content[0]]
+        else:
+            _check_expired_limit(context, before)
+
+
+def _check_expired_limit(context: ExecutionContext, before: int) -> None:
+    size = context.overlay.bytes - context.overlay.bytes_before
+    if context.expired_count - before > _EXPIRED_MAX or size > _EXPIRED_BYTES_MAX:
+        raise CommandError("ERR too many keys have expired just now and are still being deleted; try again")

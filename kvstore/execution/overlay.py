@@ -1,0 +1,246 @@
+"""The uncommitted writes of one batch on top of the committed keyspace, with the undo log of the current request."""
+
+from collections.abc import Collection, Iterator, Mapping
+from typing import Final, TypeAlias
+
+from msgspec import UNSET, UnsetType
+
+from kvstore.execution.errors import WRITE_TOO_LARGE
+from kvstore.execution.missing_keys import MissingKeys
+from kvstore.execution.notifications import EVENTS
+from kvstore.keyspace import records
+from kvstore.keyspace.collection_view import CollectionView
+from kvstore.keyspace.edits import EDITED_BYTES_MIN, Range, edit_between
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.keyspace.records import (
+    FIELD_EXPIRIES,
+    FUNCTIONS,
+    GENERATION,
+    KEY,
+    MEMBER,
+    MESSAGE,
+    SCRIPT,
+    USER,
+    generation_name,
+)
+from kvstore.keyspace.sorted_index import sort_key_of
+from kvstore.resp.replies import TooLargeError
+from kvstore.work import WORK, interruptible
+from messages.sizes import PART_BYTES_MAX, change_bytes
+from messages.snapshot import Change
+
+UNCHANGED: Final = ""
+"""Sentinel for a record that the batch has not changed; no key, script, user or setting has empty content."""
+
+
+Savepoint: TypeAlias = tuple[int, int]
+"""A point to roll back to: the length of the undo log, and the size of the changes in bytes."""
+
+
+_UndoEntry: TypeAlias = tuple[str, str | dict[str, str | None] | UnsetType | None]
+"""An undo log entry: a record name and its previous content in the overlay (UNSET if it had none), or the number of a
+flushed database and the whole previous overlay.
+"""
+
+
+class Overlay:
+    """The records that a batch has changed, and lookups that see them before the committed ones."""
+
+    def __init__(self, keyspace: Keyspace, missing_keys: MissingKeys) -> None:
+        self.keyspace: Final = keyspace
+        self.missing_keys: Final = missing_keys
+        self.changed: dict[str, str | None] = {}
+        self.edited: Final[dict[str, list[Range]]] = {}
+        """The record names of the large strings that were changed in place, with the ranges that were overwritten."""
+        self._undo_log: Final[list[_UndoEntry]] = []
+        """The undo log of the current request."""
+        self._undoable: Final[set[str]] = set()
+        """Names of large records that have an undo entry since the last savepoint, and so need no second one."""
+        self.bytes = 0
+        """The size in bytes that the batch's changes take in a message between nodes."""
+        self.bytes_before = 0
+        self.messages = 0
+        """The number of pub/sub messages that this batch has numbered."""
+        self.events = keyspace.settings.get(EVENTS, "")
+        """The current `notify-keyspace-events` flags; empty if notifications are off."""
+        self._collections: dict[str, CollectionView] = {}
+        """The views of the collections that this batch has accessed, by collection ID."""
+        self.has_field_ttls = keyspace.has_field_ttls
+        """False if no hash field has a TTL, so that commands need not look for one."""
+        self._generations = keyspace.generations.copy()
+        self._prefixes = keyspace.prefixes.copy()
+
+    def select(self, db: int) -> None:
+        """Select a database: `committed` is its committed part, and `prefix` starts the names of its keys' records."""
+        self._db, self.committed, self.prefix = db, self.keyspace.database(db), self._prefixes[db]
+
+    def begin(self) -> None:
+        """Start the next request, with an empty undo log and its own allowance for the size of changes."""
+        self.bytes_before = self.bytes
+        self._undo_log.clear()
+        self._undoable.clear()
+
+    def abandon(self) -> None:
+        """Roll back all changes of the current request."""
+        self.rollback_to((0, self.bytes_before))
+
+    def touched(self) -> Iterator[tuple[int, str]]:
+        """Iterate over the (database, key) pairs that the current request has changed or deleted, in order."""
+        for name in dict.fromkeys(name for name, _ in self._undo_log if name.startswith(KEY)):
+            yield records.database_of(name), name.split("/", 2)[2]
+
+    @property
+    def changes(self) -> tuple[Change, ...]:
+        """The changes for the log entry, in order: a flush precedes later writes, and pub/sub messages come last."""
+        if self.messages:
+            return tuple(sorted(interruptible(self.changed.items()), key=lambda change: change[0].startswith(MESSAGE)))
+        return tuple(interruptible(self.changed.items()))
+
+    def edits(self) -> dict[str, str]:
+        """Return, by record name, the deltas (see `keyspace.edits`) that the log can hold in place of large strings."""
+        found = {}
+        for name, written in self.edited.items():
+            old, new = self.keyspace.content(name), self.changed.get(name)
+            if old and new and (edit := edit_between(old, new, written)):
+                found[name] = edit
+        return found
+
+    def record(self, name: str) -> str | None:
+        """Return the content of a record, without regard to expiry; None if there is none."""
+        content = self.changed.get(name, UNCHANGED)
+        return self.keyspace.content(name) if content == UNCHANGED else content
+
+    def scripts(self) -> dict[str, str]:
+        """Return the records of all cached scripts, by record name."""
+        return self._with_changes(self.keyspace.scripts, SCRIPT)
+
+    def functions(self) -> dict[str, str]:
+        """Return the records of all function libraries and their functions, by record name."""
+        return self._with_changes(self.keyspace.functions, FUNCTIONS)
+
+    def users(self) -> dict[str, str]:
+        """Return the ACL rules of all stored users, by user name."""
+        return self._with_changes(self.keyspace.users, USER, name_start=len(USER))
+
+    def _with_changes(self, committed: Mapping[str, str], prefix: str, name_start: int = 0) -> dict[str, str]:
+        changed = {name[name_start:]: content for name, content in self.changed.items() if name.startswith(prefix)}
+        return {name: content for name, content in {**committed, **changed}.items() if content is not None}
+
+    def collection(self, collection_id: str) -> CollectionView:
+        """Return the view of a collection that a key in the selected database refers to."""
+        found = self._collections.get(collection_id)
+        if found is None:
+            committed = self.committed.collections.of(collection_id)
+            found = self._collections[collection_id] = CollectionView(committed, sort_key_of(collection_id))
+        return found
+
+    def field_expiries(self, collection_id: str) -> CollectionView | None:
+        """Return the expiry times of a hash's fields, sorted by time; None or empty if no field has a TTL."""
+        name = FIELD_EXPIRIES + collection_id
+        return self.collection(name) if name in self._collections or self.committed.collections.of(name) else None
+
+    def record_count(self, db: int) -> int:
+        """Return an upper bound on the number of key and member records of a database."""
+        committed = self.keyspace.database(db)
+        count = committed.count + committed.collections.count if committed.prefix == self._prefixes[db] else 0
+        prefixes = self._prefixes[db], records.members_prefix(db, self._generations[db])
+        WORK.units += len(self.changed)
+        return count + sum(name.startswith(prefixes) and self.keyspace.content(name) is None for name in self.changed)
+
+    def flush_db(self, db: int) -> list[Change]:
+        """Return the change that flushes a database, or no change if it is empty.
+
+        One change suffices for any size: it increments the database's generation, a number in all its record names.
+        """
+        prefix, committed = self._prefixes[db], self.keyspace.database(db)
+        if (committed.prefix == prefix and committed.count) or any(name.startswith(prefix) for name in self.changed):
+            return [(generation_name(db), str(self._generations[db] + 1))]
+        return []
+
+    def change(self, changes: Collection[Change]) -> None:
+        """Apply a command's changes to the overlay. If they exceed the request's limit, apply none: `TooLargeError`."""
+        if type(changes) is tuple and len(changes) == 1 and changes[0][0][0] == KEY[0]:
+            self._change_key(*changes[0])
+            return
+        last = dict(interruptible(changes))
+        size = self.bytes
+        for name, content in last.items():
+            size += change_bytes((name, content))
+            if name in self.changed:
+                size -= change_bytes((name, self.changed[name]))
+        self._check_change(size)
+        self.bytes = size
+        if self.missing_keys.versions:
+            self.missing_keys.note_writes(interruptible(last.items()))
+        for name, content in last.items():
+            self._undo_log.append((name, self.changed.get(name, UNSET)))
+            self.changed[name] = content
+            if name[0] == MEMBER[0]:
+                collection_id, member = records.member_of(name)
+                self.collection(collection_id).change(member, content)
+                if collection_id[0] == FIELD_EXPIRIES:
+                    self.has_field_ttls = True
+            elif name == EVENTS:
+                self.events = content or ""
+            elif name[0] == GENERATION[0]:
+                self._begin_generation(int(name.removeprefix(GENERATION)))
+
+    def _change_key(self, name: str, content: str | None) -> None:
+        """Apply a change to a single key's record: the fast path of `change`, which most commands take."""
+        before = self.changed.get(name, UNSET)
+        size = self.bytes + change_bytes((name, content))
+        if before is not UNSET:
+            size -= change_bytes((name, before))
+        self._check_change(size)
+        self.bytes = size
+        self.changed[name] = content
+        if self.missing_keys.versions:
+            self.missing_keys.note_writes(((name, content),))
+        if isinstance(before, str) and len(before) >= EDITED_BYTES_MIN:  # or many APPENDs would keep every version
+            if name in self._undoable:
+                return
+            self._undoable.add(name)
+        self._undo_log.append((name, before))
+
+    def _check_change(self, size: int) -> None:
+        if size - self.bytes_before > PART_BYTES_MAX:
+            raise TooLargeError(WRITE_TOO_LARGE)
+
+    def savepoint(self) -> Savepoint:
+        """Return the current position in the undo log, for `rollback_to`."""
+        self._undoable.clear()
+        return len(self._undo_log), self.bytes
+
+    def rollback_to(self, savepoint: Savepoint) -> None:
+        """Undo all changes since the savepoint. Collection IDs and message numbers are not reused."""
+        count, self.bytes = savepoint
+        self._undoable.clear()
+        while len(self._undo_log) > count:
+            self._undo(*self._undo_log.pop())
+        self.select(self._db)
+
+    def _undo(self, what: str, before: str | dict[str, str | None] | UnsetType | None) -> None:
+        if isinstance(before, dict):
+            self.changed = before
+            self._set_generation(int(what), self._generations[int(what)] - 1)
+            return
+        if before is UNSET:
+            del self.changed[what]
+        else:
+            self.changed[what] = before
+        if what[0] == MEMBER[0]:
+            collection_id, member = records.member_of(what)
+            self._collections[collection_id].change(member, self.keyspace.content(what) if before is UNSET else before)
+
+    def _begin_generation(self, db: int) -> None:
+        """Handle a flush: switch to the database's new prefix, and drop the batch's earlier writes to it."""
+        formers = self._prefixes[db], records.members_prefix(db, self._generations[db])
+        self._undo_log.append((str(db), self.changed))
+        self.changed = {name: content for name, content in self.changed.items() if not name.startswith(formers)}
+        self.bytes = sum(map(change_bytes, self.changed.items()))
+        self._set_generation(db, self._generations[db] + 1)
+        self.select(self._db)
+
+    def _set_generation(self, db: int, generation: int) -> None:
+        self._generations[db] = generation
+        self._prefixes[db] = records.prefix(db, generation)
