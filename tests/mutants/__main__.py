@@ -23,7 +23,7 @@ SEEDS: Final = 2_000
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Try the mutants that are named, or all; 0 when every one of them was caught."""
+    """Run the named mutants, or all. Return 0 if every one was caught."""
     asked = _parser().parse_args(arguments)
     chosen = [mutant for mutant in MUTANTS if not asked.names or any(part in mutant.name for part in asked.names)]
     if not chosen:

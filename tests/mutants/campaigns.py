@@ -1,4 +1,4 @@
-"""More bugs of elections and terms: what counts as a vote, and who never learns a newer term (Raft §5.1, §5.2)."""
+"""More bugs in elections: what counts as a vote, and newer terms that are ignored (Raft §5.1, §5.2)."""
 
 from typing import Final
 
@@ -10,7 +10,7 @@ _ELECTION: Final = "actors/consensus/election.py"
 
 CAMPAIGNS: Final = (
     Mutant(
-        name="any-answer-is-a-vote",
+        name="rejection-counted-as-a-vote",
         file=_ELECTION,
         right="""\
         self._count(message.src, granted=message.granted)
@@ -20,24 +20,24 @@ CAMPAIGNS: Final = (
         self._count(message.src, granted=True)
 
     def _count(""",
-        bug="The candidate counts answers, and does not look at what they say (Raft Figure 2, 'voteGranted').",
-        shows="One of two candidates of a term, or one whose log is behind, is refused, and leads all the same.",
+        bug="A candidate counts every reply as a vote, granted or not (Raft Figure 2, 'voteGranted').",
+        shows="A candidate is rejected, because of a rival or of its log, and becomes leader anyway.",
     ),
     Mutant(
         name="won-ballot-outlives-its-campaign",
         file=_ELECTION,
         right="return self._core.role is Role.CANDIDATE and self._ballot.won",
         wrong="return self._ballot.won",
-        bug="Whether an election is won is asked without a look whether the replica is still a candidate (Raft §5.2).",
-        shows="A leader follows somebody into a newer term, and leads that with the votes of the old one.",
+        bug="The check for a won election does not check that the replica is still a candidate (Raft §5.2).",
+        shows="A leader steps down into a newer term, and leads that term with the votes of the old one.",
     ),
     Mutant(
-        name="vote-taken-back-by-the-loser",
+        name="losing-candidate-withdraws-its-vote",
         file=_ELECTION,
         right="        self._core.become(Role.FOLLOWER, reason=reason)\n",
         wrong="        self._core.become(Role.FOLLOWER, reason=reason)\n        self._core.voted_for = None\n",
-        bug="A campaign that is given up takes back the vote of its term (Raft §5.2).",
-        shows="A candidate has lost, another one of that term asks, and gets the vote that was already given.",
+        bug="A candidate that abandons its campaign clears its vote for that term (Raft §5.2).",
+        shows="Another candidate of the same term then gets the vote that was already cast.",
         situation="ballots",
     ),
     Mutant(
@@ -49,11 +49,12 @@ CAMPAIGNS: Final = (
         self._core._durable = (self._core.term, self._core.me)
         self.hard_state_saved()
 """,
-        bug="A candidate counts its own vote, and asks for others, while its own is being written (Raft Figure 2).",
-        shows="A candidate asks, and a crash at that moment would have it vote for another in its term.",
+        bug="A candidate counts its own vote and requests others while its vote is still being written (Raft Figure "
+        "2).",
+        shows="A crash just after the request would let it vote for another candidate in the same term.",
     ),
     Mutant(
-        name="asked-for-a-pre-vote-enters-the-term",
+        name="granting-a-pre-vote-enters-the-term",
         file=_ELECTION,
         right="        refusal = self._pre_vote_refusal(message)\n",
         wrong="""\
@@ -61,8 +62,8 @@ CAMPAIGNS: Final = (
         if refusal is None and proposed > core.term:
             core.begin_term(proposed, voted_for=None)
 """,
-        bug="Who grants a pre-vote enters the term that is only proposed (thesis §9.6).",
-        shows="Its answer is then of a newer term, which ends the asker's campaign, so nobody is ever elected.",
+        bug="A replica that grants a pre-vote enters the term that is only proposed (thesis §9.6).",
+        shows="Its reply has a newer term, which ends the campaign, so no leader is ever elected.",
     ),
     Mutant(
         name="rejection-of-a-newer-term-ignored",
@@ -73,17 +74,17 @@ CAMPAIGNS: Final = (
             return False
         return self.enter(message.term, message)
 """,
-        bug="A leader looks for newer terms in requests, and not in the answers to its own (Raft §5.1).",
-        shows="A replica that had begun a term when the network was cut rejects the leader for ever, and stays behind.",
+        bug="A leader checks for newer terms in requests, but not in replies (Raft §5.1).",
+        shows="A replica that began a term during a partition rejects the leader forever, and never catches up.",
         situation="feud",
     ),
     Mutant(
-        name="stale-append-not-answered",
+        name="stale-append-gets-no-rejection",
         file=_TERMS,
         right="self._following.reject_stale(message)",
         wrong="pass",
-        bug="An AppendEntries of an older term is dropped without a word, so its sender never learns the newer term.",
-        shows="A replica that had begun a term alone hears a leader of an older one, and is never brought back.",
+        bug="An AppendEntries of an older term is dropped silently, so its sender never learns the newer term.",
+        shows="A replica that began a term alone ignores the leader of an older one, and never rejoins.",
         situation="feud",
     ),
     Mutant(
@@ -100,26 +101,26 @@ CAMPAIGNS: Final = (
         self._election.pre_vote_replied(message)
         self._requests.redirect_by_hearsay(message.leader)
 """,
-        bug="Who is refused a pre-vote because its term is over does not enter the newer one (thesis §9.6).",
-        shows="The only survivor with all entries is a term behind, so it is refused for ever, and so are the others.",
+        bug="A replica whose pre-vote is rejected with a newer term does not enter that term (thesis §9.6).",
+        shows="The only survivor with all entries is a term behind, so no candidate can win.",
     ),
     Mutant(
-        name="early-ring-lost",
+        name="election-timer-not-rearmed",
         file="actors/election_timer.py",
         right="""\
             self._alarm.ring_by(self._deadline)
             return
 """,
         wrong="            return\n",
-        bug="An alarm that rings before a deadline that was moved is not set again for the rest.",
-        shows="Those who voted have moved their deadlines, so when their leader dies, nobody loses patience.",
+        bug="An election timer that fires before its postponed deadline is not set again.",
+        shows="Voters have postponed their deadlines, so no election starts when their leader crashes.",
     ),
     Mutant(
-        name="leader-wants-to-hear-everybody",
+        name="check-quorum-needs-all-followers",
         file="actors/consensus/lease.py",
         right="return max(self._since, self.confirmed_at(now))",
         wrong="return max(self._since, min(self._confirmed.values()))",
-        bug="A leader steps down when it does not hear of everybody, and a majority does not suffice (thesis §6.2).",
-        shows="One replica is dead, and each leader gives up after an election timeout.",
+        bug="A leader steps down unless all followers reply, although a majority is enough (thesis §6.2).",
+        shows="One replica is down, and every leader steps down after an election timeout.",
     ),
 )

@@ -1,4 +1,4 @@
-"""Commits that are none, and what state machines make of those that are (Raft §5.3, §5.4)."""
+"""Bugs in committing and applying entries (Raft §5.3, §5.4)."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ COMMITS: Final = (
         right="if stored > log.commit_index and log.terms.term_at(stored) == self._core.term:",
         wrong="if stored > log.commit_index:",
         bug="An entry of an older term is committed because a majority stores it.",
-        shows="A leader of a term between overwrites it (Raft §5.4.2, Figure 8).",
+        shows="The leader of a term in between overwrites it (Raft §5.4.2, Figure 8).",
     ),
     Mutant(
-        name="one-too-few",
+        name="commit-one-short-of-a-majority",
         file="actors/consensus/quorum.py",
         right="return ordered[majority(len(ordered)) - 1]",
         wrong="return ordered[majority(len(ordered)) - 2]",
-        bug="The leader and one follower less than a majority needs are enough to commit.",
-        shows="The few who store an entry are cut off, and the others never hear of it (Raft §5.3).",
+        bug="An entry commits with one replica fewer than a majority.",
+        shows="The replicas that store it are partitioned, and the others never receive it (Raft §5.3).",
     ),
     Mutant(
         name="own-log-counted-before-it-is-durable",
@@ -33,26 +33,26 @@ COMMITS: Final = (
         right="stored = self._followers.stored_by_majority(log.durable_index)",
         wrong="stored = self._followers.stored_by_majority(log.last_index)",
         bug="A leader counts its own log before its log store has reported it (thesis §10.2.1).",
-        shows="Its disk is slower than its followers, and an entry is committed by one replica too few.",
+        shows="Its disk is slower than its followers, and an entry commits on too few replicas.",
     ),
     Mutant(
-        name="truncation-keeps-what-was-durable",
+        name="truncation-keeps-the-durable-index",
         file="actors/consensus/log.py",
         right="        self.durable_index = min(self.durable_index, after)\n",
         wrong="",
-        bug="What was durable counts as durable after it was truncated (law 5 of the design).",
-        shows="A leader that was corrected counts entries of its own that its log store has not written yet.",
+        bug="Truncation does not lower the durable index.",
+        shows="A leader whose log was truncated earlier counts its own entries before they are written.",
         situation="feud",
     ),
     Mutant(
-        name="silent-follower-counted",
+        name="unresponsive-follower-counted",
         file=_FOLLOWERS,
         right="return majority_value((own_index, *self._stored.values()))",
         wrong="""\
 known = [own_index if peer in self._silent else index for peer, index in self._match.items()]
         return majority_value((own_index, *known))""",
-        bug="A follower that does not answer is supposed to have everything.",
-        shows="What is committed so is on too few replicas when the leader dies.",
+        bug="A follower that does not reply is assumed to have every entry.",
+        shows="The committed entries are on too few replicas when the leader crashes.",
     ),
     Mutant(
         name="lazy-follower-counted",
@@ -61,43 +61,43 @@ known = [own_index if peer in self._silent else index for peer, index in self._m
         wrong="""\
 known = [index if peer in self.enough() else own_index for peer, index in self._match.items()]
         return majority_value((own_index, *known))""",
-        bug="Followers that get entries later are counted as if they had them.",
-        shows="One acknowledgement commits, or none (thrifty replication).",
+        bug="Followers whose entries are deferred are counted as if they had them.",
+        shows="With thrifty replication, an entry commits with one acknowledgement or none.",
     ),
     Mutant(
-        name="commit-beyond-what-was-validated",
+        name="commit-beyond-the-validated-index",
         file="actors/consensus/following.py",
         right="return min(message.commit_index, validated)",
         wrong="return LogIndex(min(message.commit_index, log.last_index))",
-        bug="A follower commits as far as the leader has, if its own log is long enough.",
-        shows="It commits a tail of its own that differs from the leader's (Raft §5.3, Figure 2).",
+        bug="A follower adopts the leader's commit index if its own log is long enough.",
+        shows="It commits a suffix that differs from the leader's (Raft §5.3, Figure 2).",
     ),
     Mutant(
-        name="no-no-op",
+        name="term-starts-without-a-no-op",
         file=_LEADING,
         right="opening=(no_op(core.term),)",
         wrong="opening=()",
-        bug="A term begins without an entry of its own (Raft §8).",
-        shows="What was committed before stays unknown, and reads wait until somebody writes.",
+        bug="A new leader appends no entry of its own term (Raft §8).",
+        shows="The commit index stays unknown, and reads wait for the next write.",
     ),
     Mutant(
-        name="stale-entries-behind-a-truncation",
+        name="truncation-keeps-one-stale-entry",
         file="actors/consensus/log.py",
         right="        del self._uncommitted[after - self.commit_index :]\n",
         wrong="        del self._uncommitted[after - self.commit_index + 1 :]\n",
-        bug="One entry too many is kept when a tail is truncated.",
-        shows="It is applied in the place of the leader's (Raft §5.4.3).",
+        bug="Truncation keeps one entry too many.",
+        shows="That entry is applied instead of the leader's (Raft §5.4.3).",
     ),
     Mutant(
-        name="first-value-stays",
+        name="overwrite-is-ignored",
         file="actors/key_values.py",
         right="        self._values[key] = value\n",
         wrong="        self._values.setdefault(key, value)\n",
-        bug="A key that was written keeps its first value.",
-        shows="Whoever reads a key that was written twice.",
+        bug="A key keeps the first value that was written to it.",
+        shows="A client reads a key that was written twice.",
     ),
     Mutant(
-        name="nothing-applied-behind-a-no-op",
+        name="entries-after-a-no-op-not-applied",
         file=_STATE_MACHINE,
         right="""\
         for entry in message.entries:
@@ -109,7 +109,7 @@ known = [index if peer in self.enough() else own_index for peer, index in self._
             goes_on = goes_on and entry.write is not None
             self._apply_entry(entry if goes_on else Entry(term=entry.term))
 """,
-        bug="A state machine stops at a no-op, and leaves out what was committed together with it.",
-        shows="Requests that were held during an election are committed in one batch with its no-op.",
+        bug="The state machine stops at a no-op, and skips the entries that committed with it.",
+        shows="Requests held during an election commit in one batch with the new leader's no-op.",
     ),
 )

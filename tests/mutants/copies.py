@@ -1,4 +1,4 @@
-"""Putting a mutant into a copy of the code, and having the copy tried."""
+"""Injects a mutant into a copy of the code, and runs seeds on that copy."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _NEEDED: Final = (
     "tests/without_assertions/loading.py",
 )
 _BEING_COMPILED: Final = "*.pyc.*"
-"""What is compiled already goes along: that takes longer than most mutants live."""
+"""Bytecode is copied too, except while it is being written: compiling takes longer than catching most mutants."""
 _TIMEOUT_S: Final = 3600.0
 
 
@@ -65,7 +65,7 @@ def trial_of(
     first: int = 0,
     assertions: bool = True,
 ) -> Trial:
-    """Try a mutant, or the code as it is, in a process of its own, where replicas have their `assertions` or not."""
+    """Run seeds on a mutant, or on the unchanged code, in a separate process, with or without assertions."""
     loading = () if assertions else ("tests.without_assertions.loading",)
     with TemporaryDirectory(prefix="mutant-") as scratch:
         code = Path(scratch)
@@ -85,7 +85,7 @@ def trial_of(
 
 
 def trial_with_hint(mutant: Mutant, hint: int | None, *, seeds: int, tries: int = 0, seconds: float = SECONDS) -> Trial:
-    """Play the seed `hint` first; where that finds nothing, so many from 0 upward."""
+    """Run the seed `hint` first; if it finds nothing, search from seed 0."""
     if hint is not None:
         trial = trial_of(mutant, seeds=1, tries=tries, seconds=seconds, first=hint)
         if trial.seed is not None:

@@ -1,4 +1,4 @@
-"""Promises that are given before they are durable (Raft Figure 2)."""
+"""Bugs that acknowledge votes or entries before they are durable (Raft Figure 2)."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ DISKS: Final = (
         file=_LOG_STORE,
         right="        self._storage.save_hard_state(message.term, message.voted_for)\n",
         wrong="",
-        bug="Terms and votes are reported as saved, and are not.",
-        shows="The first candidate asks with an empty hard state behind it.",
+        bug="The term and the vote are reported as saved without being written.",
+        shows="The first candidate requests votes while its stored hard state is empty.",
     ),
     Mutant(
         name="vote-sent-before-it-is-durable",
@@ -30,8 +30,8 @@ DISKS: Final = (
         file=_LOG_STORE,
         right="        self._storage.append(message.entries)\n",
         wrong="",
-        bug="Entries are acknowledged, and not written.",
-        shows="The first acknowledgement is of what the storage does not hold.",
+        bug="Entries are acknowledged without being written.",
+        shows="The first acknowledgement covers entries that the storage lacks.",
     ),
     Mutant(
         name="acknowledged-before-the-sync",
@@ -46,31 +46,31 @@ DISKS: Final = (
         self._datagrams.send(message.reply)
 
     def _report_later""",
-        bug="An acknowledgement overtakes the sync of what it acknowledges.",
-        shows="It leaves while entries, or a vote, are written and not durable.",
+        bug="An acknowledgement is sent before the sync of its entries.",
+        shows="It leaves while entries or a vote are written but not durable.",
     ),
     Mutant(
         name="reported-before-the-sync",
         file=_LOG_STORE,
         right="        if not self._storage.needs_sync():\n            self._report_all()\n",
         wrong="        if True:\n            self._report_all()\n",
-        bug="What is written counts as durable.",
-        shows="A storage that needs a sync never gets one, and everything that is promised could be lost.",
+        bug="Written data counts as durable without a sync.",
+        shows="A storage that needs a sync never gets one, so any acknowledged data could be lost.",
     ),
     Mutant(
         name="flush-without-a-sync",
         file=_LOG_STORE,
         right="            self._storage.sync()\n",
         wrong="            pass\n",
-        bug="A flush reports what waits, and does not sync.",
-        shows="The same, for what was written together.",
+        bug="A flush reports the pending writes as durable without a sync.",
+        shows="Data that was written in one group is acknowledged, and could be lost.",
     ),
     Mutant(
         name="truncation-off-by-one",
         file=_LOG_STORE,
         right="        self._storage.truncate(message.after)\n",
         wrong="        self._storage.truncate(LogIndex(message.after + 1))\n",
-        bug="A storage keeps the first of the entries that are to go.",
-        shows="What replaces them stands one place too late.",
+        bug="The storage keeps the first of the truncated entries.",
+        shows="The entries that replace them are stored one index too high.",
     ),
 )

@@ -1,4 +1,4 @@
-"""Elections that elect whom they should not, or nobody (Raft §5.2, §5.4.1)."""
+"""Bugs that elect the wrong leader, or none (Raft §5.2, §5.4.1)."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _TERM_MAP: Final = "actors/consensus/term_map.py"
 
 ELECTIONS: Final = (
     Mutant(
-        name="votes-in-a-list",
+        name="duplicate-vote-counted-twice",
         file=_QUORUM,
         right="""\
         self._granted: set[NodeId] = set()
@@ -32,51 +32,51 @@ ELECTIONS: Final = (
     def count(self, voter: NodeId, *, granted: bool) -> None:
         (self._granted if granted else self._refused).append(voter)
 """,
-        bug="Votes are counted, not voters, so that an answer which arrives twice counts twice.",
+        bug="Votes are counted instead of voters, so a duplicated reply counts twice.",
         shows="A duplicated vote elects a leader without a majority (Raft §5.2).",
     ),
     Mutant(
-        name="half-of-an-even-cluster",
+        name="half-counts-as-a-majority",
         file=_QUORUM,
         right="return cluster_size // 2 + 1",
         wrong="return (cluster_size + 1) // 2",
-        bug="Half of the replicas, rounded up, pass for a majority.",
+        bug="Half of the replicas, rounded up, count as a majority.",
         shows="In a cluster of an even size, both halves of a partition elect a leader, and both commit (Raft §5.2).",
     ),
     Mutant(
-        name="majority-of-the-others",
+        name="majority-computed-without-the-candidate",
         file=_QUORUM,
         right="self._majority = majority(cluster_size)",
         wrong="self._majority = majority(cluster_size - 1)",
-        bug="A candidate needs the votes of a majority of its peers, and counts its own among them.",
+        bug="The majority is computed over the peers only, but the candidate's own vote counts towards it.",
         shows="In a cluster of an even size, two candidates win the same term (Raft §5.2).",
     ),
     Mutant(
-        name="vote-for-whoever-asks-last",
+        name="vote-for-every-candidate",
         file=_ELECTION,
         right="        if core.voted_for not in {None, message.src}:\n",
         wrong="        if False:\n",
-        bug="A replica votes for every candidate that asks.",
+        bug="A replica grants its vote to every candidate that requests it.",
         shows="Two candidates of one term get the same vote (Raft §5.2).",
     ),
     Mutant(
-        name="vote-without-looking-at-the-log",
+        name="vote-without-the-log-check",
         file=_ELECTION,
         right="if self._core.log.terms.is_behind(message.last_log_index, message.last_log_term):",
         wrong="if True:",
         bug="A vote is given to a candidate whose log lacks committed entries.",
-        shows="A replica that was cut off is elected, and what was committed meanwhile is overwritten (Raft §5.4.1).",
+        shows="A replica that was partitioned is elected, and overwrites committed entries (Raft §5.4.1).",
     ),
     Mutant(
-        name="longer-log-is-more-up-to-date",
+        name="logs-compared-by-length-only",
         file=_TERM_MAP,
         right="return (last_term, last_index) >= (self.last_term, self._last_index)",
         wrong="return last_index >= self._last_index",
         bug="Logs are compared by their lengths alone.",
-        shows="A deposed leader with a long tail that nobody has is elected over a shorter, newer log (Raft §5.4.1).",
+        shows="A deposed leader with a long uncommitted suffix is elected over a shorter, newer log (Raft §5.4.1).",
     ),
     Mutant(
-        name="newer-term-is-up-to-date-enough",
+        name="logs-compared-by-last-term-only",
         file=_TERM_MAP,
         right="return (last_term, last_index) >= (self.last_term, self._last_index)",
         wrong="return last_term >= self.last_term",
@@ -84,7 +84,7 @@ ELECTIONS: Final = (
         shows="A follower that lacks the end of the leader's log is elected after it (Raft §5.4.1).",
     ),
     Mutant(
-        name="vote-of-an-older-term",
+        name="vote-of-an-older-term-counted",
         file=_TERMS,
         right="""\
         if message.term < core.term:
@@ -96,7 +96,7 @@ ELECTIONS: Final = (
                 self._election._count(message.src, granted=message.granted)
             self._reject_stale(message)
 """,
-        bug="A vote is not bound to the term in which it was asked for.",
+        bug="A vote is not tied to the term in which it was requested.",
         shows="A late vote of an earlier campaign elects a candidate of the next one (Raft §5.2).",
         situation="late_votes",
     ),
@@ -105,8 +105,8 @@ ELECTIONS: Final = (
         file="actors/consensus/core.py",
         right="return self._durable == (self.term, self.voted_for)",
         wrong="return True",
-        bug="A candidate asks for votes without waiting until its own is durable.",
-        shows="It asks, while its log store is slow, with an older hard state behind it (Raft Figure 2).",
+        bug="A candidate requests votes before its own vote is durable.",
+        shows="Its log store is slow, and still holds an older hard state when the requests leave (Raft Figure 2).",
     ),
     Mutant(
         name="pre-votes-counted-as-votes",
@@ -118,16 +118,16 @@ ELECTIONS: Final = (
         wrong="""\
         self._core.become(Role.CANDIDATE, reason="pre-vote won")
 """,
-        bug="The ballot of the pre-vote is not emptied when the election begins (thesis §9.6).",
-        shows="Whoever wins the pre-vote leads as soon as its own vote is saved, without having asked for any.",
+        bug="The pre-votes are not cleared when the election begins (thesis §9.6).",
+        shows="The winner of the pre-vote leads as soon as its own vote is saved, without requesting any.",
     ),
     Mutant(
-        name="leases-do-not-bind-voters",
+        name="vote-granted-during-a-lease",
         file="actors/consensus/core.py",
         right="return self.role is Role.LEADER or self.now < deadline",
         wrong="return self.role is Role.LEADER",
-        bug="A replica votes although it heard a leader a moment ago (thesis §6.4.1).",
-        shows="A replica that does not hear the leader is elected while that one's lease holds, and reads are stale.",
+        bug="A replica votes although it has just heard from a leader (thesis §6.4.1).",
+        shows="A replica that cannot reach the leader is elected during the lease, and reads are stale.",
     ),
     Mutant(
         name="pre-vote-ignores-a-live-leader",
@@ -138,7 +138,7 @@ ELECTIONS: Final = (
         if message.term""",
         wrong="""\
         if message.term""",
-        bug="A pre-vote is granted although a leader is being heard (thesis §9.6).",
+        bug="A pre-vote is granted although the leader is reachable (thesis §9.6).",
         shows="A replica that only the leader cannot reach begins term after term.",
     ),
     Mutant(
@@ -151,15 +151,15 @@ ELECTIONS: Final = (
         self._core.become(Role.PRE_CANDIDATE, reason="election timeout")
         self._core.begin_term(Term(self._core.term + 1), voted_for=None)
 """,
-        bug="Asking whether an election could be won begins a term already.",
-        shows="Terms of a replica that is cut off grow, and depose the leader when it is back (thesis §9.6).",
+        bug="A pre-vote increments the term.",
+        shows="The term of a partitioned replica grows, and deposes the leader when the partition heals (thesis §9.6).",
     ),
     Mutant(
         name="step-down-forgets-the-vote",
         file=_TERMS,
         right="        core.become(Role.FOLLOWER, reason=reason)\n",
         wrong="        core.become(Role.FOLLOWER, reason=reason)\n        core.voted_for = None\n",
-        bug="Whoever becomes a follower forgets whom it voted for in that term.",
+        bug="A replica that becomes a follower forgets its vote in that term.",
         shows="It votes again in the same term (Raft §5.2).",
     ),
     Mutant(
@@ -174,7 +174,7 @@ ELECTIONS: Final = (
         self._vote(voted_for or self.voted_for)
 """,
         bug="The vote of the last term is not forgotten when a new one begins.",
-        shows="When the leader that all voted for is dead, nobody gets votes any more (Raft §5.2).",
+        shows="When the leader that all voted for crashes, no candidate gets any votes (Raft §5.2).",
     ),
     Mutant(
         name="newer-term-does-not-depose",
@@ -184,15 +184,15 @@ ELECTIONS: Final = (
         if core.role is not Role.LEADER:
             self.follow(f"{message.type} of a newer term")
 """,
-        bug="A leader enters a newer term, and goes on leading in it.",
-        shows="Two lead the term in which another one was elected (Raft §5.1).",
+        bug="A leader enters a newer term without stepping down.",
+        shows="The newer term has two leaders (Raft §5.1).",
     ),
     Mutant(
         name="no-check-quorum",
         file=_TIMEOUTS,
         right="elif self._leading.has_lost_majority():",
         wrong="elif False:",
-        bug="A leader that hears nobody goes on believing that it leads (thesis §6.2).",
-        shows="Cut off for good, it never steps down, and its clients wait for ever.",
+        bug="A leader that no follower replies to keeps its leadership (thesis §6.2).",
+        shows="It is partitioned permanently and never steps down, so its clients wait forever.",
     ),
 )

@@ -1,4 +1,4 @@
-"""More bugs of followers: what they keep of their logs, and what they commit (Raft §5.3)."""
+"""More bugs in followers: which entries they keep, and which they commit (Raft §5.3)."""
 
 from typing import Final
 
@@ -8,7 +8,7 @@ _FOLLOWING: Final = "actors/consensus/following.py"
 
 FOLLOWING: Final = (
     Mutant(
-        name="suffix-behind-the-message-truncated",
+        name="log-truncated-after-every-append",
         file=_FOLLOWING,
         right="        if not message.quiet:\n",
         wrong="""\
@@ -17,31 +17,31 @@ FOLLOWING: Final = (
             self._core.log_store.tell(Truncate(after=validated))
         if not message.quiet:
 """,
-        bug="A follower makes its log end where the leader's message ends, heartbeats included (Raft §5.3).",
-        shows="A heartbeat overtakes entries, or comes twice, and what was acknowledged before is gone.",
+        bug="A follower truncates its log at the end of each AppendEntries, including heartbeats (Raft §5.3).",
+        shows="A heartbeat is reordered or duplicated, and acknowledged entries are lost.",
     ),
     Mutant(
         name="conflicting-suffix-kept",
         file=_FOLLOWING,
         right="            if not terms.has(index, entry.term):\n",
         wrong="            if index > terms.last_index:\n",
-        bug="A follower appends what is longer than its log, and keeps entries that conflict (Raft §5.3).",
-        shows="A leader that was cut off comes back with writes of its own, keeps them, and acknowledges the others.",
+        bug="A follower appends only the entries beyond its log's end, and keeps conflicting ones (Raft §5.3).",
+        shows="A deposed leader rejoins with uncommitted writes, keeps them, and acknowledges the new leader's.",
     ),
     Mutant(
-        name="stored-counts-as-committed",
+        name="entries-applied-before-the-commit",
         file=_FOLLOWING,
         right="return min(message.commit_index, validated)",
         wrong="return validated",
         bug="A follower applies entries as soon as it has them, before they are committed (Raft §5.3).",
-        shows="A leader reaches one follower of four and dies, and the next one replaces what that one has applied.",
+        shows="A leader reaches one follower of four and crashes, and the next leader replaces an applied entry.",
     ),
     Mutant(
-        name="heartbeat-commits-nothing",
+        name="heartbeat-commit-index-ignored",
         file=_FOLLOWING,
         right="return min(message.commit_index, validated)",
         wrong="return min(message.commit_index, validated) if message.entries else None",
-        bug="A heartbeat is only a sign of life, and its commit index is not looked at (Raft §5.3).",
-        shows="Nobody asks for anything any more, and the followers never apply the last entries.",
+        bug="A follower ignores the commit index in heartbeats (Raft §5.3).",
+        shows="No more requests arrive, and the followers never apply the last entries.",
     ),
 )

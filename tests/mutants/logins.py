@@ -11,14 +11,14 @@ LOGINS: Final = (
         right="            confirms_login=self._confirms_logins,\n",
         wrong="",
         bug="A node checks a password against the users that it has applied so far.",
-        shows="A node that has just restarted, or is cut off, admits a retired password for good.",
+        shows="A node that has just restarted, or is partitioned, permanently accepts a retired password.",
     ),
     Mutant(
         name="leaders-reply-confirms-any-users",
         file="kvstore/gateway/logins.py",
         right="        if not self._is_applied and reply.digest != digest_reply(users.records):\n",
         wrong="        if False:\n",
-        bug="A node takes its users for current as soon as the leader replies, before it has caught up.",
+        bug="A node treats its users as current once the leader replies, before it has caught up.",
         shows="A follower that lags behind admits a retired password, or refuses the new one.",
     ),
     Mutant(
@@ -28,6 +28,6 @@ LOGINS: Final = (
         wrong="            self.is_confirmed, self.is_authenticated = is_final, "
         "self.is_authenticated or given is not None\n",
         bug="A login that was accepted for diagnostics, without a leader, is not checked again when there is one.",
-        shows="A client gives a retired password to a node that is cut off, and reads data after the partition.",
+        shows="A client gives a retired password to a partitioned node, and reads data after the partition heals.",
     ),
 )

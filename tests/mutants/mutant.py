@@ -1,4 +1,4 @@
-"""What a mutant is."""
+"""The definition of a mutant."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from simulator.scenarios.events import Event
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Edit:
-    """In `file`, `wrong` takes the place of `right`, which stands there once."""
+    """A replacement of `right`, which occurs once in `file`, by `wrong`."""
 
     file: str
     right: str
@@ -22,21 +22,21 @@ class Mutant(Edit):
 
     name: str
     bug: str
-    """What is wrong, as who made the mistake would have it."""
+    """The mistake in the code."""
     shows: str
-    """In which execution it shows, and what breaks then."""
+    """The execution in which the bug shows, and what breaks."""
     of_members: bool = False
-    """Whether only clusters have this bug whose members come and go."""
+    """Whether the bug needs membership changes."""
     needs: type[Event] | None = None
-    """What has to happen for this bug to show, and happens in few scenarios."""
+    """A rare event that the bug needs."""
     situation: str | None = None
-    """The rare situation that is drawn for bugs like this one, by its name in `SITUATIONS`, or `redis`."""
+    """The rare situation that is generated for bugs like this one, by its name in `SITUATIONS`, or `redis`."""
     also: tuple[Edit, ...] = ()
-    """Where the same is checked once more, which would hide the bug."""
+    """Edits that remove a second check, which would hide the bug."""
 
 
 def scenarios_for(mutant: Mutant) -> str:
-    """Which scenarios are played: only those in which this bug can show, as `tests.mutants.trial` calls them."""
+    """Return the kind of scenarios in which this bug can show, as `tests.mutants.trial` names them."""
     if mutant.situation is not None:
         return mutant.situation
     if mutant.needs is not None:
@@ -47,7 +47,7 @@ def scenarios_for(mutant: Mutant) -> str:
 
 
 def mutated(edit: Edit, text: str) -> str:
-    """The text of its file with the bug in it."""
+    """Return the text of the file with the edit applied."""
     count = text.count(edit.right)
     assert count == 1, f"{edit.file} holds {count} times: {edit.right}"
     return text.replace(edit.right, edit.wrong)

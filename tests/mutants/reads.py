@@ -1,4 +1,4 @@
-"""Reads that are stale (Raft §8; thesis §6.4)."""
+"""Bugs that cause stale reads (Raft §8; thesis §6.4)."""
 
 from __future__ import annotations
 
@@ -15,17 +15,17 @@ READS: Final = (
         file=_LEASE,
         right="now - self.confirmed_at(now) < self._lease_s",
         wrong="now - self.confirmed_at(now) < self._lease_s * 3",
-        bug="A lease is held three times as long as it may be.",
-        shows="Another one leads, and has committed, while the old leader reads (thesis §6.4.1).",
+        bug="A lease lasts three times as long as is safe.",
+        shows="A new leader has committed a write while the old one still serves reads (thesis §6.4.1).",
         situation="usurpers",
     ),
     Mutant(
-        name="lease-from-the-answer",
+        name="lease-counted-from-the-reply",
         file=_LEADING,
         right="self._lease.confirm(message.src, message.at)",
         wrong="self._lease.confirm(message.src, self._core.now)",
-        bug="A lease counts from when an answer came, not from when it was asked for.",
-        shows="Answers that were long under way renew a lease that is over.",
+        bug="A lease counts from the arrival of a reply, instead of from the sending of the request.",
+        shows="Delayed replies renew a lease that has expired.",
         situation="naps",
     ),
     Mutant(
@@ -42,8 +42,8 @@ READS: Final = (
         file=_LEASE,
         right="return majority_value((now, *self._confirmed.values()))",
         wrong="return max(self._confirmed.values())",
-        bug="The answer of any one follower renews the lease.",
-        shows="A leader in a minority of two reads what is stale, and never steps down.",
+        bug="The reply of any one follower renews the lease.",
+        shows="A leader in a minority of two serves stale reads, and never steps down.",
         situation="feud",
     ),
     Mutant(
@@ -51,16 +51,16 @@ READS: Final = (
         file=_LEADING,
         right="if not self._requests.has_reads() or core.log.commit_index < self._opened_at:",
         wrong="if not self._requests.has_reads():",
-        bug="A new leader reads before an entry of its term is committed (Raft §8).",
-        shows="What its predecessor committed is in its log, and not in its map yet.",
+        bug="A new leader serves reads before an entry of its term has committed (Raft §8).",
+        shows="Its predecessor's committed entries are in its log, but not yet applied.",
     ),
     Mutant(
         name="reads-without-a-round",
         file=_LEADING,
         right="confirmed_at = core.now if self._lease.holds(core.now) else self._lease.confirmed_at(core.now)",
         wrong="confirmed_at = core.now",
-        bug="A leader reads without asking whether it still leads (Raft §8).",
-        shows="It was cut off, or stood still, and another one has committed meanwhile.",
+        bug="A leader serves reads without confirming its leadership (Raft §8).",
+        shows="It was partitioned or paused, and another leader has committed meanwhile.",
         situation="usurpers",
     ),
     Mutant(
@@ -73,11 +73,11 @@ READS: Final = (
         situation="redis",
     ),
     Mutant(
-        name="reads-lost-with-the-lead",
+        name="reads-dropped-on-step-down",
         file=_LEADING,
         right="        self._requests.hold_reads()\n",
         wrong="",
         bug="Reads that wait for a confirmation are forgotten when the leader steps down.",
-        shows="Their clients wait for ever.",
+        shows="Their clients wait forever.",
     ),
 )

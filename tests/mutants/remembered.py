@@ -1,6 +1,6 @@
-"""The seed that has caught each mutant last. It is played first: to find it again may take a thousand others.
+"""The seed that last caught each mutant, which is run first because a search may take a thousand seeds.
 
-It is only a hint. After a change of the actors a seed may mean another run, and then the search begins at 0.
+It is only a hint: after a change to the actors, a seed may give another run, and the search then starts at 0.
 """
 
 import json
@@ -12,10 +12,10 @@ FILE: Final = Path(__file__).with_name("seeds.json")
 
 
 def remembered(file: Path = FILE) -> dict[str, int]:
-    """Seeds by the names of mutants."""
+    """Return the recorded seeds by mutant name."""
     return dict(json.loads(file.read_text("utf-8")))
 
 
 def remember(seeds: Mapping[str, int], file: Path = FILE) -> None:
-    """Write these down, beside those of other mutants."""
+    """Record these seeds, and keep those of other mutants."""
     file.write_text(json.dumps({**remembered(file), **seeds}, indent=2, sort_keys=True) + "\n", "utf-8")

@@ -1,4 +1,4 @@
-"""What is written of a round of mutants: the table, and what it comes to."""
+"""The Markdown report of a run of mutants."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ Only scenarios that can show the bug are run and counted, such as those with Red
 
 
 def markdown(tried: Sequence[Tried]) -> str:
-    """The page."""
+    """Return the whole report."""
     return "\n".join((HEAD, *_summary(tried), "", *_table(tried), "", *_bugs(tried), ""))
 
 
@@ -49,13 +49,13 @@ def _summary(tried: Sequence[Tried]) -> Iterator[str]:
 
 
 def _on_the_right_code(caught: Sequence[Tried]) -> str:
-    """Whether the small scenarios show the mutants: on the code as it is, they must hold."""
+    """Return a sentence on whether the shrunk scenarios pass on the unchanged code, as they must."""
     blamed = [mutant.name for mutant, trial in caught if not holds_on_the_right_code(trial)]
     return f"Without the mutants, some of these fail, too: {', '.join(blamed)}." if blamed else "All hold without them."
 
 
 def holds_on_the_right_code(trial: Trial) -> bool:
-    """Whether what was left of the scenario, if it was shrunk, does not break that rule on the code as it is."""
+    """Return whether the shrunk scenario, if there is one, keeps the violated rule on the unchanged code."""
     if trial.small is None:
         return True
     return all(found.rule != trial.rule for found in simulate(trial.small, trial.small_seed).findings)

@@ -1,4 +1,4 @@
-"""Bugs of restarts and of failing disks: what a process promised and the next one does not keep (Raft Figure 2)."""
+"""Bugs in restarts and with failing disks: state that must be durable is lost (Raft Figure 2)."""
 
 from typing import Final
 
@@ -19,7 +19,7 @@ RESTARTS: Final = (
         file=_CORE,
         right=_RESTORED,
         wrong="self.term, self.voted_for = self._durable = (message.term, None)",
-        bug="A process that starts again knows the term, and not whom it has voted for in it.",
+        bug="A restarted replica restores its term, but not its vote.",
         shows="A voter is restarted between two candidates of one term, and votes for both.",
     ),
     Mutant(
@@ -27,7 +27,7 @@ RESTARTS: Final = (
         file=_CORE,
         right=_RESTORED,
         wrong="self.voted_for = message.voted_for",
-        bug="A process that starts again is in term 0.",
+        bug="A restarted replica is in term 0.",
         shows="A replica is restarted, and enters terms that it was in before.",
     ),
     Mutant(
@@ -35,8 +35,8 @@ RESTARTS: Final = (
         file=_CORE,
         right="self.log.restore(message.first, message.entries)",
         wrong="pass",
-        bug="A process that starts again begins with an empty log.",
-        shows="Followers are restarted, and what they had acknowledged is gone.",
+        bug="A restarted replica has an empty log.",
+        shows="Followers are restarted, and the entries that they acknowledged are gone.",
     ),
     Mutant(
         name="only-the-last-part-is-restored",
@@ -50,7 +50,7 @@ RESTARTS: Final = (
         self.append(entries[max(self.commit_index + 1 - first, 0) :])
         self.durable_index = self.last_index
 """,
-        bug="What a disk gives back in several parts begins anew with each of them.",
+        bug="When the log is restored in several parts, each part replaces the earlier ones.",
         shows="A replica with a long log is restarted.",
     ),
     Mutant(
@@ -58,19 +58,19 @@ RESTARTS: Final = (
         file=_LOG,
         right="        self.durable_index = self.last_index\n\n",
         wrong="        self.durable_index = self.commit_index = self.last_index\n        self._uncommitted.clear()\n\n",
-        bug="A process that starts again takes all of its log as committed.",
+        bug="A restarted replica treats its whole log as committed.",
         shows="A replica is restarted with entries that another leader replaces.",
     ),
     Mutant(
-        name="restored-leader-believed",
+        name="restored-vote-taken-as-the-leader",
         file=_CORE,
         right="        self.log.restore(message.first, message.entries)\n",
         wrong="        self.log.restore(message.first, message.entries)\n        self.leader = message.voted_for\n",
-        bug="A process that starts again believes that whoever it voted for leads.",
-        shows="A replica is restarted, and refuses the leader of its term.",
+        bug="A restarted replica assumes that the candidate it voted for is the leader.",
+        shows="A replica is restarted, and rejects the actual leader of its term.",
     ),
     Mutant(
-        name="start-told-before-what-was-stored",
+        name="log-restored-out-of-order",
         file=_WIRING,
         right="""\
     for restored in loaded:
@@ -82,7 +82,7 @@ RESTARTS: Final = (
     for restored in reversed(loaded):
         to.consensus.tell(restored)
 """,
-        bug="What a disk gives back in several parts is told in the wrong order.",
+        bug="When the log is restored in several parts, they are delivered in the wrong order.",
         shows="A replica with a long log is restarted.",
     ),
     Mutant(
@@ -90,25 +90,25 @@ RESTARTS: Final = (
         file=_ACTOR,
         right="        core.now = core.heard_at = message.at\n",
         wrong="        core.now = message.at\n        core.heard_at = Instant(0.0 if core.term else message.at)\n",
-        bug="A process that starts again votes at once, although a leader may count on its patience for a lease.",
-        shows="A majority is restarted beside a leader that cannot be reached, which goes on serving reads.",
+        bug="A restarted replica votes at once, although a leader's lease may depend on its refusal.",
+        shows="A majority is restarted while a partitioned leader keeps serving reads.",
     ),
     Mutant(
-        name="full-disk-believed",
+        name="failed-write-reported-as-durable",
         file=_STORE,
         right="                self._note_disk_full(str(error))\n                return\n",
         wrong="                self._note_disk_full(str(error))\n",
-        bug="What found no room on the disk is reported as durable.",
+        bug="A write that failed because the disk is full is reported as durable.",
         shows="A disk is full, and its replica is restarted, or acknowledges.",
         needs=DiskFull,
     ),
     Mutant(
-        name="full-disk-holds-up-the-snapshot",
+        name="snapshot-not-resumed-after-a-full-disk",
         file=_STORE,
         right="        if self._is_moving or not self._snapshots.can_move_on:\n",
         wrong="        if self._is_moving or self._is_full or not self._snapshots.can_move_on:\n",
-        bug="While the disk is full, the snapshot does not move on; when there is room, nothing makes it.",
-        shows="The last entries are applied just before there is room again, and nothing is written any more.",
+        bug="A snapshot that was delayed by a full disk is not resumed when space is free.",
+        shows="The last entries are applied just before space is free, and no more writes follow.",
         needs=DiskFull,
     ),
     Mutant(
@@ -116,42 +116,42 @@ RESTARTS: Final = (
         file=_STORE,
         right="        if len(self._unreported) == 1 and not self._is_full:\n",
         wrong="        if len(self._unreported) == 1 or self._is_full:\n",
-        bug="While the disk is full, acknowledgements go out at once.",
-        shows="A follower's disk is full, and its leader commits with what is not there.",
+        bug="While the disk is full, acknowledgements are sent at once.",
+        shows="A follower's disk is full, and its leader commits entries that the follower has not stored.",
         needs=DiskFull,
     ),
     Mutant(
-        name="error-of-the-disk-taken-for-want-of-room",
+        name="disk-error-retried-like-a-full-disk",
         file=_STORE,
         right="        except DiskFullError as error:\n",
         wrong="        except OSError as error:\n",
-        bug="An error of the disk is not believed, and what was to be written is written again later.",
-        shows="A disk reports an error, and its replica goes on.",
+        bug="A disk error is treated like a full disk, and the write is retried.",
+        shows="A disk reports an error, and its replica keeps running.",
         needs=DiskError,
     ),
     Mutant(
-        name="leader-keeps-leading-without-a-disk",
+        name="leader-keeps-leading-with-a-stalled-disk",
         file=_CORE,
         right="return self._owed > 0 and (",
         wrong="return self.role is not Role.LEADER and self._owed > 0 and (",
-        bug="A leader whose disk hangs goes on, and keeps in memory whatever it takes.",
-        shows="The leader's disk hangs, and nobody takes its place.",
+        bug="A leader whose disk hangs keeps leading, and holds all new entries in memory.",
+        shows="The leader's disk hangs, and no other replica takes over.",
         needs=DiskHang,
     ),
     Mutant(
-        name="disk-stands-still-for-ever",
+        name="completed-write-counts-as-stalled",
         file=_CORE,
         right="        self._owed -= 1\n",
         wrong="        self._owed -= self.role is not Role.LEADER\n",
-        bug="What was reported to a leader still counts as owed.",
-        shows="A leader steps down soon after it was elected, and nobody leads for long.",
+        bug="A write that the log store has reported still counts as outstanding.",
+        shows="Each leader steps down soon after its election.",
     ),
     Mutant(
-        name="proposal-does-not-tell-the-time",
+        name="proposal-does-not-advance-the-clock",
         file=_ACTOR,
         right="        self._core.note_earlier_time(message.at)\n",
         wrong="        if isinstance(message, Confirm):\n            self._core.note_time(message.at)\n",
-        bug="The wait for the disk is measured from the last message that told the time, and a proposal tells none.",
+        bug="The wait for the disk is measured from the last timestamped message, and a proposal has none.",
         shows="A cluster of one takes only writes; its timer fires during a sync, and the leader steps down.",
         situation="small_clusters",
         also=(
@@ -163,7 +163,7 @@ RESTARTS: Final = (
         ),
     ),
     Mutant(
-        name="stranger-votes",
+        name="unregistered-disk-votes",
         file="actors/consensus/election.py",
         right="""\
         if not core.is_introduced:
@@ -171,42 +171,42 @@ RESTARTS: Final = (
         if core.voted_for""",
         wrong="""\
         if core.voted_for""",
-        bug="A replica votes although nobody has taken note of its disk.",
-        shows="A replica loses its disk, and with it what it has voted and acknowledged, and votes again.",
+        bug="A replica votes although no peer has registered its disk ID.",
+        shows="A replica loses its disk, with its votes and acknowledged entries, and votes again.",
         situation="strangers",
     ),
     Mutant(
-        name="another-disk-is-taken-for-the-same",
+        name="second-disk-id-accepted",
         file="actors/consensus/disk_identity.py",
         right="known = self._disks.get(message.src, message.disk) == message.disk",
         wrong="known = True",
-        bug="Whoever has taken note of a disk takes another one for it.",
-        shows="A replica loses its disk, is introduced again, and votes.",
+        bug="A peer that has registered a replica's disk ID also accepts a different one.",
+        shows="A replica loses its disk, is registered again, and votes.",
     ),
     Mutant(
-        name="one-acquaintance-is-enough",
+        name="one-disk-registration-is-enough",
         file="actors/consensus/disk_identity.py",
         right="return (replicas + lost - 2) // 2 + 1",
         wrong="return 1",
-        bug="A replica may vote when a single other one knows its disk.",
-        shows="A replica loses its disk, and meets first whom the one before had not met.",
+        bug="A replica may vote once a single peer has registered its disk ID.",
+        shows="A replica loses its disk, and first reaches a peer that never registered the old one.",
         situation="strangers",
     ),
     Mutant(
-        name="disk-forgotten-by-a-restart",
+        name="disk-ids-forgotten-by-a-restart",
         file="actors/consensus/disk_identity.py",
         right="self._disks = dict(message.disks)",
         wrong="self._disks = {disk: name for disk, name in message.disks if disk == self._core.me}",
-        bug="A restart forgets which disks the others have.",
-        shows="One replica loses its disk, others are restarted, and it is introduced again.",
+        bug="A restarted replica forgets the disk IDs of its peers.",
+        shows="One replica loses its disk, others are restarted, and its new disk is registered.",
         situation="strangers",
     ),
     Mutant(
-        name="stranger-counts",
+        name="unregistered-disk-counts-for-commits",
         file="actors/consensus/followers.py",
         right="        if peer not in self._strangers:\n            self._stored",
         wrong="        if True:\n            self._stored",
-        bug="What a replica stores counts although nobody knows its disk.",
-        shows="Its disk is lost, the next one is introduced, and a committed write is gone.",
+        bug="A replica's entries count for commits although its disk ID is not registered.",
+        shows="Its disk is lost, the next one is registered, and a committed write is gone.",
     ),
 )

@@ -1,4 +1,4 @@
-"""More bugs of leaders: what they send, to whom, and what they never send again (Raft §5.3)."""
+"""More bugs in leaders: what they send to which follower, and what they fail to resend (Raft §5.3)."""
 
 from typing import Final
 
@@ -12,8 +12,8 @@ SENDING: Final = (
         file="actors/consensus/term_map.py",
         right="LogIndex(min(conflict_index, rejected) - 1)",
         wrong="LogIndex(min(conflict_index, rejected))",
-        bug="The first index that a follower lacks is taken for the last that it has (Raft §5.3, end).",
-        shows="A replica that missed entries rejects what is sent behind the next one, again and again.",
+        bug="The first index that a follower lacks is taken as the last that it has (Raft §5.3, end).",
+        shows="A replica that missed entries keeps rejecting the leader's appends.",
     ),
     Mutant(
         name="heartbeats-instead-of-lost-entries",
@@ -31,33 +31,34 @@ SENDING: Final = (
             self._send(self._progress.match, ())
             self._alarm.ring_by(Instant(self._now + self._settings.heartbeat_ms / 1000))
 """,
-        bug="Whatever is not answered is followed by heartbeats, and never sent again (Raft §5.3).",
-        shows="The last entries, or all their answers, are lost, and a follower stays without them.",
+        bug="Unacknowledged entries are followed only by heartbeats, and never resent (Raft §5.3).",
+        shows="The last entries, or all replies to them, are lost, and a follower never gets them.",
     ),
     Mutant(
-        name="new-entries-in-the-place-of-lost-ones",
+        name="new-entries-replace-lost-ones",
         file="actors/replicator.py",
         right="            progress.go_along(self._now)\n",
         wrong="            progress.go_along(self._now)\n            self._send_entries(message.entries)\n",
-        bug="What goes along with what is probably lost is sent in its place, behind the match index (Raft §5.3).",
-        shows="An answer is late, a client writes, and a follower has that where the leader has what was lost.",
+        bug="New entries are sent directly after the match index, without the probably lost ones before them (Raft "
+        "§5.3).",
+        shows="A reply is late, a client writes, and a follower stores that write at the index of the lost entry.",
     ),
     Mutant(
-        name="going-along-forgets-an-entry",
+        name="lost-entry-counted-as-received",
         file="actors/replication/progress.py",
         right="        self.prev = self.resumption()\n        self._in_flight.clear()\n",
         wrong="        self.accepted(self.prev)\n",
-        bug="What is probably lost counts as received when the next entries are sent.",
-        shows="It is never sent again, nor can the follower be brought to where it lacks something.",
+        bug="A probably lost entry counts as received when the next entries are sent.",
+        shows="It is never resent, and the replicator cannot go back to it.",
         situation="lost_appends",
     ),
     Mutant(
-        name="batch-bound-loses-the-tail",
+        name="requests-beyond-one-batch-dropped",
         file=_LEADING,
         right="            self.propose(tuple(entries))\n",
         wrong="            self.propose(tuple(entries[: self._core.settings.batch_entries]))\n",
-        bug="Of the requests that come together, those beyond one batch do not get into the log.",
-        shows="In a flood, or at an election that many requests have waited for, some are never answered.",
+        bug="Of the requests that arrive together, those beyond one batch never enter the log.",
+        shows="In a burst, or after an election that many requests waited for, some never get a reply.",
     ),
     Mutant(
         name="demoted-follower-forgotten",
@@ -67,26 +68,26 @@ SENDING: Final = (
         self._followers.fell_silent(message.peer)
         self._replicators[message.peer].tell(StepDown())
 """,
-        bug="A follower that was once late is replaced by another one, and gets nothing more in this term.",
-        shows="A link is cut for a moment, and the follower behind it stays behind for as long as the leader leads.",
+        bug="A follower that was late once is replaced by another, and gets nothing more in this term.",
+        shows="A link fails briefly, and that follower lags for as long as the leader leads.",
     ),
     Mutant(
-        name="heartbeats-to-the-chosen-only",
+        name="heartbeats-only-to-a-majority",
         file=_LEADING,
         right="        if self._core.role is Role.LEADER and message.term == self._core.term:\n",
         wrong="""\
         chosen = message.peer in self._eager()
         if self._core.role is Role.LEADER and message.term == self._core.term and chosen:
 """,
-        bug="A thrifty leader shows itself to as many followers as a majority needs, and not to the others.",
-        shows="The others hear neither of the leader nor of what is committed, and stay behind.",
+        bug="A thrifty leader sends heartbeats only to as many followers as a majority needs.",
+        shows="The others learn of neither the leader nor the commit index, and never catch up.",
     ),
     Mutant(
         name="commit-index-announced-early",
         file="actors/consensus/announcing.py",
         right="        entries=entries,\n        commit_index=core.log.commit_index,\n",
         wrong="        entries=entries,\n        commit_index=core.log.last_index,\n",
-        bug="A leader tells followers that all before the new entries is committed, which is only likely (Raft §5.3).",
-        shows="Two entries follow each other in a hurry, and a follower applies the first before a majority stores it.",
+        bug="A leader announces all entries before the new ones as committed, which is only likely (Raft §5.3).",
+        shows="Two entries follow each other closely, and a follower applies the first before a majority has it.",
     ),
 )

@@ -1,52 +1,52 @@
 """All mutants.
 
-Bugs that nothing can show are none. So these are left out:
+These changes are left out, because no execution can show them as bugs:
 
-- Entries that were read from the log in an earlier term are sent in this one. A leader begins only once its own vote is
-  durable, which the log store reports behind all that was read before, so no such entries can come. In their place
-  stands `entries-read-after-the-reign`, where they do come.
-- A write that was answered is not forgotten. What commits is behind it, always; it is never looked at again, and costs
-  memory. In its place stands `redirected-writes-are-kept`.
-- A rejection is believed that answers what was sent before going back. Entries are sent once more than needed, which is
-  a cost and breaks nothing.
-- A part of a snapshot is taken whatever came before it. Each part says the checksum of all up to its end, so what does
-  not follow is refused all the same. In its place stands `missing-part-not-asked-for`.
-- A first part that comes a second time, late, begins the snapshot anew. The transfer takes longer while the network
-  repeats datagrams, and gets on; a test of the actor shows it (`tests/actors/consensus/test_installing.py`).
-- A store goes on with the requests of the term that it led before. The first entry of a newer term ends that, too.
-- What an entry says was done is matched whatever its term is. A gateway hears of an entry before it hears of the next
-  leader, so it never has requests of another term then.
+- Entries read from the log in an earlier term are sent in the current one. A leader starts only once its own vote is
+  durable, which the log store reports after all earlier reads, so such entries cannot arrive. They do arrive in
+  `entries-sent-after-step-down`.
+- A write stays pending after its reply. All later commits are at higher indexes, so this only costs memory. See
+  `redirected-writes-are-kept` instead.
+- A rejection of an append that was sent before the last backtracking is accepted. Entries are sent once more than
+  necessary, which breaks nothing.
+- A snapshot chunk is accepted whatever preceded it. Each chunk carries the checksum of all data up to its end, so one
+  that is out of order is still rejected. See `out-of-order-chunk-not-rejected` instead.
+- A late duplicate of the first chunk restarts the transfer. The transfer is slower while the network duplicates
+  datagrams, but it completes; `tests/actors/consensus/test_installing.py` covers this.
+- A store keeps the requests of a term that it led before. The first entry of a newer term drops them too.
+- The requests recorded in an entry are matched regardless of its term. A gateway learns of an entry before it learns
+  of the next leader, so it has no requests of another term at that point.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
-from tests.mutants.answering import ANSWERING
 from tests.mutants.campaigns import CAMPAIGNS
+from tests.mutants.client_replies import CLIENT_REPLIES
 from tests.mutants.clients import CLIENTS
 from tests.mutants.commits import COMMITS
 from tests.mutants.configurations import CONFIGURATIONS
-from tests.mutants.conversations import CONVERSATIONS
-from tests.mutants.counting import COUNTING
+from tests.mutants.datagrams import DATAGRAMS
 from tests.mutants.disks import DISKS
-from tests.mutants.edge import EDGE
 from tests.mutants.elections import ELECTIONS
 from tests.mutants.following import FOLLOWING
 from tests.mutants.forwarding import FORWARDING
-from tests.mutants.handovers import HANDOVERS
+from tests.mutants.hashes_and_sets import HASHES_AND_SETS
 from tests.mutants.hedging import HEDGING
+from tests.mutants.leadership_transfers import LEADERSHIP_TRANSFERS
 from tests.mutants.lifetimes import LIFETIMES
 from tests.mutants.logins import LOGINS
-from tests.mutants.members import MEMBERS
+from tests.mutants.majorities import MAJORITIES
 from tests.mutants.mutant import Mutant
-from tests.mutants.ranked import RANKED
 from tests.mutants.reads import READS
 from tests.mutants.replication import REPLICATION
 from tests.mutants.restarts import RESTARTS
 from tests.mutants.scripts import SCRIPTS
 from tests.mutants.sending import SENDING
+from tests.mutants.sessions import SESSIONS
 from tests.mutants.snapshots import SNAPSHOTS, TRANSFERS
+from tests.mutants.sorted_sets_and_lists import SORTED_SETS_AND_LISTS
 from tests.mutants.streams import STREAMS
 from tests.mutants.terms import TERMS
 from tests.mutants.thrift import THRIFT
@@ -67,27 +67,27 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *SENDING,
     *THRIFT,
     *COMMITS,
-    *COUNTING,
+    *MAJORITIES,
     *DISKS,
     *RESTARTS,
     *SNAPSHOTS,
     *TRANSFERS,
-    *HANDOVERS,
+    *LEADERSHIP_TRANSFERS,
     *CONFIGURATIONS,
     *READS,
     *HEDGING,
     *CLIENTS,
-    *ANSWERING,
+    *CLIENT_REPLIES,
     *TRANSPORT,
-    *EDGE,
+    *DATAGRAMS,
     *FORWARDING,
     *WORKING_OUT,
-    *CONVERSATIONS,
+    *SESSIONS,
     *TRANSACTIONS,
     *SCRIPTS,
     *LIFETIMES,
-    *MEMBERS,
-    *RANKED,
+    *HASHES_AND_SETS,
+    *SORTED_SETS_AND_LISTS,
     *WAITING,
     *STREAMS,
     *LOGINS,

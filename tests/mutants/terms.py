@@ -1,4 +1,4 @@
-"""Answers that are believed although their term is over, and what is left of one reign in the next (Raft §5.1)."""
+"""Bugs that let messages or state of an earlier term affect a later one (Raft §5.1)."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ TERMS: Final = (
         file=_TERMS,
         right="self._following.reject_stale(message)",
         wrong="self._core.leader = message.src; self._following.append(message)",
-        bug="Entries of a leader whose term is over are taken, and acknowledged in the new term (Raft §5.1).",
-        shows="A late append of a deposed leader makes a voter follow it, and refuse the leader that it elected.",
+        bug="Entries from a leader of an older term are accepted, and acknowledged in the new term (Raft §5.1).",
+        shows="A delayed append of a deposed leader makes a voter follow it, and reject the leader that it elected.",
     ),
     Mutant(
-        name="match-indexes-of-an-earlier-reign",
+        name="match-indexes-of-an-earlier-term",
         file=_LEADING,
         right="""\
         self._opened_at = LogIndex(core.log.last_index + 1)
@@ -37,33 +37,33 @@ TERMS: Final = (
         wrong="""\
         self._opened_at = LogIndex(core.log.last_index + 1)
 """,
-        bug="A leader that is elected again goes on with the match indexes of its last reign (Raft Figure 2).",
-        shows="A follower has truncated what matched then, and what it does not have is committed.",
+        bug="A re-elected leader keeps the match indexes of its previous term (Raft Figure 2).",
+        shows="A follower has truncated those entries since, and entries that it lacks are committed.",
     ),
     Mutant(
-        name="progress-of-an-earlier-reign",
+        name="next-index-of-an-earlier-term",
         file="actors/replicator.py",
         right="        self._progress.begin(Position(message.last_log_index, message.last_log_term), self._now)\n",
         wrong="        self._progress.last_log_index = message.last_log_index\n",
-        bug="A replicator goes on where it stopped when its node led last (Raft Figure 2).",
-        shows="Where its peer's log was truncated meanwhile, it never finds where the logs agree.",
+        bug="A replicator keeps its progress from the previous time that its node led (Raft Figure 2).",
+        shows="If its peer's log was truncated meanwhile, it never finds where the logs match.",
         situation="feud",
     ),
     Mutant(
-        name="deposed-leader-goes-on-sending",
+        name="deposed-leader-keeps-sending",
         file=_LEADING,
         right="        self._tell_all(StepDown())\n",
         wrong="",
-        bug="The replicators of a leader that steps down are not told.",
-        shows="They send entries of a term that is over, for ever, to replicas that refuse them.",
+        bug="A leader that steps down does not stop its replicators.",
+        shows="They keep sending entries of an old term to replicas that reject them.",
     ),
     Mutant(
-        name="entries-read-after-the-reign",
+        name="entries-sent-after-step-down",
         file="actors/replicator.py",
         right="if message.term != self._term or not self._reading:",
         wrong="if not self._reading:",
-        bug="Entries that a leader had asked its log for are sent although it leads no more.",
-        shows="A slow log store gives them to a replica that has stepped down meanwhile (law 5 of the design).",
+        bug="Entries that a leader requested from its log store are sent although it has stepped down.",
+        shows="A slow log store returns them after the replica has stepped down.",
     ),
     Mutant(
         name="term-without-a-vote-is-not-saved",
@@ -73,7 +73,7 @@ TERMS: Final = (
         if voted_for is not None:
             self.log_store.tell(SaveHardState(term=self.term, voted_for=voted_for))
 """,
-        bug="Only votes are made durable, not the terms in which none was given (Raft Figure 2).",
+        bug="A new term is saved only if a vote is cast in it (Raft Figure 2).",
         shows="A replica acknowledges entries in a term that a crash would make it forget.",
     ),
 )

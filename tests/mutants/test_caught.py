@@ -18,13 +18,13 @@ from tests.mutants.trial import Trial
 SEEDS: Final = 20
 SHRUNK: Final = "pre-vote-begins-a-term"
 TRIES: Final = 150
-"""So many runs are enough to shrink what it breaks."""
+"""Enough runs to shrink the scenario that catches `SHRUNK`."""
 
 CAUGHT_BY: Final = {
     "older-term-committed-by-counting": "Raft's rules",
-    "redirect-before-the-fate-is-known": "answers",
+    "redirect-before-the-outcome-is-known": "answers",
     "pre-vote-begins-a-term": "liveness",
-    "first-value-stays": "answers",
+    "overwrite-is-ignored": "answers",
     "each-command-on-the-old-state": "linearizability",
 }
 
@@ -44,7 +44,7 @@ def test_a_classic_bug_is_caught_within_a_few_seeds(name: str, checker: str) -> 
 
 
 @pytest.mark.processes
-def test_a_failing_scenario_is_cut_to_a_tenth_of_its_steps() -> None:
+def test_scenario_that_catches_a_mutant_shrinks_to_a_tenth_of_its_steps() -> None:
     caught = trial(SHRUNK)
     assert caught.shrunk_steps is not None
     assert caught.shrunk_steps * 10 <= caught.steps
@@ -52,17 +52,19 @@ def test_a_failing_scenario_is_cut_to_a_tenth_of_its_steps() -> None:
 
 
 @pytest.mark.processes
-def test_the_code_as_it_is_survives_the_seeds_that_caught_them() -> None:
-    """Otherwise, what catches mutants might be a false alarm.
+def test_unmutated_code_passes_the_seeds_that_caught_the_mutants() -> None:
+    """Otherwise the catches could be false alarms.
 
-    Replicas have no assertions here; `tests/simulator/explore/test_seeds.py` plays the same seeds with them.
+    Assertions are off here; `tests/simulator/explore/test_seeds.py` runs the same seeds with them.
     """
     seeds = max(trial(name).seeds for name in CAUGHT_BY)
     assert trial_of(None, seeds=seeds, assertions=False).seed is None
 
 
 @pytest.mark.parametrize(("hint", "seed", "searches"), [(700, 700, [700]), (9, 700, [9, 0]), (None, 700, [0])])
-def test_a_remembered_seed_is_played_first_and_not_believed(hint, seed, searches, monkeypatch) -> None:
+def test_remembered_seed_runs_first_and_a_full_search_follows_if_it_catches_nothing(
+    hint, seed, searches, monkeypatch
+) -> None:
     begun = []
 
     def caught_by_700(mutant, *, seeds, first=0, **_):

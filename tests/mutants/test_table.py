@@ -1,4 +1,4 @@
-"""The mutants are what they are said to be: each is one small, well-formed change, named and described once."""
+"""Each mutant is one small, well-formed change, with a unique name and a description."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def with_its_bug(mutant: Mutant) -> str:
 
 
 def is_a_sentence(text: str) -> bool:
-    """Whether a text is one sentence: nothing ends in it but itself."""
+    """Return whether a text is exactly one sentence."""
     return text.endswith(".") and re.search(r"[.!?]\s|\n", text) is None
 
 
@@ -48,7 +48,7 @@ def test_every_mutant_of_the_table_is_in_exactly_one_family() -> None:
     assert [mutant.name for mutant in MUTANTS if counts[mutant] != 1] == []
 
 
-def test_names_are_unique_and_in_kebab_case() -> None:
+def test_mutant_names_are_unique_and_in_kebab_case() -> None:
     names = [mutant.name for mutant in ALL]
     assert [name for name, count in Counter(names).items() if count > 1] == []
     assert [name for name in names if re.fullmatch(r"[a-z]+(-[a-z]+)*", name) is None] == []
@@ -59,33 +59,33 @@ def test_no_two_mutants_are_the_same_change() -> None:
     assert [change for change, count in changes.items() if count > 1] == []
 
 
-def test_what_a_mutant_is_about_is_told_in_one_sentence_each() -> None:
+def test_bug_and_symptom_of_each_mutant_are_one_sentence_each() -> None:
     untold = [mutant.name for mutant in ALL if not (is_a_sentence(mutant.bug) and is_a_sentence(mutant.shows))]
     assert untold == []
 
 
-def test_situations_that_mutants_name_are_drawn() -> None:
+def test_situations_named_by_mutants_exist_in_the_scenario_generator() -> None:
     assert {mutant.situation for mutant in ALL} <= {None, "redis", *SITUATIONS}
 
 
-def test_seeds_are_remembered_only_of_mutants_that_there_are() -> None:
+def test_seeds_are_recorded_only_for_existing_mutants() -> None:
     assert set(remembered()) <= {mutant.name for mutant in MUTANTS}
 
 
-def test_to_remember_some_seeds_keeps_the_others(tmp_path) -> None:
+def test_recording_the_seeds_of_some_mutants_keeps_the_others(tmp_path) -> None:
     file = tmp_path / "seeds.json"
     file.write_text('{"one": 1, "two": 2}')
     remember({"two": 0}, file)
     assert remembered(file) == {"one": 1, "two": 0}
 
 
-def test_mutants_are_of_the_production_code() -> None:
+def test_mutants_change_only_production_code() -> None:
     assert {Path(mutant.file).parts[0] for mutant in ALL} <= {"actors", "messages", "kvstore"}
 
 
 @pytest.mark.parametrize("mutant", ALL, ids=lambda mutant: mutant.name)
 def test_a_mutant_changes_its_file_and_can_be_imported(mutant: Mutant) -> None:
-    """Whoever fails at import tells nothing of Raft; the module is made anew, beside the one that is in use."""
+    """A mutant that fails at import tests nothing. The module is executed separately from the one in use."""
     text = with_its_bug(mutant)
     assert text != (ROOT / mutant.file).read_text("utf-8")
     for edit in mutant.also:

@@ -1,4 +1,4 @@
-"""Thrifty replication that saves what it must not: entries, answers, majorities."""
+"""Bugs in thrifty replication: entries, replies or majorities that it must not skip."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ _REPLICATOR: Final = "actors/replicator.py"
 
 THRIFT: Final = (
     Mutant(
-        name="demoting-forgets-an-entry",
+        name="demotion-skips-an-entry",
         file=_REPLICATOR,
         right="            self._progress.go_back(self._progress.resumption(), self._now)\n",
         wrong="            self._progress.accepted(self._progress.prev)\n",
-        bug="What a follower has not answered counts as received when another one takes its place.",
-        shows="It is never sent again, nor can the follower be brought to where it lacks something.",
+        bug="A follower's unacknowledged entries count as received when another follower replaces it.",
+        shows="They are never resent, and the replicator cannot go back to them.",
     ),
     Mutant(
         name="lazy-followers-counted-in-the-majority",
@@ -28,8 +28,8 @@ THRIFT: Final = (
 eager = self.enough()
         stored = (self._match[peer] if peer in eager else own_index for peer in self._peers)
         return majority_value((own_index, *stored))""",
-        bug="Followers that are sent entries later are supposed to have them.",
-        shows="An entry is committed that one replica has, or two of five.",
+        bug="Followers whose entries are deferred are assumed to have them.",
+        shows="An entry commits on one replica, or on two of five.",
     ),
     Mutant(
         name="lease-from-quiet-heartbeats",
@@ -41,8 +41,8 @@ eager = self.enough()
                 self._lease.confirm(message.peer, self._core.now)
             self.show(message.peer, quiet=quiet)
 """,
-        bug="A heartbeat that need not be answered renews the lease.",
-        shows="A leader that is cut off goes on leading, and reads what is stale.",
+        bug="A heartbeat that needs no reply renews the lease.",
+        shows="A partitioned leader keeps leading, and serves stale reads.",
         situation="usurpers",
     ),
     Mutant(
@@ -56,33 +56,33 @@ eager = self.enough()
             self.match = self.prev
         else:
             more =""",
-        bug="Entries that a lazy follower need not answer count as agreed with it.",
-        shows="Where they got lost, its replicator never goes back to what it lacks.",
+        bug="Entries that a lazy follower need not acknowledge count as matching.",
+        shows="If they were lost, its replicator never goes back to them.",
     ),
     Mutant(
-        name="nobody-need-answer",
+        name="all-heartbeats-are-quiet",
         file=_LEADING,
         right="        if peer not in self._eager():\n            return True\n",
         wrong="        if True:\n            return True\n",
-        bug="No heartbeat needs to be answered, also where no majority would be heard otherwise.",
-        shows="An idle leader does not know that it is followed, and steps down.",
+        bug="No heartbeat asks for a reply, even when the leader needs replies from a majority.",
+        shows="An idle leader gets no replies, and steps down.",
     ),
     Mutant(
-        name="demoted-follower-is-given-up-for-good",
+        name="unresponsive-follower-abandoned",
         file=_PROGRESS,
         right="        again_at = Instant(self.last_sent_at + longest_ms / 1000)\n",
         wrong="""\
         again_at = Instant(self.last_sent_at + (1e9 if self._is_given_up(now) else longest_ms / 1000))
 """,
-        bug="A follower that has not answered for an election timeout is never asked again.",
-        shows="It was cut off, and hears of no leader when it is back.",
+        bug="A follower that has not replied for an election timeout is never contacted again.",
+        shows="It was partitioned, and finds no leader when the partition heals.",
     ),
     Mutant(
-        name="quiet-for-ever",
+        name="lazy-follower-never-probed",
         file=_REPLICATOR,
         right="        if self._progress.is_probing or self._quiet_so_far > QUIET_MAX:\n",
         wrong="        if False:\n",
-        bug="A lazy follower is never asked for an answer, also while it is not known where its log agrees.",
-        shows="A replicator of a new term sends entries behind what its peer may not have, and goes on from there.",
+        bug="A lazy follower is never asked for a reply, even while its match index is unknown.",
+        shows="A replicator of a new term sends entries after ones that its peer may lack, and continues from there.",
     ),
 )

@@ -1,4 +1,4 @@
-"""Timers that ring for the wrong reason (Raft §5.2)."""
+"""Bugs in the election timer (Raft §5.2)."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ TIMERS: Final = (
         core.datagrams.send(reply)
         core.restart_election_timer(core.now)
 """,
-        bug="Whoever asks whether it could be elected resets the election timer of those whom it asks.",
-        shows="A replica that can send and not hear keeps all others from electing anybody (scenario 10).",
+        bug="A pre-vote request resets the election timer of its receiver.",
+        shows="A replica that can send but not receive prevents all others from starting an election (scenario 10).",
         situation="usurpers",
     ),
     Mutant(
@@ -30,8 +30,8 @@ TIMERS: Final = (
         file="actors/consensus/timeouts.py",
         right="if core.role is Role.FOLLOWER and (core.heard_at > core.timer_since or core.has_live_leader):",
         wrong="if False:",
-        bug="A follower asks for an election although it hears its leader.",
-        shows="Pre-votes go on for ever in a cluster in which nothing is wrong.",
+        bug="A follower starts an election although it hears from its leader.",
+        shows="Pre-votes never stop in a healthy cluster.",
     ),
     Mutant(
         name="timeouts-not-random",
@@ -42,23 +42,23 @@ TIMERS: Final = (
         )
 """,
         wrong="        timeout_ms = self._settings.election_timeout_min_ms\n",
-        bug="All replicas wait equally long for a leader.",
+        bug="All replicas have the same election timeout.",
         shows="They campaign at the same time, again and again, and votes are split (Raft §5.2).",
     ),
     Mutant(
-        name="campaign-is-never-given-up",
+        name="campaign-never-times-out",
         file="actors/consensus/election.py",
         right="elif self._tries < core.settings.campaign_tries:",
         wrong="elif True:",
-        bug="A campaign that is not decided goes on for ever.",
-        shows="Candidates who have split the votes of a term ask the same voters again and again (Raft §5.2).",
+        bug="An undecided campaign never times out.",
+        shows="Candidates that split the votes of a term keep asking the same voters (Raft §5.2).",
     ),
     Mutant(
-        name="alarm-is-set-once",
+        name="timer-fires-only-once",
         file="actors/runtime/alarm.py",
         right="        self._due = None\n        return True\n",
         wrong="        return True\n",
-        bug="An alarm that has rung is not set again for a later time.",
-        shows="A timer that has rung once is silent from then on.",
+        bug="A timer that has fired is not set again for a later time.",
+        shows="No timeout occurs after the first.",
     ),
 )

@@ -1,4 +1,4 @@
-"""What comes from the network, and is taken for what it is not."""
+"""Bugs in reading datagrams from the socket."""
 
 from __future__ import annotations
 
@@ -12,23 +12,23 @@ TRANSPORT: Final = (
         file="actors/socket_reader.py",
         right="elif not stamp and not isinstance(decoded, FromClient):",
         wrong="elif False:",
-        bug="A datagram that was damaged on its way is believed if it still reads well.",
-        shows="An entry arrives with another value, and replicas differ for good.",
+        bug="A datagram that was damaged in transit is accepted if it still parses.",
+        shows="An entry arrives with another value, and the replicas diverge permanently.",
     ),
     Mutant(
-        name="last-of-a-batch-lost",
+        name="datagrams-beyond-one-batch-dropped",
         file="actors/socket_reader.py",
         right="        for payload, stamp in zip(message.payloads, stamps, strict=True):\n",
         wrong="        for payload, stamp in zip(message.payloads[:64], stamps):\n",
-        bug="Of what the socket holds, only so much is read, and the rest is dropped.",
-        shows="In a flood, requests of clients get lost, and are never answered.",
+        bug="Only one batch of datagrams is read from the socket, and the rest is dropped.",
+        shows="In a burst, client requests are lost, and never get a reply.",
     ),
     Mutant(
-        name="requests-of-a-full-batch-lost",
+        name="requests-in-a-mixed-batch-dropped",
         file="actors/socket_reader.py",
         right="requests=tuple(requests)",
         wrong="requests=() if peers else tuple(requests)",
-        bug="Requests that come together with messages of replicas are forgotten.",
-        shows="Their clients wait for ever.",
+        bug="Client requests that arrive together with peer messages are dropped.",
+        shows="Their clients wait forever.",
     ),
 )

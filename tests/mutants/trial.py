@@ -33,27 +33,27 @@ _CHOSEN: Final[Mapping[str, Callable[[int], bool]]] = {
 
 
 class Trial(msgspec.Struct, frozen=True, kw_only=True):
-    """What came of it; a mutant that survived has no seed."""
+    """The result of a trial. A mutant that survived has no seed."""
 
     seeds: int
-    """How many were played."""
+    """The number of seeds that were run."""
     seed: int | None = None
     checker: str = ""
     rule: str = ""
     sentence: str = ""
     steps: int = 0
-    """How many messages actors had taken when it was found."""
+    """The number of messages that actors had handled before the failure."""
     shrunk_steps: int | None = None
     tries: int = 0
     """How many runs shrinking took."""
     small: Config | None = None
-    """What was left of the scenario."""
+    """The shrunk scenario."""
     small_seed: int = 0
-    """The seed with which that fails."""
+    """The seed with which the shrunk scenario fails."""
 
 
 def tried(seeds: int, tries: int, seconds: float, first: int = 0, scenarios: str = "any") -> Trial:
-    """Play so many seeds at most, and shrink what fails, in so many tries and for so long at most."""
+    """Run at most `seeds` seeds, and shrink the first failure within the given tries and seconds."""
     chosen = filter(_CHOSEN.get(scenarios) or partial(_has, scenarios), itertools.count(first))
     for count, seed in enumerate(itertools.islice(chosen, seeds), start=1):
         played = simulate(generate_scenario(seed), seed)

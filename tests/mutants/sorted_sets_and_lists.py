@@ -1,4 +1,4 @@
-"""Bugs of sorted sets and lists: what comes before what, and who takes it."""
+"""Bugs in sorted sets and lists: the order of elements, and their removal."""
 
 from typing import Final
 
@@ -12,35 +12,35 @@ _SORTED_SETS: Final = "kvstore/commands/sorted_sets.py"
 _SORTED_COMBINING: Final = "kvstore/commands/sorted_sets.py"
 _SORTED_POPPING: Final = "kvstore/commands/sorted_sets.py"
 
-RANKED: Final = (
+SORTED_SETS_AND_LISTS: Final = (
     Mutant(
         name="batch-changes-the-committed-order",
         file=_ORDER,
         right="            chunk = self._chunks[at] = chunk.copy()\n",
         wrong="            chunk = self._chunks[at]\n",
-        bug="Who tries changes out changes the order that is committed, too.",
-        shows="A member stands in its sorted set twice.",
+        bug="Executing a batch also changes the committed sorted index.",
+        shows="A member appears twice in its sorted set.",
     ),
     Mutant(
-        name="negative-scores-are-backwards",
+        name="negative-scores-sorted-backwards",
         file=_RANKS,
         right="bits ^ (_ALL if bits & _SIGN else _SIGN)",
         wrong="bits ^ _SIGN",
-        bug="The bits of negative numbers are compared as if these grew with them.",
-        shows="The least of several negative scores comes last, and a range of scores misses some.",
+        bug="Negative scores are ordered by their raw bits.",
+        shows="The lowest negative score sorts last, and a score range misses members.",
         situation="lists_and_sorted_sets",
     ),
     Mutant(
-        name="open-bound-is-closed",
+        name="exclusive-bound-is-inclusive",
         file=_SPANS,
         right='order.count_before(encode_score(low.score) + (MAX_SUFFIX if low.is_open else "")),',
         wrong="order.count_before(encode_score(low.score)),",
-        bug="A range takes in the score that it begins behind.",
-        shows="ZRANGE from (1 on tells of a member with the score 1.",
+        bug="A score range includes its exclusive lower bound.",
+        shows="ZRANGE from (1 returns a member with the score 1.",
         situation="lists_and_sorted_sets",
     ),
     Mutant(
-        name="score-of-before-the-batch",
+        name="batch-sees-old-scores",
         file=_SORTED_SETS,
         right="    collection = collections.for_update(context, key, SORTED_SET)\n    new: dict[str, str] = {}\n",
         wrong="""\
@@ -48,44 +48,44 @@ RANKED: Final = (
     collection.members._changes.clear()
     new: dict[str, str] = {}
 """,
-        bug="ZADD and ZINCRBY see the scores that were there before their batch.",
-        shows="Two clients add to the same score at the same time, and one of them did so in vain.",
+        bug="ZADD and ZINCRBY see the scores from before their batch.",
+        shows="Two clients increment the same score at the same time, and one increment is lost.",
     ),
     Mutant(
         name="zadd-nx-overwrites",
         file=_SORTED_SETS,
         right='    if "nx" in options:\n        return None\n',
         wrong="",
-        bug="ZADD with NX changes the score of a member that is there.",
+        bug="ZADD with NX changes the score of an existing member.",
         shows="Two clients add the same member with NX, and the second score counts.",
         situation="lists_and_sorted_sets",
     ),
     Mutant(
-        name="popped-member-stays",
+        name="zpopmin-keeps-the-member",
         file=_SORTED_POPPING,
         right="    return pairs, tuple(collection.remove(found))\n",
         wrong="    return pairs, tuple(collection.remove(found[1:]))\n",
-        bug="ZPOPMIN leaves the first member that it answers.",
-        shows="Two clients take the same member.",
+        bug="ZPOPMIN does not remove the first member that it returns.",
+        shows="Two clients pop the same member.",
     ),
     Mutant(
-        name="scores-are-not-added",
+        name="union-takes-the-maximum-score",
         file=_SORTED_COMBINING,
         right="    total = one + other\n",
         wrong="    total = max(one, other)\n",
-        bug="Where several sorted sets become one, the greater score counts, and not the sum.",
-        shows="ZUNIONSTORE keeps other scores than it should.",
+        bug="A union of sorted sets takes the maximum score instead of the sum.",
+        shows="ZUNIONSTORE stores wrong scores.",
     ),
     Mutant(
-        name="pushed-elements-are-turned-round",
+        name="pushed-elements-reversed",
         file=_LISTS,
         right="    return {step_position(start, by * number): word for number, word in enumerate(words)}\n",
         wrong="    return {step_position(start, by * number): word for number, word in enumerate(words[::-1])}\n",
-        bug="Several elements that are pushed at once stand in the wrong order.",
-        shows="LPOP gives the last of them first.",
+        bug="Several elements that are pushed at once are stored in reverse order.",
+        shows="LPOP returns them in the wrong order.",
     ),
     Mutant(
-        name="moved-element-stays",
+        name="lmove-keeps-the-source-element",
         file=_LISTS,
         right="    return replies.bulk(word), [*collection.change({name: None}), *other.change(new)]\n",
         wrong="    return replies.bulk(word), other.change(new)\n",
@@ -98,33 +98,33 @@ RANKED: Final = (
         right="collection.change({name: None, **new})",
         wrong="collection.change({**new, name: None} if collection.members.count > 1 else {name: None})",
         bug="LMOVE from a list of one element to itself removes it.",
-        shows="A client turns its list round, and the list is gone.",
+        shows="A client rotates its list, and the list is gone.",
         situation="lists_and_sorted_sets",
     ),
     Mutant(
-        name="inserted-on-the-other-side",
+        name="linsert-on-the-wrong-side",
         file=_LISTS,
         right='is_before = collection.members, ascii_lower(where) == "before"\n',
         wrong='is_before = collection.members, ascii_lower(where) != "before"\n',
-        bug="LINSERT takes BEFORE for AFTER.",
-        shows="LRANGE tells of an element on the wrong side of its neighbour.",
+        bug="LINSERT confuses BEFORE and AFTER.",
+        shows="LRANGE returns an element on the wrong side of its pivot.",
         situation="lists_and_sorted_sets",
     ),
     Mutant(
-        name="no-room-before-the-first",
+        name="lpush-overwrites-an-element",
         file=_LISTS,
         right="    by = -1 if is_left else 1\n",
         wrong="    by = 1\n",
-        bug="What is pushed to the left takes the place of what stands behind the first element.",
+        bug="An element pushed on the left gets the position after the first element.",
         shows="An element is overwritten by another one.",
     ),
     Mutant(
-        name="trimmed-from-one-side",
+        name="ltrim-trims-only-the-head",
         file=_LISTS,
         right="    removed = [*order.between(0, first), *order.between(end, count)] if",
         wrong="    removed = order.between(0, first) if",
-        bug="LTRIM removes what is before the range, and not what is behind it.",
-        shows="A list has more elements than it was cut to.",
+        bug="LTRIM removes the elements before the range, but not those after it.",
+        shows="A list has more elements than it was trimmed to.",
         situation="lists_and_sorted_sets",
     ),
 )

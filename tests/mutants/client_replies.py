@@ -1,4 +1,4 @@
-"""More bugs of answers: writes whose fate is told wrongly, and reads that miss what was committed (Raft §8)."""
+"""Bugs in replies to clients: wrong outcomes of writes, and reads that miss committed writes (Raft §8)."""
 
 from typing import Final
 
@@ -7,9 +7,9 @@ from tests.mutants.mutant import Mutant
 _LEADING: Final = "actors/consensus/leading.py"
 _REQUESTS: Final = "actors/consensus/requests.py"
 
-ANSWERING: Final = (
+CLIENT_REPLIES: Final = (
     Mutant(
-        name="answered-now-and-later",
+        name="deposed-leader-replies-twice",
         file=_REQUESTS,
         right="        while self._reads:\n            read = self._reads.pop()\n",
         wrong="""\
@@ -20,11 +20,11 @@ ANSWERING: Final = (
         while self._reads:
             read = self._reads.pop()
 """,
-        bug="A leader that steps down sends those who wait elsewhere, and answers when their fate is known, too.",
-        shows="A leader steps down with writes in its log, and their clients hear two answers.",
+        bug="A leader that steps down redirects its pending writes, and replies again once they are decided.",
+        shows="A leader steps down with writes in its log, and their clients get two replies.",
     ),
     Mutant(
-        name="loser-of-an-index-not-answered",
+        name="overwritten-write-gets-no-reply",
         file=_REQUESTS,
         right="""\
             self._confirm(write.request, index)
@@ -34,11 +34,11 @@ ANSWERING: Final = (
         wrong="""\
             self._confirm(write.request, index)
 """,
-        bug="A write in whose place another one is committed is forgotten.",
-        shows="A leader is cut off with a write, another one commits at its index, and the client waits for ever.",
+        bug="A pending write is forgotten when another entry commits at its index.",
+        shows="A partitioned leader has a write, another entry commits at its index, and the client waits forever.",
     ),
     Mutant(
-        name="own-writes-given-up-as-overtaken",
+        name="writes-of-the-current-term-redirected",
         file=_REQUESTS,
         right="""\
 any(w.term < term for w in writes)]
@@ -54,8 +54,8 @@ any(w.term <= term for w in writes)]
             for write in writes:
                 if write.term <= term:
 """,
-        bug="The first commit of a term gives up what lies behind it, also when it is of the same term.",
-        shows="Writes follow the no-op of a new leader in a hurry, are redirected, and then committed.",
+        bug="The first commit of a term redirects all later pending writes, even those of the same term.",
+        shows="Writes closely follow the no-op of a new leader, are redirected, and then commit.",
     ),
     Mutant(
         name="held-requests-proposed-twice",
@@ -64,24 +64,24 @@ any(w.term <= term for w in writes)]
         wrong="""\
 held = tuple(held.request for held in self._requests._held)
         self._propose_for(held, opening=(no_op(core.term),))""",
-        bug="What a new leader serves at its election stays among what waits for a leader.",
-        shows="A put has waited for the election, and gets into the log twice.",
+        bug="The requests that a new leader serves on election stay in the queue of those waiting for a leader.",
+        shows="A put that waited for the election enters the log twice.",
     ),
     Mutant(
-        name="lease-allows-for-one-wrong-clock",
+        name="lease-ignores-follower-clock-error",
         file="actors/settings.py",
         right="return self.election_timeout_min_ms * (1 - error) / (1 + error)",
         wrong="return self.election_timeout_min_ms * (1 - error)",
-        bug="A lease allows for the leader's clock, and supposes that the followers' are right (thesis §6.4.1).",
-        shows="A leader with a slow clock is cut off from followers with fast ones, and reads what is outdated.",
+        bug="A lease allows for the error of the leader's clock, but not for that of the followers' (thesis §6.4.1).",
+        shows="A leader with a slow clock is partitioned from followers with fast ones, and serves stale reads.",
     ),
     Mutant(
         name="lease-as-long-as-the-longest-timeout",
         file=_LEADING,
         right="lease_s=settings.read_lease_ms / 1000",
         wrong="lease_s=settings.election_timeout_max_ms / 1000",
-        bug="A lease lasts for the longest election timeout, not for the least (thesis §6.4.1).",
-        shows="A leader is cut off, another one is elected early, and the first still reads.",
+        bug="A lease lasts for the maximum election timeout instead of the minimum (thesis §6.4.1).",
+        shows="A leader is partitioned, another is elected early, and the first still serves reads.",
         situation="usurpers",
     ),
     Mutant(
@@ -93,8 +93,8 @@ confirmed_at = self._lease.confirmed_at(core.now)
         is_answered = self._confirming_since is not None and confirmed_at >= self._confirming_since
         if is_answered or self._lease.holds(core.now):
             confirmed_at = core.now""",
-        bug="A round of heartbeats serves also the reads that came after it had begun (Raft §8, thesis §6.4).",
-        shows="The round's answers are late, another leader commits meanwhile, and a read that came last misses it.",
+        bug="A round of heartbeats also confirms reads that arrived after it began (Raft §8, thesis §6.4).",
+        shows="The round's replies are late, another leader commits meanwhile, and the last read misses that write.",
     ),
     Mutant(
         name="follower-serves-reads",
@@ -108,8 +108,8 @@ confirmed_at = self._lease.confirmed_at(core.now)
             else:
                 self._redirect(request)
 """,
-        bug="A follower that hears its leader answers reads from its own map (Raft §8).",
-        shows="A put was answered by the leader, and a follower that has not heard of the commit is read from.",
+        bug="A follower that has a leader serves reads from its own state (Raft §8).",
+        shows="The leader has acknowledged a put, and a follower that has not yet applied it serves a read.",
     ),
     Mutant(
         name="reads-redirected-and-served",
@@ -123,7 +123,7 @@ confirmed_at = self._lease.confirmed_at(core.now)
         for read in reversed(self._reads):
             if isinstance(read.request, Get):
                 self._held.appendleft""",
-        bug="A leader that steps down has its reads redirected, and keeps them among those to be served.",
-        shows="It is elected again, and answers what was answered, which stops it.",
+        bug="A leader that steps down redirects its pending reads, but also keeps them.",
+        shows="It is elected again and replies a second time, which stops the node.",
     ),
 )

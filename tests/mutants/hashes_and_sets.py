@@ -1,4 +1,4 @@
-"""Bugs of hashes and sets: what belongs to which key, what goes with it, and what is left to chance."""
+"""Bugs in hashes and sets: which key owns which members, and random selection."""
 
 from typing import Final
 
@@ -13,39 +13,39 @@ _NAMES: Final = "kvstore/commands/keys.py"
 _OWNERS: Final = "kvstore/keyspace/collection_table.py"
 _SETS: Final = "kvstore/commands/sets.py"
 
-MEMBERS: Final = (
+HASHES_AND_SETS: Final = (
     Mutant(
-        name="owner-is-named-after-its-key",
+        name="collection-id-is-the-key-name",
         file=_FILLING,
         right="        collection_id = context.new_collection_id(self.type) if value is None else value.data\n",
         wrong='        collection_id = key.encode("latin-1").hex() if value is None else value.data\n',
-        bug="Fields are recorded under the name of their key, which another key may have later.",
-        shows="A key is renamed, there is a new one of its old name, and each has what the other is given.",
+        bug="Fields are stored under the name of their key, which another key may get later.",
+        shows="A key is renamed, a new key gets its old name, and the two share their fields.",
     ),
     Mutant(
-        name="copy-shares-what-it-has",
+        name="copy-shares-its-members",
         file=_NAMES,
         right="    if collection is None:\n",
         wrong="    if value is not None:\n",
-        bug="The copy of a hash refers to the fields of the first one.",
-        shows="Whoever changes one of the two changes the other.",
+        bug="The copy of a hash refers to the fields of the original.",
+        shows="A change to one of the two also changes the other.",
         situation="hashes_and_sets",
     ),
     Mutant(
-        name="renamed-key-loses-what-it-has",
+        name="renamed-key-loses-its-members",
         file=_OWNERS,
         right="        self._maybe_unreferenced[collection_id] = None\n\n    def collect_garbage",
         wrong="        self._maybe_unreferenced[collection_id] = None\n"
         "        self._members[collection_id] = CommittedCollection()\n\n    def collect_garbage",
-        bug="Fields are given up as soon as no key refers to them, in the middle of an entry.",
+        bug="Fields are freed as soon as no key refers to them, in the middle of an entry.",
         shows="A key is renamed, and is empty under its new name.",
     ),
     Mutant(
-        name="empty-key-stays",
+        name="empty-collection-keeps-its-key",
         file=_FILLING,
         right="        if members.count <= len(changes) and _removes_all(members, changes):\n",
         wrong="        if False:\n",
-        bug="A key is still there when its last field has gone.",
+        bug="A key still exists after its last field is deleted.",
         shows="EXISTS counts a set that has no members.",
     ),
     Mutant(
@@ -57,7 +57,7 @@ MEMBERS: Final = (
         shows="Two clients count in the same field at the same time, and both get the same number.",
     ),
     Mutant(
-        name="count-of-the-committed",
+        name="removed-members-still-counted",
         file=_COLLECTION,
         right="return self._committed.count - self._removed_count + len(self._new)",
         wrong="return self._committed.count + len(self._new)",
@@ -65,47 +65,47 @@ MEMBERS: Final = (
         shows="The last two members are removed one after the other, and their key stays.",
     ),
     Mutant(
-        name="watched-key-changes-unnoticed",
+        name="watch-misses-a-member-change",
         file=_FILLING,
         right="            context.put(key, collection_id, expires_at_ms=value and value.expires_at_ms, "
         "type_=self.type),\n",
         wrong="            *([context.put(key, collection_id, type_=self.type)] if value is None else []),\n",
-        bug="Only the field's record changes with a field, and not that of its key.",
-        shows="A client watches a set, another one changes it, and the transaction is done all the same.",
+        bug="A change to a member updates only the member's record, and not that of its key.",
+        shows="A client watches a set, another client changes it, and the transaction still executes.",
         situation="watched_collections",
     ),
     Mutant(
-        name="new-member-ends-the-deadline",
+        name="member-change-drops-the-ttl",
         file=_FILLING,
         right="            context.put(key, collection_id, expires_at_ms=value and value.expires_at_ms, "
         "type_=self.type),\n",
         wrong="            context.put(key, collection_id, type_=self.type),\n",
-        bug="Whoever changes a part of what a key has takes away its deadline.",
-        shows="A set stays for good that was to end.",
+        bug="A change to a member removes the TTL of its key.",
+        shows="A set that should expire stays forever.",
         situation="hashes_and_sets",
     ),
     Mutant(
-        name="any-type-will-do",
+        name="wrongtype-not-checked",
         file=_FILLING,
         right="    if value.type != type_:\n",
         wrong='    if value.type not in type_ + "hu":\n',
-        bug="A hash is taken for a set, and a set for a hash.",
-        shows="A client adds a member to a hash, where it must hear that this is no set.",
+        bug="Hash commands accept a set, and set commands a hash.",
+        shows="A client adds a member to a hash, and gets no WRONGTYPE error.",
     ),
     Mutant(
-        name="drawn-twice",
+        name="spop-samples-twice",
         file=_CHANCE,
         right="    return reply, collection.change(dict.fromkeys(interruptible(removed))) if removed else UNCHANGED\n",
         wrong="""\
     removed = collection.members.sample(context.random, count)
     return reply, collection.change(dict.fromkeys(removed)) if removed else UNCHANGED
 """,
-        bug="SPOP draws once for the client, and once for the log.",
-        shows="A client takes a member, which is still there, and another one is gone.",
+        bug="SPOP picks one random member for the reply, and another for the log.",
+        shows="The member that the client got is still in the set, and another one is gone.",
         situation="hashes_and_sets",
     ),
     Mutant(
-        name="moved-member-stays",
+        name="smove-keeps-the-source-member",
         file=_SETS,
         right='    return ":1\\r\\n", [*collection.change({member: None}), *added]\n',
         wrong='    return ":1\\r\\n", added\n',
@@ -114,46 +114,46 @@ MEMBERS: Final = (
         situation="hashes_and_sets",
     ),
     Mutant(
-        name="stored-set-is-added",
+        name="set-store-merges-into-the-destination",
         file=_COMBINING,
         right="collections.replace(context, destination, SET, members)",
         wrong="collections.for_update(context, destination, SET).change(members)",
-        bug="What sets are combined to is added to what is under the key, and does not take its place.",
-        shows="Members are in the result that were in none of the sets.",
+        bug="The result of a set operation is added to the destination instead of replacing it.",
+        shows="The result has members that were in none of the sets.",
         situation="hashes_and_sets",
     ),
     Mutant(
-        name="difference-is-of-the-smallest",
+        name="sdiff-starts-from-the-smallest-set",
         file=_COMBINING,
         right="    first, *others = sets\n",
         wrong="    first, *others = sorted(sets, key=lambda each: each.count)\n",
         bug="SDIFF begins with the smallest set, as SINTER does, and not with the first.",
-        shows="What is in the first set alone is missing.",
+        shows="Members that are only in the first set are missing.",
         situation="hashes_and_sets",
     ),
     Mutant(
-        name="hsetnx-writes-all-the-same",
+        name="hsetnx-overwrites",
         file=_HASHES,
         right="    if collection.members.get(field) is not None:\n",
         wrong="    if not field:\n",
-        bug="HSETNX writes although there is such a field.",
+        bug="HSETNX writes although the field exists.",
         shows="Two clients take the same lock in a hash.",
         situation="hashes_and_sets",
     ),
     Mutant(
-        name="references-not-counted",
+        name="collection-references-not-counted",
         file=_OWNERS,
         right="        members.keys += 1\n",
         wrong="        members.keys = 1\n",
-        bug="Who takes in an entry believes that one key at most refers to the same fields at any moment.",
-        shows="An entry says the new name of a key before it says that the old one is gone, and the key is empty.",
+        bug="Applying an entry assumes that at most one key refers to a collection at any moment.",
+        shows="An entry lists the new name of a key before the deletion of the old one, and the key is empty.",
     ),
     Mutant(
-        name="snapshot-lacks-what-keys-have",
+        name="snapshot-lacks-members",
         file=_OWNERS,
         right="        return None if members is None else members.get(member)\n",
         wrong="        return None if members is None or members.count > 2 else members.get(member)\n",
         bug="In a snapshot, large sets have no members.",
-        shows="A node starts again, and leads with sets that are empty.",
+        shows="A node restarts and becomes leader with empty sets.",
     ),
 )

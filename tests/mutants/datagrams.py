@@ -1,4 +1,4 @@
-"""More bugs at the edge: what is believed of bytes that come from the network, and what is lost with them."""
+"""Bugs in handling damaged or hostile datagrams."""
 
 from typing import Final
 
@@ -8,17 +8,17 @@ from tests.mutants.mutant import Edit, Mutant
 _CODEC: Final = "messages/codec.py"
 _SOCKET_READER: Final = "actors/socket_reader.py"
 
-EDGE: Final = (
+DATAGRAMS: Final = (
     Mutant(
-        name="rewritten-datagram-not-checked",
+        name="checksum-mismatch-taken-for-reencoding",
         file=_CODEC,
         right='stamp.clock if stamp.crc == f"{_checksum(_encoder.encode(message)[1:], stamp.clock):08x}" else 0',
         wrong="stamp.clock",
-        bug="Where the bytes do not fit the checksum, the network is supposed to have written the JSON anew.",
-        shows="A byte changes on the way, the JSON is as valid as before, and an entry or a term is another one.",
+        bug="A datagram whose checksum does not match is assumed to be re-encoded JSON.",
+        shows="A byte changes in transit, the JSON stays valid, and an entry or a term is different.",
     ),
     Mutant(
-        name="strangers-believed",
+        name="unknown-sender-accepted",
         file=_SOCKET_READER,
         right="""\
         elif self._is_foreign(decoded) or decoded.src in self._own_names:
@@ -32,8 +32,8 @@ EDGE: Final = (
             self._reject(payload, "foreign_destination", "$.dst", f"for {decoded.dst}")
         elif decoded.src in self._peers and not stamp:
 """,
-        bug="Only what peers are said to have sent is looked at closely, and whoever else speaks is believed.",
-        shows="A stranger repeats a vote or an acknowledgement under its own name, and it counts or stops the replica.",
+        bug="Only messages from known peers are validated; those of other senders are accepted.",
+        shows="An unknown sender repeats a vote or an acknowledgement, which counts or stops the replica.",
         needs=Hostile,
         also=(
             Edit(
@@ -56,15 +56,15 @@ EDGE: Final = (
                 case Hello():
                     pass
 """,
-        bug="What came together with a damaged datagram, and behind it, is thrown away with it.",
-        shows="A client's request lies in the socket behind a damaged datagram, and is never answered.",
+        bug="The datagrams that follow a damaged one in the same batch are dropped with it.",
+        shows="A client's request follows a damaged datagram in the socket, and never gets a reply.",
     ),
     Mutant(
         name="nested-datagram-stops-the-replica",
         file=_CODEC,
         right="    except (msgspec.DecodeError, RecursionError) as error:\n        return Rejection(",
         wrong="    except msgspec.DecodeError as error:\n        return Rejection(",
-        bug="A datagram that is nested too deeply is an exception, not a rejection.",
-        shows="A hostile datagram of many brackets stops whomever it is sent to.",
+        bug="A datagram that is nested too deeply raises an exception instead of being rejected.",
+        shows="A datagram of many brackets stops its receiver.",
     ),
 )

@@ -1,4 +1,4 @@
-"""Bugs of a node's conversation with a Redis client: bytes that come in pieces, and the order of answers."""
+"""Bugs in a Redis client's session: partial input, and the order of replies."""
 
 from typing import Final
 
@@ -7,62 +7,62 @@ from tests.mutants.mutant import Mutant
 _SESSION: Final = "kvstore/session/session.py"
 _REQUESTS: Final = "kvstore/resp/parser.py"
 
-CONVERSATIONS: Final = (
+SESSIONS: Final = (
     Mutant(
-        name="answers-as-they-come",
+        name="replies-sent-out-of-order",
         file=_SESSION,
         right="        if number != self._replied:\n            self._out_of_order[number] = text\n "
         "           return\n",
         wrong="",
-        bug="Answers are sent as they come, and not in the order of the requests.",
-        shows="In a pipeline, what the node itself answers overtakes what the leader has to say.",
+        bug="Replies are sent as they complete, instead of in request order.",
+        shows="In a pipeline, a local reply overtakes one from the leader.",
     ),
     Mutant(
-        name="goes-on-before-it-knows",
+        name="pipeline-continues-before-watch-returns",
         file=_SESSION,
         right="            and self._awaited is None\n",
         wrong="",
-        bug="What follows upon WATCH is begun before it is known what the key was like.",
-        shows="The transaction behind it watches nothing, and is done although the key has changed.",
+        bug="The commands after WATCH start before the key's version is known.",
+        shows="The transaction watches nothing, and executes although the key has changed.",
     ),
     Mutant(
-        name="pipeline-is-refused-once",
+        name="pipeline-gets-a-single-error",
         file="kvstore/session/batch_reply.py",
         right="        return answer * count, count\n",
         wrong="        return answer, count\n",
-        bug="When a leader is lost, what becomes of a pipeline is said of its first command only.",
-        shows="The client waits for the other answers, and takes later ones for them.",
+        bug="When the leader is lost, only the first command of a combined pipeline gets the error.",
+        shows="The client waits for the other replies, and takes later ones for them.",
         situation="hidden_writes",
     ),
     Mutant(
-        name="half-a-request-is-forgotten",
+        name="partial-request-dropped",
         file=_REQUESTS,
         right="                self._buffer = bytearray(data[end:])\n",
         wrong="                self._buffer = bytearray(data[end:]) if end == 0 else bytearray()\n",
-        bug="Of what a client sends, the beginning of a request behind whole ones is forgotten.",
-        shows="A pipeline comes in two pieces, and the rest of it makes no sense.",
+        bug="The parser drops an incomplete request that follows complete ones.",
+        shows="A pipeline arrives in two pieces, and the second cannot be parsed.",
     ),
     Mutant(
-        name="half-an-argument-is-enough",
+        name="partial-argument-accepted",
         file=_REQUESTS,
         right="        if self._size is None or len(self._buffer) < self._size + 2:\n",
         wrong="        if self._size is None or len(self._buffer) < self._size // 2 + 2:\n",
-        bug="An argument is taken before all of it has come.",
-        shows="A text is cut in the middle by the network, and half of it is written.",
+        bug="An argument is accepted before all of it has arrived.",
+        shows="The network splits a value, and half of it is written.",
     ),
     Mutant(
-        name="early-answers-wait-for-the-next",
+        name="queued-replies-not-flushed",
         file=_SESSION,
         right="        while self._out_of_order and (next_one := "
         "self._out_of_order.pop(self._replied, None)) is not None:\n",
         wrong="        if self._out_of_order and (next_one := self._out_of_order.pop(self._replied, "
         "None)) is not None:\n",
-        bug="Of several answers that have waited for one before them, only the first is sent with it.",
-        shows="A client sends a pipeline, and never hears the end of it.",
+        bug="Of the replies that waited for an earlier one, only the first is sent with it.",
+        shows="A client sends a pipeline, and never gets the last replies.",
         situation="watched_strings",
     ),
     Mutant(
-        name="gone-client-takes-its-requests-along",
+        name="disconnect-renumbers-pending-requests",
         file="kvstore/gateway/pending.py",
         right="""\
         for request in chain(self.sent.values(), self.unsent):
@@ -75,7 +75,7 @@ CONVERSATIONS: Final = (
                 request.abandon()
                 del self.sent[number]
 """,
-        bug="When a connection breaks, its requests are forgotten, though others are sent again by their places.",
-        shows="A message to the leader is lost, and sent again without the requests of a client that has gone.",
+        bug="A disconnect removes the client's requests, although resent requests are numbered by position.",
+        shows="A message to the leader is lost, and is resent without the requests of the disconnected client.",
     ),
 )

@@ -1,4 +1,4 @@
-"""Transfers of leadership that cost more than they save (thesis §3.10)."""
+"""Bugs in leadership transfer (thesis §3.10)."""
 
 from __future__ import annotations
 
@@ -11,36 +11,36 @@ _ELECTION: Final = "actors/consensus/election.py"
 _REQUESTS: Final = "actors/consensus/requests.py"
 _TRANSFERRING: Final = "actors/consensus/leadership_transfer.py"
 
-HANDOVERS: Final = (
+LEADERSHIP_TRANSFERS: Final = (
     Mutant(
         name="lease-outlives-the-transfer",
         file=_TRANSFERRING,
         right="        lease.give_up()\n",
         wrong="",
-        bug="A leader that has told its successor to campaign goes on reading under its lease (thesis §6.4.1).",
-        shows="It does not hear that the other one was elected, and reads what that one has overwritten.",
+        bug="A leader that has told its successor to campaign keeps serving reads under its lease (thesis §6.4.1).",
+        shows="It does not learn that the successor was elected, and returns overwritten values.",
         needs=HandOver,
     ),
     Mutant(
-        name="lease-is-back-when-nobody-took-over",
+        name="lease-resumed-after-a-failed-transfer",
         file=_TRANSFERRING,
         right="        self._report()\n\n    def _report(",
         wrong="        self._leading.known()[1]._is_given_up = False\n        self._report()\n\n    def _report(",
-        bug="A leader whose successor did not campaign in time takes its lease up again.",
-        shows="The successor was told late, is elected at once, and the old leader reads on.",
+        bug="A leader resumes its lease when its successor does not campaign in time.",
+        shows="The successor gets the message late and is elected at once, while the old leader serves reads.",
         needs=HandOver,
     ),
     Mutant(
-        name="transfer-is-never-over",
+        name="transfer-never-times-out",
         file=_TRANSFERRING,
         right="        self._term = None\n        if self._superior",
         wrong="        if self._superior",
-        bug="A leader that nobody has replaced leads on, and takes no writes all the same.",
-        shows="Clients that write to it wait for ever.",
+        bug="A leader whose transfer fails keeps leading, but never accepts writes again.",
+        shows="Its clients' writes wait forever.",
         needs=HandOver,
     ),
     Mutant(
-        name="successor-elected-without-a-look-at-its-log",
+        name="successor-elected-without-the-log-check",
         file=_ELECTION,
         right="""            return "voted for another"
         return self._log_refusal(message)
@@ -48,26 +48,26 @@ HANDOVERS: Final = (
         wrong="""            return "voted for another"
         return None if message.transfer is True else self._log_refusal(message)
 """,
-        bug="Voters trust that the successor has the whole log, for the leader has made sure of it (Raft §5.4.1).",
-        shows="It is told late, when the leader has led on and committed what the successor lacks.",
+        bug="Voters skip the log check for a successor, because the leader has brought it up to date (Raft §5.4.1).",
+        shows="The successor gets the message late, after the leader has committed entries that it lacks.",
         needs=HandOver,
     ),
     Mutant(
-        name="writes-forgotten-in-a-transfer",
+        name="writes-dropped-during-a-transfer",
         file=_REQUESTS,
         right="        self._held.extend(writes)\n",
         wrong="",
-        bug="What a leader does not take any more is thrown away, and not kept for the next one.",
-        shows="Clients that write to it while it hands over wait for ever.",
+        bug="Writes that arrive during a transfer are dropped instead of held for the next leader.",
+        shows="Their clients wait forever.",
         needs=HandOver,
     ),
     Mutant(
-        name="reads-served-and-kept-in-a-transfer",
+        name="reads-served-and-held-during-a-transfer",
         file=_REQUESTS,
         right="writes = [held for held in self._held if isinstance(held.request, Put)]",
         wrong="writes = list(self._held)",
-        bug="A leader that hands over serves reads, and holds them for the next one, too.",
-        shows="A client is answered, and then sent to another leader.",
+        bug="During a transfer, a leader serves reads and also holds them for the next leader.",
+        shows="A client gets a reply, and then a redirect.",
         needs=HandOver,
     ),
 )
