@@ -24,6 +24,7 @@ __all__ = [
     "Lock",
     "LockLostError",
     "LockTimeoutError",
+    "NoReplyError",
     "UnavailableError",
     "UnknownOutcomeError",
     "Update",
@@ -35,7 +36,13 @@ HOUSE: Path
 """Deprecated: the directory that contains the implementation packages, `node.py` and `docs`."""
 
 if TYPE_CHECKING:
-    from typed_raft.client.errors import LockLostError, LockTimeoutError, UnavailableError, UnknownOutcomeError
+    from typed_raft.client.errors import (
+        LockLostError,
+        LockTimeoutError,
+        NoReplyError,
+        UnavailableError,
+        UnknownOutcomeError,
+    )
     from typed_raft.client.feed import Leader
     from typed_raft.client.mirror import Change, Item, Update
     from typed_raft.client.sync import Election, Lease, Lock, watch
@@ -47,6 +54,7 @@ else:  # a type checker that sees `__getattr__` accepts every misspelled name
             "typed_raft.client.errors": (
                 "LockLostError",
                 "LockTimeoutError",
+                "NoReplyError",
                 "UnavailableError",
                 "UnknownOutcomeError",
             ),

@@ -2,7 +2,7 @@
 
 import asyncio
 import math
-from collections.abc import AsyncIterator, Coroutine
+from collections.abc import AsyncGenerator, Coroutine
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, AnyStr, Final, Self
 
@@ -155,7 +155,7 @@ class Election:
         """Return the current leader, if there is one."""
         return await read_leader(self._lock._runtime, self._lock._name)
 
-    async def observe(self) -> AsyncIterator[Leader | None]:
+    async def observe(self) -> AsyncGenerator[Leader | None, None]:
         """Yield `leader()` now and whenever it differs. Brief states can be skipped."""
         feed = LeaderFeed(self._lock._runtime, self._lock._name)
         while True:
@@ -163,7 +163,7 @@ class Election:
                 yield feed.leader
 
 
-async def watch(store: "Redis", prefix: AnyStr) -> AsyncIterator[Update[AnyStr]]:
+async def watch(store: "Redis", prefix: AnyStr) -> AsyncGenerator[Update[AnyStr], None]:
     """Yield the state of the keys under `prefix`, and then every change once.
 
     It waits out failovers and outages. Keys and values have the type of `prefix`.

@@ -2,9 +2,10 @@
 
 import asyncio
 import inspect
-from collections.abc import Iterable
+import os
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
-from typing import Any
+from typing import Any, Final
 
 import redis.asyncio
 from redis.exceptions import NoPermissionError
@@ -15,13 +16,42 @@ from typed_raft.client.failover import FAILOVER_TIMEOUT_S, TIMEOUT_S, Addresses,
 # ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
 # mypy: allow-untyped-calls
 
+_inherited: Final[list[object]] = []
+"""The streams of a parent process. Finalizing one would use the parent's event loop."""
+
 
 class _Connection(redis.asyncio.Connection):
     def __init__(self, *, nodes: Nodes, **options: Any) -> None:
         super().__init__(**options)
         self._route = Route(nodes)
+        self._pid = os.getpid()
+
+    def _abandon_if_inherited(self) -> None:
+        """Give up a socket of the parent process, without an effect on the parent's use of it."""
+        if self._pid == os.getpid():
+            return
+        if self._writer is not None:
+            _inherited.append(self._writer)
+            # Both processes share one epoll instance, from which closing the stream would remove the socket.
+            with suppress(OSError), open(os.devnull, "rb") as null:  # noqa: PTH123  # not a path of ours
+                if stream := self._writer.get_extra_info("socket"):
+                    os.dup2(null.fileno(), stream.fileno(), inheritable=False)
+        self._pid, self._reader, self._writer = os.getpid(), None, None
+        self._route.note_disconnect()
+
+    async def disconnect(self, *arguments: Any, **options: Any) -> None:
+        self._abandon_if_inherited()
+        await super().disconnect(*arguments, **options)
+        self._route.note_disconnect()
+
+    async def disconnect_if_unusable(self) -> None:
+        """Close a socket that is inherited from the parent process, or whose last request was interrupted."""
+        self._abandon_if_inherited()
+        if self._route.has_unread_replies:
+            await self.disconnect(nowait=True)
 
     async def connect(self) -> None:
+        self._abandon_if_inherited()
         if self._route.is_outdated:
             await self.disconnect(nowait=True)
         await self.connect_check_health()
@@ -58,11 +88,12 @@ class _Connection(redis.asyncio.Connection):
         return super().pack_commands(listed)
 
     async def send_packed_command(self, command: Any, check_health: bool = True) -> None:
-        with self._route.sending():
+        with self._route.sending() as expect_replies:
             await self.connect_check_health()
             if check_health:
                 await self.check_health()
             self.socket_timeout = None  # redis-py would use `wait_for`, which can lose a cancellation in Python 3.11
+            expect_replies()
             try:
                 async with asyncio.timeout(self._route.send_timeout_s):
                     await super().send_packed_command(command, check_health=False)
@@ -70,13 +101,19 @@ class _Connection(redis.asyncio.Connection):
                 raise redis.TimeoutError("Timeout writing to socket") from None
 
     async def read_response(self, *arguments: Any, **options: Any) -> Any:
-        with self._route.translating_errors():
+        with self._route.reading():
             self.socket_timeout = self._route.read_timeout_s
             return await super().read_response(*arguments, **options)
 
 
 class _TlsConnection(_Connection, redis.asyncio.SSLConnection):
     pass
+
+
+class _Pool(redis.asyncio.ConnectionPool):
+    async def release(self, connection: Any) -> None:
+        await connection.disconnect_if_unusable()
+        await super().release(connection)
 
 
 class _Pipeline(redis.asyncio.client.Pipeline):
@@ -97,6 +134,21 @@ class _Pipeline(redis.asyncio.client.Pipeline):
 class Client(redis.asyncio.Redis):
     """The redis-py client that `connect` returns."""
 
+    before_close: Callable[["Client"], Awaitable[None]] | None = None
+    """The function that releases this client's leases."""
+
+    async def aclose(self, close_connection_pool: bool | None = None) -> None:
+        """Release the leases of this client, and close its connections."""
+        try:
+            if self.before_close:
+                await self.before_close(self)
+        finally:
+            await super().aclose(close_connection_pool)
+
+    async def _send_command_parse_response(self, conn: Any, *arguments: Any, **options: Any) -> Any:
+        await conn.disconnect_if_unusable()  # the connection of `client()` does not pass through the pool
+        return await super()._send_command_parse_response(conn, *arguments, **options)
+
     def pipeline(self, transaction: bool = True, shard_hint: str | None = None) -> redis.asyncio.client.Pipeline:
         """Return a pipeline whose errors describe the outcome of all its commands."""
         return _Pipeline(self.connection_pool, self.response_callbacks, transaction, shard_hint)
@@ -113,6 +165,6 @@ def connect(
     **options: Any,
 ) -> redis.asyncio.Redis:
     """Return an asyncio client of redis-py that behaves like the one from `typed_raft.connect`."""
-    options = Nodes(addresses, timeout_s, failover_timeout_s).pool_options(options)
+    options = Nodes(addresses, timeout_s, failover_timeout_s).pool_options(options, is_tls=ssl)
     kind = _TlsConnection if ssl else _Connection
-    return Client.from_pool(redis.asyncio.ConnectionPool(kind, username=username, password=password, **options))
+    return Client.from_pool(_Pool(kind, username=username, password=password, **options))

@@ -44,11 +44,12 @@ _time_limit_s: Final = ContextVar("time_limit_s", default=math.inf)
 @contextmanager
 def time_limit(seconds: float) -> Iterator[None]:
     """Shorten both timeouts of the requests in this block, in this thread or task."""
-    token = _time_limit_s.set(seconds)
+    previous = _time_limit_s.get()
     try:
+        _time_limit_s.set(seconds)  # inside the block, because a signal handler can raise after any call
         yield
     finally:
-        _time_limit_s.reset(token)
+        _time_limit_s.set(previous)
 
 
 def _parse(address: str | Address) -> Address:
@@ -83,11 +84,13 @@ class Nodes:
         if address == self.current:
             self.current = self.addresses[(self.addresses.index(address) + 1) % len(self.addresses)]
 
-    def pool_options(self, options: dict[str, Any]) -> dict[str, Any]:
+    def pool_options(self, options: dict[str, Any], *, is_tls: bool) -> dict[str, Any]:
         """Return the arguments of a connection pool, given the user's options for redis-py."""
         for name, reason in _REFUSED_OPTIONS.items():
             if name in options:
                 raise TypeError(f"connect() does not take {name}: {reason}.")
+        if not is_tls and (names := [name for name in options if name.startswith("ssl_")]):
+            raise TypeError(f"connect() takes {', '.join(names)} only together with ssl=True.")
         for name in ("ssl_ca_certs", "ssl_certfile", "ssl_keyfile"):
             if options.get(name) is not None:
                 Path(options[name]).open("rb").close()  # or an unreadable file would look like an unreachable cluster
@@ -118,6 +121,12 @@ class Route:
         self._noted: Sequence[Sequence[object]] = ()
         self._blocking_s = 0.0
         """The blocking time of the commands in flight."""
+        self._unread_replies = 0
+
+    @property
+    def has_unread_replies(self) -> bool:
+        """True while a request is in flight. After an interrupted one, the next request would read the wrong reply."""
+        return self._unread_replies > 0
 
     @property
     def is_outdated(self) -> bool:
@@ -170,22 +179,44 @@ class Route:
             patience_s = min(2 * patience_s, nodes.timeout_s)
             await sleep(RETRY_PAUSE_S)
 
+    def note_disconnect(self) -> None:
+        """Record that the socket is closed, so that its replies can no longer be read."""
+        self._unread_replies = 0
+
     def note(self, commands: Sequence[Sequence[object]]) -> None:
         """Record the commands that will be sent next."""
         self._noted = commands
 
     @contextmanager
-    def sending(self) -> Iterator[None]:
-        """Wrap the sending of the noted commands, which a handshake or health check may precede."""
+    def sending(self) -> Iterator[Callable[[], None]]:
+        """Wrap the sending of the noted commands, which a handshake or health check may precede.
+
+        Call the yielded function after those, and before the first byte is written.
+        """
         commands, self._noted = self._noted, ()
-        with self.translating_errors():
-            yield
+
+        def expect_replies() -> None:
+            self._unread_replies += len(commands)
+
+        with self._translating_errors():
+            yield expect_replies
         first = text_of(commands[0][0]) if commands else ""
         self._is_subscriber |= first in SUBSCRIBING
         self._blocking_s = 0 if first == "MULTI" else sum(map(blocking_s, commands))  # a transaction never blocks
 
     @contextmanager
-    def translating_errors(self) -> Iterator[None]:
+    def reading(self) -> Iterator[None]:
+        """Wrap the reading of one reply."""
+        with self._translating_errors():
+            try:
+                yield
+            except redis.ResponseError:
+                self._unread_replies = max(0, self._unread_replies - 1)
+                raise
+        self._unread_replies = max(0, self._unread_replies - 1)
+
+    @contextmanager
+    def _translating_errors(self) -> Iterator[None]:
         """Replace redis-py's errors by those that tell the outcome, and leave a node that has failed."""
         try:
             yield

@@ -1,7 +1,9 @@
 """`connect` for threads: redis-py's client, with connections that follow a `Route`."""
 
+import os
+import threading
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -31,12 +33,22 @@ class _Connection(redis.Connection):
             self.disconnect()
         self.connect_check_health()
 
+    def disconnect(self, *arguments: Any, **options: Any) -> None:
+        super().disconnect(*arguments, **options)
+        self._route.note_disconnect()
+
+    def disconnect_if_unusable(self) -> None:
+        """Close a socket that is inherited from the parent process, or whose last request was interrupted."""
+        if self._route.has_unread_replies or self.pid != os.getpid():
+            self.disconnect()
+
     def connect_check_health(self, *_: Any, **__: Any) -> None:
         if self._sock is None:
             run_blocking(self._route.open(self._connect_once, sleep))
 
     async def _connect_once(self) -> None:
         self.host, self.port = self._route.address
+        self.pid = os.getpid()
         self.socket_timeout = self.socket_connect_timeout = self._route.send_timeout_s
         # The callbacks restore subscriptions, after which ROLE is not allowed.
         callbacks, self._connect_callbacks = self._connect_callbacks, []
@@ -63,13 +75,16 @@ class _Connection(redis.Connection):
         return super().pack_commands(listed)
 
     def send_packed_command(self, command: Any, check_health: bool = True) -> None:
-        with self._route.sending():
+        with self._route.sending() as expect_replies:
             self.connect_check_health()
+            if check_health:
+                self.check_health()
             self._set_timeout(self._route.send_timeout_s)
-            super().send_packed_command(command, check_health)
+            expect_replies()
+            super().send_packed_command(command, check_health=False)
 
     def read_response(self, *arguments: Any, **options: Any) -> Any:
-        with self._route.translating_errors():
+        with self._route.reading():
             self._set_timeout(self._route.read_timeout_s)
             return super().read_response(*arguments, **options)
 
@@ -81,6 +96,19 @@ class _Connection(redis.Connection):
 
 class _TlsConnection(_Connection, redis.SSLConnection):
     pass
+
+
+class _Pool(redis.ConnectionPool):
+    def reset(self) -> None:
+        # redis-py calls this at first and after a fork. Some of its versions use a lock that is not reentrant, on which
+        # a request from a signal handler would deadlock, or keep a lock that a thread of the parent process holds.
+        if getattr(self, "pid", None) != os.getpid():
+            self._lock = threading.RLock()
+        super().reset()
+
+    def release(self, connection: Any) -> None:
+        connection.disconnect_if_unusable()
+        super().release(connection)
 
 
 class _Pipeline(redis.client.Pipeline):
@@ -100,6 +128,21 @@ class _Pipeline(redis.client.Pipeline):
 
 class Client(redis.Redis):
     """The redis-py client that `connect` returns."""
+
+    before_close: Callable[["Client"], None] | None = None
+    """The function that releases this client's leases."""
+
+    def close(self) -> None:
+        """Release the leases of this client, and close its connections."""
+        try:
+            if self.before_close:
+                self.before_close(self)
+        finally:
+            super().close()
+
+    def _send_command_parse_response(self, conn: Any, *arguments: Any, **options: Any) -> Any:
+        conn.disconnect_if_unusable()  # the connection of `client()` does not pass through the pool
+        return super()._send_command_parse_response(conn, *arguments, **options)
 
     def pipeline(self, transaction: bool = True, shard_hint: Any = None) -> redis.client.Pipeline:
         """Return a pipeline whose errors describe the outcome of all its commands."""
@@ -122,6 +165,6 @@ def connect(
     plus the time for which it may block. It raises UnavailableError if it was not executed, and UnknownOutcomeError if
     it may have been. `options` are those of redis-py, such as `decode_responses`, `db` and `ssl_ca_certs`.
     """
-    options = Nodes(addresses, timeout_s, failover_timeout_s).pool_options(options)
+    options = Nodes(addresses, timeout_s, failover_timeout_s).pool_options(options, is_tls=ssl)
     kind = _TlsConnection if ssl else _Connection
-    return Client.from_pool(redis.ConnectionPool(kind, username=username, password=password, **options))
+    return Client.from_pool(_Pool(kind, username=username, password=password, **options))

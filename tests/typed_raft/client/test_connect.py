@@ -1,16 +1,11 @@
 """`connect`, with threads and with asyncio, against scripted nodes: failover, timeouts, and the meaning of errors."""
 
-import asyncio
-import inspect
 import math
-import socketserver
 import ssl
 import subprocess
 import sys
 import threading
-from contextlib import suppress
 
-import hiredis
 import pytest
 import redis
 
@@ -18,73 +13,12 @@ import typed_raft
 import typed_raft.asyncio
 from tests.layout import ROOT
 from tests.server.certificates import Authority
+from tests.typed_raft.client.scripted import CLOSE, ONE, SILENCE, UNAVAILABLE, UNKNOWN, ScriptedNode
 from typed_raft import UnavailableError, UnknownOutcomeError
 from typed_raft.client.errors import is_transient
 from typed_raft.client.failover import time_limit
 from typed_raft.client.timeouts import blocking_s
 from typed_raft.testing.ports import reserved_ports
-
-CLOSE, SILENCE = None, b""
-UNAVAILABLE, UNKNOWN, ONE = b"-UNAVAILABLE no leader\r\n", b"-UNKNOWN leader lost\r\n", b":1\r\n"
-
-
-class ScriptedNode(socketserver.ThreadingTCPServer):
-    """A server that replies by a command's first two words or its name, and otherwise with OK."""
-
-    daemon_threads = True
-    tls: ssl.SSLContext | None = None
-
-    def __init__(self, replies: dict) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.replies = {"ROLE": b"*1\r\n+master\r\n", **replies}
-        self.received: list[str] = []
-        threading.Thread(target=self.serve_forever, args=(0.005,), daemon=True).start()
-
-
-class Handler(socketserver.BaseRequestHandler):
-    def handle(self) -> None:
-        reader, replies = hiredis.Reader(encoding="utf-8"), self.server.replies
-        tls = self.server.tls
-        with suppress(OSError), tls.wrap_socket(self.request, server_side=True) if tls else self.request as stream:
-            while data := stream.recv(65536):
-                reader.feed(data)
-                while words := reader.gets():
-                    self.server.received.append(words[0])
-                    reply = replies.get(" ".join(words[:2]), replies.get(words[0], b"+OK\r\n"))
-                    if reply is CLOSE:
-                        return
-                    stream.sendall(reply() if callable(reply) else reply)
-
-
-class Stage:
-    """Scripted nodes, and clients of one flavour. Calling it returns a result, or awaits it first."""
-
-    def __init__(self, module) -> None:
-        self.module, self.runner, self.nodes, self.stores = module, asyncio.Runner(), [], []
-
-    def __call__(self, result):
-        return self.runner.get_loop().run_until_complete(result) if inspect.isawaitable(result) else result
-
-    def connect(self, *scripts, before=(), **options):
-        self.nodes += map(ScriptedNode, scripts)
-        addresses = [*before, *(node.server_address for node in self.nodes)]
-        self.stores.append(self.module.connect(addresses, protocol=2, **options))
-        return self.stores[-1]
-
-    def counts(self, name: str) -> list[int]:
-        return [node.received.count(name) for node in self.nodes]
-
-
-@pytest.fixture(params=[typed_raft, typed_raft.asyncio], ids=["threads", "asyncio"])
-def stage(request):
-    stage = Stage(request.param)
-    yield stage
-    for store in stage.stores:
-        stage(store.connection_pool.disconnect())
-    stage.runner.close()
-    for node in stage.nodes:
-        node.shutdown()
-        node.server_close()
 
 
 def test_connect_skips_dead_frozen_and_isolated_nodes(stage):
