@@ -30,6 +30,9 @@ SERVER: Final = {
     "listeners": Benchmark("2 min", "CPU time of writes and PUBLISH beside subscribers, patterns and idle watchers"),
     "members": Benchmark("5 min", "cost of adding to and deleting collections of 1,000,000 members"),
     "migration": Benchmark("3 min", "rate and memory of importing 1,000,000 keys, compared with pipelined SET"),
+    "rolling-restart": Benchmark(
+        "1 min", "write delays in a rolling restart that waits for /readyz, with 200 MB missed"
+    ),
     "scaling": Benchmark("1 min", "growth of each command's CPU time, compared with the complexity in Redis"),
     "slow-follower": Benchmark("1 min", "write latency while one follower is slowed by 20 ms"),
     "steady-load": Benchmark("60 min", "elections, errors and resource growth under an application's load, with TLS"),

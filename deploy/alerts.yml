@@ -44,3 +44,25 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Node {{ $labels.member }} lags by more than 10,000 entries and is not catching up."}
+      - alert: NoFailureTolerance
+        # Clusters of one or two voters never tolerate a failure, so an unhealthy member is required too.
+        expr: >-
+          max by (job) (typed_raft_cluster_failure_tolerance) == 0
+          and min by (job) (typed_raft_cluster_member_healthy) == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.job }} cannot lose another node."}
+      - alert: MemberIsUnhealthy
+        expr: max by (job, member) (typed_raft_cluster_member_healthy) == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "Node {{ $labels.member }} is unreachable, behind, or cannot store writes."}
+      - alert: DiskIsFull
+        expr: typed_raft_server_problem{problem="disk_full"} == 1
+        for: 15s
+        labels: {severity: critical}
+        annotations: {summary: "The disk of {{ $labels.instance }} is full: the node stores no writes."}
+      - alert: CertificateExpires
+        expr: sum by (job, instance) (typed_raft_server_problem{problem=~"certificate_.+"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "The certificate of {{ $labels.instance }} expires soon, or has expired."}

@@ -14,3 +14,28 @@ tests:
         exp_alerts:
           - exp_labels: {job: typed-raft, severity: critical}
             exp_annotations: {summary: "typed-raft has no leader: reads and writes fail."}
+  - name: a member freezes after a minute, and a certificate is overdue
+    interval: 1m
+    input_series:
+      - {series: 'typed_raft_cluster_failure_tolerance{job="typed-raft", instance="db1"}', values: 1 0x9}
+      - {series: 'typed_raft_cluster_member_healthy{job="typed-raft", instance="db1", member="0001"}', values: 1x10}
+      - {series: 'typed_raft_cluster_member_healthy{job="typed-raft", instance="db1", member="0002"}', values: 1 0x9}
+      - {series: 'typed_raft_cluster_failure_tolerance{job="single", instance="db9"}', values: 0x10}
+      - {series: 'typed_raft_cluster_member_healthy{job="single", instance="db9", member="0001"}', values: 1x10}
+      - {series: 'typed_raft_server_problem{job="single", instance="db9", problem="certificate_expiring"}', values: 1x10}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: NoFailureTolerance
+        exp_alerts:
+          - exp_labels: {job: typed-raft, severity: critical}
+            exp_annotations: {summary: "typed-raft cannot lose another node."}
+      - eval_time: 3m
+        alertname: MemberIsUnhealthy
+        exp_alerts:
+          - exp_labels: {job: typed-raft, member: "0002", severity: warning}
+            exp_annotations: {summary: "Node 0002 is unreachable, behind, or cannot store writes."}
+      - eval_time: 1m
+        alertname: CertificateExpires
+        exp_alerts:
+          - exp_labels: {job: single, instance: db9, severity: warning}
+            exp_annotations: {summary: "The certificate of db9 expires soon, or has expired."}

@@ -6,6 +6,8 @@ from collections.abc import Callable, Collection, Mapping
 from itertools import count
 from typing import Final, TypeAlias
 
+import msgspec
+
 from actors.consensus.quorum import majority
 from actors.runtime.clock import now
 from messages.consensus import HandOver
@@ -24,6 +26,7 @@ from messages.members import (
     version_of,
 )
 from messages.versions import NEWEST
+from server.monitoring.cluster_health import ClusterHealth
 from server.net.hello import ClusterInfo, HelloReply, JoinRequest, PeerInfo, Refusal, RetryLater
 from server.peers.identity import Identity
 
@@ -73,6 +76,8 @@ class MembershipAdmin:
         """The configuration in effect: the latest one, committed or not."""
         self.surveyed: Surveyed | None = None
         """Replication progress of the other members; only meaningful while this node is leader."""
+        self.health: Callable[[], ClusterHealth | None] = lambda: None
+        """Returns the cluster's health for `RAFT MEMBERS`; assigned once monitoring exists."""
 
     def on_ruling(self, message: Ruled) -> None:
         """Store the reply of Consensus to a membership request, for the caller's next poll; ignore an unknown
@@ -212,6 +217,7 @@ class MembershipAdmin:
             "data_version": version_of(self.configuration),
             "missing": self.missing(),
             "members": members,
+            "health": msgspec.to_builtins(self.health()),
         }
 
     # --- shared by both ----------------------------------------------------------------------------------------

@@ -69,7 +69,7 @@ class NodeInfo:
         """Time and result of the last quorum check."""
 
     def info(self) -> Mapping[str, Mapping[str, object]]:
-        """Return the `INFO` fields by section: Redis' standard sections, plus `raft` and `metrics`."""
+        """Return the `INFO` fields by section: Redis' standard sections, plus `raft`, `metrics` and `health`."""
         return self._on_loop(self._info)
 
     def _on_loop(self, do: Callable[[], T]) -> T:
@@ -117,7 +117,7 @@ class NodeInfo:
                 for database in map(keyspace.database, range(DATABASES))
                 if database.count
             },
-            "metrics": self.monitor.info(),
+            **self.monitor.info(),
         }
 
     def _raft(self) -> dict[str, object]:
@@ -204,11 +204,11 @@ class NodeInfo:
         return time.time()
 
     def missing(self) -> str:
-        """Describe the loss of quorum, or return an empty string. Cached, since thousands of requests may need it at
-        once.
+        """Describe the loss of quorum, by unreachable nodes or failed disks, or return an empty string. Cached, since
+        thousands of requests may need it at once.
         """
         if now() >= self._missing[0] + QUORUM_CACHE_S:
-            self._missing = now(), self.administration.missing()
+            self._missing = now(), self.administration.missing() or self.monitor.health.disk_outage
         return self._missing[1]
 
     def manage(self, words: tuple[str, ...]) -> str:

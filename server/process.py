@@ -39,6 +39,7 @@ from server.failover_service import FailoverService
 from server.log import Log
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.disk_usage import DiskUsage
+from server.monitoring.health_service import HealthService
 from server.monitoring.http_server import Route
 from server.monitoring.metrics import MetricSources
 from server.monitoring.monitor import Monitor, MonitoredRuntime
@@ -218,6 +219,7 @@ class NodeProcess:
         sys.setswitchinterval(GIL_SWITCH_S)
         runtime.run()
         intake.start()
+        self._info.monitor.health.start()
         if self._options.metrics is not None:
             self._options.metrics(self._info.monitor.routes(), self._info.serving.gateway.users)
         threading.Thread(target=self._housekeeping, args=(runtime,), name="time of day", daemon=True).start()
@@ -226,6 +228,7 @@ class NodeProcess:
         name = signal.Signals(ended).name
         if not self._is_removed:
             self._log.say(LogMessage("info", "node.stopping", f"Received {name}, shutting down.", signal=name))
+        self._info.monitor.health.announce_stop()
         failover.announce_stop()
         self._transfer_leadership()
         failover.drain()
@@ -415,6 +418,7 @@ class NodeProcess:
             space=DiskUsage(self._options.directory / self._identity.node),
             memory_max=self._options.memory_max or 0,
             log_lines_dropped=lambda: self._log.stream.dropped,
+            certificate=lambda: None if network.tls is None else network.tls.validity,
         )
         self._wire_services(sources, runtime, network)
 
@@ -454,14 +458,18 @@ class NodeProcess:
         self._info.send_export = backups.take_for_export
         network.set_request_handlers(backups.take, invite_handler(self._guests, refused))
         build = {"version": VERSION, "cluster": self._identity.cluster, "node": self._identity.node}
-        self._info.monitor = Monitor(
+        admin = self._administration
+        health = HealthService(
             sources,
             core_query,
+            network,
             self._options.settings,
-            build,
-            lambda: self._info.identity.members,
-            lambda: runtime.stuck,
+            lambda: admin.configuration,
+            admin.missing,
+            self._log.say,
         )
+        admin.health = health.cluster
+        self._info.monitor = Monitor(sources, health, core_query, build, lambda: runtime.stuck)
 
     def fail(self, error: BaseException) -> None:
         """Log `error` and exit with code 1: continuing after an unexpected exception could violate Raft's

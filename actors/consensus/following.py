@@ -24,6 +24,8 @@ class Following:
 
         Two such replies per heartbeat interval are enough.
         """
+        self.leader_commit_index = LogIndex(0)
+        """The highest commit index that a leader has announced, which may be far ahead of the log. For monitoring."""
 
     def check_leader(self) -> None:
         """Send LeaderCheck to test whether the leader is alive, at most once per heartbeat interval.
@@ -46,6 +48,7 @@ class Following:
         """
         log = self._core.log
         self._checked_at = _NEVER
+        self.leader_commit_index = max(self.leader_commit_index, message.commit_index)
         if not log.terms.has(message.prev_log_index, message.prev_log_term):
             self._reject(message)
             return None

@@ -14,7 +14,7 @@ class RaftStatus:
 
     `lags` gives, on the leader only, the number of entries that each peer has not acknowledged. `heard_at` is the time
     of the last contact with a valid leader. On the leader it is the time of the query, since a leader steps down
-    without a majority.
+    without a majority. `leader_commit_index` is the highest index known to be committed, even beyond this log.
     """
 
     role: Role
@@ -25,6 +25,7 @@ class RaftStatus:
     commit_index: LogIndex
     lags: Mapping[NodeId, int]
     disk_stands_still: bool
+    leader_commit_index: LogIndex = LogIndex(0)  # noqa: RUF009  # an integer
 
 
 def raft_status(consensus: Consensus, at: Instant) -> RaftStatus:
@@ -42,4 +43,5 @@ def raft_status(consensus: Consensus, at: Instant) -> RaftStatus:
         commit_index=core.log.commit_index,
         lags={peer: last - followers.match_index(peer) for peer in core.peers} if leads else {},
         disk_stands_still=core.disk_stands_still,
+        leader_commit_index=max(core.log.commit_index, consensus._following.leader_commit_index),
     )

@@ -14,7 +14,7 @@ class CoreQuery:
     """Runs functions on the core thread and waits for the result. `on_core` schedules a call on that thread."""
 
     def __init__(self, on_core: Callable[[Callable[[], object]], None]) -> None:
-        self._on_core: Final = on_core
+        self.schedule: Final = on_core
 
     def run(self, look: Callable[[], T]) -> T:
         """Return the result of `look` or raise its exception; raise TimeoutError if the core thread does not run it in
@@ -28,7 +28,7 @@ class CoreQuery:
             except Exception as error:  # noqa: BLE001 # re-raised in the caller, so the node keeps running
                 found.put((None, error))
 
-        self._on_core(do)
+        self.schedule(do)
         try:
             seen, error = found.get(timeout=TIMEOUT_S)
         except queue.Empty:

@@ -1,13 +1,13 @@
 """The live dashboard: a single HTML page, and the JSON state that it polls several times a second."""
 
-from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
 import msgspec
 
-from messages.ids import NodeId
+from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.metrics import MetricSources
+from server.monitoring.report import State
 
 PAGE: Final = Path(__file__).with_name("live.html")
 HEADERS: Final = {
@@ -18,7 +18,7 @@ HEADERS: Final = {
 
 
 class Member(msgspec.Struct, frozen=True, kw_only=True):
-    """A cluster member as seen by this node. `lag`, in entries, is known only on the leader."""
+    """A cluster member as seen by this node. `role` is `away` for an unreachable one."""
 
     node: str
     address: str
@@ -42,25 +42,22 @@ class DashboardState(msgspec.Struct, frozen=True, kw_only=True):
     memory: int
 
 
-def dashboard_state(
-    sources: MetricSources, node: NodeId, cluster: str, addresses: Callable[[], Mapping[NodeId, object]]
-) -> DashboardState:
+def dashboard_state(sources: MetricSources, health: ClusterHealth) -> DashboardState:
     """Collect the current dashboard state. Must run on the core thread."""
-    standing, linked, counts = sources.standing(), sources.linked(), sources.serving.gateway.stats.counts()
-
-    def role(member: NodeId) -> str:
-        if member != node and not linked.get(member, False):
-            return "away"
-        return "leader" if member == standing.leader else "follower"
-
+    counts = sources.serving.gateway.stats.counts()
     keyspace = sources.serving.store.records.keyspace
     return DashboardState(
-        node=node,
-        cluster=cluster,
-        term=standing.term,
+        node=health.node,
+        cluster=health.cluster,
+        term=health.term,
         members=tuple(
-            Member(node=member, address=str(address), role=role(member), lag=standing.lags.get(member))
-            for member, address in sorted(addresses().items())
+            Member(
+                node=each.node,
+                address=each.address,
+                role="away" if each.state == State.UNREACHABLE else each.role,
+                lag=each.lag,
+            )
+            for each in health.members
         ),
         requests=counts.answered,
         waits=sources.requests.durations.count,

@@ -7,7 +7,7 @@ import threading
 from pathlib import Path
 from typing import Final
 
-EVERY_S: Final = 5.0
+EVERY_S: Final = 1.0
 
 
 class DiskUsage:

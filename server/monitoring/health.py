@@ -1,5 +1,7 @@
-"""Liveness and readiness checks of a node, for `/livez` and `/readyz`."""
+"""The health of this node: the checks of `/livez` and `/readyz`, and the state that it reports to its peers."""
 
+import math
+from collections import deque
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final
@@ -7,9 +9,18 @@ from typing import Final
 from actors.consensus.role import Role
 from actors.consensus.status import RaftStatus
 from messages.ids import Instant, LogIndex, Term
+from server.monitoring.report import State
 
-BEHIND_MAX: Final = 10_000
-"""Maximum number of committed but unapplied entries on a ready node; with more, its clients would have to wait."""
+CAUGHT_UP_S: Final = 0.6
+"""A node has caught up once it has all entries that the leader had committed this many seconds ago."""
+
+FALLEN_BEHIND_S: Final = 2.0
+"""A node that had caught up counts as behind again once it lacks entries that were committed this many seconds ago."""
+
+SETTLE_S: Final = 0.2
+"""Seconds after a pause or a partition in which the leader's commit index is ignored, since old messages arrive
+first.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -22,46 +33,108 @@ class CheckResult:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ReadinessState:
-    """The inputs of the readiness checks, all sampled at the same instant."""
+class NodeSample:
+    """The inputs of a node's health, all sampled at the same instant."""
 
     at: Instant
-    standing: RaftStatus
+    raft: RaftStatus
     serves: Term
     """The latest term in which the store can serve: it knows that term's leader, and has applied its first entry."""
     applied: LogIndex
-    leader_timeout_s: float
-    """Maximum seconds without contact to the leader; after that, a follower starts an election."""
+    durable: LogIndex
+    is_disk_full: bool = False
+    is_stopping: bool = False
+    certificate_left_s: int | None = None
 
 
-def readiness(condition: ReadinessState) -> tuple[CheckResult, ...]:
-    """Check that the node can serve clients: it has a leader, has applied the log, and its disk accepts writes."""
-    standing = condition.standing
-    return (_leader(condition), _log(condition), _disk(standing))
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeHealth:
+    """A node's verdict on itself. It is ready if all `checks` hold. `lag` is as in `NodeReport`."""
+
+    state: State
+    lag: int
+    checks: tuple[CheckResult, ...]
 
 
-def _leader(condition: ReadinessState) -> CheckResult:
-    standing = condition.standing
-    leader = standing.leader
-    silent_s = condition.at - standing.heard_at
-    if leader is None:
-        return CheckResult(name="leader", holds=False, seen=f"no known leader in term {standing.term}")
-    if silent_s > condition.leader_timeout_s:
-        return CheckResult(name="leader", holds=False, seen=f"no contact with leader {leader} for {silent_s:.1f} s")
-    who = "this node" if standing.role is Role.LEADER else leader
-    return CheckResult(name="leader", holds=True, seen=f"{who} is leader in term {standing.term}")
+class NodeChecker:
+    """Judges this node from periodic samples: it is healthy if it could replace any other voter in a majority at once.
+
+    Lag is measured in time, against the leader's commit index. A number of entries would mean little: one entry may
+    hold one byte or many megabytes, and under steady writes a follower always lacks a few.
+    """
+
+    def __init__(self, leader_timeout_s: float, wait_scale: float = 1.0) -> None:
+        """`leader_timeout_s` is the time without contact to the leader after which a follower starts an election."""
+        self._leader_timeout_s: Final = leader_timeout_s
+        self._wait_scale: Final = wait_scale
+        self._targets: Final[deque[tuple[Instant, LogIndex]]] = deque()
+        """Recent commit indexes of the leader that this node has not reached, with the times at which it saw them."""
+        self._reached_at = self._settled_at = -math.inf
+        self._sampled_at = math.inf
+        self._has_caught_up = False
+
+    def check(self, sample: NodeSample) -> NodeHealth:
+        """Record a sample, and return the node's health."""
+        reached = min(sample.applied, sample.durable)
+        lag = max(0, sample.raft.leader_commit_index - reached)
+        self._track(sample, reached)
+        leader, log, disk = self._leader(sample), self._log(sample, lag), _disk(sample)
+        causes = (
+            (sample.is_stopping, State.STOPPING),
+            (sample.is_disk_full, State.DISK_FULL),
+            (not disk.holds, State.DISK_STALLED),
+            (not leader.holds, State.NO_LEADER),
+            (not log.holds, State.CATCHING_UP),
+        )
+        state = next((state for applies, state in causes if applies), State.HEALTHY)
+        checks = [leader, log, disk]
+        if sample.certificate_left_s is not None:
+            is_valid = sample.certificate_left_s > 0
+            checks.append(CheckResult(name="certificate", holds=is_valid, seen="valid" if is_valid else "expired"))
+        if sample.is_stopping:
+            checks.append(CheckResult(name="process", holds=False, seen="shutting down"))
+        return NodeHealth(state=state, lag=lag, checks=tuple(checks))
+
+    def _track(self, sample: NodeSample, reached: LogIndex) -> None:
+        at, raft, targets = sample.at, sample.raft, self._targets
+        behind_s = FALLEN_BEHIND_S * self._wait_scale
+        if at - raft.heard_at > self._leader_timeout_s or at - self._sampled_at > behind_s:
+            targets.clear()
+            self._reached_at, self._settled_at = -math.inf, at + SETTLE_S * self._wait_scale
+        self._sampled_at = at
+        if at >= self._settled_at and raft.leader is not None and raft.leader_commit_index:
+            targets.append((at, raft.leader_commit_index))
+        while targets and (targets[0][1] <= reached or at - targets[0][0] > behind_s):
+            seen_at, target = targets.popleft()
+            if target <= reached:
+                self._reached_at = seen_at
+        allowed_s = behind_s if self._has_caught_up else CAUGHT_UP_S * self._wait_scale
+        self._has_caught_up = raft.role is Role.LEADER or at - self._reached_at <= allowed_s
+
+    def _leader(self, sample: NodeSample) -> CheckResult:
+        raft = sample.raft
+        silent_s = sample.at - raft.heard_at
+        if raft.leader is None:
+            return CheckResult(name="leader", holds=False, seen=f"no known leader in term {raft.term}")
+        if silent_s > self._leader_timeout_s:
+            seen = f"no contact with leader {raft.leader} for {silent_s:.1f} s"
+            return CheckResult(name="leader", holds=False, seen=seen)
+        leader = "this node" if raft.role is Role.LEADER else raft.leader
+        return CheckResult(name="leader", holds=True, seen=f"{leader} is leader in term {raft.term}")
+
+    def _log(self, sample: NodeSample, lag: int) -> CheckResult:
+        if sample.serves != sample.raft.term:
+            return CheckResult(name="log", holds=False, seen="entries from earlier terms are not applied yet")
+        verdict = "up to date" if self._has_caught_up else "catching up"
+        return CheckResult(name="log", holds=self._has_caught_up, seen=f"{verdict}, {lag} entries behind the leader")
 
 
-def _log(condition: ReadinessState) -> CheckResult:
-    behind = condition.standing.commit_index - condition.applied
-    if condition.serves != condition.standing.term:
-        return CheckResult(name="log", holds=False, seen="entries from earlier terms are not applied yet")
-    return CheckResult(name="log", holds=behind <= BEHIND_MAX, seen=f"{behind} committed entries not yet applied")
-
-
-def _disk(standing: RaftStatus) -> CheckResult:
-    seen = "writes are stalled: the disk is full or hung" if standing.disk_stands_still else "accepting writes"
-    return CheckResult(name="disk", holds=not standing.disk_stands_still, seen=seen)
+def _disk(sample: NodeSample) -> CheckResult:
+    if sample.is_disk_full:
+        return CheckResult(name="disk", holds=False, seen="the disk is full")
+    if sample.raft.disk_stands_still:
+        return CheckResult(name="disk", holds=False, seen="writes are stalled: the disk does not respond")
+    return CheckResult(name="disk", holds=True, seen="accepting writes")
 
 
 def liveness(ask: Callable[[], float], stuck: str = "") -> tuple[CheckResult, ...]:

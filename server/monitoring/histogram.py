@@ -29,6 +29,11 @@ class Histogram:
         """The number of observations."""
         return sum(self._counts)
 
+    @property
+    def counts(self) -> tuple[int, ...]:
+        """The number of observations in each bucket; the last one is above all bounds."""
+        return tuple(self._counts)
+
     def cumulative_counts(self) -> tuple[int, ...]:
         """Return the number of observations at or below each bound, followed by the total (the `+Inf` bucket)."""
         return tuple(accumulate(self._counts))

@@ -9,9 +9,12 @@ from actors.consensus.status import RaftStatus
 from kvstore.keyspace.records import DATABASES
 from kvstore.wiring import ServingActors
 from messages.ids import NodeId
+from server.monitoring.cluster_health import ClusterHealth, Shortage
 from server.monitoring.disk_usage import DiskUsage
 from server.monitoring.histogram import Histogram
 from server.monitoring.probes import CommitProbe, RequestProbe, TimedStorage
+from server.monitoring.report import State
+from server.net.certificate_validity import Validity
 
 PREFIX: Final = "typed_raft_"
 """Prefix of all metric names in Prometheus; `INFO` omits it."""
@@ -52,9 +55,10 @@ class MetricSources:
     space: DiskUsage
     memory_max: int
     log_lines_dropped: Callable[[], int] = lambda: 0
+    certificate: Callable[[], Validity | None] = lambda: None
 
 
-def collect_metrics(sources: MetricSources) -> tuple[NodeMetric, ...]:
+def collect_metrics(sources: MetricSources, health: ClusterHealth) -> tuple[NodeMetric, ...]:
     """Read the current value of every metric. Must run on the core thread."""
     dropped = NodeMetric(
         name="server_log_lines_dropped",
@@ -62,7 +66,13 @@ def collect_metrics(sources: MetricSources) -> tuple[NodeMetric, ...]:
         value=sources.log_lines_dropped(),
         kind="counter",
     )
-    return (*_of_consensus(sources), dropped, *_of_clients(sources), *_of_storage(sources))
+    return (
+        *_of_consensus(sources),
+        dropped,
+        *_of_health(sources, health),
+        *_of_clients(sources),
+        *_of_storage(sources),
+    )
 
 
 def _of_consensus(sources: MetricSources) -> tuple[NodeMetric, ...]:
@@ -109,11 +119,47 @@ def _of_consensus(sources: MetricSources) -> tuple[NodeMetric, ...]:
             value=standing.lags,
             label="member",
         ),
+    )
+
+
+def _of_health(sources: MetricSources, health: ClusterHealth) -> tuple[NodeMetric, ...]:
+    unreachable = {each.node for each in health.members if each.state == State.UNREACHABLE}
+    own = {each.kind for each in health.problems if each.node == health.node}
+    kinds = (each.value for each in (*State, *Shortage) if each not in {State.HEALTHY, State.UNREACHABLE})
+    validity = sources.certificate()
+    return (
+        NodeMetric(
+            name="cluster_available",
+            help="1 if this node sees a leader and a majority that can store writes, else 0",
+            value=health.available,
+        ),
+        NodeMetric(
+            name="cluster_failure_tolerance",
+            help="Number of further voters that can fail without stopping or delaying writes",
+            value=health.failure_tolerance,
+        ),
+        NodeMetric(
+            name="cluster_member_healthy",
+            help="1 if the member is reachable, up to date and can store writes, else 0",
+            value={each.node: each.state == State.HEALTHY for each in health.members},
+            label="member",
+        ),
+        NodeMetric(
+            name="server_problem",
+            help="1 if this node has the problem, else 0",
+            value={kind: kind in own for kind in kinds},
+            label="problem",
+        ),
         NodeMetric(
             name="network_peer_connected",
-            help="1 if this node is connected to the member, else 0",
-            value=sources.linked(),
+            help="1 if this node is connected to the member and the member responds, else 0",
+            value={node: is_up and node not in unreachable for node, is_up in sources.linked().items()},
             label="member",
+        ),
+        NodeMetric(
+            name="network_certificate_expiry_timestamp_seconds",
+            help="Unix time at which this node's certificate or one of its issuers expires; 0 without TLS",
+            value=0 if validity is None else validity.expires_at,
         ),
     )
 

@@ -12,12 +12,11 @@ from actors.consensus.status import RaftStatus, raft_status
 from actors.runtime.clock import now
 from actors.runtime.standby import StandbyRuntime
 from actors.runtime.threads import Receives
-from actors.settings import Settings
 from messages.address import Address
-from messages.ids import NodeId
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.dashboard import HEADERS, PAGE, dashboard_state
-from server.monitoring.health import CheckResult, ReadinessState, as_text, liveness, readiness
+from server.monitoring.health import CheckResult, as_text, liveness
+from server.monitoring.health_service import HealthService
 from server.monitoring.http_server import Response, Route
 from server.monitoring.metrics import MetricSources, as_info, collect_metrics
 from server.monitoring.prometheus import Exposition
@@ -60,23 +59,26 @@ class Monitor:
     def __init__(
         self,
         sources: MetricSources,
+        health: HealthService,
         core_query: CoreQuery,
-        settings: Settings,
         build: Mapping[str, str],
-        addresses: Callable[[], Mapping[NodeId, object]],
         stuck: Callable[[], str] = str,
     ) -> None:
+        self.health: Final = health
         self._sources: Final = sources
         self._core_query: Final = core_query
-        self._build: Final = build
         self._stuck: Final = stuck
-        self._addresses: Final = addresses
-        self._leader_timeout_s: Final = (settings.election_timeout_max_ms + settings.heartbeat_ms) / 1000
-        self._exposition: Final = Exposition(lambda: core_query.run(lambda: collect_metrics(sources)), build)
+        self._exposition: Final = Exposition(
+            lambda: core_query.run(lambda: collect_metrics(sources, health.cluster())), build
+        )
 
-    def info(self) -> Mapping[str, object]:
-        """Return the metrics as `INFO` fields. Must run on the core thread."""
-        return as_info(collect_metrics(self._sources))
+    def info(self) -> Mapping[str, Mapping[str, object]]:
+        """Return the `INFO` sections `metrics` and `health`. Must run on the core thread."""
+        health = self.health.cluster()
+        return {
+            "metrics": as_info(collect_metrics(self._sources, health)),
+            "health": {"report": msgspec.json.encode(health).decode()},
+        }
 
     def routes(self) -> Mapping[str, Route]:
         """Return the HTTP handlers by path."""
@@ -92,9 +94,8 @@ class Monitor:
         return Response(body=PAGE.read_bytes(), kind="text/html; charset=utf-8", headers=HEADERS)
 
     def _live(self, _headers: Mapping[str, str]) -> Response:
-        node, cluster = NodeId(self._build["node"]), self._build["cluster"]
         try:
-            seen = self._core_query.run(lambda: dashboard_state(self._sources, node, cluster, self._addresses))
+            seen = self._core_query.run(lambda: dashboard_state(self._sources, self.health.cluster()))
         except TimeoutError as error:
             return Response(body=f"{error}\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)
         return Response(body=msgspec.json.encode(seen), kind="application/json")
@@ -119,17 +120,7 @@ class Monitor:
 
     def _readyz(self, _headers: Mapping[str, str]) -> Response:
         live = self._liveness()
-        return _health_response((*live, *readiness(self._core_query.run(self._condition))) if live[0].holds else live)
-
-    def _condition(self) -> ReadinessState:
-        store = self._sources.serving.store
-        return ReadinessState(
-            at=now(),
-            standing=self._sources.standing(),
-            serves=store.records.last_term,
-            applied=store.last_applied,
-            leader_timeout_s=self._leader_timeout_s,
-        )
+        return _health_response((*live, *self._core_query.run(self.health.node).checks) if live[0].holds else live)
 
 
 def _health_response(findings: Iterable[CheckResult]) -> Response:

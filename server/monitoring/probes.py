@@ -153,6 +153,8 @@ class TimedStorage(SqliteStorage):
         self.durations: Final = Histogram()
         self.is_full = False
         """True if the last sync failed because the disk is full."""
+        self.durable_index = self.last_index()
+        """The index of the last entry at the last successful sync. Any thread may read it."""
 
     def sync(self) -> None:
         """Commit the pending writes, and record how long that took."""
@@ -163,4 +165,5 @@ class TimedStorage(SqliteStorage):
             self.is_full = True
             raise
         self.is_full = False
+        self.durable_index = self.last_index()
         self.durations.observe(now() - begun)

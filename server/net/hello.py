@@ -49,6 +49,9 @@ MEMBERS: Final = "members"
 DISCOVERY: Final = "discovery"
 """Feature flag: the node answers the Sentinel and Cluster protocols, so clients may be sent to it."""
 
+HEALTH: Final = "health"
+"""Feature flag: the node sends and accepts health reports (`server.monitoring.report`)."""
+
 HELLO_BYTES_MAX: Final = 64 * 1024
 """Maximum size of a hello frame in bytes; it bounds the memory that an unauthenticated connection can use."""
 

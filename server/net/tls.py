@@ -18,6 +18,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final, NamedTuple, Never, TypeAlias
 
+from server.net.certificate_validity import Validity, validity_of
 from server.net.errors import ClusterError
 from util.program_name import quoted
 
@@ -98,12 +99,19 @@ class Tls:
         self._owner: Final = owner
         self.trusts: Callable[[str], bool] = lambda _: True
         self._newest = _contexts(directory)
+        self.validity = self._read_validity()
+        """The validity of the certificate in use."""
         self.accepting: Final = self._newest[1]
         self.accepting.sni_callback = self._use_newest
 
     def reload(self) -> None:
         """Reload the files for future connections. On ClusterError, the previous certificate stays in use."""
         self._newest = _contexts(self._directory)
+        self.validity = self._read_validity()
+
+    def _read_validity(self) -> Validity | None:
+        files = tls_files(self._directory)
+        return validity_of(files.certificate, files.authority)
 
     def _use_newest(self, stream: ssl.SSLObject, _name: str | None, _context: ssl.SSLContext) -> None:
         """Switch an inbound handshake to the latest certificate. OpenSSL calls this even without an SNI name."""

@@ -29,6 +29,7 @@ from server.net.hello import (
     ATTACHMENTS,
     DISCOVERY,
     ELECTION_TIMEOUT_MS,
+    HEALTH,
     HEARTBEAT_MS,
     LANES,
     MEMBERS,
@@ -75,6 +76,9 @@ core thread, even if every change is small.
 CHANGE_BYTES: Final = 64
 """Assumed size in bytes of one record change in the send queue; adding up real sizes would delay the core thread."""
 
+HEALTH_PREFIX: Final = b"\x03"
+"""The first byte of a frame with a health report. No message begins with it, nor any frame of `server.peers.relay`."""
+
 QUEUE_BYTES_MAX: Final[Mapping[Lane, int]] = {"urgent": 4 * 1024 * 1024, "bulk": 32 * 1024 * 1024}
 """Maximum bytes queued for each outbound connection, by lane; one frame may exceed it."""
 
@@ -112,6 +116,8 @@ class Network:
         self.clients: mailboxes.Address[Traffic] | None = None
         self.on_disconnected: Callable[[NodeId], None] = lambda _: None
         """Called on the core thread when a connection from a peer has closed."""
+        self.on_health_report: Callable[[bytes], None] = lambda _: None
+        """Called on the core thread with a peer's encoded health report."""
         self.listener: Final = listener
         self._clock: Final = clock
         self._audit: Final = audit
@@ -120,7 +126,7 @@ class Network:
         verifier = MembershipVerifier(self.registry, self._query_cluster_info)
         me = _own_peer_info(identity, address, election_timeout_ms, heartbeat_ms)
         self.admission: Final = Admission(self.registry, me, join or refuse_join, self._linked, verifier.membership_of)
-        self._tls: Final = tls
+        self.tls: Final = tls
         if tls is not None:
             tls.trusts = verifier.trusts
         self._listener: Final = Listener(
@@ -234,7 +240,7 @@ class Network:
     def _query_cluster_info(self, address: Address) -> ClusterInfo:
         """Fetch the member list from the member at `address`; raises ClusterError."""
         me = self.admission.me
-        stream, reply = dial(address, BootstrapRequest(disk=me.disk, address=me.address, cluster=()), self._tls)
+        stream, reply = dial(address, BootstrapRequest(disk=me.disk, address=me.address, cluster=()), self.tls)
         stream.close()
         if not isinstance(reply, ClusterInfo):
             raise ClusterError(f"{address} did not return the member list.")
@@ -336,6 +342,13 @@ class Network:
         if link is not None:
             link.send(frame(payload if via is None else wrap_relayed(node, payload)))
 
+    def send_health_report(self, report: bytes) -> None:
+        """Send an encoded health report to the peers that accept one."""
+        links = self._links["urgent"]
+        for node in links:
+            if self._dialer.understands(node, HEALTH):
+                self._send(links, node, HEALTH_PREFIX + report)
+
     def _send_reports(self) -> None:
         """Send this node's reachability report to its peers periodically, until the network is closed."""
         while not self._is_closed.wait(REPORT_INTERVAL_S):
@@ -383,6 +396,8 @@ class Network:
                 node, message = unwrap_relayed(payload)
                 if (link := self._lane(message).get(node)) is not None:
                     link.send(frame(message))
+            elif payload.startswith(HEALTH_PREFIX):
+                self.on_health_report(payload[1:])
             else:
                 yield payload
         self._listener.inbound.payloads.clear()
@@ -412,7 +427,7 @@ def _size_if_many_changes(message: Outbound) -> int:
 def _own_peer_info(identity: Identity, address: Address, election_timeout_ms: int, heartbeat_ms: int) -> PeerInfo:
     """Build this process's description of itself for handshakes, with a new random process id."""
     return PeerInfo(
-        features=(ATTACHMENTS, RELAY_FEATURE, MEMBERS, SUBSCRIBER_COUNTS, DISCOVERY),
+        features=(ATTACHMENTS, RELAY_FEATURE, MEMBERS, SUBSCRIBER_COUNTS, DISCOVERY, HEALTH),
         release=VERSION,
         knows=NEWEST,
         cluster=identity.cluster,

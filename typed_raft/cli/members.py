@@ -10,14 +10,17 @@ from contextlib import closing, suppress
 from itertools import cycle
 from typing import Any, Final
 
+import msgspec
+
 from messages.ids import HEXADECIMAL, NOBODY
 from messages.versions import FIRST
 from server.admin import PENDING
+from server.monitoring.cluster_health import ClusterHealth
 from server.net.address import Address
 from server.net.errors import ClusterError
 from typed_raft.cli.client import Access, NodeClient
 from typed_raft.cli.configuration import parse_client_arguments
-from typed_raft.cli.status import access_from, add_access, aligned
+from typed_raft.cli.status import access_from, add_access, aligned, health_lines, state_text
 from util.exit_codes import exit_code_of
 
 CHANGE_TIMEOUT_S: Final = 30.0
@@ -27,7 +30,7 @@ RETRY_S: Final = 0.02
 UNREACHABLE_MS: Final = 1000
 """Milliseconds without contact after which the `members` table shows how long a member has been unreachable."""
 
-_TITLES: Final = ("node", "address", "role", "lag", "last contact", "release", "max data version")
+_TITLES: Final = ("node", "address", "role", "lag", "last contact", "release", "max data version", "health")
 _ROLES: Final = {"voter": "voter", "newcomer": "joining", "learner": "learner"}
 _DONE: Final = {
     "remove": "Node {} was removed from the cluster.",
@@ -39,7 +42,9 @@ _DONE: Final = {
 
 def members(arguments: list[str]) -> int:
     """Run `members`. Exit code 0 if there is a leader, 1 if there is none, 2 if the node cannot be queried."""
-    parser = _parser("members", "List the members with their role, replication lag in entries, and last contact.")
+    parser = _parser(
+        "members", "List the members with their role, replication lag in entries, last contact and health."
+    )
     parser.add_argument("--json", action="store_true", help="print one line of JSON")
     parsed = parse_client_arguments(parser, arguments)
     return exit_code_of(lambda: _members(parsed, access_from(parsed)), ClusterError)
@@ -197,12 +202,14 @@ def _members(parsed: argparse.Namespace, access: Access) -> int:
 
 
 def _table(found: Mapping[str, Any]) -> str:
-    rows = [_TITLES, *(_row(found["leader"], each) for each in found["members"])]
+    health: ClusterHealth | None = msgspec.convert(found.get("health"), ClusterHealth | None)
+    rows = [_TITLES, *((*_row(found["leader"], each), state_text(health, each["node"])) for each in found["members"])]
     summary = f"leader {found['leader']}" if found["leader"] else "no leader known to this node"
     if missing := found.get("missing"):
         summary += f"{', but' if found['leader'] else ','} {missing}"
     version = found.get("data_version", FIRST)  # older releases omit this, and `knows`
-    return "\n".join((f"cluster {found['cluster'][:8]}: {summary}", *aligned(rows), f"Data version: {version}", ""))
+    heading = f"cluster {found['cluster'][:8]}: {summary}"
+    return "\n".join((heading, *aligned(rows), *health_lines(health), f"Data version: {version}", ""))
 
 
 def _row(leader: str, each: Mapping[str, Any]) -> tuple[str, ...]:

@@ -2,6 +2,8 @@
 
 import argparse
 import sys
+import threading
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
@@ -11,6 +13,8 @@ from typing import Final
 import hiredis
 import msgspec
 
+from server.monitoring.cluster_health import ClusterHealth
+from server.monitoring.report import State
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.tls import PASSWORD_FILE, tls_files
@@ -22,7 +26,10 @@ from typed_raft.cli.connecting import failover_hint
 from util.exit_codes import exit_code_of
 from util.text_files import read_input, text_of
 
-_TITLES: Final = ("node", "address", "role", "term", "applied", "lag", "release", "max data version")
+_TITLES: Final = ("node", "address", "role", "term", "applied", "lag", "release", "max data version", "health")
+
+UNREACHABLE_WAIT_S: Final = 1.0
+"""Maximum wait in seconds for the reply of a member that the cluster itself cannot reach."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,6 +61,8 @@ class ClusterStatus:
     """Description of the loss of quorum as seen by the queried node; empty if it can reach a majority."""
     clocks_ahead_ms: Mapping[str, int] = field(default_factory=dict)
     """Milliseconds by which other nodes' clocks are ahead of the queried node's; only offsets above one second."""
+    health: ClusterHealth | None = None
+    """The queried node's assessment of the cluster; None if its release gives none."""
 
 
 def main(arguments: list[str]) -> int:
@@ -135,14 +144,40 @@ def status_of(address: Address, access: Access) -> ClusterStatus:
     serves = not isinstance(size, hiredis.ReplyError) or (str(size).startswith("NOPERM") and not facts.get("missing"))
     places = dict(each.split("=", 1) for each in facts["members"].split(","))
     places[facts["node"]] = str(address)
-    nodes = tuple(_node(node, place, access) for node, place in sorted(places.items()))
+    health = health_in(facts)
     return ClusterStatus(
         cluster=facts["cluster"],
         leader=facts["leader"],
         serves=serves,
-        nodes=nodes,
+        nodes=_nodes(places, access, health),
         missing="" if serves else facts.get("missing", ""),
         clocks_ahead_ms=_clocks(facts.get("clocks_ahead_ms", "")),
+        health=health,
+    )
+
+
+def health_in(facts: Mapping[str, str]) -> ClusterHealth | None:
+    """Decode the assessment of the cluster in the result of `node_info`; None from an older release."""
+    return msgspec.json.decode(facts["report"], type=ClusterHealth) if "report" in facts else None
+
+
+def _nodes(places: Mapping[str, str], access: Access, health: ClusterHealth | None) -> tuple[NodeStatus, ...]:
+    """Query all members at once, so that a frozen one delays no other."""
+    found: dict[str, NodeStatus] = {}
+
+    def query(node: str) -> None:
+        found[node] = _node(node, places[node], access)
+
+    threads = {node: threading.Thread(target=query, args=(node,), daemon=True) for node in sorted(places)}
+    for thread in threads.values():
+        thread.start()
+    lost = {each.node for each in (health.members if health else ()) if each.state == State.UNREACHABLE}
+    deadline = time.monotonic() + UNREACHABLE_WAIT_S
+    for node, thread in threads.items():
+        thread.join(max(0.0, deadline - time.monotonic()) if node in lost else None)
+    return tuple(
+        found.get(node) or NodeStatus(node=node, address=places[node], trouble=f"No reply from {places[node]}.")
+        for node in threads
     )
 
 
@@ -151,8 +186,8 @@ def _clocks(reply: str) -> Mapping[str, int]:
 
 
 def node_info(client: NodeClient) -> dict[str, str]:
-    """Return the `server` and `raft` fields of a node's `INFO`. Raises ClusterError if it is not a typed-raft node."""
-    reply = client.ask("INFO", "server", RAFT)
+    """Return a node's `INFO server raft health`. Raises ClusterError if it is not a typed-raft node."""
+    reply = client.ask("INFO", "server", RAFT, "health")
     if isinstance(reply, hiredis.ReplyError):
         raise ClusterError(f"The node rejected INFO: {reply}.")
     lines = reply.splitlines() if isinstance(reply, str) else []
@@ -191,7 +226,19 @@ def _table(status: ClusterStatus, *, is_protected: bool = False) -> str:
     clocks = (f"{describe_skew(node, ms)} that of the queried node." for node, ms in status.clocks_ahead_ms.items())
     addresses = [Address.parse(node.address) for node in status.nodes]
     hint = [failover_hint(addresses, is_protected=is_protected)] if len(addresses) > 1 else []
-    return "\n".join((f"cluster {status.cluster[:8]}: {leader}, {serves}", *aligned(rows), *clocks, *hint, ""))
+    heading = f"cluster {status.cluster[:8]}: {leader}, {serves}"
+    return "\n".join((heading, *aligned(rows), *health_lines(status.health), *clocks, *hint, ""))
+
+
+def health_lines(health: ClusterHealth | None) -> tuple[str, ...]:
+    """Return the failure tolerance and the problems, for the lines below a table of members."""
+    return () if health is None else (health.summary, *(each.text for each in health.problems))
+
+
+def state_text(health: ClusterHealth | None, node: str) -> str:
+    """Return a member's state for a table; empty if it is unknown."""
+    member = None if health is None else health.member(node)
+    return "" if member is None else member.state.replace("_", " ")
 
 
 def aligned(rows: Sequence[Sequence[str]]) -> Iterator[str]:
@@ -209,15 +256,17 @@ def _row(status: ClusterStatus, node: NodeStatus, last: int) -> tuple[str, ...]:
             "waiting" if node.is_unconfirmed else "unreachable",
             *[""] * (len(_TITLES) - 3),
         )
-    role = "leader" if node.node == status.leader else "follower"
+    member = None if status.health is None else status.health.member(node.node)
+    role = "follower" if member is None or member.role == "leader" else member.role
     behind = str(last - node.applied_index)
     return (
         node.node,
         node.address,
-        role,
+        "leader" if node.node == status.leader else role,
         str(node.term),
         str(node.applied_index),
         behind,
         node.version,
         str(node.knows or ""),
+        state_text(status.health, node.node),
     )

@@ -51,16 +51,19 @@ _PASSWORD_BITS_MAX: Final = 4096
 
 
 def info(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """Handle INFO [section ...]. As in Redis, the default sections are all but `commandstats`."""
+    """Handle INFO [section ...]. As in Redis, the default sections are all but `commandstats`.
+
+    `health` is sent only if it is named: its value is JSON, which clients' INFO parsers do not expect.
+    """
     sections = {name: dict(fields) for name, fields in _INFO.items()}
     for source in (connection.node.info(), _session_info(connection)):
         for name, fields in source.items():
             sections.setdefault(name, {}).update(fields)
     wanted = {ascii_lower(section) for section in arguments[1:]} or {"default"}
     if wanted & {"all", "everything"}:
-        wanted |= sections.keys()
+        wanted |= sections.keys() - {"health"}
     elif "default" in wanted:
-        wanted |= sections.keys() - {"commandstats"}
+        wanted |= sections.keys() - {"commandstats", "health"}
     texts = (
         f"# {'CPU' if name == 'cpu' else name.capitalize()}\r\n" + "".join(f"{k}:{v}\r\n" for k, v in fields.items())
         for name, fields in sections.items()

@@ -1,4 +1,4 @@
-"""Readiness and liveness checks, and the reasons that they give."""
+"""A node's verdict on its own health, from samples in virtual time."""
 
 import time
 from dataclasses import replace
@@ -8,49 +8,87 @@ import pytest
 from actors.consensus.role import Role
 from actors.consensus.status import RaftStatus
 from server.monitoring.core_query import CoreQuery
-from server.monitoring.health import BEHIND_MAX, ReadinessState, as_text, liveness, readiness
+from server.monitoring.health import NodeChecker, NodeSample, as_text, liveness
+from server.monitoring.report import REPORT_INTERVAL_S, State
 
-FOLLOWS = ReadinessState(
-    at=100.0,
-    standing=RaftStatus(
+
+def sample(at, *, committed=9, applied=9, raft=None, **more) -> NodeSample:
+    """Return the sample of a follower that has just heard of the leader's commit index `committed`."""
+    status = RaftStatus(
         role=Role.FOLLOWER,
         term=3,
         leader="0002",
-        heard_at=99.5,
-        last_index=9,
-        commit_index=9,
+        heard_at=at,
+        last_index=applied,
+        commit_index=applied,
         lags={},
         disk_stands_still=False,
-    ),
-    serves=3,
-    applied=9,
-    leader_timeout_s=1.0,
-)
+        leader_commit_index=committed,
+    )
+    usual = NodeSample(at=at, raft=replace(status, **raft or {}), serves=3, applied=applied, durable=applied)
+    return replace(usual, **more)
 
 
-def test_follower_with_a_reachable_leader_is_ready() -> None:
-    assert as_text(readiness(FOLLOWS)).splitlines() == [
+def states(*steps: dict) -> list[State]:
+    """Return the states of a new node after each of these samples, which are one report interval apart."""
+    checker = NodeChecker(leader_timeout_s=1.0)
+    return [checker.check(sample(100 + number * REPORT_INTERVAL_S, **step)).state for number, step in enumerate(steps)]
+
+
+def test_an_up_to_date_follower_is_ready() -> None:
+    assert as_text(NodeChecker(1.0).check(sample(100)).checks).splitlines() == [
         "[+] leader: 0002 is leader in term 3",
-        "[+] log: 0 committed entries not yet applied",
+        "[+] log: up to date, 0 entries behind the leader",
         "[+] disk: accepting writes",
         "ok",
     ]
 
 
 @pytest.mark.parametrize(
-    ("condition", "standing", "reason"),
+    ("change", "state", "reason"),
     [
-        ({}, {"leader": None}, "[-] leader: no known leader in term 3"),
-        ({"at": 101.0}, {}, "[-] leader: no contact with leader 0002 for 1.5 s"),
-        ({"serves": 2}, {}, "[-] log: entries from earlier terms are not applied yet"),
-        ({}, {"commit_index": 10 + BEHIND_MAX}, f"[-] log: {BEHIND_MAX + 1} committed entries not yet applied"),
-        ({}, {"disk_stands_still": True}, "[-] disk: writes are stalled: the disk is full or hung"),
+        ({"raft": {"leader": None}}, State.NO_LEADER, "leader: no known leader in term 3"),
+        ({"raft": {"heard_at": 98.5}}, State.NO_LEADER, "leader: no contact with leader 0002 for 1.5 s"),
+        ({"serves": 2}, State.CATCHING_UP, "log: entries from earlier terms are not applied yet"),
+        ({"committed": 400, "applied": 12}, State.CATCHING_UP, "log: catching up, 388 entries behind the leader"),
+        ({"durable": 8}, State.CATCHING_UP, "log: catching up, 1 entries behind the leader"),
+        ({"raft": {"disk_stands_still": True}}, State.DISK_STALLED, "disk: writes are stalled"),
+        ({"is_disk_full": True, "raft": {"leader": None}}, State.DISK_FULL, "disk: the disk is full"),
+        ({"is_stopping": True}, State.STOPPING, "process: shutting down"),
+        ({"certificate_left_s": -1}, State.HEALTHY, "certificate: expired"),
     ],
 )
-def test_readiness_names_the_failing_check(condition, standing, reason) -> None:
-    said = as_text(readiness(replace(FOLLOWS, **condition, standing=replace(FOLLOWS.standing, **standing))))
-    assert [line for line in said.splitlines() if line.startswith("[-]")] == [reason]
-    assert said.endswith("\nnot ok\n")
+def test_a_node_that_is_not_ready_names_the_cause(change, state, reason) -> None:
+    health = NodeChecker(1.0).check(sample(100, **change))
+    assert health.state is state
+    assert f"[-] {reason}" in as_text(health.checks)
+    assert as_text(health.checks).endswith("\nnot ok\n")
+
+
+def test_a_follower_under_steady_writes_is_healthy_although_it_always_lacks_entries() -> None:
+    found = states(*({"committed": 50_000 * (step + 1), "applied": 50_000 * step + 1} for step in range(20)))
+    assert found == [State.CATCHING_UP] + [State.HEALTHY] * 19
+
+
+def test_a_follower_that_stays_a_second_behind_has_not_caught_up() -> None:
+    assert set(states(*({"committed": step + 5, "applied": step + 1} for step in range(40)))) == {State.CATCHING_UP}
+
+
+def test_a_healthy_follower_may_fall_behind_for_two_seconds() -> None:
+    assert states({}, *[{"committed": 10}] * 10) == [State.HEALTHY] * 9 + [State.CATCHING_UP] * 2
+
+
+def test_a_follower_that_returns_from_a_partition_must_catch_up_again() -> None:
+    cut_off = {"raft": {"heard_at": 98.0}}
+    found = states({}, cut_off, {"committed": 400}, {"committed": 400, "applied": 400})
+    assert found == [State.HEALTHY, State.NO_LEADER, State.CATCHING_UP, State.HEALTHY]
+
+
+def test_old_heartbeats_after_a_pause_do_not_make_a_follower_healthy() -> None:
+    checker = NodeChecker(1.0)
+    samples = sample(100), sample(120), sample(120.25, committed=400), sample(120.5, committed=400, applied=400)
+    found = [checker.check(each).state for each in samples]
+    assert found == [State.HEALTHY, State.CATCHING_UP, State.CATCHING_UP, State.HEALTHY]
 
 
 def test_blocked_core_thread_fails_liveness(monkeypatch) -> None:

@@ -9,7 +9,7 @@ import redis
 
 from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT, Node
 from benchmarks.support.scraping import Scrape, http_get
-from tests.server.monitoring.conftest import metrics_of
+from tests.server.monitoring.conftest import metrics_of, name_of
 
 pytestmark = pytest.mark.processes
 
@@ -23,11 +23,6 @@ def until(holds: Callable[[], object]) -> None:
 
 def seen(node: Node) -> Scrape:
     return Scrape.of(metrics_of(node))
-
-
-def name_of(node: Node) -> str:
-    with node.endpoint.connect() as client:
-        return f"{client.info('raft')['node']:04}"
 
 
 def test_requests_are_counted_at_the_gateway_and_commits_at_the_leader(nodes) -> None:

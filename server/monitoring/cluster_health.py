@@ -1,0 +1,279 @@
+"""The health of the cluster, derived from the members' reports. It has no clock and does no I/O.
+
+`assess` is the only source of the verdicts in `status`, `members`, `INFO`, the metrics, the log and the console.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Final
+
+import msgspec
+
+from actors.consensus.quorum import majority
+from messages.ids import NodeId
+from server.monitoring.report import NodeReport, State, Usage
+
+SILENT_S: Final = 1.0
+"""Seconds without a message after which a member counts as unreachable although its connection is open."""
+
+UNRESPONSIVE_S: Final = 3.0
+"""Seconds without a health report after which a member counts as unreachable although it sends other messages. Its
+core thread, which writes the reports, is then blocked.
+"""
+
+UNREPORTED_LAG_MAX: Final = 10_000
+"""Maximum lag in entries of a healthy member whose release sends no reports."""
+
+MEMORY_LOW: Final = 0.8
+MEMORY_FULL: Final = 0.99
+"""The shares of the memory limit above which memory counts as low, and as full."""
+
+DISK_RESERVE_BYTES: Final = 10**9
+"""Free disk space that a node should have in addition to twice the size of its data."""
+
+
+class Shortage(StrEnum):
+    """A problem with a member's resources that does not keep the member from voting."""
+
+    DISK_LOW = "disk_low"
+    MEMORY_LOW = "memory_low"
+    MEMORY_FULL = "memory_full"
+    CERTIFICATE_EXPIRING = "certificate_expiring"
+    CERTIFICATE_EXPIRED = "certificate_expired"
+
+
+class Problem(msgspec.Struct, frozen=True, kw_only=True):
+    """Something that an operator should attend to. `kind` is the `State` of the member `node`, or a `Shortage`."""
+
+    kind: str
+    node: str
+    text: str
+
+
+class MemberHealth(msgspec.Struct, frozen=True, kw_only=True):
+    """The health of one member. A value is None if it is unknown."""
+
+    node: str
+    address: str
+    role: str
+    """`leader`, `follower`, `learner`, or `joining` for a new member that will vote once it has caught up."""
+    state: str
+    lag: int | None
+    last_contact_ms: int | None
+    release: str
+    usage: Usage | None
+
+
+class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
+    """The health of the cluster as the member `node` sees it."""
+
+    cluster: str
+    node: str
+    term: int
+    leader: str
+    available: bool
+    reason: str
+    """The cause if the cluster is unavailable, as a sentence fragment without commas, like `missing` in `INFO`."""
+    failure_tolerance: int
+    """Number of further voters that can fail without stopping or delaying writes; 0 while unavailable."""
+    summary: str
+    """A sentence on the healthy voters and the failure tolerance."""
+    members: tuple[MemberHealth, ...]
+    problems: tuple[Problem, ...]
+
+    def member(self, node: str) -> MemberHealth | None:
+        """Return the member with this ID, if there is one."""
+        return next((each for each in self.members if each.node == node), None)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Observed:
+    """What this node knows of one member, which may be itself."""
+
+    node: NodeId
+    address: str
+    standing: str = "voter"
+    release: str = ""
+    is_connected: bool = True
+    is_silent: bool = False
+    """True if neither this node nor a peer that it reaches has received anything from the member lately."""
+    sends_reports: bool = True
+    """False for a member of an older release."""
+    report: NodeReport | None = None
+    """The latest report, which is `contact_s` old."""
+    contact_s: float | None = 0.0
+    """Seconds since the last contact; None if there was none since this process started."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClusterView:
+    """The input of `assess`. `leader` is the leader with which this node is in contact, if any."""
+
+    cluster: str
+    node: NodeId
+    term: int
+    leader: NodeId | None
+    members: Sequence[Observed]
+    missing: str = ""
+    """The loss of quorum, as `MembershipAdmin.missing` describes it."""
+    wait_scale: float = 1.0
+
+
+_ROLES: Final = {"voter": "follower", "newcomer": "joining", "learner": "learner"}
+DISK_TROUBLE: Final[Mapping[str, str]] = {State.DISK_FULL: "full", State.DISK_STALLED: "stalled"}
+_CANNOT_STORE: Final = frozenset({State.UNREACHABLE, *DISK_TROUBLE})
+_STATE_TEXTS: Final[Mapping[str, str]] = {
+    State.CATCHING_UP: "Node {} is catching up with the leader.",
+    State.NO_LEADER: "Node {} has no contact with the leader.",
+    State.DISK_FULL: "The disk of node {} is full, so it stores no writes. Free some space; it resumes by itself.",
+    State.DISK_STALLED: "The disk of node {} does not respond, so it stores no writes.",
+    State.STOPPING: "Node {} is shutting down.",
+}
+
+
+def assess(view: ClusterView) -> ClusterHealth:
+    """Judge each member, and from that the cluster."""
+    reachable = {each.node: each for each in view.members if not _is_unreachable(each, view)}
+    term, leader = _leader(view, reachable)
+    report = None if leader is None else reachable[leader].report
+    members = tuple(
+        _member(each, each.node in reachable, leader, report.lags if report else {}) for each in view.members
+    )
+    voters = [member for member, each in zip(members, view.members, strict=True) if each.standing == "voter"]
+    reason = view.missing or _outage(voters, has_leader=leader is not None)
+    healthy = sum(each.state == State.HEALTHY for each in voters)
+    spare = healthy - majority(len(voters))
+    return ClusterHealth(
+        cluster=view.cluster,
+        node=view.node,
+        term=term,
+        leader=leader or "",
+        available=not reason,
+        reason=reason,
+        failure_tolerance=0 if reason else max(0, spare),
+        summary=_summary(voters, healthy, spare, is_available=not reason),
+        members=members,
+        problems=tuple(_problems(view, members, has_leader=leader is not None)),
+    )
+
+
+def _is_unreachable(member: Observed, view: ClusterView) -> bool:
+    if member.is_silent and (view.missing or not member.is_connected or member.contact_s is None):
+        return True
+    limit_s = SILENT_S if member.is_silent else UNRESPONSIVE_S
+    return member.contact_s is not None and member.contact_s >= limit_s * view.wait_scale
+
+
+def _leader(view: ClusterView, reachable: Mapping[NodeId, Observed]) -> tuple[int, NodeId | None]:
+    """Return the term and the leader. A node that follows no leader, such as one with a full disk, goes by reports."""
+    if view.leader in reachable:
+        return view.term, view.leader
+    reports = (each.report for each in reachable.values() if each.report is not None)
+    claims = ((each.term, NodeId(each.node)) for each in reports if each.is_leader and each.term >= view.term)
+    return max(claims, default=(view.term, None))
+
+
+def _member(seen: Observed, is_reachable: bool, leader: NodeId | None, lags: Mapping[NodeId, int]) -> MemberHealth:
+    report = seen.report if is_reachable else None
+    lag = 0 if seen.node == leader else lags.get(seen.node, None if report is None or leader is None else report.lag)
+    state: str
+    if not is_reachable:
+        state = State.UNREACHABLE
+    elif report is not None:
+        state = report.state
+    elif leader is None:
+        state = State.NO_LEADER
+    else:
+        state = State.CATCHING_UP if seen.sends_reports or (lag or 0) > UNREPORTED_LAG_MAX else State.HEALTHY
+    return MemberHealth(
+        node=seen.node,
+        address=seen.address,
+        role="leader" if seen.node == leader else _ROLES[seen.standing],
+        state=state,
+        lag=lag if is_reachable else None,
+        last_contact_ms=None if seen.contact_s is None else round(seen.contact_s * 1000),
+        release=seen.release or (seen.report.release if seen.report else ""),
+        usage=None if report is None else report.usage,
+    )
+
+
+def _outage(voters: Sequence[MemberHealth], *, has_leader: bool) -> str:
+    """Return the reason why no write can be committed; empty if one can."""
+    if sum(each.state not in _CANNOT_STORE for each in voters) >= majority(len(voters)):
+        return "" if has_leader else "no leader is elected yet"
+    causes = [
+        f"the disk of node {each.node} is {DISK_TROUBLE[each.state]}"
+        if each.state in DISK_TROUBLE
+        else f"node {each.node} is unreachable"
+        for each in voters
+        if each.state in _CANNOT_STORE
+    ]
+    return " and ".join(causes)
+
+
+def _summary(voters: Sequence[MemberHealth], healthy: int, spare: int, *, is_available: bool) -> str:
+    if not is_available:
+        able = sum(each.state not in _CANNOT_STORE for each in voters)
+        return f"Voters that can store writes: {able} of {len(voters)}; needed: {majority(len(voters))}."
+    counted = f"{healthy} of {len(voters)} voters healthy" if len(voters) > 1 else "One voter"
+    if spare < 0:
+        return f"{counted}: writes may be delayed until {majority(len(voters))} are."
+    if spare == 0:
+        return f"{counted}: the cluster cannot lose {'another' if healthy < len(voters) else 'any'} node."
+    return f"{counted}: the cluster can lose {spare} more node{'s' if spare > 1 else ''}."
+
+
+def _problems(view: ClusterView, members: Sequence[MemberHealth], *, has_leader: bool) -> Iterator[Problem]:
+    for seen, member in zip(view.members, members, strict=True):
+        if member.state == State.UNREACHABLE:
+            yield Problem(kind=member.state, node=member.node, text=_describe_unreachable(seen))
+        elif member.state != State.HEALTHY and (has_leader or member.state != State.NO_LEADER):
+            text = _STATE_TEXTS.get(member.state, "Node {} is not healthy.").format(member.node)
+            yield Problem(kind=member.state, node=member.node, text=text)
+    for member in members:
+        if member.usage is not None:
+            for kind, text in _shortages(member, member.usage):
+                yield Problem(kind=kind, node=member.node, text=text)
+
+
+def _describe_unreachable(member: Observed) -> str:
+    if member.report is not None and member.report.state == State.STOPPING:
+        cause = "it was shut down"
+    elif not member.is_connected:
+        cause = "there is no connection to it"
+    else:
+        cause = "it is connected but does not respond, so it is frozen or its packets are lost"
+    return f"Node {member.node} is unreachable: {cause}."
+
+
+def _shortages(member: MemberHealth, usage: Usage) -> Iterator[tuple[Shortage, str]]:
+    node, left_s = member.node, usage.certificate_left_s
+    if left_s is not None and left_s <= 0:
+        yield Shortage.CERTIFICATE_EXPIRED, f"The certificate of node {node} has expired: new connections fail."
+    elif left_s is not None and usage.certificate_is_due:
+        yield Shortage.CERTIFICATE_EXPIRING, f"The certificate of node {node} expires in {duration_text(left_s)}."
+    if member.state != State.DISK_FULL and usage.disk_free_bytes < 2 * usage.disk_data_bytes + DISK_RESERVE_BYTES:
+        yield Shortage.DISK_LOW, f"Node {node} has only {size_text(usage.disk_free_bytes)} of free disk space."
+    if member.role == "leader" and usage.memory_max_bytes:  # all nodes have the same data, and this limit applies
+        share, limit = usage.memory_bytes / usage.memory_max_bytes, size_text(usage.memory_max_bytes)
+        if share >= MEMORY_FULL:
+            yield Shortage.MEMORY_FULL, f"The data has reached the memory limit of {limit}: writes fail with OOM."
+        elif share > MEMORY_LOW:
+            yield Shortage.MEMORY_LOW, f"The data uses {share:.0%} of the memory limit of {limit}."
+
+
+def size_text(size: int) -> str:
+    """Format a number of bytes, such as `1.5 GB`."""
+    unit, name = next(
+        (each for each in ((10**12, "TB"), (10**9, "GB"), (10**6, "MB")) if size >= each[0]), (1000, "kB")
+    )
+    return f"{size / unit:.{1 if unit <= size < 10 * unit else 0}f} {name}"
+
+
+def duration_text(seconds: float) -> str:
+    """Format a duration in the largest unit of which it has at least two, such as `36 hours`."""
+    for unit, name in ((86_400, "days"), (3600, "hours"), (60, "minutes")):
+        if seconds >= 2 * unit:
+            return f"{seconds // unit:.0f} {name}"
+    return f"{seconds:.0f} s"

@@ -1,0 +1,181 @@
+"""The periodic exchange of health reports between nodes, and the current assessment of the cluster."""
+
+import contextlib
+import threading
+import time
+from collections.abc import Callable, Mapping
+from typing import Final, Never
+
+import msgspec
+
+from actors.consensus.role import Role
+from actors.runtime.clock import now
+from actors.settings import Settings
+from kvstore.keyspace.records import DATABASES
+from messages.ids import Instant, NodeId
+from messages.members import Configuration, Member
+from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, ClusterView, Observed, assess
+from server.monitoring.core_query import CoreQuery
+from server.monitoring.health import NodeChecker, NodeHealth, NodeSample
+from server.monitoring.journal import Journal
+from server.monitoring.metrics import MetricSources
+from server.monitoring.report import REPORT_INTERVAL_S, NodeReport, Traffic, Usage, decode_report
+from server.net.hello import HEALTH, PeerInfo
+from server.peers.transport import Network
+from util.version import VERSION
+
+
+class HealthService:
+    """Sends this node's report to its peers, collects theirs, and assesses the cluster.
+
+    Except for `start` and `announce_stop`, its methods must run on the core thread.
+    `configuration` returns the members in effect, and `missing` the loss of quorum, if any.
+    """
+
+    def __init__(
+        self,
+        sources: MetricSources,
+        core_query: CoreQuery,
+        network: Network,
+        settings: Settings,
+        configuration: Callable[[], Configuration],
+        missing: Callable[[], str],
+        log: Callable[[str], None],
+    ) -> None:
+        self._sources: Final = sources
+        self._core_query: Final = core_query
+        self._network: Final = network
+        self._configuration: Final = configuration
+        self._missing: Final = missing
+        self._wait_scale: Final = settings.wait_scale
+        self._me: Final = network.admission.me
+        self._started_at: Final = now()
+        self._leader_timeout_s: Final = (settings.election_timeout_max_ms + settings.heartbeat_ms) / 1000
+        self._checker: Final = NodeChecker(self._leader_timeout_s, settings.wait_scale)
+        self._reports: Final[dict[NodeId, NodeReport]] = {}
+        self._contact_at: Final[dict[NodeId, Instant]] = {}
+        self.journal: Final = Journal(log)
+        self._is_stopping = False
+        self.disk_outage = ""
+        """The cause of an outage in which a disk is full or stalled, or else empty. Any thread may read it."""
+        network.on_health_report = self._receive
+
+    def start(self) -> None:
+        """Start the thread that schedules the reports. While the core thread is blocked, none is sent."""
+        threading.Thread(target=self._run, name="health", daemon=True).start()
+
+    def announce_stop(self) -> None:
+        """Report from now on that this node is shutting down."""
+        self._is_stopping = True
+        self._core_query.schedule(self._round)
+
+    def _run(self) -> Never:
+        while True:
+            with contextlib.suppress(TimeoutError):
+                self._core_query.run(self._round)
+            time.sleep(REPORT_INTERVAL_S)
+
+    def _round(self) -> None:
+        """Send this node's report, and record the changes of the cluster's health."""
+        health = self.cluster()
+        self.disk_outage = health.reason if any(each.state in DISK_TROUBLE for each in health.members) else ""
+        self._network.send_health_report(msgspec.json.encode(self._reports[NodeId(self._me.node)]))
+        self.journal.record(health, now())
+        for node in [node for node in self._contact_at if health.member(node) is None]:
+            del self._contact_at[node]
+            self._reports.pop(node, None)
+
+    def node(self) -> NodeHealth:
+        """Check this node."""
+        return self._checker.check(self._sample())
+
+    def cluster(self) -> ClusterHealth:
+        """Assess the cluster from a new report of this node, and the latest reports of the others."""
+        sample, me = self._sample(), NodeId(self._me.node)
+        self._store(self._own_report(sample), sample.at)
+        met, silent = self._network.met(), self._network.silent()
+        members = self._configuration().members
+        return assess(
+            ClusterView(
+                cluster=self._me.cluster,
+                node=me,
+                term=sample.raft.term,
+                leader=sample.raft.leader if sample.at - sample.raft.heard_at <= self._leader_timeout_s else None,
+                members=[self._observe(each, met, sample.at, is_silent=each.node in silent) for each in members],
+                missing=self._missing(),
+                wait_scale=self._wait_scale,
+            )
+        )
+
+    def _receive(self, payload: bytes) -> None:
+        report = decode_report(payload)
+        if report is not None and report.node != self._me.node:
+            self._store(report, now())
+
+    def _store(self, report: NodeReport, at: Instant) -> None:
+        node = NodeId(report.node)
+        self._reports[node], self._contact_at[node] = report, at
+
+    def _observe(self, member: Member, met: Mapping[NodeId, PeerInfo], at: Instant, *, is_silent: bool) -> Observed:
+        node = NodeId(member.node)
+        peer, report = met.get(node), self._reports.get(node)
+        if peer is not None and report is not None and report.process != peer.process:
+            report = None  # the member has restarted since
+        if report is None and not is_silent:
+            self._contact_at[node] = at
+        return Observed(
+            node=node,
+            address=str(self._network.registry.identity.members.get(node, member.address)),
+            standing=member.standing,
+            release="" if peer is None else peer.release,
+            is_connected=peer is not None,
+            is_silent=is_silent,
+            sends_reports=peer is not None and HEALTH in peer.features,
+            report=report,
+            contact_s=at - self._contact_at[node] if node in self._contact_at else None,
+        )
+
+    def _sample(self) -> NodeSample:
+        sources, store = self._sources, self._sources.serving.store
+        validity = sources.certificate()
+        return NodeSample(
+            at=now(),
+            raft=sources.standing(),
+            serves=store.records.last_term,
+            applied=store.last_applied,
+            durable=sources.storage.durable_index,
+            is_disk_full=sources.storage.is_full,
+            is_stopping=self._is_stopping,
+            certificate_left_s=None if validity is None else int(validity.expires_at - time.time()),
+        )
+
+    def _own_report(self, sample: NodeSample) -> NodeReport:
+        sources, health = self._sources, self._checker.check(sample)
+        keyspace, counts = sources.serving.store.records.keyspace, sources.serving.gateway.stats.counts()
+        validity = sources.certificate()
+        return NodeReport(
+            node=self._me.node,
+            process=self._me.process,
+            release=VERSION,
+            state=health.state,
+            term=sample.raft.term,
+            is_leader=sample.raft.role is Role.LEADER,
+            lag=health.lag,
+            lags=dict(sample.raft.lags),
+            usage=Usage(
+                keys=sum(keyspace.database(db).count for db in range(DATABASES)),
+                clients=counts.clients,
+                uptime_s=int(sample.at - self._started_at),
+                memory_bytes=keyspace.bytes,
+                memory_max_bytes=sources.memory_max,
+                disk_data_bytes=sources.space.data_bytes,
+                disk_free_bytes=sources.space.free_bytes,
+                certificate_left_s=sample.certificate_left_s,
+                certificate_is_due=validity is not None and time.time() >= validity.due_at,
+            ),
+            traffic=Traffic(
+                requests=counts.answered,
+                failed=sum(counts.failed.values()),
+                latencies=sources.requests.durations.counts,
+            ),
+        )

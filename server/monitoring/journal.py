@@ -1,0 +1,191 @@
+"""Changes of the cluster's health as events: for the operator's log, and for the console's timeline."""
+
+from collections import deque
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Final, Literal, TypeAlias
+
+import msgspec
+
+from messages.ids import Instant
+from server.monitoring.cluster_health import ClusterHealth, MemberHealth, Problem, Shortage
+from server.monitoring.report import State
+from util.log_message import Level, LogMessage
+
+CONFIRM_S: Final = 2.0
+"""Seconds for which a problem must be present, or absent, before that is recorded. It hides brief stalls."""
+
+REMIND_S: Final = 86_400.0
+"""Interval in seconds at which a lasting problem is logged again."""
+
+EVENTS_MAX: Final = 200
+
+Kind: TypeAlias = Literal["election", "membership", "problem", "recovery", "outage"]
+
+_ERRORS: Final = frozenset({State.DISK_FULL, State.DISK_STALLED, Shortage.CERTIFICATE_EXPIRED, Shortage.MEMORY_FULL})
+_RESOLVED: Final[Mapping[str, str]] = {
+    Shortage.DISK_LOW: "Node {} has enough free disk space again.",
+    Shortage.MEMORY_LOW: "The data is well below the memory limit again.",
+    Shortage.MEMORY_FULL: "The data is below the memory limit again.",
+    Shortage.CERTIFICATE_EXPIRING: "The certificate of node {} was renewed.",
+    Shortage.CERTIFICATE_EXPIRED: "The certificate of node {} was renewed.",
+}
+_CAUSES: Final[Mapping[str, str]] = {
+    State.UNREACHABLE: "became unreachable",
+    State.STOPPING: "was shut down",
+    State.DISK_FULL: "stepped down because its disk is full",
+    State.DISK_STALLED: "stepped down because its disk stalled",
+}
+_ROLES: Final = {"leader": "a voter", "follower": "a voter", "learner": "a learner", "joining": "a future voter"}
+
+
+class Event(msgspec.Struct, kw_only=True):
+    """Something that happened to the cluster, at the instant `at` of this node's monotonic clock."""
+
+    at: float
+    kind: Kind
+    text: str
+
+
+@dataclass(slots=True, kw_only=True)
+class _Open:
+    """A problem that was present recently. `logged_at` is None until it is confirmed."""
+
+    problem: Problem
+    since: Instant
+    seen_at: Instant
+    logged_at: Instant | None = None
+
+
+class Journal:
+    """Compares successive assessments, and keeps the latest `events`. Problems and outages are also logged."""
+
+    def __init__(self, log: Callable[[str], None]) -> None:
+        self.events: Final[deque[Event]] = deque(maxlen=EVENTS_MAX)
+        self._log: Final = log
+        self._open: Final[dict[tuple[str, str], _Open]] = {}
+        """The recent problems by node and subject. A member has one subject for its state, and one per resource."""
+        self._outage_since: Instant | None = None
+        self._outage_reason = ""
+        self._roles: Mapping[str, str] | None = None
+        self._led = 0, ""
+        """The term and the ID of the latest leader."""
+        self._causes: Final[dict[str, tuple[Instant, str]]] = {}
+        """For each member that was recently unable to lead, when that was last seen, and its first state then."""
+        self._unexplained: tuple[Event, str] | None = None
+        """The latest election and the leader before it, while the cause may still become visible."""
+
+    def record(self, health: ClusterHealth, at: Instant) -> None:
+        """Record what has changed since the previous assessment."""
+        self._record_members(health, at)
+        self._record_election(health, at)
+        self._record_problems(health, at)
+        self._record_outage(health, at)
+
+    def _record_members(self, health: ClusterHealth, at: Instant) -> None:
+        before, roles = self._roles, {each.node: _ROLES[each.role] for each in health.members}
+        self._roles = roles
+        if before is None or before == roles:
+            return
+        for each in health.members:
+            if each.node not in before:
+                self._add(at, "membership", f"Node {each.node} at {each.address} joined as {roles[each.node]}.")
+            elif before[each.node] != roles[each.node]:
+                self._add(at, "membership", f"Node {each.node} became {roles[each.node]}.")
+        for node in sorted(before.keys() - roles.keys()):
+            self._add(at, "membership", f"Node {node} was removed from the cluster.")
+
+    def _record_election(self, health: ClusterHealth, at: Instant) -> None:
+        for each in health.members:
+            if each.state in _CAUSES:
+                self._causes[each.node] = at, self._causes.get(each.node, (at, each.state))[1]
+        for node in [node for node, (seen_at, _) in self._causes.items() if at - seen_at > CONFIRM_S]:
+            del self._causes[node]
+        if health.leader and health.term > self._led[0]:
+            previous = self._led[1]
+            self._led = health.term, health.leader
+            if previous:
+                text = f"Node {health.leader} was elected leader in term {health.term}."
+                self._unexplained = self._add(at, "election", text), previous
+        if self._unexplained is not None:
+            event, previous = self._unexplained
+            if cause := self._cause(previous, health.member(previous), is_late=at - event.at >= CONFIRM_S):
+                event.text += f" The previous leader, {previous}, {cause}."
+                self._unexplained = None
+
+    def _cause(self, node: str, member: MemberHealth | None, *, is_late: bool) -> str:
+        if member is None:
+            return "was removed"
+        if node in self._causes:
+            return _CAUSES[self._causes[node][1]]
+        return "is running: it transferred its leadership, or briefly had no majority" if is_late else ""
+
+    def _record_problems(self, health: ClusterHealth, at: Instant) -> None:
+        for problem in health.problems:
+            key = problem.node, problem.kind.partition("_")[0] if problem.kind in _RESOLVED else "state"
+            known = self._open.get(key)
+            if known is None or (known.logged_at is not None and known.problem.kind != problem.kind):
+                was_logged = known is not None
+                known = self._open[key] = _Open(problem=problem, since=at, seen_at=at)
+                if was_logged:
+                    self._log_problem(known, health, at)
+            known.problem, known.seen_at = problem, at
+            if at >= (known.since + CONFIRM_S if known.logged_at is None else known.logged_at + REMIND_S):
+                self._log_problem(known, health, at)
+        for key, known in tuple(self._open.items()):
+            if known.seen_at < at and (known.logged_at is None or self._has_ended(known, health, at)):
+                del self._open[key]
+
+    def _log_problem(self, known: _Open, health: ClusterHealth, at: Instant) -> None:
+        problem = known.problem
+        if known.logged_at is None:
+            self._add(known.since, "problem", problem.text)
+        known.logged_at = at
+        self._say("error" if problem.kind in _ERRORS else "warning", "health.problem", problem.text, problem, health)
+
+    def _has_ended(self, known: _Open, health: ClusterHealth, at: Instant) -> bool:
+        """Return True if a logged problem, now absent, can be forgotten; log its end if it was resolved.
+
+        A problem also disappears when it cannot be seen, such as a shortage of an unreachable member.
+        """
+        problem, member = known.problem, health.member(known.problem.node)
+        if member is None or (problem.kind.startswith("memory") and health.leader not in {"", member.node}):
+            return True
+        if member.state != State.HEALTHY:
+            known.seen_at = at
+        if at - known.seen_at < CONFIRM_S:
+            return False
+        text = _RESOLVED.get(problem.kind, "Node {} is healthy again.").format(problem.node)
+        self._add(known.seen_at, "recovery", text)
+        self._say("info", "health.resolved", text, problem, health)
+        return True
+
+    def _say(self, level: Level, event: str, text: str, problem: Problem, health: ClusterHealth) -> None:
+        """Log a problem or its end. Each node logs the states of all members, but only its own shortages."""
+        if problem.kind not in _RESOLVED:
+            text = f"{text} {health.summary}"
+        elif problem.node != health.node:
+            return
+        fields = {"problem": problem.kind, "member": problem.node, "failure_tolerance": health.failure_tolerance}
+        self._log(LogMessage(level, event, text, **fields))
+
+    def _record_outage(self, health: ClusterHealth, at: Instant) -> None:
+        since = self._outage_since
+        if health.available:
+            if since is not None and self._outage_reason:
+                text = f"The cluster is available again after {at - since:.0f} s."
+                self._add(at, "recovery", text)
+                self._log(LogMessage("info", "cluster.available", text))
+            self._outage_since, self._outage_reason = None, ""
+        elif since is None:
+            self._outage_since = at if self._led[1] else None  # a node that starts has not seen a leader yet
+        elif at - since >= CONFIRM_S and not self._outage_reason:
+            self._outage_reason = health.reason
+            text = f"The cluster is unavailable through this node: {health.reason}."
+            self._add(since, "outage", text)
+            self._log(LogMessage("error", "cluster.unavailable", text, reason=health.reason))
+
+    def _add(self, at: float, kind: Kind, text: str) -> Event:
+        event = Event(at=at, kind=kind, text=text)
+        self.events.append(event)
+        return event

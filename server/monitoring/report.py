@@ -1,0 +1,82 @@
+"""The health report that each node sends to its peers, so that any node can describe the whole cluster.
+
+No protocol decision depends on a report. Later releases may add fields and states: unknown fields are ignored.
+"""
+
+from enum import StrEnum
+from typing import Annotated, Final, TypeAlias
+
+import msgspec
+
+from messages.ids import WireNodeId
+
+REPORT_INTERVAL_S: Final = 0.25
+
+Count: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
+
+
+class State(StrEnum):
+    """The health of one member. Only a `HEALTHY` voter counts towards the failure tolerance."""
+
+    HEALTHY = "healthy"
+    CATCHING_UP = "catching_up"
+    NO_LEADER = "no_leader"
+    DISK_FULL = "disk_full"
+    DISK_STALLED = "disk_stalled"
+    STOPPING = "stopping"
+    UNREACHABLE = "unreachable"
+    """The verdict of another node; no node reports this of itself."""
+
+
+class Usage(msgspec.Struct, frozen=True, kw_only=True):
+    """A node's resources and their limits."""
+
+    keys: Count = 0
+    clients: Count = 0
+    uptime_s: Count = 0
+    memory_bytes: Count = 0
+    memory_max_bytes: Count = 0
+    """The limit for `memory_bytes`; 0 if there is none."""
+    disk_data_bytes: Count = 0
+    disk_free_bytes: Count = 0
+    certificate_left_s: Annotated[int, msgspec.Meta(ge=-(2**62), le=2**62)] | None = None
+    """Seconds until the node's certificate or one of its issuers expires; None without TLS."""
+    certificate_is_due: bool = False
+    """True if the certificate should have been renewed by now."""
+
+
+class Traffic(msgspec.Struct, frozen=True, kw_only=True):
+    """A node's client requests since its process started. `latencies` has the counts of `Histogram`'s buckets."""
+
+    requests: Count = 0
+    failed: Count = 0
+    latencies: tuple[Count, ...] = ()
+
+
+class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
+    """A node's description of its own health. `process` is new for every start, as in the handshake."""
+
+    node: WireNodeId
+    process: str = ""
+    release: str = ""
+    state: str
+    """A `State`, or a state that a later release has added."""
+    term: Count = 0
+    is_leader: bool = False
+    lag: Count = 0
+    """Number of entries that the leader has committed, and this node has not yet both stored and applied."""
+    lags: dict[WireNodeId, Count] = {}
+    """On the leader, the number of its entries that each peer has not acknowledged."""
+    usage: Usage = Usage()
+    traffic: Traffic = Traffic()
+
+
+_decoder: Final = msgspec.json.Decoder(NodeReport)
+
+
+def decode_report(payload: bytes) -> NodeReport | None:
+    """Decode a peer's report; None if it is malformed."""
+    try:
+        return _decoder.decode(payload)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return None

@@ -1,0 +1,92 @@
+"""The log lines and events that changes of the cluster's health produce, in virtual time."""
+
+import pytest
+
+from server.monitoring.journal import REMIND_S, Journal
+from server.monitoring.report import REPORT_INTERVAL_S, State
+from tests.server.monitoring.views import FROZEN, KILLED, health_of, member
+
+HEALTHY = health_of()
+
+
+def play(*phases) -> tuple[list[str], list[str]]:
+    """Record a healthy cluster and then each `(seconds, health)`; return the log lines and the texts of the events."""
+    log, at = [], 0.0
+    journal = Journal(log.append)
+    for seconds, health in ((1, HEALTHY), *phases):
+        for _ in range(round(seconds / REPORT_INTERVAL_S)):
+            journal.record(health, at := at + REPORT_INTERVAL_S)
+    return [f"{line.level} {line.event}: {line}" for line in log], [each.text for each in journal.events]
+
+
+def test_a_frozen_member_is_logged_once_and_so_is_its_return() -> None:
+    log, _ = play((20, health_of(member(2, **FROZEN))), (5, HEALTHY))
+    assert log == [
+        "warning health.problem: Node 0002 is unreachable: it is connected but does not respond, so it is frozen or "
+        "its packets are lost. 2 of 3 voters healthy: the cluster cannot lose another node.",
+        "info health.resolved: Node 0002 is healthy again. 3 of 3 voters healthy: the cluster can lose 1 more node.",
+    ]
+
+
+def test_a_brief_stall_is_not_logged() -> None:
+    assert play(*[(1, health_of(member(2, **FROZEN))), (1, HEALTHY)] * 5) == ([], [])
+
+
+def test_a_member_that_keeps_failing_is_not_logged_each_time() -> None:
+    log, _ = play(*[(3, health_of(member(2, **FROZEN))), (1, HEALTHY)] * 5)
+    assert len(log) == 1
+
+
+def test_a_member_is_not_called_healthy_while_it_catches_up() -> None:
+    _, events = play((5, health_of(member(2, **KILLED))), (5, health_of(member(2, State.CATCHING_UP))), (5, HEALTHY))
+    assert events[1:] == ["Node 0002 is catching up with the leader.", "Node 0002 is healthy again."]
+
+
+def test_an_outage_is_logged_with_its_cause_and_its_duration() -> None:
+    log, _ = play((10, health_of(member(1, State.DISK_FULL), member(2, State.DISK_FULL), leader=None)), (1, HEALTHY))
+    assert [line for line in log if "cluster." in line] == [
+        "error cluster.unavailable: The cluster is unavailable through this node: the disk of node 0001 is full and "
+        "the disk of node 0002 is full.",
+        "info cluster.available: The cluster is available again after 10 s.",
+    ]
+
+
+def test_an_expiring_certificate_is_logged_daily_and_only_by_its_own_node() -> None:
+    due = {"certificate_left_s": 800_000, "certificate_is_due": True}
+    log = []
+    journal = Journal(log.append)
+    for at in (0, 5, 3600, REMIND_S + 5):
+        journal.record(health_of(member(1, usage=due), member(2, usage=due)), at)
+    assert log == ["The certificate of node 0001 expires in 9 days."] * 2
+
+
+def test_a_shortage_of_an_unreachable_member_does_not_count_as_resolved() -> None:
+    _, events = play((5, health_of(member(2, usage={"disk_free_bytes": 0}))), (10, health_of(member(2, **KILLED))))
+    assert not any("again" in text for text in events)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "cause"),
+    [
+        (member(3), member(3, **FROZEN), "became unreachable"),
+        (member(3, State.STOPPING), member(3, State.STOPPING, **KILLED), "was shut down"),
+        (member(3, State.DISK_FULL), member(3, State.DISK_FULL), "stepped down because its disk is full"),
+        (member(3), member(3), "is running: it transferred its leadership, or briefly had no majority"),
+    ],
+)
+def test_an_election_is_explained_even_if_its_cause_shows_later(before, after, cause) -> None:
+    _, events = play(
+        (5, health_of(leader="0003", term=3)),
+        (0.5, health_of(before, leader="0002", term=4)),
+        (5, health_of(after, leader="0002", term=4)),
+    )
+    assert events[1] == f"Node 0002 was elected leader in term 4. The previous leader, 0003, {cause}."
+
+
+def test_membership_changes_are_events() -> None:
+    _, events = play((1, health_of(member(4, standing="learner"))), (1, health_of(size=4)), (1, HEALTHY))
+    assert events == [
+        "Node 0004 at db4:7001 joined as a learner.",
+        "Node 0004 became a voter.",
+        "Node 0004 was removed from the cluster.",
+    ]
