@@ -90,7 +90,6 @@ class ServingActors:
             self.gateway = Gateway(
                 me=replica.me,
                 process=self._process,
-                audit=replica.audit.bind(actor="gateway"),
                 datagrams=replica.datagrams,
                 store=to.store,
                 connections=self._connections,

@@ -72,7 +72,7 @@ class BackupService:
         users, asked_at = self._serving.gateway.users, now()
         self._serving.to_gateway.tell(ConfirmUsers(at=asked_at))
         while users.confirmed_at < asked_at:
-            if now() > asked_at + self._serving.gateway.reply_timeout_s:
+            if now() > asked_at + self._serving.gateway.time.reply_timeout_s:
                 raise ClusterError("the node cannot confirm the current users with a leader")
             time.sleep(0.01)
         name = asked.user.encode().decode("latin-1")  # the password already arrives as one character per byte

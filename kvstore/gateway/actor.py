@@ -3,15 +3,16 @@
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final, assert_never
 
-from msgspec import UNSET, UnsetType
-from structlog.typing import FilteringBoundLogger
+from msgspec import UNSET
 
 from actors.actor import Actor
 from actors.ports import Datagrams, Timer
 from actors.runtime.alarm import Alarm
 from kvstore.execution.subscriber_counts import REPORT_INTERVAL_S
 from kvstore.gateway.auth_delay import AuthDelay
+from kvstore.gateway.deadlines import Deadlines
 from kvstore.gateway.failover import ClientFailover
+from kvstore.gateway.forwarder import Forwarder
 from kvstore.gateway.logins import LoginConfirmation
 from kvstore.gateway.pending import (
     NOT_EXECUTED,
@@ -19,7 +20,6 @@ from kvstore.gateway.pending import (
     READ_LOST,
     PendingRequest,
     PendingRequests,
-    RetryTimer,
     count_fitting,
     lost_reply_error,
     unknown_outcome_error,
@@ -56,39 +56,14 @@ from messages.gateway import (
     UsersChanged,
     Working,
 )
-from messages.ids import Instant, LogIndex, NodeId, Term
+from messages.ids import Instant, NodeId, Term
 from messages.store import Follow, Forwarded, Look
 from messages.timer import Rang
 from messages.topology import TopologyChanged
-from messages.wire import Answers, Forward
-
-REPLY_TIMEOUT_S: Final = 3.5
-"""Seconds until a client gets a reply or an error, unless a node is known to be busy.
-
-Many client libraries time out after 4 s.
-"""
-
-WORKING_GRACE_S: Final = 3.0
-"""Seconds for which request deadlines are extended after a notice that a node is busy (`Working`).
-This leaves time for replication and for writing to disk.
-"""
-
-REROUTED_S: Final = 1.0
-"""Seconds after a change of the route to the leader during which retries do not back off, even if a node is busy.
-One retry may not be enough, because the leader changes its own route a little earlier or later.
-"""
-
-EXTENSION_MAX_S: Final = 300.0
-"""Maximum extension of a request's deadline, in seconds."""
+from messages.wire import Answers
 
 TICK_S: Final = 0.1
 """Interval between checks for timeouts and retries while anything is pending, in seconds."""
-
-
-BLOCKED_REPORT_INTERVAL_S: Final = 1.0
-"""Maximum interval between reports of blocked requests to the leader, which skips the blocked clients of a
-silent node.
-"""
 
 
 class Gateway(Actor):
@@ -105,7 +80,6 @@ class Gateway(Actor):
         *,
         me: NodeId,
         process: str,
-        audit: FilteringBoundLogger,
         datagrams: Datagrams,
         store: Address[Forwarded | Look | Follow],
         connections: Connections,
@@ -118,12 +92,7 @@ class Gateway(Actor):
     ) -> None:
         """Create the gateway. Unless `confirms_logins`, logins use the local ACL users without asking the leader."""
         super().__init__()
-        self._me: Final = me
-        self._process: Final = process
-        self.reply_timeout_s: Final = REPLY_TIMEOUT_S * wait_scale
-        """`REPLY_TIMEOUT_S`, scaled with the election timeout."""
-        self._audit: Final = audit
-        self._datagrams: Final = datagrams
+        self.time: Final = Deadlines(wait_scale)
         self._store: Final = store
         self._connections: Final = connections
         self._alarm: Final = Alarm(timer)
@@ -158,24 +127,9 @@ class Gateway(Actor):
         )
         self._clients: Final = self._factory.clients
         self._unrecorded: Final = self._factory.diagnostics.replies
-        self._term = Term(0)
-        self._leader: NodeId | None = None
-        self._accepted = 0
-        """The highest sequence number that the leader is known to have accepted, from its replies or from the log."""
-        self._now, self._due = Instant(0.0), Instant(self.reply_timeout_s)
-        """The latest known time, and the reply deadline of a request that arrives at that time."""
-        self._working_grace_s: Final = WORKING_GRACE_S * wait_scale
-        self._extended_until = Instant(0.0)
-        """The time until which request deadlines are extended, because a node is busy."""
-        self._retry_timer = RetryTimer()
-        self._rerouted_at: Final[dict[NodeId, Instant]] = {}
+        self._forwarder: Final = Forwarder(me, process, datagrams, store, self._pending, self.time)
         self._clock_lag_s = TICK_S
-        """Maximum by which `_now` may lag the true time, in seconds; 0 while client traffic, which has a timestamp, is
-        handled.
-        """
-        self._blocked_reported_at = Instant(0.0)
-        self._reported_blocked = False
-        """True if the last report to the leader listed any blocked request."""
+        """Maximum seconds by which `time.now` may lag; 0 while client traffic, which has a timestamp, is handled."""
 
     def on_receive(self, message: GatewayMessage) -> None:
         """Dispatch a message from the clients, the store, the leader or the timer."""
@@ -202,9 +156,8 @@ class Gateway(Actor):
                 assert_never(message)
 
     def _note_time(self, at: Instant) -> None:
-        if at > self._now:
-            self._now, self._due = at, Instant(at + self.reply_timeout_s)
-            self._factory.clock.now = at
+        self.time.advance(at)
+        self._factory.clock.now = self.time.now
 
     # --- clients -----------------------------------------------------------------------------------------------
 
@@ -243,7 +196,7 @@ class Gateway(Actor):
             session = self._sessions.get(connection)
             if session is None or not session.is_blocked:
                 del self._half_closed[connection]
-            elif self._pending.is_parked(connection) or self._leader is None or term != self._term:
+            elif self._pending.is_parked(connection) or self._forwarder.leader is None or term != self._forwarder.term:
                 self._connections.close(connection)
                 self._forget(connection)
 
@@ -260,13 +213,13 @@ class Gateway(Actor):
         self._logins.forget(connection)
         self._subscribers.end(connection)
         self._reports.forget(connection)
-        self._pending.leave(connection, self._now, self._due)
+        self._pending.leave(connection, self.time.now, self.time.due)
 
     def _advance(self, touched: Iterable[int]) -> None:
         """Start the next requests of these connections, send their replies, and forward requests to the leader."""
         if self._unrecorded:
             self._factory.diagnostics.record_replies()
-        self._serve(touched, self._now)
+        self._serve(touched, self.time.now)
         while self._clients.affected:
             self._serve_affected()
         if self._half_closed:
@@ -278,8 +231,8 @@ class Gateway(Actor):
         affected, unblocked = self._clients.take_affected()
         for connection in unblocked:
             if not self._subscribers.stop_waiting(connection):
-                self._pending.time_out(connection, self._now, self._due)
-        self._serve(affected, self._now)
+                self._pending.time_out(connection, self.time.now, self.time.due)
+        self._serve(affected, self.time.now)
 
     def _serve(self, touched: Iterable[int], asked_at: Instant) -> None:
         """Start these connections' next requests, whose timeouts count from `asked_at`, and send their replies."""
@@ -290,11 +243,11 @@ class Gateway(Actor):
             if session.has_more and not is_held and connection not in self._stale_reads.reading_locally:
                 self._start_requests(connection, session, asked_at)
             if (pending := session.gate.pending) is not None:
-                self._logins.wait(connection, self._now, self._due, is_diagnostic=pending.is_diagnostic)
+                self._logins.wait(connection, self.time.now, self.time.due, is_diagnostic=pending.is_diagnostic)
             if session.has_failed_auth:
-                self._auth_delay.wait(connection, self._now)
+                self._auth_delay.wait(connection, self.time.now)
             elif connection in self._subscriptions.unconfirmed:
-                self._reports.hold(connection, Instant(asked_at + self.reply_timeout_s))
+                self._reports.hold(connection, Instant(asked_at + self.time.reply_timeout_s))
                 self._connections.set_paused(connection, session.should_pause_reading)
             else:
                 self._send(connection, session)
@@ -303,7 +256,7 @@ class Gateway(Actor):
         """Start a session's next requests: queue them for the leader, except stale reads and CHANGES, which are
         local.
         """
-        due = Instant(now + self.reply_timeout_s)
+        due = Instant(now + self.time.reply_timeout_s)
         late_s = session.blocks_from - now if session.is_repeat else self._clock_lag_s
         requests = [
             PendingRequest(connection=connection, number=number, call=call, asked_at=now, due=due)
@@ -314,7 +267,7 @@ class Gateway(Actor):
                 self._alarm.ring_by(self._subscribers.begin(requests.pop(), now))
             else:
                 session.blocks_from = now + late_s
-                self._alarm.ring_by(requests[-1].wait(waits_ms, late_s, self.reply_timeout_s))
+                self._alarm.ring_by(requests[-1].wait(waits_ms, late_s, self.time.reply_timeout_s))
         is_readonly = bool(requests) and requests[0].call.may_be_old is not UNSET
         if is_readonly and not session.has_unanswered_before(requests[0].number):
             self._read_locally(requests, due)
@@ -325,12 +278,12 @@ class Gateway(Actor):
         """Send stale reads to the local store, or to the leader if their staleness is not bounded; probe the leader if
         due.
         """
-        look = self._stale_reads.look(requests, self._now)
+        look = self._stale_reads.look(requests, self.time.now)
         if look is None:
             self._pending.unsent.extend(requests)
         else:
             self._store.tell(look)
-        probe = self._stale_reads.probe(self._now, due)
+        probe = self._stale_reads.probe(self.time.now, due)
         if probe is not None:
             self._pending.unsent.append(probe)
 
@@ -352,8 +305,8 @@ class Gateway(Actor):
                 self._reply(request, text, touched)
             if rest := list(requests[len(message.answers) :]):
                 for request in rest:
-                    request.due = self._due
-                self._read_locally(rest, self._due)
+                    request.due = self.time.due
+                self._read_locally(rest, self.time.due)
         else:
             self._pending.unsent.extend(requests)
         self._advance(touched)
@@ -365,7 +318,7 @@ class Gateway(Actor):
         support.
         """
         if isinstance(message, CommitIndexNeeded):
-            self._pending.unsent.extend(self._subscribers.need_commit_index(message, self._now))
+            self._pending.unsent.extend(self._subscribers.need_commit_index(message, self.time.now))
             self._advance(())
         elif isinstance(message, TopologyChanged):
             self._advance(self.failover.update(message))
@@ -387,7 +340,7 @@ class Gateway(Actor):
         else:
             self._connections.set_paused(connection, session.should_pause_reading)
             if session.is_half_closed and not self._subscribers.stop_waiting(connection) and session.is_blocked:
-                self._half_closed.setdefault(connection, self._term)
+                self._half_closed.setdefault(connection, self._forwarder.term)
 
     def _reply(self, request: PendingRequest, text: str, touched: dict[int, None]) -> None:
         """Deliver the reply to a request, at most once, if its client is still connected."""
@@ -429,7 +382,8 @@ class Gateway(Actor):
         else:
             self.users.records = dict(message.users)
             self._serve(
-                [connection for connection, each in self._sessions.items() if each.close_if_unauthorized()], self._now
+                [connection for connection, each in self._sessions.items() if each.close_if_unauthorized()],
+                self.time.now,
             )
             self._confirm_users()
             self._advance(())
@@ -439,7 +393,7 @@ class Gateway(Actor):
         up.
         """
         self._resume_logins(self._logins.confirmed())
-        if (look := self._logins.look(self._now)) is not None:
+        if (look := self._logins.look(self.time.now)) is not None:
             self._store.tell(look)
 
     def _resume_logins(self, waited: Mapping[int, Instant], error: str | None = None) -> None:
@@ -460,10 +414,10 @@ class Gateway(Actor):
         waiting = self._pending.unsent
         if self._reports.is_active or self._subscriptions.changed:
             self._report_subscriptions()
-        if self._leader is not None and (request := self._logins.begin(self._now)) is not None:
+        if self._forwarder.leader is not None and (request := self._logins.begin(self.time.now)) is not None:
             waiting.append(request)
-        while waiting and self._leader is not None:
-            self._send_to_leader(*self._pending.send(count_fitting(waiting)))
+        while waiting and self._forwarder.leader is not None:
+            self._forwarder.send(*self._pending.send(count_fitting(waiting)))
         if (
             self._pending.sent
             or waiting
@@ -472,53 +426,29 @@ class Gateway(Actor):
             or self._pending.parked
             or self._subscribers.has_pending
         ):
-            self._alarm.ring_by(Instant(self._now + TICK_S))
+            self._alarm.ring_by(Instant(self.time.now + TICK_S))
 
     def _report_subscriptions(self) -> None:
         """Send the subscriber counts that are due to the leader, one report per message.
 
         They go ahead of the queued requests, so that a `PUBLISH` or `PUBSUB` among those sees the new counts.
         """
-        for report in self._reports.take(self._now, has_leader=self._leader is not None):
+        for report in self._reports.take(self.time.now, has_leader=self._forwarder.leader is not None):
             self._pending.unsent.appendleft(report)
-            self._send_to_leader(*self._pending.send(1))
-        self._alarm.ring_by(Instant(self._now + (TICK_S if self._subscriptions.unconfirmed else REPORT_INTERVAL_S / 2)))
-
-    def _send_to_leader(
-        self,
-        first: int,
-        requests: Iterable[PendingRequest],
-        waiting: tuple[LogIndex, ...] | UnsetType = UNSET,
-        unanswered: tuple[LogIndex, ...] | UnsetType = UNSET,
-    ) -> None:
-        leader = self._leader
-        assert leader is not None
-        forward = Forward(
-            src=self._me,
-            dst=leader,
-            leader=leader,
-            term=self._term,
-            asker=self._process,
-            first=LogIndex(first),
-            settled=LogIndex(self._pending.settled),
-            asked=tuple([request.asked for request in requests]),
-            waiting=waiting,
-            unanswered=unanswered,
+            self._forwarder.send(*self._pending.send(1))
+        self._alarm.ring_by(
+            Instant(self.time.now + (TICK_S if self._subscriptions.unconfirmed else REPORT_INTERVAL_S / 2))
         )
-        if leader == self._me:
-            self._store.tell(Forwarded(forwards=(forward,), at=self._now))
-        else:
-            self._datagrams.send(forward)
 
     def _answers(self, message: Answers) -> None:
         """Deliver replies from the current term's leader, and record the highest sequence number that it has
         accepted.
         """
-        if message.term != self._term or message.asker != self._process:
+        if message.term != self._forwarder.term or message.asker != self._forwarder.process:
             return
-        self._accepted = max(self._accepted, message.taken)
+        self._forwarder.accepted = max(self._forwarder.accepted, message.taken)
         touched: dict[int, None] = {}
-        now, due = self._now, self._due
+        now, due = self.time.now, self.time.due
         has_own = False
         for number, text in message.answers:
             request = self._pending.heard(number, text, now, due)
@@ -537,18 +467,18 @@ class Gateway(Actor):
 
     def _settled(self, message: Settled) -> None:
         """Deliver replies found in committed entries. A reply too long for the log may still arrive from the leader."""
-        if message.term != self._term:
+        if message.term != self._forwarder.term:
             return
         touched: dict[int, None] = {}
         for each in message.answered:
-            self._accepted = max(self._accepted, each.number)
+            self._forwarder.accepted = max(self._forwarder.accepted, each.number)
             request = self._pending.get(each.number)
             if request is None:
                 continue
             request.is_done = True
             if each.answer is None:
                 continue
-            request = self._pending.heard(each.number, each.answer, self._now, self._due)
+            request = self._pending.heard(each.number, each.answer, self.time.now, self.time.due)
             if request is not None:
                 self._reply(request, each.answer, touched)
         self._advance(touched)
@@ -571,14 +501,13 @@ class Gateway(Actor):
                 self._reply_error(request, unknown_outcome_error(request), touched)
             elif request.is_awaited and self._completed.get(request.connection, -1) > request.number:
                 self._reply_error(request, READ_LOST, touched)
-            elif request.is_awaited and request.due <= self._now:  # it may have made the leader hang
+            elif request.is_awaited and request.due <= self.time.now:  # it may have made the leader hang
                 self._reply_error(request, NOT_RETRIED, touched)
             elif request.is_awaited:
                 request.mark_retry()
                 again.append(request)
         self._pending.unsent.extendleft(reversed(again))
-        self._term, self._leader, self._accepted = message.term, message.leader, 0
-        self._retry_timer = RetryTimer()  # requests are numbered anew, so an earlier backoff must not apply to them
+        self._forwarder.begin_term(message.term, message.leader)
         self.users.is_leader_unreachable = False
         self._advance(touched)
 
@@ -586,7 +515,7 @@ class Gateway(Actor):
         """Pause or resume forwarding. Requests are held while the leader is unreachable, so they are known not to
         execute.
         """
-        self._leader = message.leader
+        self._forwarder.leader = message.leader
         self.users.is_leader_unreachable = message.leader is None
         self._advance(())
 
@@ -594,16 +523,11 @@ class Gateway(Actor):
 
     def _on_time(self, message: Rang | Working | Rerouted) -> None:
         if isinstance(message, Working):
-            self._extended_until = Instant(message.at + self._working_grace_s)
+            self.time.extend(message.at)
         elif isinstance(message, Rerouted):
-            self._rerouted_at[message.node] = message.at
+            self._forwarder.rerouted_at[message.node] = message.at
         else:
             self._on_timer(message)
-
-    @property
-    def _extension_s(self) -> float:
-        """Seconds by which deadlines are currently extended."""
-        return EXTENSION_MAX_S if self._now < self._extended_until else 0.0
 
     def _on_timer(self, message: Rang) -> None:
         """Time out overdue requests, end authentication delays, and retry requests that the leader has not answered."""
@@ -611,49 +535,27 @@ class Gateway(Actor):
             return
         self._note_time(message.at)
         touched: dict[int, None] = {}
-        due_by = Instant(self._now - self._extension_s)
+        due_by = Instant(self.time.now - self.time.extension_s)
         for request in self._pending.all_sent():
             if request.is_awaited and request.due <= due_by:
                 self._reply_error(
                     request, lost_reply_error(request) if request.is_done else unknown_outcome_error(request), touched
                 )
-        touched.update(dict.fromkeys(self._auth_delay.expired(self._now, self._sessions)))
+        touched.update(dict.fromkeys(self._auth_delay.expired(self.time.now, self._sessions)))
         touched.update(dict.fromkeys(self._reports.overdue(due_by)))
         for request in self._pending.drop_unsent(due_by):
             self._reply_error(request, NOT_EXECUTED, touched)
         self._confirm_users()
-        self._resume_logins(self._logins.overdue(self._now, self._extension_s), self._logins.timeout_error)
+        self._resume_logins(self._logins.overdue(self.time.now, self.time.extension_s), self._logins.timeout_error)
         self._check_blocked()
-        self._pending.unsent.extend(self._subscribers.probes(self._now))
-        if self._leader is not None and (unanswered := self._pending.selective_acknowledgement(self._now)):
-            self._send_to_leader(self._pending.next, (), unanswered=unanswered)
-        self._retry_oldest()
+        self._pending.unsent.extend(self._subscribers.probes(self.time.now))
+        self._forwarder.resend()
         self._advance(touched)
 
     def _check_blocked(self) -> None:
         """Time out blocking requests, and report the remaining ones to the leader so that it keeps serving them."""
-        over_at = self._pending.end_waiting(self._now, self._due)
-        for due in (over_at, self._subscribers.look(self._now, self._extension_s)):
+        over_at = self._pending.end_waiting(self.time.now, self.time.due)
+        for due in (over_at, self._subscribers.look(self.time.now, self.time.extension_s)):
             if due is not None:
                 self._alarm.ring_by(due)
-        is_due = self._now >= self._blocked_reported_at + BLOCKED_REPORT_INTERVAL_S / 2
-        if is_due and self._leader is not None and (self._pending.parked or self._reported_blocked):
-            self._blocked_reported_at, self._reported_blocked = self._now, bool(self._pending.parked)
-            self._send_to_leader(self._pending.next, (), tuple(map(LogIndex, self._pending.parked)))
-
-    def _retry_oldest(self) -> None:
-        """Resend requests that the leader has not accepted, or ask again for the oldest reply: either may have been
-        lost.
-        """
-        if self._leader is None or self._pending.oldest is None:
-            return
-        number, oldest = self._pending.oldest
-        rerouted_at = self._rerouted_at.get(self._leader)
-        backs_off = self._extension_s > 0 and (rerouted_at is None or self._now >= rerouted_at + REROUTED_S)
-        if not self._retry_timer.is_due(oldest.asked_at, self._now, backs_off=backs_off):
-            return
-        lost = [request for number, request in self._pending.sent.items() if number > self._accepted]
-        if lost:
-            self._send_to_leader(self._accepted + 1, lost[: count_fitting(lost)])
-        if self._retry_timer.should_request_reply(number, self._now - oldest.asked_at):
-            self._send_to_leader(number, ())
+        self._forwarder.report_blocked()

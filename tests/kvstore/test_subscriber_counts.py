@@ -7,7 +7,7 @@ import pytest
 from kvstore.execution import subscriber_counts
 from kvstore.execution.subscriber_counts import SubscriberCounts, report_call
 from kvstore.gateway import subscription_reports
-from kvstore.gateway.actor import REPLY_TIMEOUT_S
+from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from kvstore.lua.engine import sha1hex
 from messages.gateway import PeerFeatures
 from messages.leadership import Usable

@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from kvstore.gateway.actor import REPLY_TIMEOUT_S
+from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from linearizability import Request
 from messages.ids import NodeId
 from simulator.clients.requests import Kind

@@ -2,7 +2,8 @@
 
 import pytest
 
-from kvstore.gateway.actor import EXTENSION_MAX_S, REPLY_TIMEOUT_S, WORKING_GRACE_S, Gateway
+from kvstore.gateway.actor import Gateway
+from kvstore.gateway.deadlines import EXTENSION_MAX_S, REPLY_TIMEOUT_S, WORKING_GRACE_S
 from kvstore.gateway.pending import NOT_EXECUTED, READ_LOST, RETRY_AFTER_S, UNKNOWN
 from kvstore.resp import replies
 from kvstore.session.node_port import StubNode
@@ -12,7 +13,7 @@ from messages.gateway import Connected, Received, Rerouted, Serving, Settled, Tr
 from messages.ids import Instant, NodeId, Term
 from messages.timer import Rang
 from messages.wire import Answers, Forward
-from tests.actors.probes import AuditProbe, FakeTimer, Probe, Wire
+from tests.actors.probes import FakeTimer, Probe, Wire
 
 ME, LEADER = NodeId("0001"), NodeId("0002")
 
@@ -37,7 +38,6 @@ def gateway_of(wire, timer, connections, node=StubNode(), wait_scale=1.0) -> Gat
     return Gateway(
         me=ME,
         process="p",
-        audit=AuditProbe().log,
         datagrams=wire,
         store=Probe(),
         connections=connections,

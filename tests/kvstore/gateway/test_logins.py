@@ -4,7 +4,8 @@ import hiredis
 import pytest
 
 from kvstore.commands.admin.acl_users import DIGEST_CALL, UNCONFIRMED, digest_reply, password_hash
-from kvstore.gateway.actor import REPLY_TIMEOUT_S, Gateway
+from kvstore.gateway.actor import Gateway
+from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from kvstore.gateway.pending import NOT_EXECUTED
 from kvstore.session.node_port import StubNode
 from messages.batch import Batch
@@ -26,7 +27,7 @@ from messages.ids import Instant, Term
 from messages.state_machine import Apply
 from messages.timer import Rang
 from messages.wire import Answers, Forward
-from tests.actors.probes import AuditProbe, FakeTimer, Probe, Wire
+from tests.actors.probes import FakeTimer, Probe, Wire
 from tests.kvstore.gateway.test_actor import LEADER, ME, ConnectionsProbe
 from tests.kvstore.single_leader import store_of
 
@@ -47,7 +48,6 @@ class Follower:
         self.gateway = Gateway(
             me=ME,
             process="p",
-            audit=AuditProbe().log,
             datagrams=self.wire,
             store=Probe(),
             connections=self.connections,

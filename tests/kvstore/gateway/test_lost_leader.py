@@ -4,7 +4,7 @@ from itertools import pairwise
 
 import pytest
 
-from kvstore.gateway.actor import REPLY_TIMEOUT_S
+from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from kvstore.gateway.pending import NOT_EXECUTED
 from kvstore.resp import replies
 from messages.gateway import Connected, Disconnected, LeaderHeard, Received, Serving, Traffic

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvstore.gateway.actor import REPLY_TIMEOUT_S
+from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from messages.gateway import LeaderHeard
 from tests.kvstore.gateway.test_actor import LEADER
 from tests.kvstore.gateway.test_logins import OLD, Follower

@@ -1,6 +1,7 @@
 """Blocked clients are served once, in order of arrival, and never after they have disconnected."""
 
-from kvstore.gateway.actor import BLOCKED_REPORT_INTERVAL_S, REPLY_TIMEOUT_S
+from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
+from kvstore.gateway.forwarder import BLOCKED_REPORT_INTERVAL_S
 from kvstore.store.blocked_requests import GATEWAY_TIMEOUT_S
 from messages.batch import Answered
 from messages.call import Call

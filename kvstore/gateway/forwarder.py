@@ -1,0 +1,107 @@
+"""The gateway's channel to the leader: sends pending requests, and resends what may have been lost."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from msgspec import UNSET, UnsetType
+
+from actors.ports import Datagrams
+from kvstore.gateway.deadlines import Deadlines
+from kvstore.gateway.pending import PendingRequest, PendingRequests, RetryTimer, count_fitting
+from messages.address import Address
+from messages.ids import Instant, LogIndex, NodeId, Term
+from messages.store import Forwarded
+from messages.wire import Forward
+
+REROUTED_S: Final = 1.0
+"""Seconds after a change of the route to the leader during which retries do not back off, even if a node is busy.
+One retry may not be enough, because the leader changes its own route a little earlier or later.
+"""
+
+BLOCKED_REPORT_INTERVAL_S: Final = 1.0
+"""Maximum seconds between reports of blocked requests. The leader skips the blocked clients of a silent node."""
+
+
+class Forwarder:
+    """The sender of one gateway's requests to the leader of `term`. `leader` is None while that is unreachable."""
+
+    def __init__(
+        self,
+        me: NodeId,
+        process: str,
+        datagrams: Datagrams,
+        store: Address[Forwarded],
+        pending: PendingRequests,
+        time: Deadlines,
+    ) -> None:
+        self._me: Final = me
+        self.process: Final = process
+        self._datagrams: Final = datagrams
+        self._store: Final = store
+        self._pending: Final = pending
+        self._time: Final = time
+        self.term = Term(0)
+        self.leader: NodeId | None = None
+        self.accepted = 0
+        """The highest sequence number that the leader is known to have accepted, from its replies or from the log."""
+        self.rerouted_at: Final[dict[NodeId, Instant]] = {}
+        self._retry_timer = RetryTimer()
+        self._blocked_reported_at = Instant(0.0)
+        self._reported_blocked = False
+        """True if the last report to the leader listed any blocked request."""
+
+    def begin_term(self, term: Term, leader: NodeId) -> None:
+        """Switch to a new leader. Requests are numbered anew, so no earlier backoff applies to them."""
+        self.term, self.leader, self.accepted, self._retry_timer = term, leader, 0, RetryTimer()
+
+    def send(
+        self,
+        first: int,
+        requests: Iterable[PendingRequest],
+        waiting: tuple[LogIndex, ...] | UnsetType = UNSET,
+        unanswered: tuple[LogIndex, ...] | UnsetType = UNSET,
+    ) -> None:
+        """Send requests to the leader, numbered from `first`."""
+        leader = self.leader
+        assert leader is not None
+        forward = Forward(
+            src=self._me,
+            dst=leader,
+            leader=leader,
+            term=self.term,
+            asker=self.process,
+            first=LogIndex(first),
+            settled=LogIndex(self._pending.settled),
+            asked=tuple([request.asked for request in requests]),
+            waiting=waiting,
+            unanswered=unanswered,
+        )
+        if leader == self._me:
+            self._store.tell(Forwarded(forwards=(forward,), at=self._time.now))
+        else:
+            self._datagrams.send(forward)
+
+    def report_blocked(self) -> None:
+        """Report the blocked requests to the leader if that is due, so that it keeps serving them."""
+        now, parked = self._time.now, self._pending.parked
+        is_due = now >= self._blocked_reported_at + BLOCKED_REPORT_INTERVAL_S / 2
+        if is_due and self.leader is not None and (parked or self._reported_blocked):
+            self._blocked_reported_at, self._reported_blocked = now, bool(parked)
+            self.send(self._pending.next, (), tuple(map(LogIndex, parked)))
+
+    def resend(self) -> None:
+        """Resend requests that the leader has not accepted, or ask again for the oldest reply: either may be lost."""
+        if self.leader is None or self._pending.oldest is None:
+            return
+        now, (number, oldest) = self._time.now, self._pending.oldest
+        if unanswered := self._pending.selective_acknowledgement(now):
+            self.send(self._pending.next, (), unanswered=unanswered)
+        rerouted_at = self.rerouted_at.get(self.leader)
+        backs_off = self._time.extension_s > 0 and (rerouted_at is None or now >= rerouted_at + REROUTED_S)
+        if not self._retry_timer.is_due(oldest.asked_at, now, backs_off=backs_off):
+            return
+        lost = [request for number, request in self._pending.sent.items() if number > self.accepted]
+        if lost:
+            self.send(self.accepted + 1, lost[: count_fitting(lost)])
+        if self._retry_timer.should_request_reply(number, now - oldest.asked_at):
+            self.send(number, ())
