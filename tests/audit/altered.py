@@ -1,4 +1,4 @@
-"""Trails altered in memory, record by record, for running them again."""
+"""Helpers that alter a trail's records in memory, for replay."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -17,7 +17,7 @@ from tests.audit import stories
 
 
 def of_a_leader(directory: Path) -> NodeTrail:
-    """Of a short story told into `directory`, the trail of the replica with the most to tell: it led."""
+    """Run a short story into `directory`, and return the longest trail, which is a leader's."""
     stories.short(directory)
     return max(read(directory).nodes, key=lambda node: len(node.records))
 
@@ -34,22 +34,22 @@ def of(
 
 
 def records(trail: NodeTrail) -> list[Record]:
-    """What can be altered, and made a trail of again."""
+    """Return the trail's records as a list that can be altered."""
     return [located.record for located in trail.records]
 
 
 def is_told(record: Record) -> TypeGuard[Took]:
-    """Whether an actor took what another one told it."""
+    """Whether the record is a delivery from another actor."""
     return isinstance(record, Took) and record.by is not None
 
 
 def is_done(record: Record) -> TypeGuard[Did]:
-    """Whether something left through a port."""
+    """Whether the record is a port call."""
     return isinstance(record, Did)
 
 
 def place_of(trail: NodeTrail, wanted: Callable[[Record], bool], *, number: int = 20) -> int:
-    """Where such a record stands, not at the very beginning."""
+    """Return the position of a matching record, away from the start of the trail."""
     return [place for place, record in enumerate(records(trail)) if wanted(record)][number]
 
 
@@ -59,7 +59,7 @@ def last(trail: NodeTrail, actor: str) -> Took:
 
 
 def took(trail: NodeTrail, actor: str, kind: str, message: bytes, by: tuple[str, int] | None = None) -> Took:
-    """One more delivery, behind all others."""
+    """Return an additional delivery, after all others."""
     before = last(trail, actor)
     return changed(before, n=before.n + 1, by=by, type=kind, message=msgspec.Raw(message))
 
@@ -71,6 +71,6 @@ def event(trail: NodeTrail, name: str, **fields: object) -> Event:
 
 
 def diverging(result: ReplayResult) -> Divergence:
-    """The divergence that there must be."""
+    """Return the divergence, which must exist."""
     assert result.divergence is not None
     return result.divergence

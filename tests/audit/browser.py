@@ -40,7 +40,7 @@ os.execv(sys.argv[3], sys.argv[3:])
 """
 """The protocol reads commands from descriptor 3 and answers on 4: put the pipes there, and become the browser."""
 PATIENCE_S: Final = 30.0
-"""How long anything may take on a busy machine before the test fails."""
+"""Timeout that only ends a hang, however busy the machine is."""
 
 
 def chromium() -> str:
@@ -102,7 +102,7 @@ class _Pipe:
             ready, _, _ = select.select([self._answers], [], [], max(0.0, deadline - time.monotonic()))
             assert ready, "the browser does not answer"
             read = os.read(self._answers, 1 << 20)
-            assert read, "the browser has ended"
+            assert read, "the browser has exited"
             self._rest += read
         message, _, self._rest = self._rest.partition(b"\0")
         decoded = json.loads(message)
@@ -111,7 +111,7 @@ class _Pipe:
 
 
 class Browser:
-    """One page of the browser; `errors` is what its console complains of, `requested` what it asked for."""
+    """A browser page; `errors` holds its console errors, and `requested` the URLs that it loaded."""
 
     def __init__(self, commands: int, answers: int) -> None:
         self._pipe: Final = _Pipe(commands, answers)
@@ -125,7 +125,7 @@ class Browser:
             self.call(f"{domain}.enable")
 
     def call(self, method: str, **parameters: object) -> Json:
-        """Have one command of the protocol done, and give its result."""
+        """Run one DevTools command, and return its result."""
         self._last += 1
         session = {"sessionId": self._session} if self._session else {}
         self._pipe.send({"id": self._last, "method": method, "params": parameters, **session})
@@ -144,7 +144,7 @@ class Browser:
         deadline = time.monotonic() + PATIENCE_S
         while not self.evaluate("new Promise((done) => setTimeout(() => done(Boolean(window.viewer)), 10))"):
             assert not self.errors, self.errors
-            assert time.monotonic() < deadline, "the page does not get ready"
+            assert time.monotonic() < deadline, "the page did not become ready"
 
     def evaluate(self, script: str) -> object:
         """The value of an expression, or of the promise that it gives."""
@@ -153,7 +153,7 @@ class Browser:
         return _object(answer["result"]).get("value")
 
     def settle(self) -> None:
-        """Until the frame is drawn that what was done has asked for."""
+        """Wait until the pending frame is drawn."""
         self.evaluate("new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(() => resolve())))")
 
     def mouse(self, kind: str, x: float, y: float, **others: object) -> None:

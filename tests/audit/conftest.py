@@ -1,4 +1,4 @@
-"""The run that tests of travelling in time share: to note every state in it takes longer than most of them."""
+"""The recorded run that the time travel tests share, because noting every state in it is slow."""
 
 import pytest
 
@@ -7,5 +7,5 @@ from tests.audit.noted_run import NotedRun
 
 @pytest.fixture(scope="session")
 def run(tmp_path_factory: pytest.TempPathFactory) -> NotedRun:
-    """It is read only; a module whose tests change theirs has one of its own."""
+    """Return the shared run, which must not be changed."""
     return NotedRun(tmp_path_factory.mktemp("run"))

@@ -1,4 +1,4 @@
-"""What a cluster did, in few words: records for the rules, in the order in which they are written here."""
+"""A compact builder of trail records for the rule checkers, in the order in which a test adds them."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -16,7 +16,7 @@ CLIENT: Final = "0010"
 
 
 def raw(value: object) -> msgspec.Raw:
-    """As it stands in a trail."""
+    """Encode a value as it appears in a trail."""
     return msgspec.Raw(msgspec.json.encode(value))
 
 
@@ -27,7 +27,7 @@ def entry(term: int, mid: str | None = None, value: str = "v") -> Json:
 
 
 def chunk(last: int, *records: tuple[str, str], offset: int = 0, done: bool = True, term: int = 1) -> Json:
-    """A part of the snapshot up to `last`; all of it, if a test does not say otherwise."""
+    """A chunk of the snapshot up to `last`; by default the whole snapshot."""
     return {
         "last_included_index": last,
         "last_included_term": term,
@@ -68,7 +68,7 @@ class Facts:
         level: str = "full",
         wall: float = 0.0,
     ) -> None:
-        """A replica's trail begins, or a part of it."""
+        """Add a delivery, and return its sequence number."""
         me = self.names[node]
         record = Opened(
             format=1,
@@ -91,7 +91,7 @@ class Facts:
     # --- what actors take, do and say ---------------------------------------------------------------------------
 
     def took(self, node: int, actor: str, kind: str, message: Json, by: tuple[str, int] | None = None) -> int:
-        """A delivery; which one of that actor."""
+        """Add a port call made during the actor's latest delivery."""
         name = self.names[node]
         n = self._taken[name, actor] = self._taken.get((name, actor), 0) + 1
         self.at += 0.001
@@ -134,7 +134,7 @@ class Facts:
         self.did(node, "log_store", "storage", "sync", {})
 
     def comes_back(self, node: int, restored: Json, incarnation: int = 1, snapshot: Json | None = None) -> None:
-        """A process begins with what its storage holds; `snapshot` is a chunk that is all of one."""
+        """A process restarts from its storage; `snapshot` is a single complete chunk."""
         name = self.names[node]
         told = [("Restored", restored), ("Start", {"at": self.at})]
         if snapshot is not None:
@@ -155,12 +155,12 @@ class Facts:
         self.did(node, actor, "datagrams", "send", message)
 
     def votes(self, node: int, candidate: int, term: int) -> None:
-        """A replica gives its vote away, as it should: it is saved before."""
+        """A replica saves its vote and then grants it."""
         self.saves(node, term, candidate)
         self.sends(node, "vote_reply", candidate, "log_store", term=term, granted=True)
 
     def wins(self, node: int, term: int, voters: tuple[int, ...]) -> None:
-        """A replica is elected, as it should be."""
+        """A replica wins a correct election."""
         self.says(node, "term.advanced", term=term, previous=term - 1)
         self.saves(node, term, node)
         for voter in voters:
@@ -169,13 +169,13 @@ class Facts:
         self.leads(node, term)
 
     def leads(self, node: int, term: int) -> int:
-        """A replica says that it leads; in which delivery of Consensus."""
+        """A replica announces that it leads; return the delivery number of Consensus."""
         n = self.took(node, "consensus", "Inbound", {"peers": [], "requests": [], "at": self.at})
         self.says(node, "role.changed", role="leader", previous="candidate", term=term, reason="elected")
         return n
 
     def follows(self, node: int, term: int) -> int:
-        """A replica says that it leads no more; in which delivery of Consensus."""
+        """A replica announces that it no longer leads; return the delivery number of Consensus."""
         n = self.took(node, "consensus", "Inbound", {"peers": [], "requests": [], "at": self.at})
         self.says(node, "role.changed", role="follower", previous="leader", term=term, reason="a newer term")
         return n
@@ -217,7 +217,7 @@ class Facts:
     # --- what the rules say ------------------------------------------------------------------------------------
 
     def whole(self) -> list[Located]:
-        """All records, to the end of those who lived until then."""
+        """Return all records, with a stop record for each replica that was not killed."""
         before = len(self.records)
         for node in sorted(set(range(self._size)) - self.killed):
             self.write(Event(at=self.at, clock=0, node=self.names[node], event="node.stopped", level="info"))
@@ -226,13 +226,13 @@ class Facts:
         return whole
 
     def invariants(self, gaps: Mapping[str, str] | None = None) -> Invariants:
-        """Raft's rules, having seen all."""
+        """Return the checker of Raft's rules, fed with all records."""
         watching = Invariants(self.names, gaps)
         feed(self.whole(), watching)
         return watching
 
     def history(self, gaps: Mapping[str, str] | None = None) -> History:
-        """The clients' rules, having seen all."""
+        """Return the checker of the client history, fed with all records."""
         watching = History(self.names, gaps)
         feed(self.whole(), watching)
         watching.conclude()
@@ -242,6 +242,6 @@ class Facts:
         """Which of Raft's rules were broken, in order."""
         return [violation.rule for violation in self.invariants().violations]
 
-    def lied(self) -> list[Rule]:
+    def history_violations(self) -> list[Rule]:
         """Which of the clients' rules were broken, in order."""
         return [violation.rule for violation in self.history().violations]

@@ -1,4 +1,4 @@
-"""A recorded cluster whose actors' states were noted while it ran, for tests that travel back to them."""
+"""A recorded cluster whose actor states were captured while it ran, for the time travel tests."""
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -35,7 +35,7 @@ class NotedRun:
         self.trails: Final[Trails] = read(directory)
 
     def trail(self, name: str) -> NodeTrail:
-        """That of one replica."""
+        """Return the trail of one replica."""
         (found,) = [trail for trail in self.trails.nodes if trail.name == name]
         return found
 
@@ -47,7 +47,7 @@ class NotedRun:
     def _noting(
         self, take: Callable[[Tap[object], Tagged[object]], None]
     ) -> Callable[[Tap[object], Tagged[object]], None]:
-        """The same, and note what the actor remembers when it has handled the message."""
+        """Wrap the handler to capture the actor's state after each message."""
 
         def noting(tap: Tap[object], told: Tagged[object]) -> None:
             take(tap, told)

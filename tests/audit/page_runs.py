@@ -1,4 +1,4 @@
-"""Runs that never were, for tests of the page: as replicas would record them, in causal order, of any length."""
+"""Synthetic runs of any length for tests of the page, recorded in causal order as replicas would."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -101,7 +101,7 @@ class Recorder:
 
 
 def raw(value: object) -> msgspec.Raw:
-    """`value` as it stands in a line."""
+    """Encode `value` as it appears in a trail line."""
     return msgspec.Raw(msgspec.json.encode(value))
 
 
@@ -165,7 +165,7 @@ class Run:
         to.did(leader, "consensus", n, "datagrams", "send", answer)
 
     def kill(self, node: str) -> None:
-        """Its trail ends here."""
+        """End the replica's trail."""
         self._alive.remove(node)
 
     def _accept(self, follower: str, leader: str, append: Fields) -> Fields:

@@ -1,4 +1,4 @@
-"""What tests of reading have in common: small trails, and what is said of them."""
+"""Shared helpers of the trail reading tests: small trails, and the problems reported for them."""
 
 import os
 from collections.abc import Iterator, Sequence
@@ -35,7 +35,7 @@ def notes(trails: Trails) -> list[str]:
 
 @contextmanager
 def locked(directory: Path) -> Iterator[None]:
-    """Nobody may look into `directory` meanwhile; the test is skipped where that stops nobody."""
+    """Make `directory` unreadable meanwhile; skip the test where permissions have no effect."""
     directory.chmod(0)
     try:
         if os.access(directory, os.R_OK):

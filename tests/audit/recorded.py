@@ -27,8 +27,8 @@ from trail import audit_log
 from trail import records as written
 
 
-class Desk:
-    """Takes down what one node does, on the time that all nodes share, and shows it to the rules."""
+class RecordSink:
+    """Records one node's actions in cluster time, and feeds them to the rule checkers."""
 
     def __init__(self, watch: "Watch", node: Node) -> None:
         self._watch: Final = watch
@@ -103,7 +103,7 @@ class Desk:
 
 
 class Network:
-    """A node's way out; its messages carry no logical clock here."""
+    """A node's outbound transport, without logical clock stamps."""
 
     def __init__(self, node: Node) -> None:
         self._node: Final = node
@@ -114,7 +114,7 @@ class Network:
 
 
 class Watch:
-    """The rules beside a cluster; made before it, so that it is wired under their eyes."""
+    """The rule checkers of a cluster; created first, so that they see its wiring."""
 
     def __init__(self, patch: pytest.MonkeyPatch, size: int) -> None:
         cluster = [f"{number:04X}" for number in range(size)]
@@ -124,7 +124,7 @@ class Watch:
         patch.setattr("tests.actors.cluster.wire", self._wire)
 
     def show(self, located: Located) -> None:
-        """To all rules."""
+        """Feed a record to all checkers."""
         self.shown += 1
         self.invariants.observe(located)
         self.history.observe(located)
@@ -136,9 +136,9 @@ class Watch:
 
     def _wire(self, runtime: Runtime, replica: Replica, *, started_at: Instant) -> Address[ConsensusMessage]:
         assert isinstance(runtime, Node)
-        desk, clock = Desk(self, runtime), LogicalClock()
-        desk.opened(replica)
-        recorder = Recorder(desk, node=replica.me, clock=desk.now, logical_clock=clock)
-        audit = audit_log(desk.write, node=replica.me, clock=desk.now, logical_clock=lambda: 0, level="full")
+        sink, clock = RecordSink(self, runtime), LogicalClock()
+        sink.opened(replica)
+        recorder = Recorder(sink, node=replica.me, clock=sink.now, logical_clock=clock)
+        audit = audit_log(sink.write, node=replica.me, clock=sink.now, logical_clock=lambda: 0, level="full")
         told = replace(replica, audit=audit)
         return wire_recorded(runtime, told, Network(runtime), recorder, started_at=started_at)

@@ -26,7 +26,7 @@ WALL: Final = 1_790_000_000.0
 """When the cluster's time begins, in seconds since 1970."""
 
 
-class Notebook:
+class NodeTrailWriter:
     """Writes one node's trail, by the time that all nodes share; `level` says how much of it."""
 
     def __init__(self, directory: Path, node: Node, replica: Replica, rotation: Rotation, level: Level) -> None:
@@ -67,7 +67,7 @@ class Notebook:
         self.clock.heard(map(stamp_of, payloads))
 
     def failed(self, error: Exception) -> None:
-        """An actor has raised `error`: the node's last words."""
+        """Record that an actor has raised `error`."""
         text = "".join(traceback.format_exception(error))
         handling = self.recorder.here.cause
         self.audit.critical("node.failed", actor="node", handling=handling, error=repr(error), traceback=text)
@@ -98,24 +98,24 @@ class RecordedCluster(Cluster):
         self._directory: Final = directory
         self._rotation: Final = rotation
         self._quiet: Final = quiet
-        self.notebooks: Final[dict[NodeId, Notebook]] = {}
+        self.notebooks: Final[dict[NodeId, NodeTrailWriter]] = {}
         super().__init__(size, seed, settings, wiring=self._wire)
         self.failed = self._fail
 
     def _wire(self, node: Node, replica: Replica, /, *, started_at: Instant) -> None:
         level: Level = "events" if replica.me in self._quiet else "full"
-        notebook = Notebook(self._directory, node, replica, self._rotation, level)
-        self.notebooks[replica.me] = notebook
-        node.hear = notebook.hear
-        notebook.audit.info("node.started", actor="node", version="0", port=0)
-        told = replace(replica, audit=notebook.audit)
-        wire_recorded(node, told, node, notebook.recorder, started_at=started_at)
+        writer = NodeTrailWriter(self._directory, node, replica, self._rotation, level)
+        self.notebooks[replica.me] = writer
+        node.hear = writer.hear
+        writer.audit.info("node.started", actor="node", version="0", port=0)
+        told = replace(replica, audit=writer.audit)
+        wire_recorded(node, told, node, writer.recorder, started_at=started_at)
 
     def _fail(self, node: Node, error: Exception) -> None:
         self.notebooks[node.name].failed(error)
         node.is_dead = True
 
     def close(self) -> None:
-        """All is over."""
-        for notebook in self.notebooks.values():
-            notebook.close()
+        """Close all trails."""
+        for writer in self.notebooks.values():
+            writer.close()

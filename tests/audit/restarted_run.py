@@ -26,11 +26,11 @@ class RestartedRun:
         scenario, trails = scratch / "restarted.json", scratch / "trails"
         scenario.write_text(json.dumps(_SCENARIO))
         code = main([str(scenario), "--virtual", "--plain", "--seed", str(seed), "--trails", str(trails)])
-        assert code == 0, "the run itself is right"
+        assert code == 0, "the run itself violates no rule"
         (self.directory,) = trails.iterdir()
         self.trails: Final[Trails] = read(self.directory)
 
     def trail(self, name: str) -> NodeTrail:
-        """That of one process: `0001`, `0001.2`."""
+        """Return the trail of one process, such as `0001` or `0001.2`."""
         (found,) = [trail for trail in self.trails.nodes if trail.name == name]
         return found

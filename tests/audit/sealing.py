@@ -1,4 +1,4 @@
-"""Changing what stands in the files of a trail, with and without making its checksums right again."""
+"""Helpers that edit trail files, with or without recomputing the checksums."""
 
 from collections.abc import Iterable
 from pathlib import Path

@@ -39,7 +39,7 @@ LOG: Final = (
 
 
 def changes(log: Sequence[LoggedEntry], after: int, up_to: int) -> tuple[Change, ...]:
-    """What a right state machine tells of its snapshot up to `up_to`, the last one being up to `after`."""
+    """The changes that a correct state machine reports for a snapshot up to `up_to`, after one up to `after`."""
     state = KeyValues()
     told: tuple[Change, ...] = ()
     for index, each in enumerate(log[:up_to], start=1):
@@ -50,7 +50,7 @@ def changes(log: Sequence[LoggedEntry], after: int, up_to: int) -> tuple[Change,
 
 
 def records(log: Sequence[LoggedEntry], up_to: int) -> tuple[Record, ...]:
-    """All that a right snapshot up to `up_to` says."""
+    """All records of a correct snapshot up to `up_to`."""
     return tuple((name, content) for name, content in changes(log, 0, up_to) if content is not None)
 
 
@@ -93,7 +93,7 @@ class Snapshotting:
     def saves(
         self, up_to: int, told: tuple[Change, ...] | None = None, *, after: int = 0, first: int = 1, name: str = ONE
     ) -> None:
-        """A storage is told of a snapshot; rightly, if a test does not say otherwise."""
+        """Save a snapshot to a storage; by default a correct one."""
         if told is None:
             told = changes(self.log, after, up_to)
         self.rules.snapshot_saved(self.replicas[name], up_to, told, first, HERE)
@@ -101,7 +101,7 @@ class Snapshotting:
     def installs(
         self, up_to: int, told: tuple[Record, ...] | None = None, *, term: int | None = None, name: str = OTHER
     ) -> None:
-        """A storage is told to begin anew."""
+        """Install a snapshot in a storage."""
         told = records(self.log, up_to) if told is None else told
         self.rules.snapshot_installed(
             self.replicas[name], up_to, self.log[up_to - 1].term if term is None else term, told, HERE
@@ -128,25 +128,25 @@ class Snapshotting:
 
     @property
     def broken(self) -> list[Rule]:
-        """What was broken."""
+        """The violated rules."""
         return [violation.rule for violation in self.violations.kept]
 
     @property
     def said(self) -> str:
-        """The only complaint."""
+        """The message of the only violation."""
         (violation,) = self.violations.kept
         return violation.sentence
 
 
 def without(told: tuple[Record, ...], name: str) -> tuple[Record, ...]:
-    """The same, but for one record."""
+    """The records without the named one."""
     left = tuple(record for record in told if record[0] != name)
     assert len(left) == len(told) - 1
     return left
 
 
 def instead(told: tuple[Record, ...], name: str, content: str) -> tuple[Record, ...]:
-    """The same, but for what one record says."""
+    """The records with another value for the named one."""
     return (*without(told, name), (name, content))
 
 

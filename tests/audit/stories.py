@@ -1,4 +1,4 @@
-"""What happens to a recorded cluster: one seed's network, clients, and accidents."""
+"""Seeded stories for a recorded cluster: network, clients and faults."""
 
 import sys
 from collections.abc import Callable, Mapping
@@ -16,14 +16,14 @@ from tests.audit.recorded_cluster import RecordedCluster
 
 KEYS: Final = ("red", "green", "blue")
 SMALL_SNAPSHOTS: Final[Mapping[str, int]] = {"snapshot_entries": 5, "snapshot_margin": 2, "batch_bytes": 300}
-"""Settings with which snapshots are taken all the time, and whoever was cut off needs one, in several parts."""
+"""Settings with frequent snapshots, so that a partitioned replica needs one, in several chunks."""
 
 PATIENCE_S: Final = 2.0
-"""A client that has heard nothing for so long asks something else: the cluster may be broken on purpose."""
+"""Client timeout: the cluster may be broken on purpose, and never reply."""
 
 
 class Client:
-    """Asks one thing after another, where the last answer said; it believes whatever it is answered."""
+    """A client that sends one request at a time, follows redirects, and checks no reply."""
 
     def __init__(self, cluster: RecordedCluster, name: ClientId, random: Random) -> None:
         self._cluster: Final = cluster
@@ -34,7 +34,7 @@ class Client:
         self._waits_for = RequestId("")
 
     def ask(self) -> None:
-        """Send the next request, to whoever is believed to lead, or to anybody."""
+        """Send the next request to the presumed leader, or to any replica."""
         self._count += 1
         self._waits_for = RequestId(f"{self._name}-{self._count}")
         knows = self._leader in self._cluster.nodes and self._random.random() < 0.8
@@ -58,7 +58,7 @@ class Client:
         return give_up
 
     def answered(self, answer: Outbound) -> None:
-        """The answer to what was asked last; any other one comes too late."""
+        """Take the reply to the latest request, and ignore late ones."""
         if getattr(answer, "MID", None) != self._waits_for:
             return
         self._waits_for = RequestId("")
@@ -88,7 +88,7 @@ class Story:
         self._clients[ClientId(answer.dst)].answered(answer)
 
     def quiet(self, seconds: float) -> None:
-        """Nothing special happens."""
+        """Run without faults."""
         self.cluster.run(seconds)
 
     def trouble(self, seconds: float) -> None:
@@ -102,12 +102,12 @@ class Story:
         self.heal()
 
     def isolate(self) -> None:
-        """Whoever leads is cut off; it does not know yet."""
+        """Cut off the leader before it notices."""
         leaders = self._leaders()
         self.cluster.cut = {link for one in leaders for other in self._names for link in ((one, other), (other, one))}
 
     def half(self) -> None:
-        """Whoever leads hears nothing any more, or only one follower."""
+        """Let the leader receive nothing, or only from one follower."""
         spared = self.random.choice(self._names)
         leaders = self._leaders()
         self.cluster.cut = {(other, one) for one in leaders for other in self._names if other != spared}
@@ -118,7 +118,7 @@ class Story:
         self.cluster.cut = {(a, b) for a in self._names for b in self._names if (a in group) != (b in group)}
 
     def pause(self) -> None:
-        """A node stands still, and then goes on as if nothing had been."""
+        """Pause a node, and resume it later."""
         leaders = self._leaders() or self._names
         self.cluster.nodes[self.random.choice(leaders)].paused_until = self.cluster.now + self.random.uniform(0.5, 3.0)
 
@@ -131,7 +131,7 @@ class Story:
         return list(self.cluster.nodes)
 
     def _leaders(self) -> list[NodeId]:
-        """All who believe that they lead."""
+        """Return all nodes that consider themselves leader."""
         cores = [(name, node.consensus._core) for name, node in self.cluster.nodes.items()]
         return [name for name, core in cores if core.leader == name]
 

@@ -1,4 +1,4 @@
-"""What arrives is what was sent, and a trail whose end was cut away is not whole."""
+"""Received datagrams must match the sent ones, and a truncated trail is incomplete."""
 
 import json
 from collections.abc import Callable
@@ -19,7 +19,7 @@ ASKED = {"term": 1, "last_log_index": 0, "last_log_term": 0}
 
 
 def found(directory: Path, *all_of_them: Replica) -> tuple[list[str], tuple[str, ...]]:
-    """What is said of arrivals in these trails: what was broken, and what could not be checked."""
+    """Return the violations and the unchecked parts of the arrival check."""
     for replica in all_of_them:
         replica.write(directory)
     verdict = verify(read(directory))
@@ -28,7 +28,7 @@ def found(directory: Path, *all_of_them: Replica) -> tuple[list[str], tuple[str,
 
 
 def resealed(payload: str, **changes: object) -> str:
-    """The same datagram, saying something else, with a seal that fits."""
+    """The datagram with changed fields and a valid checksum."""
     message = json.loads(payload)
     clock = message.pop("clock")
     del message["crc"]
@@ -39,19 +39,19 @@ def resealed(payload: str, **changes: object) -> str:
 
 
 def asked() -> tuple[Replica, Replica, str]:
-    """One replica has sent another one a question."""
+    """Two replicas, of which the first has sent the second a vote request."""
     first, second, _ = replicas()
     n = first.takes(0.1, "consensus", "ElectionTimeout", epoch=1, at=0.1)
     return first, second, first.sends(0.1, "consensus", n, "request_vote", "0002", **ASKED)
 
 
-def test_what_arrives_as_it_was_sent_breaks_nothing_however_often(tmp_path: Path) -> None:
+def test_datagram_received_as_sent_is_no_violation_even_if_duplicated(tmp_path: Path) -> None:
     first, second, payload = asked()
     second.receives(0.2, payload, payload)
     assert found(tmp_path, first, second) == ([], ())
 
 
-def test_what_arrives_otherwise_than_it_was_sent_left_its_sender_so(tmp_path: Path) -> None:
+def test_altered_datagram_with_a_valid_checksum_is_blamed_on_its_sender(tmp_path: Path) -> None:
     first, second, payload = asked()
     second.receives(0.2, resealed(payload, last_log_index=7))
     (sentence,), _ = found(tmp_path, first, second)
@@ -61,7 +61,7 @@ def test_what_arrives_otherwise_than_it_was_sent_left_its_sender_so(tmp_path: Pa
     )
 
 
-def test_the_same_content_in_other_bytes_is_what_was_sent(tmp_path: Path) -> None:
+def test_reencoded_datagram_with_the_same_content_matches_the_sent_one(tmp_path: Path) -> None:
     first, second, payload = asked()
     message = json.loads(payload)
     body = {name: message[name] for name in sorted(message) if name not in {"clock", "crc"}}
@@ -70,8 +70,8 @@ def test_the_same_content_in_other_bytes_is_what_was_sent(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize(("introduced", "count"), [(True, 0), (False, 1)])
-def test_a_field_whose_name_was_damaged_is_not_believed(tmp_path: Path, introduced: bool, count: int) -> None:
-    """Where it would have said what is assumed without it, the datagram is understood, and sealed, as it was sent."""
+def test_damaged_field_name_is_reported_only_if_it_changes_the_content(tmp_path, introduced, count) -> None:
+    """If the field had its default value, the datagram decodes and checksums as it was sent."""
     first, second, _ = replicas()
     accepted = {"term": 1, "match_index": 1, "commit_index": 0, "at": 1.0, "disk": "", "introduced": introduced}
     payload = first.sends(0.1, "log_store", 1, "append_accepted", "0002", **accepted)
@@ -79,13 +79,13 @@ def test_a_field_whose_name_was_damaged_is_not_believed(tmp_path: Path, introduc
     assert len(found(tmp_path, first, second)[0]) == count
 
 
-def test_what_was_damaged_on_its_way_is_not_held_against_its_sender(tmp_path: Path) -> None:
+def test_datagram_corrupted_in_transit_is_not_blamed_on_its_sender(tmp_path: Path) -> None:
     first, second, payload = asked()
     second.receives(0.2, payload.replace('"term":1', '"term":2'))
     assert found(tmp_path, first, second) == ([], ())
 
 
-def test_what_arrives_and_was_never_sent_is_found(tmp_path: Path) -> None:
+def test_datagram_received_but_never_sent_is_reported(tmp_path: Path) -> None:
     first, second, payload = asked()
     del first.records[-1]
     first.says(0.1, "node.stopped", "node")
@@ -94,7 +94,7 @@ def test_what_arrives_and_was_never_sent_is_found(tmp_path: Path) -> None:
     assert sentence == "0002 received the request_vote with clock 1 in the name of 0001, which never sent it"
 
 
-def test_what_a_trail_with_gaps_does_not_show_may_have_been_sent(tmp_path: Path) -> None:
+def test_unrecorded_send_is_excused_by_a_gap_in_the_senders_trail(tmp_path: Path) -> None:
     first, second, payload = asked()
     del first.records[-1]
     first.says(0.1, "trail.shed", "node", count=1)
@@ -102,7 +102,7 @@ def test_what_a_trail_with_gaps_does_not_show_may_have_been_sent(tmp_path: Path)
     assert found(tmp_path, first, second) == ([], ())
 
 
-def test_what_was_sent_otherwise_is_found_whatever_else_is_missing(tmp_path: Path) -> None:
+def test_altered_datagram_is_reported_despite_a_gap_in_the_trail(tmp_path: Path) -> None:
     first, second, payload = asked()
     first.says(0.1, "trail.shed", "node", count=1)
     second.receives(0.2, resealed(payload, term=4))
@@ -110,13 +110,13 @@ def test_what_was_sent_otherwise_is_found_whatever_else_is_missing(tmp_path: Pat
     assert " term 1 became 4;" in sentence
 
 
-def test_what_comes_from_a_replica_without_a_trail_is_not_judged(tmp_path: Path) -> None:
+def test_datagram_from_a_replica_without_a_trail_is_not_checked(tmp_path: Path) -> None:
     _, second, payload = asked()
     second.receives(0.2, payload)
     assert found(tmp_path, second) == ([], ())
 
 
-def test_a_codec_that_writes_something_else_than_it_was_given_is_found(
+def test_codec_that_changes_a_message_while_encoding_is_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def forgetful(message: Outbound) -> bytes:
@@ -136,7 +136,7 @@ def test_a_codec_that_writes_something_else_than_it_was_given_is_found(
 
 
 def story(directory: Path) -> Path:
-    """Six seconds in which nothing goes wrong; one of the replicas' trails."""
+    """Run six seconds without faults, and return the path of one trail."""
     quiet = stories.Story(directory, 5, size=3, clients=2)
     quiet.quiet(6.0)
     quiet.cluster.close()
@@ -146,7 +146,7 @@ def story(directory: Path) -> Path:
 @pytest.mark.parametrize(
     "cut", [lambda lines: lines[: len(lines) // 2], lambda lines: lines[:1]], ids=["half", "opened"]
 )
-def test_a_trail_whose_end_was_cut_away_is_not_whole(cut: Callable[[list[bytes]], list[bytes]], tmp_path: Path) -> None:
+def test_truncated_trail_is_reported_as_incomplete(cut: Callable[[list[bytes]], list[bytes]], tmp_path: Path) -> None:
     path = story(tmp_path)
     sealing.write(path, cut(sealing.lines(path)))
     verdict = verify(read(tmp_path))
@@ -155,7 +155,7 @@ def test_a_trail_whose_end_was_cut_away_is_not_whole(cut: Callable[[list[bytes]]
     assert sentence.startswith("the end of the trail of 0001 is missing: others received datagrams from it until 5.9")
 
 
-def test_that_a_replica_stopped_does_not_hide_that_it_was_heard_of_later(tmp_path: Path) -> None:
+def test_stop_record_does_not_hide_later_datagrams_from_that_replica(tmp_path: Path) -> None:
     path = story(tmp_path)
     lines = sealing.lines(path)
     half = lines[: len(lines) // 2]
@@ -166,7 +166,7 @@ def test_that_a_replica_stopped_does_not_hide_that_it_was_heard_of_later(tmp_pat
     assert len(_ends(verify(read(tmp_path)))) == 1
 
 
-def test_a_replica_that_was_killed_was_heard_of_for_a_moment_longer(tmp_path: Path) -> None:
+def test_killed_replica_may_lose_the_last_second_of_its_trail(tmp_path: Path) -> None:
     path = story(tmp_path)
     lines = sealing.lines(path)
     end_s = json.loads(lines[-1])["at"]
@@ -174,8 +174,8 @@ def test_a_replica_that_was_killed_was_heard_of_for_a_moment_longer(tmp_path: Pa
     assert verify(read(tmp_path)).code == HELD
 
 
-def test_what_a_replica_that_stood_still_reads_late_had_come_before(tmp_path: Path) -> None:
-    """The sender was killed with its last words unwritten; whoever got them was asleep for long."""
+def test_late_receipt_by_a_paused_replica_does_not_imply_a_truncated_sender(tmp_path: Path) -> None:
+    """The sender was killed before its final flush, and the receiver was paused for long."""
     first, second, payload = asked()
     del first.records[-1]
     first.clock = 0
@@ -191,7 +191,7 @@ def test_what_a_replica_that_stood_still_reads_late_had_come_before(tmp_path: Pa
         ("events", ()),
     ],
 )
-def test_what_a_replica_that_was_awake_reads_late_was_sent_late(
+def test_late_receipt_by_an_active_replica_implies_a_truncated_sender(
     level: str, missing: tuple[str, ...], tmp_path: Path
 ) -> None:
     """A trail of events alone may fall silent, and says of itself that it does not show everything."""

@@ -1,4 +1,4 @@
-"""What is said of a point, so that the states at it are not misread."""
+"""The caveats printed for a point, so that the states at it are not misread."""
 
 from pathlib import Path
 
@@ -48,11 +48,11 @@ AFTER = ["its trail ends at 4.000 s, before this point: its last known state is 
         ("-1", []),
     ],
 )
-def test_a_replica_that_was_not_there_at_the_point_is_said(trails: Trails, point: str, of_second: list[str]) -> None:
+def test_caveat_names_a_replica_that_was_not_running_at_the_point(trails, point, of_second) -> None:
     assert of_replicas(trails, point) == [[], of_second]
 
 
-def test_a_point_outside_the_run_is_said(trails: Trails) -> None:
+def test_caveat_names_a_point_outside_the_run(trails: Trails) -> None:
     assert of_run(trails, "-1") == [
         "-1 lies before the run, which began at 0: actors are shown in their initial state."
     ]
@@ -61,11 +61,11 @@ def test_a_point_outside_the_run_is_said(trails: Trails) -> None:
         assert of_run(trails, point) == []
 
 
-def test_the_clock_of_a_replica_is_told(trails: Trails) -> None:
+def test_caveat_gives_the_clock_offset_of_a_replica(trails: Trails) -> None:
     assert [Caveats(trails).clock(trail) for trail in trails.nodes] == ["its clock was 700.000 when the run began"] * 2
 
 
-def test_each_machine_has_its_own_clock(tmp_path: Path) -> None:
+def test_caveats_give_each_machine_its_own_clock_offset(tmp_path: Path) -> None:
     for node, at in (("0001", 100.0), ("0002", 7000.0)):
         peers = [peer for peer in ("0001", "0002") if peer != node]
         (tmp_path / f"{node}.jsonl").write_bytes(encoded([opened(node, peers, at=at)]))

@@ -20,7 +20,7 @@ def audit(*arguments: str, into: int = subprocess.PIPE) -> "subprocess.Completed
 
 
 @pytest.mark.parametrize("command", ["summary", "timeline"])
-def test_a_directory_that_is_not_there_is_one_sentence_and_exit_code_2(
+def test_missing_trail_directory_is_a_one_line_error_with_exit_code_2(
     command: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main([command, str(tmp_path / "nowhere")]) == 2
@@ -43,7 +43,7 @@ def test_the_newest_run_is_read_when_none_is_named(
     assert capsys.readouterr().err == "Reading runs/run-2, the newest run.\n"
 
 
-def test_no_run_at_all_is_said(
+def test_audit_without_any_run_explains_how_to_get_one(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -55,7 +55,7 @@ def test_no_run_at_all_is_said(
 
 
 @pytest.mark.parametrize("named", [[], ["runs"]])
-def test_runs_that_cannot_be_read_are_one_sentence(
+def test_unreadable_runs_directory_is_a_one_line_error(
     named: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -65,7 +65,7 @@ def test_runs_that_cannot_be_read_are_one_sentence(
     assert capsys.readouterr().err == "runs: the directory cannot be read: permission denied.\n"
 
 
-def test_a_run_that_cannot_be_read_hides_no_other(
+def test_unreadable_run_does_not_hide_the_other_runs(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -79,7 +79,7 @@ def test_a_run_that_cannot_be_read_hides_no_other(
     assert "did you mean runs/run-1?" in capsys.readouterr().err
 
 
-def test_every_command_has_help(capsys: pytest.CaptureFixture[str]) -> None:
+def test_every_audit_command_has_help(capsys: pytest.CaptureFixture[str]) -> None:
     for command in COMMANDS:
         with pytest.raises(SystemExit) as ended:
             main([command.name, "--help"])
@@ -87,7 +87,7 @@ def test_every_command_has_help(capsys: pytest.CaptureFixture[str]) -> None:
         assert f"typed-raft audit {command.name}" in capsys.readouterr().out
 
 
-def test_help_names_every_command(capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_help_names_every_command(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["--help"])
     text = capsys.readouterr().out
@@ -95,9 +95,7 @@ def test_help_names_every_command(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 @pytest.mark.parametrize("arguments", [[], ["lament"], ["timeline", "--term", "three"], ["summary", "a", "b"]])
-def test_a_command_line_that_makes_no_sense_gives_exit_code_2(
-    arguments: list[str], capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_invalid_audit_command_line_exits_with_2(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as ended:
         main(arguments)
     assert ended.value.code == 2
@@ -105,8 +103,8 @@ def test_a_command_line_that_makes_no_sense_gives_exit_code_2(
 
 
 @pytest.mark.processes
-def test_a_reader_that_has_seen_enough_is_no_error(tmp_path: Path) -> None:
-    """What is printed is more than a pipe holds, and nobody reads it."""
+def test_closed_stdout_pipe_exits_141_without_a_traceback(tmp_path: Path) -> None:
+    """The output is larger than the pipe's buffer, and the read end is closed."""
     small_run(tmp_path)
     path = tmp_path / "0001.jsonl"
     path.write_bytes(path.read_bytes() + b"no record\n" * 10)
@@ -119,7 +117,7 @@ def test_a_reader_that_has_seen_enough_is_no_error(tmp_path: Path) -> None:
 
 
 @pytest.mark.processes
-def test_it_runs_as_a_program(tmp_path: Path) -> None:
+def test_audit_summary_runs_as_a_subprocess(tmp_path: Path) -> None:
     small_run(tmp_path)
     ended = audit("summary", str(tmp_path))
     assert (ended.returncode, ended.stderr) == (0, "")

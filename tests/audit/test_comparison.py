@@ -1,4 +1,4 @@
-"""Running a replica again: whatever its trail says otherwise than its actors do is found, with who is to blame."""
+"""Replay finds every difference between a trail and what its actors do, and blames the right actor."""
 
 from itertools import pairwise
 from pathlib import Path
@@ -29,14 +29,14 @@ def trail(tmp_path_factory: pytest.TempPathFactory) -> NodeTrail:
 # --- agreement --------------------------------------------------------------------------------------------------
 
 
-def test_every_record_of_a_true_trail_is_what_its_actors_do(trail: NodeTrail) -> None:
+def test_unaltered_trail_replays_without_divergence(trail: NodeTrail) -> None:
     result = check_replay(trail)
     assert (result.divergence, result.failure, result.stopped) == (None, None, None)
     assert result.replayed == sum(isinstance(record, Took | Did) for record in records(trail)) > 500
     assert result.actors == 7
 
 
-def test_what_was_on_its_way_when_the_trail_ends_is_nobodys_fault(trail: NodeTrail) -> None:
+def test_trail_cut_at_any_record_replays_without_divergence(trail: NodeTrail) -> None:
     """A killed replica's trail may end anywhere."""
     whole = records(trail)
     for end in range(2, len(whole), 7):
@@ -47,7 +47,7 @@ def test_what_was_on_its_way_when_the_trail_ends_is_nobodys_fault(trail: NodeTra
 # --- what actors do ---------------------------------------------------------------------------------------------
 
 
-def test_an_output_that_is_missing_is_the_fault_of_whose_it_is(trail: NodeTrail) -> None:
+def test_missing_port_call_is_blamed_on_its_actor(trail: NodeTrail) -> None:
     place, kept = place_of(trail, is_done), records(trail)
     gone = kept.pop(place)
     assert isinstance(gone, Did)
@@ -56,7 +56,7 @@ def test_an_output_that_is_missing_is_the_fault_of_whose_it_is(trail: NodeTrail)
     assert bytes(gone.value).decode() in divergence.expected
 
 
-def test_an_output_too_much_is_the_fault_of_whose_it_is(trail: NodeTrail) -> None:
+def test_extra_port_call_is_blamed_on_its_actor(trail: NodeTrail) -> None:
     place, kept = place_of(trail, is_done), records(trail)
     twice = kept[place]
     assert isinstance(twice, Did)
@@ -69,7 +69,7 @@ def test_an_output_too_much_is_the_fault_of_whose_it_is(trail: NodeTrail) -> Non
     assert divergence.expected == f"{twice.actor} makes no further port call"
 
 
-def test_outputs_in_another_order_are_a_divergence(trail: NodeTrail) -> None:
+def test_reordered_port_calls_are_a_divergence(trail: NodeTrail) -> None:
     kept = records(trail)
     place = next(
         place
@@ -80,7 +80,7 @@ def test_outputs_in_another_order_are_a_divergence(trail: NodeTrail) -> None:
     assert diverging(check_replay(of(trail, kept))).at.position == place
 
 
-def test_another_output_is_shown_beside_the_expected_one(trail: NodeTrail) -> None:
+def test_changed_port_call_is_shown_beside_the_expected_one(trail: NodeTrail) -> None:
     kept = records(trail)
     place = place_of(trail, lambda record: is_done(record) and record.call == "save_hard_state", number=0)
     other = kept[place]
@@ -95,7 +95,7 @@ def test_another_output_is_shown_beside_the_expected_one(trail: NodeTrail) -> No
 # --- what actors tell -------------------------------------------------------------------------------------------
 
 
-def test_another_message_is_the_fault_of_who_told_it(trail: NodeTrail) -> None:
+def test_changed_message_is_blamed_on_its_sender(trail: NodeTrail) -> None:
     kept = records(trail)
     place = place_of(trail, lambda record: is_told(record) and record.type == "Apply", number=2)
     applied = kept[place]
@@ -109,7 +109,7 @@ def test_another_message_is_the_fault_of_who_told_it(trail: NodeTrail) -> None:
     assert '{"first":1,"entries":[]}' in divergence.got
 
 
-def test_a_message_that_nobody_told_is_a_divergence(trail: NodeTrail) -> None:
+def test_delivery_that_no_actor_sent_is_a_divergence(trail: NodeTrail) -> None:
     teller = last(trail, "election_timer")
     extra = took(trail, "state_machine", "Apply", b'{"first":1,"entries":[]}', ("election_timer", teller.n))
     divergence = diverging(check_replay(of(trail, [*records(trail), extra])))
@@ -118,14 +118,14 @@ def test_a_message_that_nobody_told_is_a_divergence(trail: NodeTrail) -> None:
     assert divergence.expected.endswith("sends state_machine nothing more")
 
 
-def test_only_the_network_timers_and_the_wiring_tell_from_outside(trail: NodeTrail) -> None:
+def test_internal_message_without_a_sender_is_a_divergence(trail: NodeTrail) -> None:
     extra = took(trail, "state_machine", "Apply", b'{"first":1,"entries":[]}')
     divergence = diverging(check_replay(of(trail, [*records(trail), extra])))
     assert divergence.got == "one without a sender"
 
 
-def test_an_extra_message_between_two_is_the_fault_of_the_delivery_that_told_it(trail: NodeTrail) -> None:
-    """Even if its teller has gone on meanwhile, and told the next one."""
+def test_inserted_message_is_blamed_on_the_delivery_that_sent_it(trail: NodeTrail) -> None:
+    """This holds even if the sender has since sent its next message."""
     kept = records(trail)
     place = place_of(trail, lambda record: is_told(record) and record.type == "Apply", number=2)
     applied = kept[place]
@@ -139,10 +139,10 @@ def test_an_extra_message_between_two_is_the_fault_of_the_delivery_that_told_it(
 @pytest.mark.parametrize(
     "kind", [HardStateSaved, HeartbeatDue, Appended, SaveHardState, Append, Apply, Acknowledged, Reset]
 )
-def test_a_message_that_was_lost_between_two_actors_is_missed(
+def test_message_lost_between_two_actors_is_a_divergence(
     kind: type[object], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Its teller's next message to the same actor shows it; or, for mailboxes keep their order, anybody's later one."""
+    """The sender's next message to that actor reveals it, or any later one, because mailboxes keep their order."""
     lost = lose_the_first(kind, monkeypatch)
     story = stories.Story(tmp_path, 5, size=3, clients=2)
     story.quiet(4.0)
@@ -162,7 +162,7 @@ def test_a_message_that_was_lost_between_two_actors_is_missed(
 
 
 def lose_the_first(kind: type[object], patch: pytest.MonkeyPatch) -> list[tuple[str, int]]:
-    """Have the runtime lose a message; by whom it was told, and in which of his deliveries."""
+    """Make the runtime lose a message; return its sender and that sender's delivery number."""
     lost: list[tuple[str, int]] = []
     deliver = Mailbox.deliver
 

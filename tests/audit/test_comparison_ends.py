@@ -1,4 +1,4 @@
-"""Running a replica again, where that ends: at what cannot be, at a failure, at what is missing."""
+"""Where a replay ends: at an invalid record, at a failure, or at missing records."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -25,7 +25,7 @@ def trail(tmp_path_factory: pytest.TempPathFactory) -> NodeTrail:
 # --- what cannot be ---------------------------------------------------------------------------------------------
 
 
-def test_a_number_that_is_left_out_is_a_divergence_unless_something_is_known_to_be_missing(trail: NodeTrail) -> None:
+def test_skipped_delivery_number_is_a_divergence_unless_a_gap_is_known(trail: NodeTrail) -> None:
     kept = records(trail)
     place = place_of(trail, lambda record: isinstance(record, Took))
     gone = kept.pop(place)
@@ -39,13 +39,13 @@ def test_a_number_that_is_left_out_is_a_divergence_unless_something_is_known_to_
     assert stopped.stopped == f"records are missing before {divergence.at.place}"
 
 
-def test_an_actor_that_the_replica_does_not_have_is_a_divergence(trail: NodeTrail) -> None:
+def test_delivery_to_an_unknown_actor_is_a_divergence(trail: NodeTrail) -> None:
     stranger = changed(last(trail, "state_machine"), actor="oracle", n=1)
     divergence = diverging(check_replay(of(trail, [*records(trail), stranger])))
     assert divergence.got == "no actor named 'oracle'"
 
 
-def test_a_message_that_no_actor_takes_is_a_divergence(trail: NodeTrail) -> None:
+def test_undecodable_message_is_a_divergence(trail: NodeTrail) -> None:
     rang = took(trail, "election_timer", "Rang", b'{"epoch":"one"}')
     divergence = diverging(check_replay(of(trail, [*records(trail), rang])))
     assert divergence.got.startswith("none: Expected `int`, got `str`")
@@ -60,7 +60,7 @@ def failing(trail: NodeTrail) -> list[Record]:
     return [*records(trail), took(trail, "consensus", "Rang", RINGS)]
 
 
-def test_a_failure_that_happens_again_is_no_divergence(trail: NodeTrail) -> None:
+def test_reproduced_actor_failure_is_no_divergence(trail: NodeTrail) -> None:
     failed = event(trail, "node.failed", error="AssertionError()", handling=["consensus", 1])
     result = check_replay(of(trail, [*failing(trail), failed]))
     assert result.divergence is None
@@ -74,14 +74,14 @@ def test_a_failure_that_happens_again_is_no_divergence(trail: NodeTrail) -> None
     assert str(result.failure).endswith(f"({result.failure.at.place})")
 
 
-def test_a_failure_of_which_the_last_words_were_lost_is_known_all_the_same(trail: NodeTrail) -> None:
+def test_replay_finds_an_actor_failure_that_the_trail_did_not_record(trail: NodeTrail) -> None:
     result = check_replay(of(trail, failing(trail)))
     assert result.divergence is None
     assert result.failure is not None
     assert result.failure.at is None
 
 
-def test_an_actor_that_goes_on_after_what_it_fails_at_is_to_blame(trail: NodeTrail) -> None:
+def test_trail_that_continues_after_a_failing_delivery_is_a_divergence(trail: NodeTrail) -> None:
     more = failing(trail)
     before = more[-1]
     assert isinstance(before, Took)
@@ -90,7 +90,7 @@ def test_an_actor_that_goes_on_after_what_it_fails_at_is_to_blame(trail: NodeTra
     assert divergence.got == "it keeps running"
 
 
-def test_a_failure_that_does_not_happen_again_is_the_fault_of_who_failed(trail: NodeTrail) -> None:
+def test_recorded_failure_that_does_not_reproduce_blames_its_actor(trail: NodeTrail) -> None:
     stopped = last(trail, "log_store")
     failed = event(trail, "node.failed", error="AssertionError('gap')", handling=["log_store", stopped.n])
     result = check_replay(of(trail, [*records(trail), failed]))
@@ -116,9 +116,7 @@ def test_a_failure_that_names_no_delivery_blames_no_actor(trail: NodeTrail) -> N
         ("trail.unwritable", "the record at {} could not be written"),
     ],
 )
-def test_a_rerun_stops_where_the_trail_says_that_something_is_missing(
-    name: str, sentence: str, trail: NodeTrail
-) -> None:
+def test_replay_stops_at_a_recorded_gap(name: str, sentence: str, trail: NodeTrail) -> None:
     whole = records(trail)
     result = check_replay(of(trail, [*whole[:100], event(trail, name, count=3), *whole[110:]], has_gaps=True))
     assert result.divergence is None
@@ -126,13 +124,13 @@ def test_a_rerun_stops_where_the_trail_says_that_something_is_missing(
     assert result.replayed == sum(isinstance(record, Took | Did) for record in whole[:100])
 
 
-def test_a_rerun_stops_at_a_damaged_record(trail: NodeTrail) -> None:
+def test_replay_stops_at_a_damaged_record(trail: NodeTrail) -> None:
     result = check_replay(replace(of(trail, records(trail)), damaged=frozenset({50})))
     assert result.stopped == f"the record at {trail.node}.jsonl:51 is damaged"
 
 
-def test_a_rerun_stops_behind_a_line_that_cannot_be_read(trail: NodeTrail) -> None:
-    """What stood there may have been an output: its lack is nobody's fault."""
+def test_replay_stops_at_an_unreadable_line(trail: NodeTrail) -> None:
+    """The line may have held a port call, so no actor is blamed for its absence."""
     place = place_of(trail, is_done)
     whole = of(trail, records(trail)).records
     rest = [changed(each, position=each.position - 1) for each in whole[place + 1 :]]
@@ -141,14 +139,14 @@ def test_a_rerun_stops_behind_a_line_that_cannot_be_read(trail: NodeTrail) -> No
     assert result.stopped == f"the records before {trail.node}.jsonl:{place + 2} cannot be read"
 
 
-def test_a_rerun_stops_where_a_part_is_missing(trail: NodeTrail) -> None:
+def test_replay_stops_at_a_missing_trail_part(trail: NodeTrail) -> None:
     opened = trail.opened
     assert opened is not None
     result = check_replay(of(trail, [*records(trail)[:50], changed(opened, part=3)]))
     assert result.stopped == f"a part before {trail.node}.jsonl:51 is missing"
 
 
-def test_a_trail_without_beginning_is_not_run(trail: NodeTrail) -> None:
+def test_trail_without_its_beginning_is_not_replayed(trail: NodeTrail) -> None:
     result = check_replay(replace(trail, is_complete_from_start=False))
     assert (result.replayed, result.stopped) == (0, "its beginning is missing")
 
@@ -161,7 +159,7 @@ def test_a_trail_without_beginning_is_not_run(trail: NodeTrail) -> None:
         ({"settings": {"patience_ms": 5}}, "The recorded settings are incompatible with this version: "),
     ],
 )
-def test_a_replica_that_this_version_cannot_run_is_not_run(
+def test_trail_unsupported_by_this_version_is_not_replayed(
     others: dict[str, object], sentence: str, trail: NodeTrail
 ) -> None:
     opened = trail.opened
@@ -172,7 +170,7 @@ def test_a_replica_that_this_version_cannot_run_is_not_run(
     assert result.stopped.startswith(sentence)
 
 
-def test_a_failure_is_known_also_of_a_replica_that_cannot_be_run(trail: NodeTrail) -> None:
+def test_recorded_failure_is_reported_even_if_replay_is_impossible(trail: NodeTrail) -> None:
     failed = event(trail, "node.failed", error="AssertionError()")
     result = check_replay(of(trail, [*records(trail), failed], is_complete_from_start=False))
     assert result.failure is not None
@@ -190,8 +188,8 @@ def silenced(trail: NodeTrail, actor: str, from_s: float) -> list[Record]:
     ]
 
 
-def test_a_log_store_without_a_disk_has_nothing_to_wait_for(tmp_path: Path) -> None:
-    """Of a follower: what it stores is acknowledged to others, and reported to nobody in the house."""
+def test_idle_in_memory_log_store_with_pending_messages_is_a_divergence(tmp_path: Path) -> None:
+    """This is a follower, whose log store acknowledges to the leader and reports to no local actor."""
     stories.short(tmp_path)
     follower = min(read(tmp_path).nodes, key=lambda node: len(node.records))
     appends = [each.at for each in records(follower) if is_told(each) and each.type == "Append"]
@@ -200,14 +198,14 @@ def test_a_log_store_without_a_disk_has_nothing_to_wait_for(tmp_path: Path) -> N
     assert divergence.got == "log_store is idle and never received it"
 
 
-def test_an_actor_that_takes_nothing_any_more_of_what_it_is_told_is_missed(trail: NodeTrail) -> None:
+def test_actor_that_stops_receiving_its_messages_is_a_divergence(trail: NodeTrail) -> None:
     divergence = diverging(check_replay(of(trail, silenced(trail, "state_machine", 0.0))))
     assert divergence.guilty.startswith(f"consensus of {trail.name}, delivery ")
     assert " sends state_machine Apply " in divergence.expected
     assert divergence.got == "state_machine is idle and never received it"
 
 
-def test_an_actor_that_has_been_silent_for_a_moment_may_take_it_yet(trail: NodeTrail) -> None:
+def test_briefly_idle_actor_with_pending_messages_is_no_divergence(trail: NodeTrail) -> None:
     applies = [each.at for each in records(trail) if is_told(each) and each.type == "Apply"]
     begins_s = next(at for at in applies if at > applies[-1] - 0.9)
     kept = silenced(trail, "state_machine", begins_s)
@@ -215,8 +213,8 @@ def test_an_actor_that_has_been_silent_for_a_moment_may_take_it_yet(trail: NodeT
     assert check_replay(of(trail, kept)).divergence is None
 
 
-def test_a_replica_that_stood_still_before_its_end_had_no_time_to_take_it(trail: NodeTrail) -> None:
-    """It was stopped for a while, and ended as soon as it went on."""
+def test_pending_messages_of_a_replica_paused_until_its_end_are_no_divergence(trail: NodeTrail) -> None:
+    """The replica was paused, and exited as soon as it resumed."""
     applies = [each.at for each in records(trail) if is_told(each) and each.type == "Apply"]
     kept = [each for each in silenced(trail, "state_machine", applies[0]) if each.at <= applies[0] + 0.6]
     end = event(trail, "node.stopped", signal="SIGTERM")
@@ -224,8 +222,8 @@ def test_a_replica_that_stood_still_before_its_end_had_no_time_to_take_it(trail:
     assert check_replay(of(trail, kept)).divergence is None
 
 
-def test_an_actor_that_is_busy_has_not_lost_what_waits_for_it(trail: NodeTrail) -> None:
-    """It works off what it was told, long ago, one message after another."""
+def test_backlog_of_a_busy_actor_is_no_divergence(trail: NodeTrail) -> None:
+    """The actor is still handling old messages, one after another."""
     backlog = [each for each in records(trail) if isinstance(each, Took) and each.actor == "state_machine"]
     kept = silenced(trail, "state_machine", 0.0)
     end_s = kept[-1].at

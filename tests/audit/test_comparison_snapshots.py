@@ -1,4 +1,4 @@
-"""Running again replicas whose logs do not begin at 1: what a trail says otherwise of snapshots is found."""
+"""Replay of replicas with compacted logs finds forged snapshot records."""
 
 from __future__ import annotations
 
@@ -41,18 +41,18 @@ def _kind(record: Record) -> str:
 
 
 @pytest.mark.sweep
-def test_every_record_is_what_the_actors_do_before_a_restart_and_behind_it(run: RestartedRun) -> None:
+def test_trails_before_and_after_a_restart_replay_without_divergence(run: RestartedRun) -> None:
     results = [check_replay(trail) for trail in run.trails.nodes]
     assert [(each.divergence, each.failure, each.stopped) for each in results] == [(None, None, None)] * 6
     assert min(each.replayed for each in results) > 100
 
 
-def test_the_whole_run_verifies(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_run_with_snapshots_and_restarts_verifies(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["verify", str(run.directory)]) == 0
     assert "held    a snapshot says what the log up to its last entry says (Raft §7)" in capsys.readouterr().out
 
 
-def test_a_process_begins_with_the_snapshot_and_the_entries_that_are_kept(run: RestartedRun) -> None:
+def test_replay_of_a_restarted_process_starts_from_its_snapshot_and_log(run: RestartedRun) -> None:
     """What its storage holds by then is what the process before it had made durable, or a little more."""
     for node in ("0000", "0001", "0002"):
         before, after = (_run_again(run.trail(name)) for name in (node, f"{node}.2"))
@@ -75,7 +75,7 @@ def _run_again(trail: NodeTrail) -> StorageExtent:
 
 
 @pytest.mark.sweep
-def test_every_delivery_leaves_the_state_that_the_actor_really_had(tmp_path_factory: pytest.TempPathFactory) -> None:
+def test_replay_reproduces_every_actor_state_during_snapshot_transfers(tmp_path_factory) -> None:
     """Also while parts of a snapshot are read, sent, staged and installed."""
     noted = NotedRun(tmp_path_factory.mktemp("noted"), 5, changes=SMALL_SNAPSHOTS)
     seen = set()
@@ -114,7 +114,7 @@ FORGED: Final = [
 
 @pytest.mark.sweep
 @pytest.mark.parametrize(("kind", "path", "value"), FORGED)
-def test_what_is_forged_of_a_snapshot_is_found(run: RestartedRun, kind: str, path: str, value: object) -> None:
+def test_forged_snapshot_record_is_a_divergence(run: RestartedRun, kind: str, path: str, value: object) -> None:
     trail = with_kind(run, kind)
     forged = records(trail)
     place = max(place for place, each in enumerate(forged) if _kind(each) == kind)
@@ -136,8 +136,8 @@ def _forged(record: Record, path: str, value: object) -> Record:
     return changed(record, message=forged) if isinstance(record, Took) else changed(record, value=forged)
 
 
-def test_another_snapshot_to_begin_with_is_found_by_what_comes_of_it(run: RestartedRun) -> None:
-    """Nobody told it; but what it says is told to the state machine."""
+def test_forged_restored_snapshot_diverges_at_its_first_effect(run: RestartedRun) -> None:
+    """No actor sent it, but its content is passed on to the state machine."""
     trail = with_kind(run, "RestoredChunk")
     forged = records(trail)
     place = next(place for place, each in enumerate(forged) if _kind(each) == "RestoredChunk")
@@ -146,7 +146,7 @@ def test_another_snapshot_to_begin_with_is_found_by_what_comes_of_it(run: Restar
     assert "TakeChunk" in divergence.expected
 
 
-def test_a_call_that_the_log_store_does_not_make_is_found(run: RestartedRun) -> None:
+def test_missing_save_snapshot_call_is_a_divergence(run: RestartedRun) -> None:
     trail = with_kind(run, "save_snapshot")
     kept = [each for each in records(trail) if _kind(each) != "save_snapshot"]
     assert "save_snapshot" in diverging(check_replay(of(trail, kept))).expected
@@ -156,7 +156,7 @@ def test_a_call_that_the_log_store_does_not_make_is_found(run: RestartedRun) -> 
 
 
 def stuck(trail: NodeTrail, call: str) -> list[Record]:
-    """The trail as it would be, had the log store never come back from its disk behind such a call."""
+    """Return the trail as if the log store had blocked on its disk after such a call."""
     whole = records(trail)
     end_s = whole[-1].at
     place = max(place for place, each in enumerate(whole) if _kind(each) == call and each.at < end_s - 1.5)
@@ -165,7 +165,7 @@ def stuck(trail: NodeTrail, call: str) -> list[Record]:
 
 
 @pytest.mark.parametrize("call", ["append", "sync"])
-def test_a_log_store_that_waits_for_its_disk_takes_nothing_and_is_not_to_blame(run: RestartedRun, call: str) -> None:
+def test_log_store_blocked_on_its_disk_is_no_divergence(run: RestartedRun, call: str) -> None:
     trail = run.trail("0000")
     assert trail.opened is not None
     assert trail.opened.storage != MEMORY

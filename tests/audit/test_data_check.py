@@ -1,4 +1,4 @@
-"""`python -m audit check`: every damaged record is named, whole directories are well, also while a replica writes."""
+"""`audit check` names every damaged record, and passes intact directories, also while a replica writes."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ def lines(capsys: pytest.CaptureFixture[str]) -> list[str]:
     return captured.out.splitlines()
 
 
-def test_what_is_well_is_said_to_be_well(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_check_reports_no_problems_for_intact_directories(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     kept(tmp_path)
     SqliteStorage.open(tmp_path, me=PEER, cluster=[ME, *PEERS]).close()
     assert main(["check", str(tmp_path)]) == 0
     assert lines(capsys) == [f"{tmp_path}/0000: no problems found.", f"{tmp_path}/0001: no problems found."]
 
 
-def test_every_damaged_record_is_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_check_names_every_damaged_record(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     altered(
         kept(tmp_path),
         "UPDATE entries SET term = 9 WHERE log_index = 1",
@@ -52,9 +52,7 @@ def test_every_damaged_record_is_named(tmp_path: Path, capsys: pytest.CaptureFix
 
 
 @pytest.mark.processes
-def test_a_copy_that_nobody_can_write_to_is_read_without_its_index(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_check_reads_a_read_only_copy_without_its_wal_index(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     with closing(opened(tmp_path / "running")) as storage:
         storage.append((put(1, "M1"),))
         storage.sync()
@@ -66,7 +64,7 @@ def test_a_copy_that_nobody_can_write_to_is_read_without_its_index(
         assert "entries 1 to 1" in capsys.readouterr().out
 
 
-def test_one_that_is_damaged_does_not_hide_the_others(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_check_continues_after_a_damaged_directory(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     altered(kept(tmp_path), "DELETE FROM entries")
     SqliteStorage.open(tmp_path, me=PEER, cluster=[ME, *PEERS]).close()
     assert main(["check", str(tmp_path)]) == 1
@@ -76,7 +74,7 @@ def test_one_that_is_damaged_does_not_hide_the_others(tmp_path: Path, capsys: py
     ]
 
 
-def test_pages_that_are_malformed_are_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_check_reports_malformed_database_pages(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """The number of cells of the page with the entries."""
     replica = kept(tmp_path)
     with closing(sqlite3.connect(replica / DATABASE)) as connection:
@@ -87,9 +85,7 @@ def test_pages_that_are_malformed_are_named(tmp_path: Path, capsys: pytest.Captu
     assert first.startswith(f"{replica}: damaged: raft.sqlite is malformed (")
 
 
-def test_a_write_ahead_log_that_is_damaged_in_the_middle_is_named(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_check_reports_a_wal_damaged_in_the_middle(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     storage = opened(tmp_path / "running")
     for number in range(1, 4):
         storage.append((put(1, str(number)),))
@@ -103,7 +99,7 @@ def test_a_write_ahead_log_that_is_damaged_in_the_middle_is_named(
     ]
 
 
-def test_a_write_ahead_log_that_is_gone_is_noticed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_check_reports_a_missing_wal(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     storage = opened(tmp_path / "running")
     storage.append((put(1, "1"),))
     storage.sync()
@@ -115,13 +111,13 @@ def test_a_write_ahead_log_that_is_gone_is_noticed(tmp_path: Path, capsys: pytes
     assert f"{ACKNOWLEDGED} says that 1 transactions were acknowledged, and only 0 are there" in line
 
 
-def test_a_database_that_is_a_directory_is_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_check_reports_a_database_that_is_a_directory(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / ME / DATABASE).mkdir(parents=True)
     assert main(["check", str(tmp_path)]) == 1
     assert lines(capsys) == [f"{tmp_path}/0000: damaged: raft.sqlite is not a file."]
 
 
-def test_the_directory_of_another_replica_is_noticed(
+def test_check_reports_a_directory_named_after_another_replica(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     replica = kept(tmp_path).rename(tmp_path / PEER)
@@ -133,7 +129,7 @@ def test_the_directory_of_another_replica_is_noticed(
         assert line == f"{replica if named == tmp_path else named} {whose}"
 
 
-def test_a_misnamed_directory_may_be_damaged_too(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_check_reports_damage_in_a_misnamed_directory_too(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     altered(kept(tmp_path).rename(tmp_path / PEER), "DELETE FROM entries")
     assert main(["check", str(tmp_path)]) == 1
     damaged, misnamed = lines(capsys)
@@ -141,7 +137,7 @@ def test_a_misnamed_directory_may_be_damaged_too(tmp_path: Path, capsys: pytest.
     assert "is the directory of replica 0000" in misnamed
 
 
-def test_a_copy_may_have_any_name(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_check_accepts_a_copy_with_any_other_name(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     copy = kept(tmp_path).rename(tmp_path / "copy of 0000")
     assert main(["check", str(copy)]) == 0
     assert lines(capsys) == [f"{copy}: no problems found."]
@@ -151,8 +147,8 @@ LOOKS = sized(10, sample=4)
 
 
 @pytest.mark.sweep
-def test_while_a_replica_writes_all_is_well(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """It is looked at again and again while pages are copied and the log is begun anew."""
+def test_check_passes_while_a_replica_writes(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    """The check runs repeatedly during checkpoints and restarts of the WAL."""
     storage = opened(tmp_path)
     is_over = threading.Event()
 

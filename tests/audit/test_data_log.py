@@ -1,4 +1,4 @@
-"""`python -m audit log`: what a data directory holds, for people and for machines, while a replica runs or not."""
+"""`audit log`: a data directory's content, as text and as JSON, of a running or a stopped replica."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ ENTRIES = (no_op(Term(1)), put(1, "M1", key="colour", value="blue"), put(3, "M2"
 
 @pytest.fixture
 def data(tmp_path: Path) -> Path:
-    """What a replica kept that voted in term 4, and one that is new."""
+    """The data of a replica that voted in term 4, and of a new one."""
     with closing(SqliteStorage.open(tmp_path, me=ME, cluster=PEERS)) as storage:
         storage.save_hard_state(Term(4), PEER)
         storage.save_disk(PEER, DiskId("0123456789abcdef"))
@@ -33,7 +33,7 @@ def data(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_all_replicas_are_shown_one_after_another(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_command_shows_all_replicas_in_turn(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["log", str(data)]) == 0
     captured = capsys.readouterr()
     assert captured.err == ""
@@ -59,7 +59,7 @@ def test_all_replicas_are_shown_one_after_another(data: Path, capsys: pytest.Cap
     )
 
 
-def test_of_the_disks_that_are_known_those_of_others_are_shown_in_order(
+def test_log_command_lists_the_known_disks_of_other_replicas_in_order(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def line() -> str:
@@ -79,7 +79,7 @@ def test_of_the_disks_that_are_known_those_of_others_are_shown_in_order(
     assert line() == others
 
 
-def test_the_last_index_is_not_taken_for_a_count(capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_help_says_that_last_is_an_index_not_a_count(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["log", "--help"])
     help_ = " ".join(capsys.readouterr().out.split())
@@ -87,12 +87,12 @@ def test_the_last_index_is_not_taken_for_a_count(capsys: pytest.CaptureFixture[s
     assert "--first 100 --last 104" in help_
 
 
-def test_only_what_is_asked_for_is_shown(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_command_shows_only_the_requested_range(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["log", str(data / ME), "--first", "2", "--last", "2"]) == 0
     assert [line.split()[0] for line in capsys.readouterr().out.splitlines()[6:]] == ["2"]
 
 
-def test_for_machines_it_is_a_line_for_each_replica(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_json_has_one_line_per_replica(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["log", str(data), "--json"]) == 0
     full, empty = map(json.loads, capsys.readouterr().out.splitlines())
     assert (full["replica"], full["members"], full["term"], full["voted_for"]) == (ME, [ME, *PEERS], 4, PEER)
@@ -111,7 +111,7 @@ def test_for_machines_it_is_a_line_for_each_replica(data: Path, capsys: pytest.C
 
 
 def shown(capsys: pytest.CaptureFixture[str], *arguments: object, code: int = 0) -> list[str]:
-    """What is printed behind the lines that say whose directory it is."""
+    """Return the output after the header lines."""
     assert main(["log", *map(str, arguments)]) == code
     captured = capsys.readouterr()
     assert captured.err == ""
@@ -121,7 +121,7 @@ def shown(capsys: pytest.CaptureFixture[str], *arguments: object, code: int = 0)
 SNAPSHOT = "  snapshot of the entries up to 4, of term 3; 4 records"
 
 
-def test_a_snapshot_is_shown_and_what_is_kept_of_the_log(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_command_shows_the_snapshot_and_the_retained_entries(tmp_path, capsys) -> None:
     assert shown(capsys, compacted(tmp_path)) == [
         SNAPSHOT,
         "  entries 4 to 5; 2 transactions",
@@ -131,7 +131,7 @@ def test_a_snapshot_is_shown_and_what_is_kept_of_the_log(tmp_path: Path, capsys:
     ]
 
 
-def test_records_are_shown_when_they_are_asked_for(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_command_shows_snapshot_records_on_request(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     replica = compacted(tmp_path)
     with closing(opened(tmp_path)) as storage:
         storage.save_snapshot(index(5), (("v/ two\nlines", "a\nb"), ("v/size", "x" * 99)), index(6))
@@ -148,7 +148,7 @@ def test_records_are_shown_when_they_are_asked_for(tmp_path: Path, capsys: pytes
     ]
 
 
-def test_for_machines_snapshots_and_records_are_whole(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_json_has_the_full_snapshot_and_records(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["log", str(compacted(tmp_path)), "--records", "--json"]) == 0
     said = json.loads(capsys.readouterr().out)
     assert said["snapshot"] == {"last_included_index": 4, "last_included_term": 3, "record_count": 4}
@@ -169,7 +169,7 @@ def test_for_machines_snapshots_and_records_are_whole(tmp_path: Path, capsys: py
         (("--first", 10**30), (f"  the log ends before entry {2**63 - 1}",)),
     ],
 )
-def test_of_a_log_that_was_compacted_what_is_asked_for_is_there_or_it_is_said_why_not(
+def test_log_command_explains_requested_entries_that_were_compacted(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], arguments: tuple[object, ...], expected: tuple[object, ...]
 ) -> None:
     lines = shown(capsys, compacted(tmp_path), *arguments)[2:]
@@ -192,7 +192,7 @@ def test_of_a_log_that_was_compacted_what_is_asked_for_is_there_or_it_is_said_wh
         (("--last", "x"), "argument --last: 'x' is not a valid log index: expected an integer of at least 1\n"),
     ],
 )
-def test_what_is_no_part_of_a_log_is_refused(
+def test_log_command_rejects_an_invalid_range(
     data: Path, capsys: pytest.CaptureFixture[str], arguments: tuple[str, ...], told: str
 ) -> None:
     try:
@@ -217,7 +217,7 @@ def test_what_is_no_part_of_a_log_is_refused(
         ("DELETE FROM records", ["MISSING: 0 of 3 records found"]),
     ],
 )
-def test_what_is_missing_is_marked(
+def test_log_command_marks_missing_entries_and_records(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], change: str, marked: list[str]
 ) -> None:
     replica = kept(tmp_path)
@@ -229,7 +229,7 @@ def test_what_is_missing_is_marked(
     assert len(said["missing"]) == sum("MISSING" in each and "records" not in each for each in marked)
 
 
-def test_only_the_gaps_in_what_is_asked_for_are_marked(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_command_marks_only_gaps_in_the_requested_range(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     replica = kept(tmp_path)
     altered(replica, "DELETE FROM entries WHERE log_index BETWEEN 2 AND 3")
     assert "       3  MISSING" not in shown(capsys, replica, "--first", 4)
@@ -239,7 +239,7 @@ def test_only_the_gaps_in_what_is_asked_for_are_marked(tmp_path: Path, capsys: p
     ]
 
 
-def test_a_directory_of_version_1_is_shown_and_not_migrated(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_command_shows_a_version_1_directory_without_migrating_it(tmp_path, capsys) -> None:
     replica = made_by_1(tmp_path)
     before = (replica / "raft.sqlite").read_bytes()
     assert shown(capsys, replica, "--records")[:2] == ["  no snapshot", "  entries 1 to 3; 2 transactions"]
@@ -247,7 +247,7 @@ def test_a_directory_of_version_1_is_shown_and_not_migrated(tmp_path: Path, caps
     assert (replica / "raft.sqlite").read_bytes() == before
 
 
-def test_a_replica_that_runs_is_shown_with_what_it_synced(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_command_shows_only_synced_entries_of_a_running_replica(data, capsys) -> None:
     with closing(SqliteStorage.open(data, me=ME, cluster=PEERS)) as storage:
         storage.append((put(4, "M3"),))
         storage.sync()
@@ -265,7 +265,7 @@ def test_a_replica_that_runs_is_shown_with_what_it_synced(data: Path, capsys: py
         ("DELETE FROM identity", "/0000: identity DAMAGED"),
     ],
 )
-def test_what_is_damaged_is_marked_and_the_rest_is_shown(
+def test_log_command_marks_damage_and_shows_the_rest(
     data: Path, capsys: pytest.CaptureFixture[str], change: str, shown: str
 ) -> None:
     altered(data / ME, change)
@@ -277,7 +277,7 @@ def test_what_is_damaged_is_marked_and_the_rest_is_shown(
     assert main(["log", str(data), "--json"]) == 1
 
 
-def test_what_sqlite_passes_over_is_said(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_command_reports_a_corrupt_wal_header_that_sqlite_ignores(data, capsys) -> None:
     (data / ME / "raft.sqlite-wal").write_bytes(b"no header" * 9)
     assert main(["log", str(data / ME)]) == 1
     captured = capsys.readouterr()
@@ -285,7 +285,7 @@ def test_what_sqlite_passes_over_is_said(data: Path, capsys: pytest.CaptureFixtu
     assert "blue" in captured.out
 
 
-def test_an_end_that_is_gone_is_said_behind_what_is_there(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_command_reports_a_lost_log_end_after_the_remaining_entries(tmp_path, capsys) -> None:
     """Without the end of the write-ahead log, or all of it, the database is whole, and older."""
     with closing(opened(tmp_path / "running")) as storage:
         for number in range(1, 4):
@@ -308,7 +308,7 @@ def test_an_end_that_is_gone_is_said_behind_what_is_there(tmp_path: Path, capsys
                 assert fault.startswith(said)
 
 
-def test_that_nothing_tells_whether_the_end_is_there_is_said(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_command_reports_a_missing_acknowledged_file(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (data / ME / "ACKNOWLEDGED").unlink()
     assert main(["log", str(data / ME)]) == 1
     captured = capsys.readouterr()
@@ -320,7 +320,7 @@ def test_that_nothing_tells_whether_the_end_is_there_is_said(data: Path, capsys:
 
 @pytest.mark.parametrize("name", ["ACKNOWLEDGED", "raft.sqlite-wal"])
 @pytest.mark.parametrize("command", ["log", "check"])
-def test_a_file_that_cannot_be_read_is_one_sentence(
+def test_unreadable_data_file_is_a_one_line_error(
     data: Path, capsys: pytest.CaptureFixture[str], name: str, command: str
 ) -> None:
     path = data / ME / name
@@ -331,7 +331,7 @@ def test_a_file_that_cannot_be_read_is_one_sentence(
     assert (captured.out, captured.err) == ("", f"{path}: cannot be read: is a directory.\n")
 
 
-def test_nothing_is_changed_by_looking(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_log_and_check_do_not_modify_the_data_directory(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     def files() -> dict[str, bytes]:
         return {path.name: path.read_bytes() for path in (data / ME).iterdir()}
 
@@ -355,7 +355,7 @@ def test_nothing_is_changed_by_looking(data: Path, capsys: pytest.CaptureFixture
     ],
 )
 @pytest.mark.parametrize("command", ["log", "check"])
-def test_where_there_is_nothing_it_is_one_sentence_and_exit_code_2(
+def test_directory_without_data_is_a_one_line_error_with_exit_code_2(
     data: Path, capsys: pytest.CaptureFixture[str], name: str, told: str, command: str
 ) -> None:
     for each in ("other", "foreign", "empty"):
@@ -373,17 +373,17 @@ def test_where_there_is_nothing_it_is_one_sentence_and_exit_code_2(
     assert captured.err.count("\n") == 1
 
 
-def test_what_may_not_be_read_is_one_sentence(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_database_without_read_permission_is_a_one_line_error(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     with locked(data / ME / "raft.sqlite"):
         assert main(["log", str(data / ME)]) == 2
     assert capsys.readouterr().err.count("\n") == 1
 
 
 @pytest.mark.parametrize("command", ["log", "check"])
-def test_a_replica_whose_directory_may_not_be_read_hides_no_other(
+def test_unreadable_replica_directory_does_not_hide_the_others(
     data: Path, capsys: pytest.CaptureFixture[str], command: str
 ) -> None:
-    """It is said as where it is named by itself, and the exit code is the same."""
+    """The message and the exit code are the same as when that directory is named alone."""
     for named in (data, data / ME):
         with locked(data / ME):
             assert main([command, str(named)]) == 2
@@ -393,10 +393,10 @@ def test_a_replica_whose_directory_may_not_be_read_hides_no_other(
 
 
 @pytest.mark.parametrize("options", [(), ("--json",)])
-def test_an_empty_database_is_that_and_nothing_else(
+def test_empty_database_file_is_reported_as_empty(
     data: Path, capsys: pytest.CaptureFixture[str], options: tuple[str, ...]
 ) -> None:
-    """SQLite would make a new one of it, which is nobody's yet."""
+    """SQLite would initialize it as a new database without an owner."""
     (data / ME / "raft.sqlite").write_bytes(b"")
     assert main(["log", str(data), *options]) == 2
     captured = capsys.readouterr()

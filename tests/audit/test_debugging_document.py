@@ -1,4 +1,4 @@
-"""What `docs/debugging.md` shows is what its reader sees: its run in virtual time, and the commands of all of it.
+"""`docs/debugging.md` shows the real output of its virtual run, and only valid commands.
 
 Whatever changes what actors do changes that run, too: then the page is to be written anew, its figures and its story.
 """
@@ -21,20 +21,20 @@ PAGE: Final = (DOCS / "debugging.md").read_text(encoding="utf-8")
 
 
 class Shown(NamedTuple):
-    """A command of the page, and what it shows of its output; lines of three dots stand for others."""
+    """A command of the page and its shown output; a line of three dots stands for omitted lines."""
 
     arguments: tuple[str, ...]
     lines: tuple[str, ...]
 
 
 def blocks(text: str, language: str = "") -> list[str]:
-    """What stands between fences of a language; without one, it is what is typed and shown."""
+    """Return the code blocks of a language, or the shell sessions if none is given."""
     found = re.findall(r"^```(\w*)\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
     return [block for said, block in found if said == language]
 
 
 def commands(text: str, program: str) -> list[Shown]:
-    """Those that run a program of ours, in order, with its own arguments."""
+    """Return the page's commands that run our programs, in order."""
     typed = [
         each for block in blocks(text) for each in re.split(r"^(?:\$ )?typed-raft ", block, flags=re.MULTILINE)[1:]
     ]
@@ -48,13 +48,13 @@ def commands(text: str, program: str) -> list[Shown]:
 
 
 def name_of(shown: object) -> str:
-    """Of a command, short."""
+    """Return a short test ID for a command."""
     return "-".join(shown.arguments[:1]) if isinstance(shown, Shown) else ""
 
 
 @pytest.fixture(scope="module")
 def lagging(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A directory in which its reader has run it."""
+    """A directory in which the page's run has been made."""
     directory = tmp_path_factory.mktemp("reader")
     (configuration,) = blocks(PAGE, "json")
     (directory / "lagging.json").write_text(configuration, encoding="utf-8")
@@ -68,7 +68,7 @@ def lagging(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.parametrize("shown", commands(PAGE, "audit"), ids=name_of)
-def test_every_line_that_it_shows_of_the_run_is_there_in_that_order(
+def test_debugging_guide_shows_real_output_lines_in_order(
     shown: Shown, lagging: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(lagging)
@@ -78,10 +78,10 @@ def test_every_line_that_it_shows_of_the_run_is_there_in_that_order(
     assert missing is None, f"update docs/debugging.md: the output lacks {missing!r}"
 
 
-def test_what_it_tells_of_the_run_is_so(
+def test_prose_of_the_debugging_guide_matches_its_run(
     lagging: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Its sentences, made of what the summary and the time line say."""
+    """The sentences are rebuilt from the summary and the timeline."""
     monkeypatch.chdir(lagging)
     audit(["summary", "trails/lagging-3", "--json"])
     summary = json.loads(capsys.readouterr().out)["summary"]
@@ -96,10 +96,10 @@ def test_what_it_tells_of_the_run_is_so(
         f"it sent two, and {of['parts_again']} of their chunks again",
     ):
         assert sentence in told
-    assert (of["held_back"], sum(of["sent"].values())) == (3, 2), "as the page has it in words"
+    assert (of["held_back"], sum(of["sent"].values())) == (3, 2), "the page states these figures in words"
 
 
 @pytest.mark.parametrize("shown", commands(PAGE, "audit"), ids=name_of)
-def test_every_command_that_it_shows_is_understood(shown: Shown) -> None:
+def test_every_command_in_the_debugging_guide_parses(shown: Shown) -> None:
     _, parsed = parse(shown.arguments)
     assert parsed.command == shown.arguments[0]

@@ -1,4 +1,4 @@
-"""What people read of a snapshot in a line."""
+"""One-line descriptions of snapshot records."""
 
 import msgspec
 import pytest
@@ -107,12 +107,12 @@ def inbound(request: Json) -> Took:
         (sent("ok", **TO_CLIENT), "sends ok M1 → 0010"),
     ],
 )
-def test_it_is_said_where_a_snapshot_ends_and_what_of_it_is_meant(record: Record, line: str) -> None:
+def test_snapshot_record_is_described_with_its_index_and_chunk(record: Record, line: str) -> None:
     words = describe_record(record, content_of(record))
     assert f"{words.what} {words.essentials}" == line
 
 
-def test_what_a_storage_was_told_is_decoded_in_full() -> None:
+def test_snapshot_storage_calls_are_decoded_in_full() -> None:
     saved = content_of(did("storage", "save_snapshot", last_included=4, changes=[VALUE, ("w/1", None)], first=2))
     assert saved == SavedSnapshot(last_included=4, changes=(VALUE, ("w/1", None)), first=2)
     installed = content_of(did("storage", "install_snapshot", last_included=4, term=2, records=[TERM]))
@@ -129,12 +129,12 @@ def test_what_a_storage_was_told_is_decoded_in_full() -> None:
         took("consensus", "RestoredChunk", chunk=None),
     ],
 )
-def test_what_makes_no_sense_is_said_to_make_none(record: Record) -> None:
+def test_invalid_snapshot_record_is_described_as_undecodable(record: Record) -> None:
     content = content_of(record)
     assert isinstance(content, Undecodable)
     assert describe_record(record, content).essentials.startswith("cannot be decoded: ")
 
 
-def test_messages_with_chunks_are_decoded_as_they_were_encoded() -> None:
+def test_chunk_messages_round_trip_through_the_decoder() -> None:
     message = took("state_machine", "TakeChunk", chunk=LAST)
     assert msgspec.json.encode(content_of(message)) == bytes(message.message)

@@ -11,12 +11,12 @@ from tests.audit.noted_run import NotedRun
 
 
 def diff(run: NotedRun, *arguments: str) -> int:
-    """Its exit code."""
+    """Run the command, and return its exit code."""
     return main(["diff", str(run.directory), *arguments])
 
 
 @pytest.mark.parametrize("point", ["end", "2.5", "0000/consensus/100", "0001.jsonl:1"])
-def test_a_state_does_not_differ_from_itself(run: NotedRun, capsys: pytest.CaptureFixture[str], point: str) -> None:
+def test_diff_of_a_point_with_itself_shows_no_difference(run, capsys, point) -> None:
     assert diff(run, "--at", point, "--to", point) == 0
     lines = [line for line in capsys.readouterr().out.splitlines() if " clock was " not in line]
     assert lines == [
@@ -24,16 +24,14 @@ def test_a_state_does_not_differ_from_itself(run: NotedRun, capsys: pytest.Captu
     ]
 
 
-def test_a_replica_does_not_differ_from_itself(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_diff_of_a_replica_with_itself_shows_no_difference(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
     assert diff(run, "--at", "end", "--node", "0001", "--with", "0001") == 0
     head, clock, *rest = capsys.readouterr().out.splitlines()
     assert (head, rest) == ("0001 and 0001, at end:", ["  no difference"])
     assert clock.startswith("  0001: its clock was ")
 
 
-def test_one_delivery_changes_what_its_actor_knew_and_nothing_else(
-    run: NotedRun, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_diff_across_one_delivery_shows_only_its_actor(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
     n = next(n for n in range(2, 50) if run.noted["0001", "log_store", n] != run.noted["0001", "log_store", n - 1])
     took = run.deliveries("0001", "log_store")[n - 1]
     (place,) = [located for located in run.trail("0001").records if located.record is took]
@@ -47,7 +45,7 @@ def test_one_delivery_changes_what_its_actor_knew_and_nothing_else(
     assert capsys.readouterr().out.splitlines()[2:] == ["  no difference"]
 
 
-def test_two_replicas_at_one_point_differ_in_what_each_is(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_diff_of_two_replicas_shows_their_differing_fields(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
     assert diff(run, "--at", "end", "--node", "0000", "--with", "0001", "--actor", "consensus") == 0
     head, first, second, *changes = capsys.readouterr().out.splitlines()
     assert head == "0000 and 0001, at end:"
@@ -57,7 +55,7 @@ def test_two_replicas_at_one_point_differ_in_what_each_is(run: NotedRun, capsys:
     assert any(change.startswith("  consensus  core.now: ") for change in changes)
 
 
-def test_a_point_outside_the_run_is_said_once(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_diff_warns_once_per_point_outside_the_run(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
     assert diff(run, "--at", "-3", "--to", "99") == 0
     before, after = capsys.readouterr().err.splitlines()
     assert before.startswith("-3 lies before the run")
@@ -79,7 +77,7 @@ def test_a_point_outside_the_run_is_said_once(run: NotedRun, capsys: pytest.Capt
         (["--at", "1", "--to", "2", "--actor", "brain"], "There is no actor 'brain'; there are "),
     ],
 )
-def test_what_makes_no_sense_is_one_sentence_and_exit_code_2(
+def test_diff_rejects_invalid_arguments_with_one_line_and_exit_code_2(
     run: NotedRun, capsys: pytest.CaptureFixture[str], arguments: list[str], told: str
 ) -> None:
     assert diff(run, *arguments) == 2
@@ -104,7 +102,7 @@ def test_what_makes_no_sense_is_one_sentence_and_exit_code_2(
         ({"of": {"0001": {"a": 1}}}, {"of": {}}, [("of.0001", '{"a":1}', "(absent)")]),
     ],
 )
-def test_each_path_that_differs_is_shown_with_both_values(
+def test_diff_shows_each_differing_path_with_both_values(
     before: Plain, after: Plain, found: list[tuple[str, str, str]]
 ) -> None:
     assert list(differences(before, after)) == found
@@ -130,8 +128,8 @@ LAST_OF_3 = '{"term":1,"write":{"client":"0010","MID":"3"}}'
         (["a" * 70], ["a" * 70] * 2, f"2 items: 1 added, the last: {json.dumps('a' * 70)}"),
     ],
 )
-def test_of_long_lists_it_is_told_what_has_gone_and_what_has_come(before: Plain, after: Plain, told: str) -> None:
-    """A log that begins later is the same log, and no other one at each place."""
+def test_diff_of_long_lists_shows_removed_and_added_items(before: Plain, after: Plain, told: str) -> None:
+    """A compacted log is shown as the same log with items removed, not as different at every position."""
     ((path, left, right),) = differences({"log": before}, {"log": after})
     assert isinstance(before, list)
     assert (path, left, right) == ("log", f"{len(before)} item{'' if len(before) == 1 else 's'}", told)

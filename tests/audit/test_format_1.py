@@ -1,4 +1,4 @@
-"""Trails of format 1 are read for ever: these lines stay as the first release wrote them, whatever is written today."""
+"""Trails of format 1 stay readable: these lines remain as the first release wrote them."""
 
 from pathlib import Path
 

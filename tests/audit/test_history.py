@@ -1,4 +1,4 @@
-"""What clients asked and were answered: which answers are lies."""
+"""The history check: which replies to clients are violations."""
 
 from audit.reading.records import Event
 from audit.rules.invariants import Rule
@@ -7,7 +7,7 @@ from tests.audit.facts import CLIENT, Facts, entry
 
 
 def put(facts: Facts, node: int, mid: str, index: int, value: str = "v") -> None:
-    """A put, as it should be: asked, committed, answered, applied."""
+    """Add a correct put: requested, committed, answered and applied."""
     facts.asks(node, "put", mid, value)
     commit(facts, node, mid, index, value)
 
@@ -25,7 +25,7 @@ def get(facts: Facts, node: int, mid: str, value: str) -> None:
     facts.answers(node, "ok", mid, "state_machine", value=value)
 
 
-def test_a_history_as_it_should_be() -> None:
+def test_correct_history_has_no_violation() -> None:
     facts = Facts()
     get(facts, 0, "g0", "")
     put(facts, 0, "p1", 1, "one")
@@ -39,7 +39,7 @@ def test_a_history_as_it_should_be() -> None:
     assert (found.violations, found.unchecked) == ((), ())
 
 
-def test_an_answer_that_is_stale() -> None:
+def test_stale_read_violates_linearizability() -> None:
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     put(facts, 0, "p2", 2, "two")
@@ -50,40 +50,40 @@ def test_an_answer_that_is_stale() -> None:
     assert "0001.jsonl:2" in found[0].places
 
 
-def test_a_put_without_an_answer_may_have_an_effect_or_none() -> None:
+def test_unanswered_put_may_or_may_not_take_effect() -> None:
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     facts.asks(0, "put", "p2", "two")
     get(facts, 0, "g1", "one")
     get(facts, 0, "g2", "two")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
     get(facts, 0, "g3", "one")
-    assert facts.lied() == [Rule.LINEARIZABLE]
+    assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_a_put_that_was_denied_has_no_effect_on_reads() -> None:
+def test_reading_a_redirected_put_violates_linearizability() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "one")
     facts.answers(0, "redirect", "p1")
     get(facts, 0, "g1", "one")
-    assert facts.lied() == [Rule.LINEARIZABLE]
+    assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_a_get_without_an_answer_says_nothing() -> None:
+def test_unanswered_get_is_left_out_of_the_history() -> None:
     facts = Facts()
     facts.asks(0, "get", "g1")
     assert facts.history().operations() == []
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def test_operations_are_seen_from_their_coming_to_their_answer() -> None:
+def test_operation_lasts_from_its_arrival_to_its_reply() -> None:
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     expected = Operation(client=CLIENT, mid="p1", kind="put", key="k", value="one", invoked_at=0.001, returned_at=0.003)
     assert facts.history().operations() == [expected]
 
 
-def test_a_request_comes_when_the_socket_reader_has_it() -> None:
+def test_request_is_invoked_when_the_socket_reader_receives_it() -> None:
     """A leader reads what was committed by then, though its Consensus may take the request much later."""
     facts = Facts()
     put(facts, 0, "p1", 1, "old")
@@ -92,10 +92,10 @@ def test_a_request_comes_when_the_socket_reader_has_it() -> None:
     put(facts, 0, "p2", 2, "new")
     facts.asks(1, "get", "g1", by=("socket_reader", held_up))
     facts.answers(1, "ok", "g1", "state_machine", value="old")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def test_one_that_the_socket_reader_had_later_is_not_older_for_what_it_had_before() -> None:
+def test_request_is_not_dated_by_an_earlier_socket_reader_delivery() -> None:
     facts = Facts()
     facts.took(1, "socket_reader", "Datagrams", {})
     put(facts, 0, "p1", 1, "old")
@@ -103,10 +103,10 @@ def test_one_that_the_socket_reader_had_later_is_not_older_for_what_it_had_befor
     prompt = facts.took(1, "socket_reader", "Datagrams", {})
     facts.asks(1, "get", "g1", by=("socket_reader", prompt))
     facts.answers(1, "ok", "g1", "state_machine", value="old")
-    assert facts.lied() == [Rule.LINEARIZABLE]
+    assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_replicas_whose_clocks_differ_have_no_common_history() -> None:
+def test_linearizability_is_not_checked_when_replica_clocks_differ() -> None:
     facts = Facts()
     facts.opened(1, incarnation=2, wall=0.06)
     put(facts, 0, "p1", 1, "one")
@@ -116,7 +116,7 @@ def test_replicas_whose_clocks_differ_have_no_common_history() -> None:
     assert found.unchecked == ("The replicas' clocks differ by 0.060 s: linearizability was not checked.",)
 
 
-def test_replicas_of_one_machine_have_a_common_history_although_its_date_was_set_back() -> None:
+def test_history_of_one_machine_is_checked_although_its_date_was_set_back() -> None:
     facts = Facts()
     facts.killed.add(1)
     facts.opened(1, incarnation=2, wall=-30.0)
@@ -127,7 +127,7 @@ def test_replicas_of_one_machine_have_a_common_history_although_its_date_was_set
     assert found.unchecked == ()
 
 
-def test_an_answer_that_nobody_asked_for() -> None:
+def test_reply_without_a_request_is_a_violation() -> None:
     facts = Facts()
     facts.asks(1, "get", "g1")
     facts.answers(0, "ok", "g1", value="")
@@ -136,7 +136,7 @@ def test_an_answer_that_nobody_asked_for() -> None:
     assert found[0].sentence == "0000 answers ok to g1 of 0010, which was never requested"
 
 
-def test_a_second_answer() -> None:
+def test_second_reply_to_a_request_is_a_violation() -> None:
     facts = Facts()
     facts.asks(0, "get", "g1")
     facts.answers(0, "redirect", "g1")
@@ -147,25 +147,25 @@ def test_a_second_answer() -> None:
     assert found[0].places == ("0000.jsonl:3", "0000.jsonl:4")
 
 
-def test_a_request_that_came_twice_before_its_answer_is_one() -> None:
+def test_request_received_twice_before_its_reply_is_one_request() -> None:
     facts = Facts()
     facts.asks(0, "get", "g1")
     facts.asks(0, "get", "g1")
     facts.took(0, "consensus", "Appended", {})
     facts.answers(0, "ok", "g1", value="")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
     facts.answers(0, "ok", "g1", value="")
-    assert facts.lied() == [Rule.ANSWERED_ONCE]
+    assert facts.history_violations() == [Rule.ANSWERED_ONCE]
 
 
-def test_a_request_that_came_again_after_its_answer_is_another() -> None:
+def test_request_received_again_after_its_reply_is_a_new_request() -> None:
     facts = Facts()
     get(facts, 0, "g1", "")
     get(facts, 0, "g1", "")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def test_a_put_that_was_denied_and_applied_later() -> None:
+def test_put_applied_after_its_rejection_is_a_violation() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "v")
     facts.answers(0, "redirect", "p1")
@@ -175,23 +175,23 @@ def test_a_put_that_was_denied_and_applied_later() -> None:
     assert found[0].sentence == "0001 applies the put p1 of 0010, which was rejected"
 
 
-def test_a_put_that_was_applied_and_denied_later() -> None:
+def test_put_rejected_after_being_applied_is_a_violation() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "v")
     facts.applies(1, 1, entry(1, "p1"))
     facts.answers(0, "fail", "p1")
-    assert facts.lied() == [Rule.ANSWER_KEPT]
+    assert facts.history_violations() == [Rule.ANSWER_KEPT]
 
 
-def test_a_put_that_was_denied_by_one_replica_and_asked_of_another() -> None:
+def test_put_redirected_by_one_replica_may_succeed_at_another() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "v")
     facts.answers(0, "redirect", "p1")
     put(facts, 1, "p1", 1)
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def test_a_put_that_was_answered_ok_and_not_committed() -> None:
+def test_ok_for_an_uncommitted_put_is_a_violation() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "v")
     facts.asks(0, "put", "p2", "v")
@@ -203,22 +203,22 @@ def test_a_put_that_was_answered_ok_and_not_committed() -> None:
     assert found[0].sentence == "0000 answers ok to the put p1 of 0010, which is not committed"
 
 
-def test_a_put_that_was_answered_ok_and_never_applied() -> None:
+def test_ok_for_a_put_that_is_never_applied_is_a_violation() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "v")
     facts.answers(0, "ok", "p1")
     facts.took(0, "state_machine", "Read", {}, ("consensus", 1))
-    assert facts.lied() == [Rule.OK_MEANS_COMMITTED]
+    assert facts.history_violations() == [Rule.OK_MEANS_COMMITTED]
 
 
-def test_a_put_that_was_answered_ok_at_the_end_of_the_trail() -> None:
+def test_ok_for_a_put_at_the_end_of_the_trail_is_no_violation() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "v")
     facts.answers(0, "ok", "p1")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def test_what_was_told_before_an_answer_need_not_hold_the_entry() -> None:
+def test_apply_sent_before_the_ok_need_not_contain_the_put() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "v")
     earlier = facts.took(0, "consensus", "Appended", {})
@@ -226,10 +226,10 @@ def test_what_was_told_before_an_answer_need_not_hold_the_entry() -> None:
     facts.answers(0, "ok", "p1")
     facts.takes_apply(0, 1, entry(1), by=earlier)
     facts.takes_apply(0, 2, entry(1, "p1"), by=told)
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def test_a_put_that_nobody_asked_for() -> None:
+def test_applying_an_unrequested_put_is_a_violation() -> None:
     facts = Facts()
     facts.applies(0, 1, entry(1, "p1"))
     found = facts.history().violations
@@ -237,16 +237,16 @@ def test_a_put_that_nobody_asked_for() -> None:
     assert found[0].sentence == "0000 applies the put p1 of 0010, which was never requested"
 
 
-def test_a_put_that_a_killed_replica_may_have_been_asked_for() -> None:
+def test_unrequested_put_is_excused_if_a_replica_was_killed() -> None:
     facts = Facts()
     facts.killed.add(2)
     facts.asks(1, "get", "g0")
     facts.applies(0, 1, entry(1, "p1", "one"))
     get(facts, 0, "g1", "one")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def test_a_put_that_a_replica_without_a_trail_may_have_been_asked_for() -> None:
+def test_unrequested_put_is_excused_if_a_replica_has_no_trail() -> None:
     facts = Facts()
     facts.names.append("0003")
     facts.applies(0, 1, entry(1, "p1", "one"))
@@ -255,7 +255,7 @@ def test_a_put_that_a_replica_without_a_trail_may_have_been_asked_for() -> None:
     assert found.unchecked == ("0003 left no trail: its replies to clients were not checked.",)
 
 
-def test_behind_a_gap_nothing_is_said_of_requests_that_may_be_in_it() -> None:
+def test_requests_that_may_lie_in_a_trail_gap_are_not_checked() -> None:
     facts = Facts()
     shed = Event(at=0.0, clock=0, node="0000", event="trail.shed", level="warning", fields={"count": 1})
     facts.write(shed)
@@ -270,7 +270,7 @@ def test_behind_a_gap_nothing_is_said_of_requests_that_may_be_in_it() -> None:
     ]
 
 
-def test_a_damaged_request_is_a_gap() -> None:
+def test_undecodable_request_counts_as_a_trail_gap() -> None:
     facts = Facts()
     facts.took(0, "consensus", "Inbound", {"requests": [{"type": "got"}]})
     assert facts.history().unchecked == (
@@ -278,7 +278,7 @@ def test_a_damaged_request_is_a_gap() -> None:
     )
 
 
-def test_what_replicas_say_to_one_another_is_no_answer() -> None:
+def test_messages_between_replicas_are_not_client_replies() -> None:
     facts = Facts()
     facts.sends(0, "vote_reply", 1, term=1, granted=True)
-    assert facts.lied() == []
+    assert facts.history_violations() == []

@@ -14,7 +14,7 @@ def applied(facts: Facts, first: int, *mids: str) -> None:
     facts.applies(0, first, *(entry(1, mid, mid) for mid in mids))
 
 
-def test_a_put_that_is_sent_again_is_one_operation() -> None:
+def test_resent_put_is_one_operation() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "one")
     facts.asks(1, "put", "p1", "one")
@@ -26,7 +26,7 @@ def test_a_put_that_is_sent_again_is_one_operation() -> None:
     assert (second.invoked_at, second.returned_at) == (0.001, facts.at - 0.001)
 
 
-def test_a_repetition_has_no_effect_on_reads() -> None:
+def test_deduplicated_put_has_no_effect_on_reads() -> None:
     """The first sending was committed and not answered; the second is answered ok, and changes nothing."""
     facts = Facts()
     facts.asks(0, "put", "p1", "one")
@@ -36,19 +36,19 @@ def test_a_repetition_has_no_effect_on_reads() -> None:
     facts.asks(1, "put", "p1", "p1")
     commit(facts, 1, "p1", 3, "p1")
     get(facts, 0, "g1", "p2")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def test_a_repetition_that_has_an_effect_is_noticed() -> None:
+def test_resent_put_that_takes_effect_again_is_a_violation() -> None:
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     put(facts, 0, "p2", 2, "two")
     put(facts, 1, "p1", 3, "one")
     get(facts, 0, "g1", "one")
-    assert facts.lied() == [Rule.LINEARIZABLE]
+    assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_a_put_that_is_not_remembered_any_more_has_another_effect(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_put_resent_after_the_deduplication_window_takes_effect_again(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(effects, "DEDUPLICATION_WINDOW", 2)
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
@@ -56,22 +56,22 @@ def test_a_put_that_is_not_remembered_any_more_has_another_effect(monkeypatch: p
     put(facts, 0, "p3", 3, "three")
     put(facts, 1, "p1", 4, "one")
     get(facts, 0, "g1", "one")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
     operations = facts.history().operations()
     assert sorted(each.mid for each in operations if each.kind == "put") == ["p1", "p1", "p2", "p3"]
 
 
-def test_it_is_remembered_for_so_many_entries_and_no_more(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_put_resent_at_the_edge_of_the_window_must_be_deduplicated(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(effects, "DEDUPLICATION_WINDOW", 2)
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     put(facts, 0, "p2", 2, "two")
     put(facts, 1, "p1", 3, "one")
     get(facts, 0, "g1", "one")
-    assert facts.lied() == [Rule.LINEARIZABLE]
+    assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_who_applies_later_brings_no_other_effect(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_later_apply_at_another_replica_adds_no_second_effect(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(effects, "DEDUPLICATION_WINDOW", 2)
     facts = Facts()
     facts.asks(0, "put", "p1", "p1")
@@ -82,27 +82,27 @@ def test_who_applies_later_brings_no_other_effect(monkeypatch: pytest.MonkeyPatc
     assert [each.mid for each in facts.history().operations()].count("p1") == 1
 
 
-def test_a_put_that_was_denied_wherever_it_was_sent_has_no_effect() -> None:
+def test_put_rejected_by_every_replica_has_no_effect() -> None:
     facts = Facts()
     for node in (0, 1):
         facts.asks(node, "put", "p1", "one")
         facts.answers(node, "redirect", "p1")
     assert facts.history().operations() == []
     get(facts, 0, "g1", "one")
-    assert facts.lied() == [Rule.LINEARIZABLE]
+    assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_what_was_denied_the_second_time_may_have_been_applied_the_first_time() -> None:
+def test_put_rejected_on_resend_may_have_been_applied_the_first_time() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "p1", since=0)
     applied(facts, 1, "p1")
     facts.asks(1, "put", "p1", "p1", since=0)
     facts.answers(1, "fail", "p1")
     get(facts, 0, "g1", "p1")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def test_a_request_without_an_answer_that_is_sent_again_may_take_effect_or_not() -> None:
+def test_resent_put_without_a_reply_stays_an_open_operation() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "one")
     facts.asks(1, "put", "p1", "one")
@@ -110,17 +110,17 @@ def test_a_request_without_an_answer_that_is_sent_again_may_take_effect_or_not()
     assert (operation.invoked_at, operation.returned_at) == (0.001, None)
 
 
-def test_of_two_puts_under_one_name_either_may_have_had_an_effect() -> None:
+def test_either_of_two_puts_with_the_same_mid_may_take_effect() -> None:
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     put(facts, 0, "p1", 2, "other")
     get(facts, 0, "g1", "one")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
     get(facts, 0, "g2", "other")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def test_who_says_what_it_knew_may_have_asked_a_replica_whose_end_is_not_shown() -> None:
+def test_put_marked_as_resent_may_have_reached_a_killed_replica() -> None:
     """0000 was asked, and killed; its client asks 0001 again, which redirects it."""
     facts = Facts()
     facts.killed.add(0)
@@ -128,10 +128,10 @@ def test_who_says_what_it_knew_may_have_asked_a_replica_whose_end_is_not_shown()
     facts.asks(1, "put", "p1", "one", since=0)
     facts.answers(1, "redirect", "p1")
     facts.applies(1, 1, entry(1, "p1", "one"))
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def behind_a_kill(*, repeats: bool, later_s: float = 0.0) -> Facts:
+def after_a_kill(*, repeats: bool, later_s: float = 0.0) -> Facts:
     """A replica was killed; another one denies a put that is applied, for its client may have asked the first."""
     facts = Facts()
     facts.killed.add(0)
@@ -146,58 +146,58 @@ def behind_a_kill(*, repeats: bool, later_s: float = 0.0) -> Facts:
     return facts
 
 
-def test_who_repeats_requests_may_have_sent_one_to_a_replica_just_before_it_was_killed() -> None:
-    assert behind_a_kill(repeats=True).lied() == []
-    assert behind_a_kill(repeats=True, later_s=effects.LAST_REQUESTS_S).lied() == [Rule.ANSWER_KEPT]
+def test_repeating_client_may_have_reached_a_replica_just_before_its_kill() -> None:
+    assert after_a_kill(repeats=True).history_violations() == []
+    assert after_a_kill(repeats=True, later_s=effects.LAST_REQUESTS_S).history_violations() == [Rule.ANSWER_KEPT]
 
 
-def test_who_keeps_the_contract_has_not() -> None:
-    assert behind_a_kill(repeats=False).lied() == [Rule.ANSWER_KEPT]
+def test_rejected_put_of_a_client_without_repeats_must_not_be_applied() -> None:
+    assert after_a_kill(repeats=False).history_violations() == [Rule.ANSWER_KEPT]
 
 
-def test_where_everything_is_shown_a_denial_is_a_denial() -> None:
+def test_rejected_put_must_not_be_applied_if_all_trails_are_complete() -> None:
     facts = Facts()
     facts.asks(1, "put", "p1", "one", since=0)
     facts.answers(1, "fail", "p1")
     facts.applies(1, 1, entry(1, "p1", "one"))
-    assert facts.lied() == [Rule.ANSWER_KEPT]
+    assert facts.history_violations() == [Rule.ANSWER_KEPT]
 
 
-def test_what_comes_again_while_it_is_answered_may_be_answered_again() -> None:
+def test_put_resent_during_its_reply_may_get_a_second_reply() -> None:
     """The first is redirected because of what a replica says in the same message, and the second is taken then."""
     facts = Facts()
     facts.asks(0, "put", "p1", "one")
     facts.asks(0, "put", "p1", "one")
     facts.answers(0, "redirect", "p1")
     facts.answers(0, "redirect", "p1")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
     facts.answers(0, "redirect", "p1")
-    assert facts.lied() == [Rule.ANSWERED_ONCE]
+    assert facts.history_violations() == [Rule.ANSWERED_ONCE]
 
 
-def test_what_comes_again_while_it_is_denied_may_take_effect() -> None:
+def test_put_resent_during_its_rejection_may_take_effect() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "one")
     facts.asks(0, "put", "p1", "one")
     facts.answers(0, "redirect", "p1")
     facts.applies(1, 1, entry(1, "p1", "one"))
     get(facts, 0, "g1", "one")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def test_what_came_again_before_is_answered_with_it() -> None:
+def test_put_resent_before_its_reply_gets_only_one_reply() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "one")
     facts.asks(0, "put", "p1", "one")
     facts.took(0, "consensus", "Appended", {})
     facts.answers(0, "redirect", "p1")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
     facts.answers(0, "redirect", "p1")
-    assert facts.lied() == [Rule.ANSWERED_ONCE]
+    assert facts.history_violations() == [Rule.ANSWERED_ONCE]
 
 
-def test_a_get_that_comes_again_while_the_state_machine_reads_is_another() -> None:
-    """Consensus has done with the first by then."""
+def test_get_resent_while_the_state_machine_reads_is_a_new_request() -> None:
+    """Consensus has finished with the first by then."""
     facts = Facts()
     facts.asks(0, "get", "g1")
     told = facts.took(0, "consensus", "Appended", {})
@@ -207,17 +207,17 @@ def test_a_get_that_comes_again_while_the_state_machine_reads_is_another() -> No
     again = facts.took(0, "consensus", "Appended", {})
     facts.took(0, "state_machine", "Read", {}, ("consensus", again))
     facts.answers(0, "ok", "g1", "state_machine", value="")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
     assert len(facts.history().operations()) == 2
     facts.answers(0, "ok", "g1", "state_machine", value="")
-    assert facts.lied() == [Rule.ANSWERED_ONCE]
+    assert facts.history_violations() == [Rule.ANSWERED_ONCE]
 
 
-def test_what_a_gap_hides_may_have_had_an_effect_as_often_as_it_was_sent() -> None:
+def test_put_resent_after_a_trail_gap_may_take_effect_again() -> None:
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     put(facts, 0, "p2", 2, "two")
     facts.write(Event(at=0.0, clock=0, node="0002", event="trail.shed", level="warning", fields={"count": 1}))
     facts.asks(1, "put", "p1", "one")
     get(facts, 1, "g1", "one")
-    assert facts.lied() == []
+    assert facts.history_violations() == []

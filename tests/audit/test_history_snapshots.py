@@ -1,4 +1,4 @@
-"""What clients saw, where replicas begin with snapshots (Raft §7)."""
+"""The history check for replicas that start from snapshots (Raft §7)."""
 
 from typing import Final
 
@@ -25,71 +25,71 @@ def installed(facts: Facts, node: int, value: str = "old") -> int:
     return told
 
 
-def test_what_was_written_before_the_trail_begins_may_be_read() -> None:
+def test_value_from_the_initial_snapshot_may_be_read() -> None:
     facts = Facts()
     restored(facts)
     get(facts, 0, "g1", "old")
     facts.applies(0, 5, entry(1, "p5", "new"))
     get(facts, 0, "g2", "new")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def test_nothing_else_may_be_read_then() -> None:
+def test_value_absent_from_the_initial_snapshot_must_not_be_read() -> None:
     facts = Facts()
     restored(facts)
     get(facts, 0, "g1", "other")
-    assert facts.lied() == [Rule.LINEARIZABLE]
+    assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_what_is_read_does_not_go_back_to_a_snapshot() -> None:
+def test_read_must_not_go_back_to_the_snapshot_value() -> None:
     facts = Facts()
     restored(facts)
     put(facts, 0, "p6", 6, "newest")
     get(facts, 0, "g1", "newest")
     get(facts, 0, "g2", "old")
     get(facts, 0, "g3", "newest")
-    assert facts.lied() == [Rule.LINEARIZABLE]
+    assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_what_an_earlier_process_was_not_asked_for_is_no_excuse_for_the_next() -> None:
+def test_restored_snapshot_is_no_excuse_if_the_earlier_trail_is_complete() -> None:
     """Its trail is there, and shows all that was asked."""
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     facts.opened(0, incarnation=2)
     restored(facts, incarnation=2)
     get(facts, 0, "g1", "old")
-    assert facts.lied() == [Rule.LINEARIZABLE]
+    assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_only_keys_that_somebody_reads_are_looked_at() -> None:
+def test_snapshot_keys_that_are_never_read_add_no_operations() -> None:
     facts = Facts()
     restored(facts)
     assert facts.history().operations() == []
 
 
-def test_a_snapshot_of_a_leader_that_left_no_trail_may_be_read() -> None:
+def test_snapshot_of_a_leader_without_a_trail_may_be_read() -> None:
     facts = Facts()
     facts.names.append("0003")
     installed(facts, 0)
     get(facts, 0, "g1", "old")
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def test_that_a_replica_was_killed_excuses_no_snapshot() -> None:
+def test_killed_replica_does_not_excuse_a_forged_snapshot_value() -> None:
     """What was committed is applied by others, too."""
     facts = Facts()
     facts.killed.add(2)
     facts.asks(2, "get", "g0")
     installed(facts, 0, "forged")
     get(facts, 0, "g1", "forged")
-    assert facts.lied() == [Rule.LINEARIZABLE]
+    assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_where_everything_is_shown_a_snapshot_brings_nothing_new() -> None:
+def test_unwritten_snapshot_value_is_a_violation_if_trails_are_complete() -> None:
     facts = Facts()
     installed(facts, 0, "forged")
     get(facts, 0, "g1", "forged")
-    assert facts.lied() == [Rule.LINEARIZABLE]
+    assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
 def answered_behind_a_snapshot(facts: Facts, *, others_apply: bool = False) -> None:
@@ -103,24 +103,24 @@ def answered_behind_a_snapshot(facts: Facts, *, others_apply: bool = False) -> N
     facts.applies(0, 5, entry(1, "p5"))
 
 
-def test_what_a_snapshot_includes_is_answered_ok_if_somebody_has_applied_it() -> None:
+def test_ok_for_a_put_in_a_snapshot_is_valid_if_a_replica_applied_it() -> None:
     facts = Facts()
     answered_behind_a_snapshot(facts, others_apply=True)
-    assert facts.lied() == []
+    assert facts.history_violations() == []
 
 
-def test_what_nobody_has_applied_is_in_no_snapshot() -> None:
+def test_ok_for_a_put_that_no_replica_applied_is_a_violation_despite_a_snapshot() -> None:
     facts = Facts()
     answered_behind_a_snapshot(facts)
-    assert facts.lied() == [Rule.OK_MEANS_COMMITTED]
+    assert facts.history_violations() == [Rule.OK_MEANS_COMMITTED]
 
 
-def test_what_is_in_the_snapshot_of_a_leader_without_trail_cannot_be_known() -> None:
+def test_ok_is_excused_only_within_the_snapshot_of_a_leader_without_a_trail() -> None:
     facts = Facts()
     facts.names.append("0003")
     answered_behind_a_snapshot(facts)
-    assert facts.lied() == []
+    assert facts.history_violations() == []
     facts.asks(0, "put", "p6", "v")
     facts.answers(0, "ok", "p6")
     facts.applies(0, 6, entry(1))
-    assert facts.lied() == [Rule.OK_MEANS_COMMITTED]
+    assert facts.history_violations() == [Rule.OK_MEANS_COMMITTED]

@@ -1,4 +1,4 @@
-"""What an actor remembers, read off its attributes as plain data."""
+"""An actor's state, read from its attributes as plain data."""
 
 from collections import deque
 from dataclasses import dataclass
@@ -20,7 +20,7 @@ from tests.actors.samples import ME, at, index, put
 
 
 def machine() -> StateMachine:
-    """One that has handled nothing."""
+    """A state machine that has handled nothing."""
     return StateMachine(
         me=ME, settings=Settings(), audit=AuditProbe().log, datagrams=Wire(), log_store=Probe[SaveSnapshot]()
     )
@@ -47,14 +47,14 @@ class Colour(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Note:
-    """Data, as messages are."""
+    """A data class, like a message."""
 
     text: str
     about: tuple[int, ...] = ()
 
 
 class Part:
-    """A part of an actor, as all that is defined under `actors`."""
+    """A component of an actor, like the classes under `actors`."""
 
     __module__ = "actors.part"
 
@@ -83,21 +83,21 @@ class Part:
         (Part(_inner=Part(_number=1)), {"inner": {"number": 1}}),
     ],
 )
-def test_each_kind_of_value_is_plain_data(value: object, shown: Plain) -> None:
+def test_state_shows_each_kind_of_value_as_plain_data(value: object, shown: Plain) -> None:
     assert state_of(Part(_value=value)) == {"value": shown}
 
 
 @pytest.mark.parametrize("value", [print, [].append, Random(1), FakeTimer(), Probe[int](), Part, object(), Part()])
-def test_what_is_no_data_is_no_state(value: object) -> None:
+def test_state_omits_values_that_are_not_data(value: object) -> None:
     assert state_of(Part(_value=value, number=1)) == {"number": 1}
 
 
-def test_what_an_actor_was_built_with_is_no_state() -> None:
+def test_state_omits_the_constructor_arguments_of_an_actor() -> None:
     """It is the same at every point: names, policy, ports, addresses."""
     assert state_of(machine()) == EMPTY
 
 
-def test_what_it_has_handled_shows() -> None:
+def test_state_reflects_handled_messages() -> None:
     actor = machine()
     actor.on_receive(Apply(first=index(1), entries=(put(1, "m", key="k", value="v"),)))
     shown = dict(leaves(state_of(actor)))
@@ -111,7 +111,7 @@ def test_a_state_is_a_copy_that_does_not_change_with_its_actor() -> None:
     assert before == EMPTY
 
 
-def test_a_part_that_several_parts_share_is_shown_once() -> None:
+def test_state_shows_a_shared_component_once() -> None:
     shared = Part(number=1)
     assert state_of(Part(one=Part(core=shared, own=2), other=Part(core=shared, own=3))) == {
         "one": {"core": {"number": 1}, "own": 2},
@@ -119,14 +119,14 @@ def test_a_part_that_several_parts_share_is_shown_once() -> None:
     }
 
 
-def test_parts_that_know_each_other_are_no_endless_story() -> None:
+def test_state_of_cyclic_components_is_finite() -> None:
     one, other = Part(number=1), Part(number=2)
     vars(one)["other"], vars(other)["one"] = other, one
     assert state_of(one) == {"number": 1, "other": {"number": 2}}
 
 
 def test_data_that_two_attributes_share_is_shown_for_both() -> None:
-    """Else where a peer's log agrees and where it goes on would show only while they differ."""
+    """Otherwise a peer's match and next positions would show only while they differ."""
     position = Position(LogIndex(3), Term(2))
     progress = Progress(Settings())
     progress.begin(position, at(1.0))
@@ -136,7 +136,7 @@ def test_data_that_two_attributes_share_is_shown_for_both() -> None:
     assert state["match"] == state["prev"] == {"index": 3, "term": 2}
 
 
-def test_an_actor_that_remembers_nothing_has_no_state() -> None:
+def test_stateless_actor_has_no_state() -> None:
     assert state_of(Part(audit=AuditProbe())) is None
 
 
@@ -146,7 +146,7 @@ def test_an_alarm_shows_when_it_is_due() -> None:
     assert state_of(alarm) == {"due": 4.0, "epoch": 1}
 
 
-def test_leaves_are_all_values_with_their_paths() -> None:
+def test_state_leaves_are_all_values_with_their_paths() -> None:
     state: Plain = {"log": {"terms": [1, 2], "commit_index": 7}, "held": [], "votes": {}, "leader": None}
     assert list(leaves(state)) == [
         ("log.terms[0]", 1),
@@ -158,10 +158,10 @@ def test_leaves_are_all_values_with_their_paths() -> None:
     ]
 
 
-def test_what_is_to_stay_in_one_piece_is_one_leaf() -> None:
+def test_is_leaf_keeps_a_value_in_one_piece() -> None:
     state: Plain = {"log": {"terms": [1, 2]}, "term": 3}
     assert list(leaves(state, is_leaf=lambda each: isinstance(each, list))) == [("log.terms", [1, 2]), ("term", 3)]
 
 
-def test_a_state_that_is_nothing_is_one_leaf_without_a_path() -> None:
+def test_empty_state_is_one_leaf_without_a_path() -> None:
     assert list(leaves(None)) == [("", None)]

@@ -1,4 +1,4 @@
-"""Trails that begin with snapshots: what was committed before is believed, and all that follows is judged."""
+"""Trails that start from snapshots: earlier commits are trusted, and everything after is checked."""
 
 from __future__ import annotations
 
@@ -24,10 +24,10 @@ from tests.sizes import sized
 
 LOG: Final = (*SHORTER, written(3, "d", "z", "4"), written(3, "e", "y", "5"))
 BASES: Final = (3, 5, 4)
-"""Up to where the snapshots go with which 0000, 0001 and 0002 begin."""
+"""The last index of the initial snapshots of 0000, 0001 and 0002."""
 
 
-class Begun:
+class RestoredCluster:
     """Three processes whose snapshots are from an earlier run; their logs go on to `end`."""
 
     def __init__(
@@ -76,17 +76,17 @@ class Begun:
 
     @property
     def said(self) -> list[str]:
-        """All complaints."""
+        """The messages of all violations."""
         return [violation.sentence for violation in self.violations.kept]
 
     @property
     def broken(self) -> list[Rule]:
-        """What was broken."""
+        """The violated rules."""
         return [violation.rule for violation in self.violations.kept]
 
 
-def test_what_was_there_before_breaks_nothing() -> None:
-    cluster = Begun()
+def test_correct_replicas_starting_from_snapshots_violate_no_rule() -> None:
+    cluster = RestoredCluster()
     cluster.goes_on(0, 1, 2)
     for number in range(3):
         cluster.saves(number, 8)
@@ -94,63 +94,63 @@ def test_what_was_there_before_breaks_nothing() -> None:
 
 
 @pytest.mark.parametrize("bases", [(3, 5, 4), (5, 4, 3), (4, 4, 4), (3, 4, 5)])
-def test_whoever_is_met_first(bases: tuple[int, int, int]) -> None:
-    cluster = Begun(bases=bases)
+def test_initial_snapshots_pass_in_any_order_of_their_indexes(bases: tuple[int, int, int]) -> None:
+    cluster = RestoredCluster(bases=bases)
     cluster.goes_on(0, 1, 2)
     for number in range(3):
         cluster.saves(number, 8)
     assert cluster.said == []
 
 
-def test_snapshots_of_the_same_log_say_the_same() -> None:
-    cluster = Begun(bases=(5, 5, 5), told={1: instead(records(LOG, 5), "v/x", "1")})
+def test_initial_snapshots_at_one_index_must_have_equal_content() -> None:
+    cluster = RestoredCluster(bases=(5, 5, 5), told={1: instead(records(LOG, 5), "v/x", "1")})
     assert cluster.said == ["in the snapshot of 0001 up to 5, the key x has the wrong value"]
 
 
-def test_snapshots_do_not_contradict_one_another_in_terms() -> None:
-    cluster = Begun(bases=(3, 5, 5), told={1: instead(records(LOG, 5), "t/0000000000000001", "2")})
+def test_initial_snapshots_must_agree_on_terms() -> None:
+    cluster = RestoredCluster(bases=(3, 5, 5), told={1: instead(records(LOG, 5), "t/0000000000000001", "2")})
     assert cluster.broken[0] == Rule.SNAPSHOT_IS_STATE
     assert cluster.said[0] == "in the snapshot of 0001 up to 5, the terms differ from the log"
 
 
-def test_a_snapshot_does_not_contradict_itself() -> None:
-    cluster = Begun(bases=(5, 4, 3), told={0: without(records(LOG, 5), "t/0000000000000004")})
+def test_initial_snapshot_must_contain_the_term_of_its_last_entry() -> None:
+    cluster = RestoredCluster(bases=(5, 4, 3), told={0: without(records(LOG, 5), "t/0000000000000004")})
     assert cluster.said[0] == "in the snapshot of 0000 up to 5, the terms differ from the log"
 
 
-def test_the_same_entry_is_the_same_behind_snapshots_that_end_elsewhere() -> None:
-    cluster = Begun()
+def test_log_matching_is_checked_across_different_snapshot_bases() -> None:
+    cluster = RestoredCluster()
     cluster.appends(0, *LOG[5:7])
     cluster.appends(1, LOG[5], written(3, "d", "z", "other"))
     assert cluster.broken == [Rule.LOG_MATCHING]
 
 
-def test_entries_before_those_that_were_shown_first_are_compared_too() -> None:
+def test_log_matching_covers_entries_before_the_first_seen_base() -> None:
     """0000 is met first, and shows its log behind 5; the others show entry 5 later."""
-    cluster = Begun(bases=(5, 4, 3))
+    cluster = RestoredCluster(bases=(5, 4, 3))
     cluster.goes_on(0)
     assert cluster.broken == [Rule.COMMIT_BY_MAJORITY]
-    other = Begun(bases=(5, 4, 4), end=4)
+    other = RestoredCluster(bases=(5, 4, 4), end=4)
     other.appends(1, LOG[4])
     other.appends(2, written(3, "c", "x", "other"))
     assert other.broken == [Rule.LOG_MATCHING]
 
 
-def test_another_entry_that_is_applied_is_noticed() -> None:
-    cluster = Begun()
+def test_applying_a_different_entry_after_a_snapshot_base_is_a_violation() -> None:
+    cluster = RestoredCluster()
     cluster.goes_on(0, 1)
     cluster.applies(2, 5, LOG[4], written(3, "a", "x", "other"))
     assert cluster.broken == [Rule.STATE_MACHINE_SAFETY]
 
 
-def test_what_is_applied_of_what_was_committed_before_cannot_be_compared() -> None:
-    cluster = Begun()
+def test_entries_committed_before_the_trails_begin_are_not_compared() -> None:
+    cluster = RestoredCluster()
     cluster.applies(0, 4, LOG[3], written(3, "c", "x", "other"))
     assert cluster.said == []
 
 
-def test_a_leader_has_what_was_committed_before_the_trails_begin() -> None:
-    cluster = Begun(bases=(5, 5, 3), end=3)
+def test_leader_must_have_entries_committed_before_the_trails_begin() -> None:
+    cluster = RestoredCluster(bases=(5, 5, 3), end=3)
     cluster.rules.led(cluster.replicas[2], 4, HERE)
     assert Rule.LEADER_COMPLETENESS in cluster.broken
 
@@ -168,16 +168,16 @@ def test_a_leader_has_what_was_committed_before_the_trails_begin() -> None:
         ((("v/z", "4"), ("v/y", "5"), ("t/6", "3")), "the terms after 5 differ from the log"),
     ],
 )
-def test_what_has_changed_since_is_judged(told: tuple[tuple[str, str | None], ...], complaint: str) -> None:
+def test_snapshot_changes_after_the_base_are_checked(told: tuple[tuple[str, str | None], ...], complaint: str) -> None:
     """The write `a` was applied before the trails begin, and its repetition at 6 changes nothing."""
-    cluster = Begun()
+    cluster = RestoredCluster()
     cluster.goes_on(1, 2)
     cluster.saves(1, 8, told)
     (said,) = cluster.said
     assert complaint in said
 
 
-def test_changes_of_what_is_known_in_part_are_judged_as_far() -> None:
+def test_snapshot_changes_are_checked_as_far_as_the_state_is_known() -> None:
     """0000 has a snapshot up to 3; what the entries 4 and 5 say is only known from that of 0001."""
     right = changes(LOG, 3, 5)
     for told, count in (
@@ -186,41 +186,41 @@ def test_changes_of_what_is_known_in_part_are_judged_as_far() -> None:
         (tuple((name, "9" if name == "v/x" else content) for name, content in right), 1),
         (tuple(each for each in right if each[0][0] != "w"), 1),
     ):
-        cluster = Begun(bases=(3, 5, 5))
+        cluster = RestoredCluster(bases=(3, 5, 5))
         cluster.applies(0, 4, *LOG[3:5])
         cluster.saves(0, 5, told)
         assert len(cluster.said) == count, cluster.said
 
 
-def test_a_snapshot_of_less_than_is_known_from_the_beginning_is_judged_by_its_terms() -> None:
-    cluster = Begun(bases=(5, 3, 3))
+def test_snapshot_below_the_known_base_is_checked_only_by_its_terms() -> None:
+    cluster = RestoredCluster(bases=(5, 3, 3))
     cluster.applies(1, 4, LOG[3])
     cluster.saves(1, 4)
     assert cluster.said == []
 
 
-def test_a_replica_that_left_no_trail_may_send_what_nobody_has_seen() -> None:
-    cluster = Begun(bases=(3, 3, 3), end=3, missing=("0003",))
+def test_unseen_snapshot_may_come_from_a_replica_without_a_trail() -> None:
+    cluster = RestoredCluster(bases=(3, 3, 3), end=3, missing=("0003",))
     cluster.rules.snapshot_installed(cluster.replicas[1], 5, 3, records(LOG, 5), HERE)
     assert cluster.said == []
     cluster.rules.snapshot_installed(cluster.replicas[2], 5, 3, instead(records(LOG, 5), "v/x", "1"), HERE)
     assert cluster.broken == [Rule.SNAPSHOT_IS_STATE]
 
 
-def test_where_all_left_one_it_may_not() -> None:
-    cluster = Begun(bases=(3, 3, 3), end=3)
+def test_unseen_snapshot_is_a_violation_if_all_replicas_have_trails() -> None:
+    cluster = RestoredCluster(bases=(3, 3, 3), end=3)
     cluster.rules.snapshot_installed(cluster.replicas[1], 5, 3, records(LOG, 5), HERE)
     assert cluster.broken == [Rule.SNAPSHOT_COVERS]
 
 
-def test_what_was_committed_before_is_dropped_by_nobody_who_has_applied_it() -> None:
-    cluster = Begun(bases=(3, 5, 5))
+def test_truncating_applied_entries_below_another_base_is_a_violation() -> None:
+    cluster = RestoredCluster(bases=(3, 5, 5))
     cluster.applies(0, 4, *LOG[3:5])
     cluster.rules.truncated(cluster.replicas[0], 4, HERE)
     assert cluster.broken == [Rule.COMMITTED_STAYS]
 
 
-def test_a_trail_shows_it() -> None:
+def test_wrong_snapshot_after_a_restored_base_is_found_in_trail_records() -> None:
     facts = Facts(storage=DISK)
     state = (("t/0000000000000001", "1"), ("v/k", "one"), ("w/0000000000000002", f'[[2,"{CLIENT}","p1"]]'))
     back: Json = {"term": 1, "voted_for": "0000", "first": 3, "entries": [entry(1, "p2", "two")]}
@@ -238,7 +238,7 @@ def test_a_trail_shows_it() -> None:
 # --- the model ---
 
 
-def test_writes_that_were_forgotten_at_the_base_may_stand_in_a_snapshot(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_state_model_allows_forgotten_writes_in_a_snapshot(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(state_model, "DEDUPLICATION_WINDOW", 2)
     model = state_model.StateModel()
     model.begin(5, {"x": "3"}, {5: 77}, {})
@@ -246,7 +246,7 @@ def test_writes_that_were_forgotten_at_the_base_may_stand_in_a_snapshot(monkeypa
     assert not model.has_write(5, 78)
 
 
-def test_a_log_may_be_begun_anew_where_it_is_known_already() -> None:
+def test_log_terms_can_be_restarted_at_a_snapshot() -> None:
     log = LogTerms()
     for term in (1, 1, 2):
         log.append(term)
@@ -265,16 +265,14 @@ def test_a_log_may_be_begun_anew_where_it_is_known_already() -> None:
     cuts=st.lists(st.integers(1, 30), min_size=3, max_size=3),
 )
 @settings(max_examples=sized(150), deadline=None)
-def test_right_replicas_break_nothing_wherever_their_snapshots_end(
-    log: list[tuple[bool, str, str, str]], cuts: list[int]
-) -> None:
+def test_correct_replicas_pass_for_any_snapshot_bases(log: list[tuple[bool, str, str, str]], cuts: list[int]) -> None:
     term = 1
     entries: list[LoggedEntry] = [LoggedEntry(term=term)]
     for begins, mid, key, value in log:
         term += begins
         entries.append(LoggedEntry(term=term) if begins else written(term, mid, key, value))
     bases = [min(cut, len(entries)) for cut in cuts]
-    cluster = Begun(tuple(entries), (bases[0], bases[1], bases[2]), end=max(bases))
+    cluster = RestoredCluster(tuple(entries), (bases[0], bases[1], bases[2]), end=max(bases))
     for number in range(3):
         cluster.appends(number, *entries[max(bases) :])
     for number, base in enumerate(bases):

@@ -1,4 +1,4 @@
-"""Promises: what is sent, beside what the storage holds; and what only grows."""
+"""Sent messages are checked against durable storage, and terms and commit indexes only grow."""
 
 import pytest
 
@@ -11,7 +11,7 @@ def acknowledges(facts: Facts, node: int, match_index: int, term: int, commit_in
     facts.sends(node, "append_accepted", 0, "log_store", term=term, match_index=match_index, commit_index=commit_index)
 
 
-def test_a_vote_that_was_not_saved() -> None:
+def test_granting_an_unsaved_vote_is_a_violation() -> None:
     facts = Facts()
     facts.saves(1, 2, None)
     facts.sends(1, "vote_reply", 0, "log_store", term=2, granted=True)
@@ -21,7 +21,7 @@ def test_a_vote_that_was_not_saved() -> None:
 
 
 @pytest.mark.parametrize(("term", "vote"), [(1, 0), (2, 2)])
-def test_a_vote_that_was_saved_for_another_term_or_candidate(term: int, vote: int) -> None:
+def test_granting_a_vote_saved_for_another_term_or_candidate_is_a_violation(term: int, vote: int) -> None:
     facts = Facts()
     facts.saves(1, term, vote)
     facts.sends(1, "vote_reply", 0, "log_store", term=2, granted=True)
@@ -30,7 +30,7 @@ def test_a_vote_that_was_saved_for_another_term_or_candidate(term: int, vote: in
     assert found[0].sentence.endswith(f"its storage holds term {term} and a vote for 000{vote}")
 
 
-def test_a_vote_that_is_late_was_saved_once() -> None:
+def test_late_vote_reply_is_valid_if_the_vote_was_saved_earlier() -> None:
     facts = Facts()
     facts.saves(1, 1, 0)
     facts.saves(1, 2, None)
@@ -38,13 +38,13 @@ def test_a_vote_that_is_late_was_saved_once() -> None:
     assert facts.broken() == []
 
 
-def test_a_refusal_need_not_be_saved() -> None:
+def test_vote_refusal_need_not_be_saved() -> None:
     facts = Facts()
     facts.sends(1, "vote_reply", 0, term=2, granted=False)
     assert facts.broken() == []
 
 
-def test_a_candidate_votes_for_itself_before_it_asks() -> None:
+def test_requesting_votes_before_saving_the_own_vote_is_a_violation() -> None:
     facts = Facts()
     facts.sends(1, "request_vote", 0, term=1, last_log_index=0, last_log_term=0)
     found = facts.invariants().violations
@@ -52,14 +52,14 @@ def test_a_candidate_votes_for_itself_before_it_asks() -> None:
     assert found[0].sentence == "0001 asks 0000 for its vote of term 1, but its storage holds term 0 and no vote"
 
 
-def test_a_candidate_that_has_voted_for_itself() -> None:
+def test_requesting_votes_after_saving_the_own_vote_is_valid() -> None:
     facts = Facts()
     facts.saves(1, 1, 1)
     facts.sends(1, "request_vote", 0, term=1, last_log_index=0, last_log_term=0)
     assert facts.broken() == []
 
 
-def test_entries_that_were_not_stored() -> None:
+def test_acknowledging_unstored_entries_is_a_violation() -> None:
     facts = Facts()
     facts.saves(1, 1, 0)
     facts.appends(1, entry(1))
@@ -71,14 +71,14 @@ def test_entries_that_were_not_stored() -> None:
     assert found[0].sentence == "0001 acknowledges entries up to 2 in term 1, but its storage holds them only up to 1"
 
 
-def test_entries_that_were_acknowledged_in_a_term_that_was_not_saved() -> None:
+def test_acknowledging_entries_in_an_unsaved_term_is_a_violation() -> None:
     facts = Facts()
     facts.appends(1, entry(1))
     acknowledges(facts, 1, 1, term=1)
     assert facts.broken() == [Rule.DURABLE_BEFORE_ANSWER]
 
 
-def test_an_acknowledgement_of_a_term_that_is_over_is_not_looked_at() -> None:
+def test_acknowledgement_of_a_past_term_is_not_checked() -> None:
     facts = Facts()
     facts.saves(1, 1, 0)
     facts.appends(1, entry(1))
@@ -88,14 +88,14 @@ def test_an_acknowledgement_of_a_term_that_is_over_is_not_looked_at() -> None:
     assert facts.broken() == []
 
 
-def test_a_vote_that_was_not_synced() -> None:
+def test_granting_an_unsynced_vote_is_a_violation() -> None:
     facts = Facts(storage="disk")
     facts.saves(1, 1, 0)
     facts.sends(1, "vote_reply", 0, "log_store", term=1, granted=True)
     assert facts.broken() == [Rule.DURABLE_BEFORE_ANSWER]
 
 
-def test_what_was_synced_can_be_promised() -> None:
+def test_synced_vote_and_entries_may_be_acknowledged() -> None:
     facts = Facts(storage="disk")
     facts.saves(1, 1, 0)
     facts.appends(1, entry(1))
@@ -105,7 +105,7 @@ def test_what_was_synced_can_be_promised() -> None:
     assert facts.broken() == []
 
 
-def test_entries_that_were_not_synced() -> None:
+def test_acknowledging_unsynced_entries_is_a_violation() -> None:
     facts = Facts(storage="disk")
     facts.saves(1, 1, 0)
     facts.syncs(1)
@@ -114,7 +114,7 @@ def test_entries_that_were_not_synced() -> None:
     assert facts.broken() == [Rule.DURABLE_BEFORE_ANSWER]
 
 
-def test_entries_that_were_truncated_since_they_were_synced() -> None:
+def test_acknowledging_entries_rewritten_since_the_sync_is_a_violation() -> None:
     facts = Facts(storage="disk")
     facts.saves(1, 1, 0)
     facts.appends(1, entry(1), entry(1))
@@ -125,7 +125,7 @@ def test_entries_that_were_truncated_since_they_were_synced() -> None:
     assert Rule.DURABLE_BEFORE_ANSWER in facts.broken()
 
 
-def test_a_storage_keeps_its_term() -> None:
+def test_saving_a_lower_term_is_a_violation() -> None:
     facts = Facts()
     facts.saves(1, 2, None)
     facts.saves(1, 2, 0)
@@ -134,7 +134,7 @@ def test_a_storage_keeps_its_term() -> None:
     assert facts.broken() == [Rule.TERM_GROWS]
 
 
-def test_a_replica_does_not_enter_an_older_term() -> None:
+def test_advancing_to_a_term_that_is_not_newer_is_a_violation() -> None:
     facts = Facts()
     facts.says(1, "term.advanced", term=3, previous=0)
     facts.says(1, "term.advanced", term=2, previous=3)
@@ -144,7 +144,7 @@ def test_a_replica_does_not_enter_an_older_term() -> None:
     assert facts.broken() == [Rule.TERM_GROWS, Rule.TERM_GROWS]
 
 
-def test_an_actor_does_not_send_older_terms() -> None:
+def test_actor_sending_a_lower_term_than_before_is_a_violation() -> None:
     facts = Facts()
     facts.sends(1, "pre_vote", 0, term=3, last_log_index=0, last_log_term=0)
     facts.sends(1, "leader_check", 0, term=2)
@@ -154,7 +154,7 @@ def test_an_actor_does_not_send_older_terms() -> None:
     assert found[0].places == ("0001.jsonl:2", "0001.jsonl:3")
 
 
-def test_one_actor_may_lag_behind_another() -> None:
+def test_one_actor_may_send_an_older_term_than_another() -> None:
     facts = Facts()
     facts.saves(1, 3, None)
     facts.sends(1, "pre_vote", 0, term=3, last_log_index=0, last_log_term=0)
@@ -162,7 +162,7 @@ def test_one_actor_may_lag_behind_another() -> None:
     assert facts.broken() == []
 
 
-def test_an_actor_does_not_send_older_commit_indexes() -> None:
+def test_actor_sending_a_lower_commit_index_than_before_is_a_violation() -> None:
     facts = Facts()
     facts.saves(1, 1, None)
     for commit_index in (0, 4, 4):

@@ -1,4 +1,4 @@
-"""What is not shown raises no alarm, and is said."""
+"""Missing records cause no false violation, and are reported as unchecked."""
 
 import pytest
 
@@ -15,7 +15,7 @@ def shed(facts: Facts, node: int) -> None:
 
 
 def of(invariants: Invariants) -> list[str]:
-    """The beginnings of what was not checked."""
+    """Return the beginning of each message about what was not checked."""
     return [sentence.partition(": ")[0] for sentence in invariants.unchecked]
 
 
@@ -25,7 +25,7 @@ def test_whole_trails_leave_nothing_unchecked() -> None:
     assert facts.invariants().unchecked == ()
 
 
-def test_behind_records_that_were_shed_a_log_is_not_known() -> None:
+def test_log_of_a_replica_with_shed_records_is_not_checked() -> None:
     facts = Facts()
     facts.saves(1, 1, 0)
     facts.appends(0, entry(1), entry(1, "a"))
@@ -39,14 +39,14 @@ def test_behind_records_that_were_shed_a_log_is_not_known() -> None:
     assert of(found) == ["For 0001, it dropped records that it could not write fast enough"]
 
 
-def test_what_was_broken_before_the_gap_stays_broken() -> None:
+def test_violation_before_a_trail_gap_is_still_reported() -> None:
     facts = Facts()
     facts.applies(1, 7, entry(1))
     shed(facts, 1)
     assert facts.broken() == [Rule.APPLIED_IN_ORDER]
 
 
-def test_behind_a_gap_what_cannot_be_excused_is_reported() -> None:
+def test_double_vote_after_a_trail_gap_is_still_reported() -> None:
     facts = Facts()
     shed(facts, 1)
     facts.saves(1, 1, 0)
@@ -64,7 +64,7 @@ def test_a_replica_with_a_gap_may_be_part_of_a_majority() -> None:
     assert facts.broken() == []
 
 
-def test_behind_a_gap_what_is_promised_may_have_been_saved() -> None:
+def test_promise_after_a_trail_gap_may_have_been_saved_in_the_gap() -> None:
     facts = Facts()
     shed(facts, 1)
     facts.sends(1, "request_vote", 0, term=1, last_log_index=0, last_log_term=0)
@@ -73,14 +73,14 @@ def test_behind_a_gap_what_is_promised_may_have_been_saved() -> None:
     assert facts.broken() == []
 
 
-def test_the_first_gap_is_told() -> None:
+def test_only_the_first_gap_of_a_trail_is_reported() -> None:
     facts = Facts()
     shed(facts, 1)
     facts.opened(1, part=3)
     assert of(facts.invariants()) == ["For 0001, it dropped records that it could not write fast enough"]
 
 
-def test_a_leader_with_a_gap_may_have_had_everything() -> None:
+def test_leader_with_a_trail_gap_is_assumed_to_have_all_commits() -> None:
     facts = Facts()
     shed(facts, 2)
     facts.wins(0, 1, voters=(1,))
@@ -101,7 +101,7 @@ def test_a_replica_that_was_killed_may_have_stored_more_than_its_trail_shows() -
     assert facts.broken() == []
 
 
-def test_a_trail_whose_beginning_is_missing() -> None:
+def test_trail_without_its_beginning_is_reported_as_unchecked() -> None:
     facts = Facts()
     del facts.records[1]
     facts.applies(1, 7, entry(1))
@@ -110,7 +110,7 @@ def test_a_trail_whose_beginning_is_missing() -> None:
     assert of(found) == ["For 0001, the beginning of its trail is missing"]
 
 
-def test_a_trail_with_a_part_missing() -> None:
+def test_trail_with_a_missing_part_is_reported_as_unchecked() -> None:
     facts = Facts()
     facts.opened(1, part=3)
     facts.applies(1, 7, entry(1))
@@ -119,14 +119,14 @@ def test_a_trail_with_a_part_missing() -> None:
     assert of(found) == ["For 0001, part 2 of its trail is missing"]
 
 
-def test_parts_that_follow_one_another_are_no_gap() -> None:
+def test_consecutive_trail_parts_are_no_gap() -> None:
     facts = Facts()
     facts.opened(1, part=2)
     facts.opened(1, part=3)
     assert facts.invariants().unchecked == ()
 
 
-def test_a_trail_of_events_only() -> None:
+def test_events_only_trail_is_reported_as_unchecked() -> None:
     facts = Facts(level="events")
     facts.wins(0, 1, voters=())
     facts.says(1, "role.changed", role="leader", term=1)
@@ -135,13 +135,13 @@ def test_a_trail_of_events_only() -> None:
     assert of(found) == [f"For 000{n}, its trail was written at level events, without messages" for n in range(3)]
 
 
-def test_a_replica_without_a_trail() -> None:
+def test_replica_without_a_trail_is_reported_as_unchecked() -> None:
     facts = Facts()
     facts.names.append("0003")
     assert of(facts.invariants()) == ["0003 left no trail"]
 
 
-def test_a_gap_that_the_reader_knows_of() -> None:
+def test_gap_found_by_the_reader_is_reported_as_unchecked() -> None:
     facts = Facts()
     facts.applies(1, 7, entry(1))
     found = facts.invariants({"0001": "a line is missing"})
@@ -150,7 +150,7 @@ def test_a_gap_that_the_reader_knows_of() -> None:
 
 
 @pytest.mark.parametrize("value", [{"after": "seven"}, {}, []])
-def test_a_damaged_record_is_a_gap(value: object) -> None:
+def test_undecodable_record_counts_as_a_trail_gap(value: object) -> None:
     facts = Facts()
     facts.did(1, "log_store", "storage", "truncate", value)
     facts.applies(1, 7, entry(1))
@@ -160,20 +160,20 @@ def test_a_damaged_record_is_a_gap(value: object) -> None:
 
 
 @pytest.mark.parametrize("term", ["one", None])
-def test_an_event_without_a_term_says_nothing(term: object) -> None:
+def test_event_without_a_valid_term_is_ignored(term: object) -> None:
     facts = Facts()
     facts.says(0, "role.changed", role="leader", term=term)
     facts.says(0, "term.advanced", term=term)
     assert facts.broken() == []
 
 
-def test_a_second_incarnation_with_a_disk_shows_itself_what_it_had_stored() -> None:
+def test_restarted_durable_replica_leaves_nothing_unchecked() -> None:
     facts = Facts(storage="disk")
     facts.opened(1, incarnation=2, storage="disk")
     assert of(facts.invariants()) == []
 
 
-def test_of_each_rule_the_first_breaches_are_kept_and_all_are_counted() -> None:
+def test_first_violations_of_each_rule_are_kept_and_all_are_counted() -> None:
     facts = Facts()
     for _ in range(50):
         facts.applies(1, 7, entry(1))

@@ -4,7 +4,7 @@ from audit.rules.invariants import Rule
 from tests.audit.facts import Facts, entry
 
 
-def test_logs_that_agree() -> None:
+def test_equal_logs_violate_no_rule() -> None:
     facts = Facts()
     for node in range(3):
         facts.appends(node, entry(1), entry(1, "a"))
@@ -12,7 +12,7 @@ def test_logs_that_agree() -> None:
     assert facts.broken() == []
 
 
-def test_logs_that_differ_may_differ_in_their_terms() -> None:
+def test_logs_may_differ_at_an_index_if_the_terms_differ() -> None:
     facts = Facts()
     facts.appends(0, entry(1), entry(1, "a"))
     facts.appends(1, entry(1), entry(2, "b"))
@@ -22,7 +22,7 @@ def test_logs_that_differ_may_differ_in_their_terms() -> None:
     assert facts.broken() == []
 
 
-def test_one_index_and_term_name_one_entry() -> None:
+def test_different_entries_with_one_index_and_term_violate_log_matching() -> None:
     facts = Facts()
     facts.appends(0, entry(1), entry(1, "a"))
     facts.appends(1, entry(1))
@@ -33,7 +33,7 @@ def test_one_index_and_term_name_one_entry() -> None:
     assert found[0].places == ("0000.jsonl:2", "0001.jsonl:3")
 
 
-def test_one_index_and_term_name_one_entry_also_when_another_was_there_first() -> None:
+def test_log_matching_is_checked_for_every_term_seen_at_an_index() -> None:
     facts = Facts()
     facts.appends(0, entry(1, "a"))
     facts.appends(1, entry(2, "b"))
@@ -41,7 +41,7 @@ def test_one_index_and_term_name_one_entry_also_when_another_was_there_first() -
     assert facts.broken() == [Rule.LOG_MATCHING]
 
 
-def test_one_index_and_term_name_one_predecessor() -> None:
+def test_different_predecessors_of_one_entry_violate_log_matching() -> None:
     facts = Facts()
     facts.appends(0, entry(1), entry(3))
     facts.appends(1, entry(2), entry(3))
@@ -52,7 +52,7 @@ def test_one_index_and_term_name_one_predecessor() -> None:
     )
 
 
-def test_a_leader_does_not_truncate() -> None:
+def test_leader_truncating_its_log_is_a_violation() -> None:
     facts = Facts()
     facts.appends(0, entry(1), entry(1, "a"))
     facts.wins(0, 2, voters=(1,))
@@ -60,7 +60,7 @@ def test_a_leader_does_not_truncate() -> None:
     assert facts.broken() == [Rule.LEADER_APPEND_ONLY]
 
 
-def test_who_has_led_may_truncate() -> None:
+def test_former_leader_may_truncate_its_log() -> None:
     facts = Facts()
     facts.appends(0, entry(1), entry(1, "a"))
     facts.wins(0, 2, voters=(1,))
@@ -69,7 +69,7 @@ def test_who_has_led_may_truncate() -> None:
     assert facts.broken() == []
 
 
-def test_what_was_applied_is_not_truncated() -> None:
+def test_truncating_an_applied_entry_is_a_violation() -> None:
     facts = Facts()
     for node in range(3):
         facts.appends(node, entry(1), entry(1, "a"))
@@ -80,7 +80,7 @@ def test_what_was_applied_is_not_truncated() -> None:
     assert facts.broken() == [Rule.COMMITTED_STAYS]
 
 
-def test_a_storage_may_drop_later_what_never_was_committed() -> None:
+def test_storage_may_truncate_an_uncommitted_entry_after_a_later_apply() -> None:
     facts = Facts()
     facts.appends(0, entry(1, "never"))
     for node in (1, 2):
@@ -102,14 +102,14 @@ def of_a_later_term() -> Facts:
     return facts
 
 
-def test_who_has_not_heard_of_a_commit_may_truncate_for_an_older_leader() -> None:
+def test_replica_unaware_of_a_commit_may_truncate_for_an_older_leader() -> None:
     facts = of_a_later_term()
     facts.saves(2, 2)
     facts.truncates(2, 1)
     assert facts.broken() == []
 
 
-def test_who_has_entered_the_term_of_a_commit_does_not_truncate_it_although_it_has_not_applied_it() -> None:
+def test_truncating_an_entry_in_the_term_of_its_commit_is_a_violation() -> None:
     facts = of_a_later_term()
     facts.saves(2, 3)
     facts.truncates(2, 1)
@@ -125,22 +125,22 @@ def lagging() -> Facts:
     return facts
 
 
-def test_a_storage_that_lags_may_do_what_an_older_leader_asked_for_although_the_replica_has_applied_it() -> None:
-    """It was decided before, and what the later leader sent waits behind it; a majority has it meanwhile."""
+def test_lagging_storage_may_truncate_an_applied_entry_for_an_older_leader() -> None:
+    """The truncation was decided earlier, and the later leader's entries follow it; a majority has them meanwhile."""
     facts = lagging()
     facts.truncates(2, 1)
     facts.appends(2, entry(1, "a"))
     assert facts.broken() == []
 
 
-def test_what_a_replica_has_applied_is_not_truncated_in_the_term_in_which_it_knew() -> None:
+def test_truncating_an_applied_entry_in_the_term_that_committed_it_is_a_violation() -> None:
     facts = lagging()
     facts.saves(2, 3)
     facts.truncates(2, 1)
     assert facts.broken() == [Rule.COMMITTED_STAYS]
 
 
-def test_terms_do_not_fall_along_a_log() -> None:
+def test_decreasing_terms_along_a_log_are_a_violation() -> None:
     facts = Facts()
     facts.appends(0, entry(2), entry(2))
     assert facts.broken() == []

@@ -1,4 +1,4 @@
-"""Members: what a leader may make of them, one entry after another."""
+"""The rules for membership changes, entry by entry."""
 
 from audit.rules.invariants import Rule
 from tests.audit.facts import Facts, Json, entry
@@ -33,12 +33,12 @@ def store(facts: Facts, entry: Json, *nodes: int) -> None:
 
 
 def change(facts: Facts, *said: str, by: tuple[int, ...] = (0, 1), named: int | None = None) -> None:
-    """The leader has them, and then those others."""
+    """Append a configuration at the leader, and then at the given other replicas."""
     configuration = members(*said, named=named or len(said))
     store(facts, {"term": 1, "write": None, "configuration": configuration}, *by)
 
 
-def test_a_newcomer_votes_when_it_has_the_entry_by_which_it_came() -> None:
+def test_newcomer_may_be_promoted_once_it_has_the_entry_that_added_it() -> None:
     facts = led()
     store(facts, entry(1), 3)
     change(facts, *FOUNDERS, "0003 newcomer", by=(0, 1, 3))
@@ -46,7 +46,7 @@ def test_a_newcomer_votes_when_it_has_the_entry_by_which_it_came() -> None:
     assert facts.broken() == []
 
 
-def test_a_newcomer_does_not_vote_before() -> None:
+def test_promoting_a_newcomer_that_lacks_its_entry_is_a_violation() -> None:
     facts = led()
     store(facts, entry(1), 3)
     change(facts, *FOUNDERS, "0003 newcomer")
@@ -56,7 +56,7 @@ def test_a_newcomer_does_not_vote_before() -> None:
     assert found[0].sentence == "0000 promotes 0003 to voter, although it lacks the entry at 2 that added it"
 
 
-def test_a_directory_is_one_member() -> None:
+def test_two_node_ids_for_one_data_directory_are_a_violation() -> None:
     facts = led()
     change(facts, *FOUNDERS, "0003 newcomer disk")
     assert facts.broken() == []
@@ -66,7 +66,7 @@ def test_a_directory_is_one_member() -> None:
     assert found[0].sentence == "0000 gives one data directory the names 0003 and 0004"
 
 
-def test_a_name_is_given_once() -> None:
+def test_reusing_a_node_id_is_a_violation() -> None:
     facts = led()
     change(facts, *FOUNDERS, "0003 learner")
     change(facts, *FOUNDERS, named=4)
@@ -75,7 +75,7 @@ def test_a_name_is_given_once() -> None:
     assert facts.broken() == [Rule.NAMES_ONCE]
 
 
-def test_voters_change_one_at_a_time_and_behind_the_last_change() -> None:
+def test_voters_must_change_one_at_a_time_after_the_previous_change_commits() -> None:
     facts = led()
     change(facts, "0000 voter", by=(0,), named=3)
     assert facts.broken() == [Rule.MEMBERS_ONE_BY_ONE]

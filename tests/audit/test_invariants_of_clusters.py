@@ -1,4 +1,4 @@
-"""The rules beside whole clusters in trouble: nothing is wrong with ours, and what is put wrong is found."""
+"""The rule checkers on whole clusters under faults: correct code passes, and injected bugs are found."""
 
 import contextlib
 import os
@@ -27,14 +27,14 @@ FAULTY_SEEDS_MAX: Final = 30
 
 
 def story(patch: pytest.MonkeyPatch, seed: int) -> tuple[Story, Watch]:
-    """One seed's story, told under the eyes of the rules."""
+    """Create one seed's story, with the rule checkers attached."""
     size: Final = len(Story(seed).cluster.nodes)
     watch = Watch(patch, size)
     return Story(seed), watch
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_nothing_is_wrong_with_a_cluster_in_trouble(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_correct_cluster_under_faults_violates_no_rule(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     told, watch = story(monkeypatch, seed)
     told.trouble()
     told.calm()
@@ -54,7 +54,7 @@ def save_no_vote(patch: pytest.MonkeyPatch) -> None:
 
 
 def vote_twice(patch: pytest.MonkeyPatch) -> None:
-    """Whoever asks gets the vote."""
+    """Every candidate gets the vote."""
     patch.setattr(Election, "_vote_refusal", Election._log_refusal)
 
 
@@ -81,7 +81,7 @@ def ask_before_saving(patch: pytest.MonkeyPatch) -> None:
 
 
 def commit_an_older_term(patch: pytest.MonkeyPatch) -> None:
-    """What a majority stores is committed, whoever wrote it."""
+    """An entry on a majority is committed, whatever its term."""
 
     def committable(leading: Leading) -> LogIndex:
         log = leading._core.log
@@ -106,7 +106,7 @@ def acknowledge_too_much(patch: pytest.MonkeyPatch) -> None:
 
 
 def read_without_a_lease(patch: pytest.MonkeyPatch) -> None:
-    """A leader serves reads, however long it has heard nobody."""
+    """A leader serves reads even if it has lost contact with the majority."""
     patch.setattr(Lease, "holds", lambda lease, now: True)
 
 
@@ -157,14 +157,14 @@ FAULTS: Final[dict[Callable[[pytest.MonkeyPatch], None], Rule]] = {
     confirm_too_early: Rule.OK_MEANS_COMMITTED,
     answer_twice: Rule.ANSWERED_ONCE,
 }
-"""What is put wrong, and the rule that must find it."""
+"""Each injected bug, and the rule that must find it."""
 
 FIRST_SEEDS: Final[dict[Callable[[pytest.MonkeyPatch], None], int]] = {vote_twice: 8, read_without_a_lease: 79}
 """From which seed on to look: a stale read that clients can tell from a true one is rare."""
 
 
 def broken_in(patch: pytest.MonkeyPatch, seed: int) -> Mapping[Rule, int]:
-    """What a story breaks whose only referees are the rules; assertions of the actors and the crowd may end it."""
+    """Return the rules that a story violates; an assertion of an actor may end it early."""
     told, watch = story(patch, seed)
     told.cluster.watch = lambda node, message: None
     told.cluster.stepped = lambda node: None
@@ -176,7 +176,7 @@ def broken_in(patch: pytest.MonkeyPatch, seed: int) -> Mapping[Rule, int]:
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("fault", sampled(FAULTS, every=3), ids=lambda fault: fault.__name__)
-def test_a_fault_in_the_actors_is_found(
+def test_bug_injected_into_the_actors_violates_its_rule(
     fault: Callable[[pytest.MonkeyPatch], None], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fault(monkeypatch)

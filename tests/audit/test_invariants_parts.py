@@ -1,4 +1,4 @@
-"""The parts that the rules stand on: the terms of a log, the ledger, and the feeding."""
+"""The building blocks of the rule checkers: log terms, the ledger, and the record feed."""
 
 import pytest
 from hypothesis import given
@@ -22,7 +22,7 @@ def log_of(entries: list[int]) -> LogTerms:
 
 
 @given(st.lists(st.one_of(st.integers(1, 3), st.integers(-8, 0)), max_size=30))
-def test_the_terms_of_a_log_are_those_of_a_list(steps: list[int]) -> None:
+def test_log_terms_behave_like_a_plain_list(steps: list[int]) -> None:
     """A positive step appends an entry of that term, another one truncates behind its opposite."""
     log, plain = LogTerms(), list[int]()
     for step in steps:
@@ -37,14 +37,14 @@ def test_the_terms_of_a_log_are_those_of_a_list(steps: list[int]) -> None:
 
 
 @given(terms, terms, st.integers(0, 14))
-def test_the_first_difference_is_that_of_the_lists(one: list[int], other: list[int], up_to: int) -> None:
+def test_first_difference_of_log_terms_matches_that_of_plain_lists(one, other, up_to) -> None:
     end = [0] * 14
     pairs = list(zip([*one, *end], [*other, *end], strict=False))[:up_to]
     expected = next((index for index, (a, b) in enumerate(pairs, start=1) if a != b), None)
     assert log_of(one).first_difference(log_of(other), up_to) == expected
 
 
-def test_a_copy_of_a_log_stays_as_it_was() -> None:
+def test_copy_of_log_terms_is_independent_of_the_original() -> None:
     log = log_of([1, 1, 2])
     copy = log.copy()
     log.truncate(1)
@@ -69,8 +69,8 @@ def test_the_ledger_knows_the_first_entry_of_each_index_and_term(
             assert ((known.fingerprint, known.previous_term), known.place) == (first, "0001.jsonl:7")
 
 
-class Listening:
-    """Keeps what it is told."""
+class RecordingChecker:
+    """A checker that records its calls."""
 
     def __init__(self) -> None:
         self.heard: list[str] = []
@@ -107,19 +107,19 @@ def node_trail(*, whole: bool = True, gaps: bool = False, shed: int = 0) -> Node
         (node_trail(gaps=True, shed=3), {"0001.2": "records of its trail are missing or damaged"}),
     ],
 )
-def test_gaps_are_those_that_the_reader_found(trail: NodeTrail, expected: dict[str, str]) -> None:
+def test_trail_gaps_are_taken_from_the_reader(trail: NodeTrail, expected: dict[str, str]) -> None:
     assert gaps([trail]) == expected
 
 
 @pytest.mark.parametrize("count", [1, 2])
-def test_a_replica_ends_behind_the_last_record_of_its_last_part(count: int) -> None:
+def test_feed_ends_a_replica_after_the_last_record_of_its_last_part(count: int) -> None:
     def line(file: str, number: int) -> Located:
         event = Event(at=0, clock=0, node="0001", event="e", level="info")
         return Located(record=event, file=file, line=number, position=0)
 
     trail = [line("0001.jsonl", 1), line("0002.jsonl", 1), line("0001.part2.jsonl", 1), line("0001.2.jsonl", 1)]
     trail.append(line("of another name", 1))
-    observers = [Listening() for _ in range(count)]
+    observers = [RecordingChecker() for _ in range(count)]
     feed(trail, *observers)
     assert [each.heard for each in observers] == [
         [

@@ -1,4 +1,4 @@
-"""Who the rules know of: those that left a trail, and those that show themselves directly."""
+"""The processes that the rule checkers know of, from trails or by direct observation."""
 
 from __future__ import annotations
 
@@ -11,25 +11,25 @@ CLUSTER = ("0000", "0001", "0002")
 
 
 def witnesses(count: int = 3) -> ObservedProcesses[Replica]:
-    """Those of a cluster of so many, of whom nothing is known yet."""
+    """Return an empty registry for a cluster of this size."""
     return ObservedProcesses(Replica, [f"{number:04X}" for number in range(count)])
 
 
 @pytest.mark.parametrize(("members", "majority"), [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (21, 11)])
-def test_a_majority_is_more_than_half_of_all_members_whoever_is_seen(members: int, majority: int) -> None:
+def test_majority_is_more_than_half_of_all_members_seen_or_not(members: int, majority: int) -> None:
     known = witnesses(members)
     known.enter("0000", 1)
     assert known.majority == majority
 
 
-def test_who_enters_is_among_those_that_are_known() -> None:
+def test_registered_process_is_listed_with_its_name() -> None:
     known = witnesses()
     replica = known.enter("0001", 1)
     assert list(known) == [replica]
     assert (replica.node, replica.incarnation, replica.name) == ("0001", 1, "0001")
 
 
-def test_an_incarnation_that_enters_is_another_witness_of_the_same_member() -> None:
+def test_second_incarnation_is_another_process_of_the_same_member() -> None:
     known = witnesses()
     first, second = known.enter("0001", 1), known.enter("0001", 2)
     assert list(known) == [first, second]
@@ -37,13 +37,13 @@ def test_an_incarnation_that_enters_is_another_witness_of_the_same_member() -> N
     assert known.silent == ["0000", "0002"]
 
 
-def test_who_enters_is_clear_and_its_memory_is_lost_with_its_process() -> None:
+def test_new_process_is_fully_observed_and_volatile() -> None:
     replica = witnesses().enter("0001", 1)
     assert replica.is_fully_observed
     assert replica.is_volatile
 
 
-def test_all_is_shown_when_all_members_have_entered() -> None:
+def test_cluster_is_fully_observed_once_all_members_are_registered() -> None:
     known = witnesses()
     shown = []
     for name in CLUSTER:
@@ -52,7 +52,7 @@ def test_all_is_shown_when_all_members_have_entered() -> None:
     assert shown == [False, False, True]
 
 
-def test_an_incarnation_enters_once() -> None:
+def test_registering_an_incarnation_twice_is_an_error() -> None:
     known = witnesses()
     known.enter("0001", 2)
     with pytest.raises(AssertionError, match="registered only once"):

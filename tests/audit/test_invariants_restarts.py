@@ -1,4 +1,4 @@
-"""What was durable comes back after a restart, and what comes back is believed to be all that there is."""
+"""Durable state must be restored after a restart, and the restored state replaces what was known."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class Restarting:
         replica.synced()
 
     def comes_back(self, *terms: int, term: int, vote: str | None = None, disk: str | None = None) -> Replica:
-        """0001 is restarted, with this."""
+        """Restart 0001 with this state."""
         replica = self.replicas["0001"] = self.begun("0001", 2)
         self.rules.restored(replica, HardState(term, vote), 1, log(*terms), disk, HERE)
         self.rules.started(replica, HERE)
@@ -49,7 +49,7 @@ class Restarting:
 
     @property
     def broken(self) -> list[Rule]:
-        """What was broken."""
+        """The violated rules."""
         return [violation.rule for violation in self.violations.kept]
 
 
@@ -57,15 +57,15 @@ def log(*terms: int) -> tuple[LoggedEntry, ...]:
     return tuple(LoggedEntry(term=term) for term in terms)
 
 
-def test_all_that_was_durable_comes_back() -> None:
+def test_restoring_all_durable_state_is_no_violation() -> None:
     cluster = Restarting()
     cluster.synced(1, 1, 2, term=3, vote="0002")
     cluster.comes_back(1, 1, 2, term=3, vote="0002")
     assert cluster.broken == []
 
 
-def test_more_may_come_back_than_was_known_to_be_durable() -> None:
-    """A transaction can be on the disk although nobody was told so."""
+def test_restart_may_restore_more_than_was_known_to_be_durable() -> None:
+    """A transaction can be on disk without having been acknowledged."""
     cluster = Restarting()
     cluster.synced(1, term=3)
     cluster.comes_back(1, 3, term=4, vote="0001")
@@ -82,21 +82,21 @@ def test_more_may_come_back_than_was_known_to_be_durable() -> None:
         ((), 3, "0002"),  # none
     ],
 )
-def test_what_does_not_come_back_is_noticed(terms: tuple[int, ...], term: int, vote: str | None) -> None:
+def test_durable_state_lost_in_a_restart_is_a_violation(terms: tuple[int, ...], term: int, vote: str | None) -> None:
     cluster = Restarting()
     cluster.synced(1, 1, 2, term=3, vote="0002")
     cluster.comes_back(*terms, term=term, vote=vote)
     assert Rule.RESTORED in cluster.broken
 
 
-def test_another_log_of_the_same_length_is_noticed() -> None:
+def test_restoring_a_different_log_of_the_same_length_is_a_violation() -> None:
     cluster = Restarting()
     cluster.synced(1, 1, 2, term=3)
     cluster.comes_back(1, 1, 3, term=3)
     assert cluster.broken == [Rule.RESTORED]
 
 
-def test_what_was_not_synced_need_not_come_back() -> None:
+def test_unsynced_state_may_be_lost_in_a_restart() -> None:
     cluster = Restarting()
     cluster.synced(1, term=1)
     cluster.rules.saved(cluster.replicas["0001"], HardState(5, "0000"), HERE)
@@ -105,7 +105,7 @@ def test_what_was_not_synced_need_not_come_back() -> None:
     assert cluster.broken == []
 
 
-def test_votes_are_remembered_across_a_restart() -> None:
+def test_second_vote_in_a_term_after_a_restart_is_a_violation() -> None:
     cluster = Restarting()
     cluster.synced(term=3, vote="0002")
     replica = cluster.comes_back(term=3, vote="0002")
@@ -116,7 +116,7 @@ def test_votes_are_remembered_across_a_restart() -> None:
     assert set(cluster.broken) == {Rule.ONE_VOTE}
 
 
-def test_a_vote_that_was_lost_before_it_was_durable_was_never_given() -> None:
+def test_unsynced_vote_lost_in_a_restart_does_not_count() -> None:
     cluster = Restarting()
     cluster.synced(term=3)
     cluster.rules.saved(cluster.replicas["0001"], HardState(4, "0001"), HERE)
@@ -125,7 +125,7 @@ def test_a_vote_that_was_lost_before_it_was_durable_was_never_given() -> None:
     assert cluster.broken == []
 
 
-def test_what_came_back_counts_for_majorities_once() -> None:
+def test_restored_log_counts_once_towards_a_majority() -> None:
     """The process that is gone stores nothing any more; the one that took its place does."""
     cluster = Restarting()
     cluster.synced(1, term=1)
@@ -140,7 +140,7 @@ def test_what_came_back_counts_for_majorities_once() -> None:
     assert cluster.broken == []
 
 
-def test_a_trail_shows_what_came_back() -> None:
+def test_state_lost_in_a_restart_is_found_in_trail_records() -> None:
     facts = Facts(storage=DISK)
     facts.saves(1, 4, 2)
     facts.appends(1, entry(1), entry(4))
@@ -151,7 +151,7 @@ def test_a_trail_shows_what_came_back() -> None:
     assert set(facts.broken()) == {Rule.RESTORED}
 
 
-def test_a_replica_that_begins_with_what_an_earlier_run_left_breaks_nothing() -> None:
+def test_replica_starting_from_the_data_of_an_earlier_run_is_no_violation() -> None:
     facts = Facts(storage=DISK)
     for node in range(3):
         facts.comes_back(node, {"term": 3, "voted_for": None, "first": 1, "entries": [entry(1), entry(3)]})

@@ -1,4 +1,4 @@
-"""What trails say of snapshots: what storages are told, what processes are given back, what is sent (Raft §7)."""
+"""Snapshot records in trails: storage calls, restored state, and sent chunks (Raft §7)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ TERMS: Final = ("t/0000000000000001", "1")
 VALUE: Final = ("v/k", "2")
 WRITES: Final = ("w/0000000000000002", f'[[2,"{CLIENT}","a"],[3,"{CLIENT}","b"]]')
 RECORDS: Final = (TERMS, VALUE, WRITES)
-"""What the snapshot up to 3 says."""
+"""The records of the snapshot up to 3."""
 
 
 class Snapshots(Facts):
@@ -44,7 +44,7 @@ class Snapshots(Facts):
         self.did(node, "log_store", "storage", "save_snapshot", saved)
 
     def installs(self, node: int, last: int, *records: tuple[str, str], term: int = 1) -> None:
-        """A storage is told to begin anew."""
+        """Install a snapshot in a storage."""
         self.did(
             node,
             "log_store",
@@ -60,7 +60,7 @@ class Snapshots(Facts):
 
     @property
     def complaints(self) -> list[str]:
-        """What is wrong."""
+        """The messages of all violations."""
         return [violation.sentence for violation in self.invariants().violations]
 
 
@@ -72,7 +72,7 @@ def facts() -> Snapshots:
 # --- what storages are told ---
 
 
-def test_a_right_snapshot_breaks_nothing(facts: Snapshots) -> None:
+def test_correct_snapshot_violates_no_rule(facts: Snapshots) -> None:
     facts.snaps(0, 3, *RECORDS, first=2)
     facts.syncs(0)
     facts.applies(0, 4, LOG[3])
@@ -97,7 +97,7 @@ def test_a_right_snapshot_breaks_nothing(facts: Snapshots) -> None:
         ),
     ],
 )
-def test_a_wrong_one_is_complained_of(
+def test_snapshot_with_wrong_content_or_range_is_a_violation(
     facts: Snapshots, last: int, changes: tuple[tuple[str, str | None], ...], first: int, complaint: str
 ) -> None:
     facts.snaps(0, last, *changes, first=first)
@@ -105,7 +105,7 @@ def test_a_wrong_one_is_complained_of(
     assert said.endswith(complaint)
 
 
-def test_one_that_goes_back_is_complained_of(facts: Snapshots) -> None:
+def test_snapshot_older_than_the_previous_one_is_a_violation(facts: Snapshots) -> None:
     facts.snaps(0, 3, *RECORDS)
     facts.snaps(0, 2, ("v/k", "1"))
     assert "0000 takes a snapshot up to 2, but already had one up to 3" in facts.complaints
@@ -127,7 +127,7 @@ def acknowledges(facts: Snapshots, match_index: int) -> None:
     facts.sends(2, "append_accepted", 0, "log_store", term=1, match_index=match_index, commit_index=match_index)
 
 
-def test_a_snapshot_that_is_durable_may_be_acknowledged_and_gone_on_from(facts: Snapshots) -> None:
+def test_durable_installed_snapshot_may_be_acknowledged_and_appended_to(facts: Snapshots) -> None:
     taken(facts, *RECORDS)
     facts.syncs(2)
     acknowledges(facts, 3)
@@ -137,7 +137,7 @@ def test_a_snapshot_that_is_durable_may_be_acknowledged_and_gone_on_from(facts: 
 
 
 @pytest.mark.parametrize("step", ["not synced", "beyond it"])
-def test_what_is_not_durable_is_not_acknowledged(facts: Snapshots, step: str) -> None:
+def test_acknowledging_beyond_the_durable_snapshot_is_a_violation(facts: Snapshots, step: str) -> None:
     taken(facts, *RECORDS)
     if step == "beyond it":
         facts.syncs(2)
@@ -158,14 +158,14 @@ def test_what_is_not_durable_is_not_acknowledged(facts: Snapshots, step: str) ->
         (RECORDS, 4, 1, "0002 installs a snapshot up to 4, of term 1, but the log is committed only up to 3"),
     ],
 )
-def test_another_snapshot_than_the_log_makes_is_noticed(
+def test_installed_snapshot_that_differs_from_the_log_is_a_violation(
     facts: Snapshots, records: tuple[tuple[str, str], ...], last: int, term: int, complaint: str
 ) -> None:
     taken(facts, *records, last=last, term=term)
     assert facts.complaints == [complaint]
 
 
-def test_a_part_is_no_snapshot_yet(facts: Snapshots) -> None:
+def test_snapshot_load_is_checked_only_at_its_last_chunk(facts: Snapshots) -> None:
     told = facts.took(1, "consensus", "Inbound", {"peers": [], "requests": [], "at": facts.at})
     facts.takes_chunk(1, chunk(3, TERMS, done=False), told)
     assert facts.complaints == []
@@ -173,7 +173,7 @@ def test_a_part_is_no_snapshot_yet(facts: Snapshots) -> None:
     assert facts.complaints == ["0001 loads a snapshot up to 3, but has already applied 3"]
 
 
-def test_a_snapshot_is_sent_by_a_leader_only(facts: Snapshots) -> None:
+def test_snapshot_sent_by_a_second_node_violates_election_safety(facts: Snapshots) -> None:
     facts.sends(1, "install_snapshot", 2, "replicator/0002", **chunk(3, *RECORDS), term=1)
     assert facts.broken()[0] == Rule.ELECTION_SAFETY
 
@@ -181,7 +181,7 @@ def test_a_snapshot_is_sent_by_a_leader_only(facts: Snapshots) -> None:
 # --- what a process is given back ---
 
 
-def test_what_was_durable_may_come_back_with_or_without_what_the_snapshot_includes(facts: Snapshots) -> None:
+def test_restart_may_restore_the_log_with_or_without_compacted_entries(facts: Snapshots) -> None:
     for first in (2, 4):
         again = Snapshots()
         again.snaps(0, 3, *RECORDS, first=first)
@@ -200,7 +200,7 @@ def test_what_was_durable_may_come_back_with_or_without_what_the_snapshot_includ
         ({"first": 3, "entries": (LOG[1], LOG[3])}, chunk(3, *RECORDS), {Rule.RESTORED}),
     ],
 )
-def test_what_does_not_come_back_as_it_was_is_noticed(
+def test_snapshot_or_log_changed_by_a_restart_is_a_violation(
     facts: Snapshots, restored: Json, snapshot: Json | None, rules: set[Rule]
 ) -> None:
     facts.snaps(0, 3, *RECORDS, first=2)
@@ -209,7 +209,7 @@ def test_what_does_not_come_back_as_it_was_is_noticed(
     assert set(facts.broken()) == rules
 
 
-def test_a_snapshot_that_was_not_durable_need_not_come_back(facts: Snapshots) -> None:
+def test_unsynced_snapshot_may_be_lost_in_a_restart(facts: Snapshots) -> None:
     facts.snaps(0, 3, *RECORDS, first=4)
     facts.dies(0, {"first": 1, "entries": LOG}, None)
     assert facts.complaints == []
@@ -219,7 +219,7 @@ def test_a_snapshot_that_was_not_durable_need_not_come_back(facts: Snapshots) ->
 
 
 @pytest.mark.parametrize("call", ["save_snapshot", "install_snapshot"])
-def test_what_cannot_be_understood_makes_blind(facts: Snapshots, call: str) -> None:
+def test_undecodable_snapshot_record_leaves_the_replica_unchecked(facts: Snapshots, call: str) -> None:
     facts.did(0, "log_store", "storage", call, {"last_included": "three"})
     facts.snaps(0, 3, TERMS)
     watching = facts.invariants()
@@ -244,10 +244,10 @@ indexes = st.sampled_from([-1, 0, 1, 2, 3, 4, 5, 9, 10**9])
     )
 )
 @settings(max_examples=sized(150), deadline=None)
-def test_whatever_storages_are_told_the_rules_have_something_to_say(
+def test_rule_checker_never_raises_on_arbitrary_snapshot_calls(
     told: list[tuple[str, int, int, list[tuple[str, str]]]],
 ) -> None:
-    """What a faulty replica writes is judged like all else, and stops nobody from judging the others."""
+    """A faulty replica's records are checked like any others, and do not stop the check of the other replicas."""
     facts = Snapshots()
     for what, last, number, records in told:
         match what:

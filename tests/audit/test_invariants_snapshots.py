@@ -1,4 +1,4 @@
-"""A snapshot includes what is committed and applied, and says what that says (Raft §7, §8)."""
+"""A snapshot covers only committed, applied entries, and matches their state (Raft §7, §8)."""
 
 from __future__ import annotations
 
@@ -35,25 +35,25 @@ def cluster() -> Snapshotting:
     return Snapshotting()
 
 
-def test_a_right_snapshot_is_nothing_to_complain_of(cluster: Snapshotting) -> None:
+def test_correct_saved_and_installed_snapshots_violate_no_rule(cluster: Snapshotting) -> None:
     cluster.saves(LAST)
     cluster.installs(LAST)
     assert cluster.broken == []
 
 
-def test_right_changes_follow_one_another(cluster: Snapshotting) -> None:
+def test_correct_incremental_snapshots_violate_no_rule(cluster: Snapshotting) -> None:
     for up_to in range(1, LAST + 1):
         cluster.saves(up_to, after=up_to - 1, first=up_to)
     assert cluster.broken == []
 
 
-def test_a_snapshot_of_the_same_state_is_not_taken_twice(cluster: Snapshotting) -> None:
+def test_second_snapshot_at_the_same_index_is_a_violation(cluster: Snapshotting) -> None:
     cluster.saves(3)
     cluster.saves(3, ())
     assert cluster.broken == [Rule.SNAPSHOT_COVERS]
 
 
-def test_what_was_not_applied_is_not_included(cluster: Snapshotting) -> None:
+def test_snapshot_of_unapplied_entries_is_a_violation(cluster: Snapshotting) -> None:
     cluster.applies("0002", 1, LOG[:3])
     cluster.saves(4, name="0002")
     assert cluster.broken == [Rule.SNAPSHOT_COVERS]
@@ -61,9 +61,7 @@ def test_what_was_not_applied_is_not_included(cluster: Snapshotting) -> None:
 
 
 @pytest.mark.parametrize("first", [0, 5])
-def test_the_log_goes_on_where_the_snapshot_ends_or_before_and_never_earlier_than_it_did(
-    cluster: Snapshotting, first: int
-) -> None:
+def test_compaction_past_the_snapshot_or_backwards_is_a_violation(cluster: Snapshotting, first: int) -> None:
     cluster.saves(3, first=first)
     assert cluster.broken == [Rule.SNAPSHOT_COVERS]
 
@@ -99,7 +97,7 @@ def test_the_log_goes_on_where_the_snapshot_ends_or_before_and_never_earlier_tha
         ((*records(LOG, LAST), ("q/x", "")), "the record q/x is invalid"),
     ],
 )
-def test_what_has_changed_is_said_and_nothing_else(
+def test_snapshot_changes_that_differ_from_the_log_are_a_violation(
     cluster: Snapshotting, told: tuple[tuple[str, str | None], ...], complaint: str
 ) -> None:
     cluster.saves(LAST, told)
@@ -107,14 +105,14 @@ def test_what_has_changed_is_said_and_nothing_else(
     assert complaint in cluster.said
 
 
-def test_writes_that_could_be_repeated_stay_in_the_snapshot(cluster: Snapshotting) -> None:
+def test_deleting_a_deduplication_record_too_early_is_a_violation(cluster: Snapshotting) -> None:
     cluster.saves(4)
     cluster.saves(5, (*changes(LOG, 4, 5), (WRITES, None)), after=4)
     assert cluster.broken == [Rule.SNAPSHOT_IS_STATE]
     assert cluster.said.endswith(f"the deduplication record {WRITES} is deleted too early")
 
 
-def test_writes_that_cannot_be_repeated_any_more_need_not(
+def test_deduplication_record_outside_the_window_may_be_deleted(
     cluster: Snapshotting, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(snapshots, "DEDUPLICATION_WINDOW", 2)
@@ -123,7 +121,7 @@ def test_writes_that_cannot_be_repeated_any_more_need_not(
     assert cluster.broken == []
 
 
-def test_a_record_of_writes_that_nobody_knows_may_be_said_to_be_gone(cluster: Snapshotting) -> None:
+def test_snapshot_may_delete_a_deduplication_record_that_it_never_had(cluster: Snapshotting) -> None:
     """Changes that were held back are merged: it came and went between two snapshots."""
     cluster.saves(4, (*changes(LOG, 0, 4), ("w/0000000000000001", None)))
     assert cluster.broken == []
@@ -141,7 +139,7 @@ def test_a_record_of_writes_that_nobody_knows_may_be_said_to_be_gone(cluster: Sn
         (without(records(LOG, LAST), WRITES), "the write at 2 is missing from the deduplication records"),
     ],
 )
-def test_an_installed_snapshot_says_all(
+def test_installed_snapshot_must_contain_the_whole_state(
     cluster: Snapshotting, told: tuple[tuple[str, str], ...], complaint: str
 ) -> None:
     cluster.installs(LAST, told)
@@ -149,24 +147,24 @@ def test_an_installed_snapshot_says_all(
     assert complaint in cluster.said
 
 
-def test_an_installed_snapshot_ends_with_the_entry_that_is_committed_there(cluster: Snapshotting) -> None:
+def test_installed_snapshot_must_end_with_the_committed_term(cluster: Snapshotting) -> None:
     cluster.installs(LAST, term=2)
     assert cluster.broken == [Rule.SNAPSHOT_COVERS]
 
 
-def test_what_is_not_committed_is_not_installed() -> None:
+def test_installing_a_snapshot_of_uncommitted_entries_is_a_violation() -> None:
     cluster = Snapshotting(LOG[:4])
     cluster.rules.snapshot_installed(cluster.replicas["0001"], 5, 3, records(LOG, 5), HERE)
     assert cluster.broken == [Rule.SNAPSHOT_COVERS]
     assert cluster.said.endswith("but the log is committed only up to 4")
 
 
-def test_what_was_applied_is_not_taken_back_by_a_snapshot(cluster: Snapshotting) -> None:
+def test_installing_a_snapshot_behind_the_applied_index_is_a_violation(cluster: Snapshotting) -> None:
     cluster.installs(4, name=ONE)
     assert Rule.SNAPSHOT_COVERS in cluster.broken
 
 
-def test_a_storage_may_begin_anew_when_its_state_machine_did_and_has_gone_on_since(cluster: Snapshotting) -> None:
+def test_storage_may_install_a_snapshot_after_its_state_machine_moved_on(cluster: Snapshotting) -> None:
     cluster.rules.state_taken(cluster.replicas["0001"], 4, HERE)
     cluster.applies("0001", 5, LOG[4:])
     cluster.installs(4)
@@ -181,13 +179,13 @@ def test_a_storage_may_be_two_snapshots_behind_its_state_machine(cluster: Snapsh
     assert cluster.broken == []
 
 
-def test_a_state_machine_does_not_go_back(cluster: Snapshotting) -> None:
+def test_state_machine_loading_an_older_snapshot_is_a_violation(cluster: Snapshotting) -> None:
     cluster.rules.state_taken(cluster.replicas[ONE], 4, HERE)
     assert cluster.broken == [Rule.APPLIED_IN_ORDER]
 
 
-def test_entries_behind_a_snapshot_that_are_committed_are_not_dropped_by_it() -> None:
-    """Whoever has the last entry of the snapshot keeps what follows it (Raft §7)."""
+def test_snapshot_install_that_drops_committed_entries_is_a_violation() -> None:
+    """A replica that has the snapshot's last entry keeps the entries after it (Raft §7)."""
     cluster = Snapshotting()
     cluster.installs(4, name="0002")
     assert cluster.broken == [Rule.COMMITTED_STAYS]
@@ -196,28 +194,28 @@ def test_entries_behind_a_snapshot_that_are_committed_are_not_dropped_by_it() ->
 # --- restarts ---
 
 
-def test_a_durable_snapshot_comes_back_with_the_log_behind_it(cluster: Snapshotting) -> None:
+def test_restart_may_restore_a_snapshot_and_the_log_after_it(cluster: Snapshotting) -> None:
     cluster.saves(4)
     cluster.replicas[ONE].synced()
     cluster.comes_back(4, entries=LOG[4:])
     assert cluster.broken == []
 
 
-def test_entries_that_the_snapshot_includes_may_come_back_too(cluster: Snapshotting) -> None:
+def test_restart_may_restore_entries_that_the_snapshot_covers(cluster: Snapshotting) -> None:
     cluster.saves(4, first=3)
     cluster.replicas[ONE].synced()
     cluster.comes_back(4, first=3, entries=LOG[2:])
     assert cluster.broken == []
 
 
-def test_a_durable_snapshot_that_does_not_come_back_is_noticed(cluster: Snapshotting) -> None:
+def test_durable_snapshot_lost_in_a_restart_is_a_violation(cluster: Snapshotting) -> None:
     cluster.saves(4)
     cluster.replicas[ONE].synced()
     cluster.comes_back(3, entries=LOG[3:])
     assert cluster.broken == [Rule.RESTORED]
 
 
-def test_a_snapshot_that_was_not_synced_need_not_come_back(cluster: Snapshotting) -> None:
+def test_restart_may_restore_the_last_synced_snapshot_instead_of_a_newer_one(cluster: Snapshotting) -> None:
     cluster.saves(3)
     cluster.replicas[ONE].synced()
     cluster.saves(4, after=3)
@@ -225,21 +223,21 @@ def test_a_snapshot_that_was_not_synced_need_not_come_back(cluster: Snapshotting
     assert cluster.broken == []
 
 
-def test_a_gap_between_snapshot_and_log_is_noticed(cluster: Snapshotting) -> None:
+def test_gap_between_restored_snapshot_and_log_is_a_violation(cluster: Snapshotting) -> None:
     cluster.saves(4)
     cluster.replicas[ONE].synced()
     cluster.comes_back(4, first=6, entries=LOG[5:])
     assert Rule.RESTORED in cluster.broken
 
 
-def test_other_entries_than_the_snapshot_includes_are_noticed(cluster: Snapshotting) -> None:
+def test_restored_entries_that_differ_from_the_snapshot_are_a_violation(cluster: Snapshotting) -> None:
     cluster.saves(4, first=3)
     cluster.replicas[ONE].synced()
     cluster.comes_back(4, first=3, entries=(written(1, "b", "y", "other"), *LOG[3:]))
     assert cluster.broken == [Rule.RESTORED]
 
 
-def test_another_content_of_a_snapshot_is_noticed(cluster: Snapshotting) -> None:
+def test_restored_snapshot_with_different_content_is_a_violation(cluster: Snapshotting) -> None:
     cluster.saves(4)
     cluster.replicas[ONE].synced()
     cluster.comes_back(4, instead(records(LOG, 4), "v/x", "2"), entries=LOG[4:])
@@ -258,7 +256,7 @@ def test_another_content_of_a_snapshot_is_noticed(cluster: Snapshotting) -> None
     cuts=st.sets(st.integers(1, 40)),
 )
 @settings(max_examples=sized(150), deadline=None)
-def test_what_a_state_machine_tells_is_what_the_rule_asks_for(
+def test_snapshots_of_a_real_state_machine_pass_for_any_log(
     log: list[tuple[bool, str, str, str]], cuts: set[int]
 ) -> None:
     term = 1
@@ -275,6 +273,6 @@ def test_what_a_state_machine_tells_is_what_the_rule_asks_for(
     assert cluster.broken == []
 
 
-def test_a_mid_is_shortened_as_snapshots_shorten_it() -> None:
+def test_state_model_shortens_long_mids_as_snapshots_do() -> None:
     assert state_model.mid_in_snapshot("m" * 32) == "m" * 32
     assert len(state_model.mid_in_snapshot("m" * 33)) == 33

@@ -1,4 +1,4 @@
-"""A snapshot of a node that serves Redis clients says what the committed entries have made of its records (Raft §7)."""
+"""The snapshot of a Redis-serving node must match the records that the committed entries produce (Raft §7)."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ LAST: Final = len(LOG)
 
 
 def changes(after: int, up_to: int) -> tuple[Change, ...]:
-    """What a right store tells of its snapshot up to `up_to`, the last one being up to `after`."""
+    """The changes that a correct store reports for a snapshot up to `up_to`, after one up to `after`."""
     store = AppliedState()
     told: tuple[Change, ...] = ()
     for index, each in enumerate(LOG[:up_to], start=1):
@@ -53,19 +53,19 @@ def cluster() -> Snapshotting:
     return Snapshotting(LOG)
 
 
-def test_right_changes_follow_one_another(cluster: Snapshotting) -> None:
+def test_correct_incremental_store_snapshots_violate_no_rule(cluster: Snapshotting) -> None:
     for up_to in range(1, LAST + 1):
         cluster.saves(up_to, changes(up_to - 1, up_to), first=up_to)
     assert cluster.broken == []
 
 
-def test_a_right_snapshot_may_still_hold_what_was_in_a_database_that_was_emptied(cluster: Snapshotting) -> None:
+def test_store_snapshot_may_hold_leftovers_of_a_flushed_database(cluster: Snapshotting) -> None:
     cluster.installs(LAST, ALL)
     cluster.installs(LAST, (*ALL, ("k/1.0/a", "s3::else")), name="0002")
     assert cluster.broken == []
 
 
-def test_a_right_snapshot_may_still_hold_what_belonged_to_a_key_that_is_gone(cluster: Snapshotting) -> None:
+def test_store_snapshot_may_hold_leftovers_of_a_deleted_key(cluster: Snapshotting) -> None:
     cluster.installs(LAST, (*ALL, ("m/0.0/6.1/a", "")))
     assert cluster.broken == []
 
@@ -81,7 +81,7 @@ def test_a_right_snapshot_may_still_hold_what_belonged_to_a_key_that_is_gone(clu
         (instead(changes(0, LAST), "m/0.0/6.0/x", "1"), "the record m/0.0/6.0/x has the wrong content"),
     ],
 )
-def test_what_has_changed_is_said_and_nothing_else(
+def test_store_snapshot_changes_that_differ_from_the_log_are_a_violation(
     cluster: Snapshotting, told: tuple[Change, ...], complaint: str
 ) -> None:
     cluster.saves(LAST, told)
@@ -90,7 +90,7 @@ def test_what_has_changed_is_said_and_nothing_else(
 
 
 @pytest.mark.parametrize("name", ["k/1.1/c", "m/0.0/6.0/x", "m/0.0/f6.0/x"])
-def test_all_of_it_is_in_a_snapshot_that_a_leader_sends(cluster: Snapshotting, name: str) -> None:
+def test_installed_store_snapshot_with_a_missing_record_is_a_violation(cluster: Snapshotting, name: str) -> None:
     cluster.installs(LAST, without(ALL, name))
     assert cluster.broken == [Rule.SNAPSHOT_IS_STATE]
     assert f"the record {name} is missing" in cluster.said

@@ -1,4 +1,4 @@
-"""A trail that is too large for memory is read from its files again and again, and comes to the same."""
+"""A trail too large for memory is streamed from its files, with the same results."""
 
 import re
 from collections import Counter
@@ -51,7 +51,7 @@ def run(tmp_path_factory) -> Path:
 
 @pytest.fixture
 def large(monkeypatch) -> None:
-    """Every trail is too large for memory."""
+    """Treat every trail as too large for memory."""
     monkeypatch.setattr(reading, "KEPT_BYTES_MAX", 0)
     monkeypatch.setattr(file_records, "BLOCK_RECORDS", 7)
 
@@ -84,7 +84,7 @@ COMMANDS = [
 @pytest.mark.sweep
 @pytest.mark.parametrize("command", COMMANDS, ids=" ".join)
 @pytest.mark.parametrize("is_damaged", [False, True], ids=["whole", "damaged"])
-def test_every_command_says_the_same_of_a_trail_that_is_not_kept_in_memory(
+def test_every_command_gives_the_same_output_for_a_streamed_trail(
     run, command, is_damaged, tmp_path, capsys, monkeypatch
 ) -> None:
     directory = damaged(run, tmp_path) if is_damaged else run
@@ -96,7 +96,7 @@ def test_every_command_says_the_same_of_a_trail_that_is_not_kept_in_memory(
     assert len(said[0][1].out) > 100
 
 
-def test_records_that_are_not_kept_look_like_a_list(run, monkeypatch, large) -> None:
+def test_streamed_records_behave_like_a_list(run, monkeypatch, large) -> None:
     there = [trail.records for trail in read(run).nodes]
     monkeypatch.setattr(reading, "KEPT_BYTES_MAX", 10**9)
     for records, kept in zip(there, [trail.records for trail in read(run).nodes], strict=True):
@@ -109,7 +109,7 @@ def test_records_that_are_not_kept_look_like_a_list(run, monkeypatch, large) -> 
             records[len(kept)]
 
 
-def test_what_a_replica_writes_meanwhile_is_not_seen(run, tmp_path, large) -> None:
+def test_records_appended_after_opening_a_trail_are_not_read(run, tmp_path, large) -> None:
     directory = damaged(run, tmp_path)
     trails = read(directory)
     before = [len([*trail.records]) for trail in trails.nodes]
@@ -119,7 +119,7 @@ def test_what_a_replica_writes_meanwhile_is_not_seen(run, tmp_path, large) -> No
     assert [len([*trail.records]) for trail in trails.nodes] == before
 
 
-def test_the_summary_and_the_page_count_alike_what_was_lost(run) -> None:
+def test_summary_and_page_count_the_same_lost_messages(run) -> None:
     trails = read(run)
     messages = summary_of(trails, now_s=0.0).messages
     drawn = Counter(picture(select_records(trails)).messages[5])
@@ -135,10 +135,10 @@ def test_a_page_can_show_a_part_of_the_run(run, tmp_path, capsys) -> None:
     assert 10 < len(shown) < len(select_records(read(run))) / 2
     drawn = picture(shown, (4.0, 5.0))
     roles = {drawn.roles[role] for role in drawn.bands[3]}
-    assert "leader" in roles, "who led already when the part begins is known"
+    assert "leader" in roles, "the leader at the start of the range is known"
 
 
-def test_of_a_run_that_no_browser_would_open_the_page_has_the_named_events(run, tmp_path, capsys, monkeypatch) -> None:
+def test_page_of_a_huge_run_falls_back_to_named_events(run, tmp_path, capsys, monkeypatch) -> None:
     size = sum(path.stat().st_size for path in run.iterdir())
     monkeypatch.setattr(selection, "RECORDS_BYTES_MAX", size // 2)
     out = tmp_path / "run.html"
@@ -153,7 +153,7 @@ def test_of_a_run_that_no_browser_would_open_the_page_has_the_named_events(run, 
     assert not out.exists()
 
 
-def test_verify_says_how_much_memory_it_needs_before_the_work(run, capsys, monkeypatch, large) -> None:
+def test_verify_reports_its_memory_need_before_starting(run, capsys, monkeypatch, large) -> None:
     monkeypatch.setattr(memory, "KEPT_BYTES_MAX", 0)
     monkeypatch.setattr(memory, "_WARNING_BYTES", 0)
     assert main(["verify", str(run)]) == 0

@@ -23,7 +23,7 @@ def datagram(*calls: Call | str) -> bytes:
 RECORDED = datagram(call("INCR", "n"), "+uptime 5\r\n")
 
 
-def test_a_local_reply_may_differ() -> None:
+def test_replay_tolerates_a_differing_local_reply() -> None:
     assert differ_only_in_local_replies("send", datagram(call("INCR", "n"), "+\r\n"), RECORDED)
 
 
@@ -38,5 +38,5 @@ def test_a_local_reply_may_differ() -> None:
     ],
     ids=["argument", "order", "missing reply", "call for a reply", "invalid"],
 )
-def test_any_other_difference_counts(replayed: bytes) -> None:
+def test_replay_reports_any_difference_outside_local_replies(replayed: bytes) -> None:
     assert not differ_only_in_local_replies("send", replayed, RECORDED)

@@ -1,4 +1,4 @@
-"""Members that come and go: trails say who belonged to the cluster at each moment, and in which role."""
+"""Membership changes: trails show the members at each moment, and their roles."""
 
 import json
 from pathlib import Path
@@ -15,7 +15,7 @@ ABOUT = {"previous": "follower", "reason": "elected"}
 
 
 def node(name: str, *peers: str) -> Replica:
-    """One whose log says who belongs."""
+    """A replica whose trail records configurations."""
     replica = Replica(node=name, peers=peers)
     replica.records[0] |= {"process": f"{name}.1", "storage": "disk"}
     return replica
@@ -45,7 +45,7 @@ def run(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_the_summary_tells_how_the_members_changed(run: Path, capsys) -> None:
+def test_summary_lists_the_membership_changes(run: Path, capsys) -> None:
     assert main(["summary", str(run)]) == 0, "all of these trails belong together"
     section = capsys.readouterr().out.partition("\nMembers\n")[2].partition("\n\n")[0]
     assert [line.strip() for line in section.splitlines()] == [
@@ -70,13 +70,13 @@ def test_the_summary_tells_how_the_members_changed(run: Path, capsys) -> None:
         ("end", "0002 (leader, stopped), 0003 (learner, stopped)"),
     ],
 )
-def test_a_state_begins_with_who_belonged_to_the_cluster_then(run: Path, capsys, point: str, members: str) -> None:
+def test_state_command_starts_with_the_members_at_that_point(run: Path, capsys, point: str, members: str) -> None:
     assert main(["state", str(run), "--at", point]) == 0
     assert capsys.readouterr().out.partition("\n")[0] == f"Members: {members}"
 
 
-def test_members_are_known_also_where_only_named_events_were_recorded(run: Path, capsys) -> None:
-    """So it is by default, and then no actor can be run again."""
+def test_members_are_known_from_an_events_only_trail(run: Path, capsys) -> None:
+    """This is the default trail level, at which no actor can be replayed."""
     for file in run.glob("*.jsonl"):
         records = map(json.loads, file.read_text().splitlines())
         said = [{name: value for name, value in each.items() if name != "crc"} for each in records]
@@ -90,14 +90,14 @@ def test_members_are_known_also_where_only_named_events_were_recorded(run: Path,
 
 
 @pytest.mark.parametrize("begin", [None, 4.5])
-def test_the_page_shows_who_has_no_vote_and_who_is_no_member_any_more(run: Path, begin: float | None) -> None:
+def test_page_marks_learners_and_removed_members(run: Path, begin: float | None) -> None:
     drawn = picture(select_records(read(run), begin=begin))
     lanes, _, _, roles, _ = drawn.bands
     last = {drawn.lanes[lane]: drawn.roles[role] for lane, role in zip(lanes, roles, strict=True)}
     assert last == {"0001": "removed", "0002": "leader", "0003": "learner"}
 
 
-def test_trails_of_another_cluster_are_still_told_apart(run: Path, capsys) -> None:
+def test_trails_of_another_cluster_are_detected_despite_membership_changes(run: Path, capsys) -> None:
     node("0010", "0011").write(run)
     assert main(["summary", str(run)]) == 1
     assert "(they list different replicas)" in capsys.readouterr().out

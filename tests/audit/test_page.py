@@ -1,4 +1,4 @@
-"""The page as a text: complete, harmless whatever it is given, and the same for the same run."""
+"""The page's HTML is complete, safe for any input, and deterministic."""
 
 import base64
 import gzip
@@ -42,7 +42,7 @@ def test_the_same_run_gives_the_same_page() -> None:
     assert page(run_of(seed=3), title="t", summary="s") == page(run_of(seed=3), title="t", summary="s")
 
 
-def test_title_and_summary_are_text_and_never_markup() -> None:
+def test_page_escapes_title_and_summary() -> None:
     text = page([], title=HOSTILE, summary=HOSTILE)
     assert text.count("<script") == page([], title="", summary="").count("<script")
     title = re.search("<title>(.*)</title>", text)
@@ -51,7 +51,7 @@ def test_title_and_summary_are_text_and_never_markup() -> None:
 
 
 @given(st.text())
-def test_no_text_in_a_record_reaches_the_page_as_it_is(hostile: str) -> None:
+def test_page_escapes_the_text_of_records(hostile: str) -> None:
     recorder = Recorder()
     recorder.opened("0001")
     recorder.event("0001", "datagram.rejected", head=hostile + HOSTILE)
@@ -60,7 +60,7 @@ def test_no_text_in_a_record_reaches_the_page_as_it_is(hostile: str) -> None:
     assert json.loads(block(text, "records").split("\n")[1])["fields"]["head"] == hostile + HOSTILE
 
 
-def test_a_page_names_no_other_place_than_itself() -> None:
+def test_page_references_no_external_resource() -> None:
     text = page(run_of(), title="", summary="")
     without_data = re.sub(r'(id="data-\w+">)[^<]*', r"\1", text)
     assert re.findall(r"(?:https?:)?//[a-z]+\.", without_data) == []
@@ -79,13 +79,13 @@ def test_the_page_of_a_damaged_trail_is_written_and_gives_exit_code_1(tmp_path: 
     assert out.stat().st_size > 0
 
 
-def test_a_page_that_cannot_be_written_is_one_sentence(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_unwritable_page_path_is_a_one_line_error(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     small_run(tmp_path)
     assert main(["page", str(tmp_path), "-o", str(tmp_path)]) == 2
     assert capsys.readouterr().err == f"Cannot write the page to {tmp_path}: is a directory.\n"
 
 
-def test_the_summary_of_the_page_fits_its_panel_but_for_its_tables(tmp_path: Path) -> None:
+def test_page_summary_fits_the_width_of_its_panel(tmp_path: Path) -> None:
     small_run(tmp_path)
     page_of(read(tmp_path), tmp_path / "run.html", title="run")
     found = re.search(r"<pre>(.*?)\nApplied entries", (tmp_path / "run.html").read_text(encoding="utf-8"), re.DOTALL)
@@ -97,12 +97,12 @@ def test_every_script_of_the_assets_is_in_the_page() -> None:
     assert sorted(SCRIPTS) == sorted(path.name for path in ASSETS.glob("*.js"))
 
 
-def test_a_title_that_is_no_text_costs_its_characters_and_not_the_page(tmp_path: Path) -> None:
+def test_unencodable_title_characters_are_replaced_in_the_page(tmp_path: Path) -> None:
     out = tmp_path / "run.html"
     write_page(out, [], title="run \udcff", summary="")
     assert "run ?" in out.read_text(encoding="utf-8")
 
 
 @pytest.mark.sweep
-def test_a_hundred_thousand_records_make_a_page_that_can_be_sent_by_mail() -> None:
+def test_page_of_a_hundred_thousand_records_stays_under_8_mb() -> None:
     assert len(page(run_of(records=100_000), title="", summary="")) < 8_000_000

@@ -1,4 +1,4 @@
-"""The page in a real browser: it opens from disk, and does what it promises to pointer, keys and search."""
+"""The page in a real browser: it opens from disk, and responds to pointer, keys and search."""
 
 import tempfile
 from collections.abc import Iterator
@@ -12,14 +12,14 @@ from audit.__main__ import main
 from audit.page import write_page
 from tests.audit.browser import Browser, browser, chromium
 from tests.audit.page_runs import CLIENT, FLIGHT_S, Recorder, run_of
-from tests.audit.watched_run import FIRST, SECOND, watched_run
+from tests.audit.third_party_run import FIRST, SECOND, watched_run
 
 pytestmark = pytest.mark.processes
 
 LOST: Final = 1
 LARGE_RUN_RECORDS: Final = 100_000
 DRAWN_MAX: Final = 7_000
-"""Arrows and marks that one frame may draw, whatever is in view: the bounds in the page's script, and some air."""
+"""Maximum arrows and marks per frame: the limits in the page's script, plus a margin."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +93,7 @@ def large(chrome: Browser, large_page: Path) -> Shown:
 
 @pytest.fixture(scope="module")
 def watched_page(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The page of replicas that nobody knows."""
+    """The page of a run of third-party replicas."""
     directory = tmp_path_factory.mktemp("watched")
     watched_run(directory)
     assert main(["page", str(directory), "-o", str(directory / "run.html")]) == 0
@@ -113,18 +113,18 @@ def opened(chrome: Browser, page: Path) -> Shown:
     return Shown(chrome)
 
 
-def test_a_page_opens_from_disk_without_a_complaint_and_without_a_network(small: Shown, small_page: Path) -> None:
+def test_page_opens_from_disk_without_errors_or_network_requests(small: Shown, small_page: Path) -> None:
     assert small.describe("lanes") == ["0001", "0002", "0003", "0004", "0005"]
     assert small.number("drawn.messages") == small.number("messages") > 100
     assert small.browser.errors == []
     assert small.browser.requested == [small_page.as_uri()]
 
 
-def test_the_summary_stands_beside_the_picture_as_text(small: Shown) -> None:
+def test_page_shows_the_summary_as_plain_text(small: Shown) -> None:
     assert small.text("#panel-summary pre") == "two leaders\n<b>no markup</b>"
 
 
-def test_the_pointer_on_an_arrow_shows_its_record(small: Shown) -> None:
+def test_hovering_over_an_arrow_shows_its_record(small: Shown) -> None:
     small.show(0.0, 0.02)
     small.browser.move(*small.place("message", 0))
     assert small.describe("hover") == {"type": "message", "id": 0}
@@ -135,7 +135,7 @@ def test_the_pointer_on_an_arrow_shows_its_record(small: Shown) -> None:
     assert small.browser.evaluate("document.getElementById('tip').hidden") is True
 
 
-def test_a_click_pins_the_record_and_escape_lets_it_go(small: Shown) -> None:
+def test_click_pins_a_record_and_escape_unpins_it(small: Shown) -> None:
     small.show(0.0, 0.02)
     small.browser.click(*small.place("message", 0))
     assert small.describe("pinned") == {"type": "message", "id": 0}
@@ -144,7 +144,7 @@ def test_a_click_pins_the_record_and_escape_lets_it_go(small: Shown) -> None:
     assert small.describe("pinned") is None
 
 
-def test_keys_go_through_records_in_the_order_of_cause_and_effect(small: Shown) -> None:
+def test_j_and_k_step_through_records_in_causal_order(small: Shown) -> None:
     small.browser.press("j")
     small.browser.press("j")
     assert small.describe("pinned") == {"type": "record", "id": 1}
@@ -152,7 +152,7 @@ def test_keys_go_through_records_in_the_order_of_cause_and_effect(small: Shown) 
     assert small.describe("pinned") == {"type": "record", "id": 0}
 
 
-def test_a_key_leads_from_a_receipt_to_its_sending(small: Shown) -> None:
+def test_page_navigates_from_a_receipt_to_its_send(small: Shown) -> None:
     small.show(0.0, 0.02)
     small.browser.click(*small.place("message", 0))
     small.press_button(".ways button:nth-child(2)")
@@ -170,7 +170,7 @@ def test_a_key_leads_from_a_receipt_to_its_sending(small: Shown) -> None:
     assert small.browser.evaluate("window.viewer.record(window.viewer.describe().pinned.id).value.type") == "append"
 
 
-def test_a_search_by_request_finds_its_whole_life_and_nothing_else(small: Shown) -> None:
+def test_page_search_by_mid_finds_exactly_the_records_of_that_request(small: Shown) -> None:
     mid = f"{CLIENT}-000003"
     small.search("mid", mid)
     found = small.describe("found.list")
@@ -190,12 +190,12 @@ def test_a_search_by_index_finds_the_commit_and_by_term_the_election(small: Show
     assert "role.changed" in small.text("#panel-found")
 
 
-def test_what_is_not_there_is_not_found(small: Shown) -> None:
+def test_page_search_without_a_match_finds_nothing(small: Shown) -> None:
     small.search("text", "no such thing")
     assert small.describe("found.list") == []
 
 
-def test_a_filter_hides_one_kind_of_message_and_shows_it_again(small: Shown) -> None:
+def test_page_filter_hides_a_message_type_and_shows_it_again(small: Shown) -> None:
     everything = small.number("drawn.messages")
     box = "#filters [data-filter=messages] [data-value=append]"
     small.press_button(box)
@@ -204,14 +204,14 @@ def test_a_filter_hides_one_kind_of_message_and_shows_it_again(small: Shown) -> 
     assert small.number("drawn.messages") == everything
 
 
-def test_a_filter_counts_what_it_hides(small: Shown) -> None:
+def test_page_filter_shows_how_many_messages_it_hides(small: Shown) -> None:
     hidden = small.text("#filters [data-filter=messages] label:has([data-value=append]) .count")
     everything = small.number("drawn.messages")
     small.press_button("#filters [data-filter=messages] [data-value=append]")
     assert small.number("drawn.messages") == everything - int(hidden)
 
 
-def test_a_lost_message_ends_in_a_cross(small: Shown) -> None:
+def test_lost_message_is_drawn_with_a_cross(small: Shown) -> None:
     lost = small.browser.evaluate(f"window.viewer.messages({LOST})")
     assert isinstance(lost, list)
     assert small.number("drawn.crosses") == len(lost) > 0
@@ -220,7 +220,7 @@ def test_a_lost_message_ends_in_a_cross(small: Shown) -> None:
     assert small.number("drawn.crosses") == 0
 
 
-def test_a_message_to_a_replica_whose_trail_has_ended_is_not_called_lost(chrome: Browser, tmp_path: Path) -> None:
+def test_message_to_a_replica_whose_trail_has_ended_gets_no_cross(chrome: Browser, tmp_path: Path) -> None:
     recorder = Recorder()
     for node in ("0001", "0002"):
         recorder.opened(node)
@@ -233,7 +233,7 @@ def test_a_message_to_a_replica_whose_trail_has_ended_is_not_called_lost(chrome:
     assert shown.number("drawn.crosses") == 0
 
 
-def test_a_replica_opens_to_its_actors_and_closes_again(small: Shown) -> None:
+def test_replica_lane_expands_to_its_actors_and_collapses_again(small: Shown) -> None:
     assert small.number("drawn.inner") == 0
     small.browser.press("1")
     assert small.describe("open") == ["0001"]
@@ -274,7 +274,7 @@ def test_a_trail_of_events_only_shows_bands_and_says_what_is_missing(chrome: Bro
     assert "Messages were not recorded" in shown.text("#notice")
 
 
-def test_a_run_without_any_record_opens(chrome: Browser, tmp_path: Path) -> None:
+def test_page_of_a_run_without_records_opens(chrome: Browser, tmp_path: Path) -> None:
     write_page(tmp_path / "run.html", [], title="Nothing", summary="")
     assert opened(chrome, tmp_path / "run.html").number("records") == 0
     assert chrome.errors == []
@@ -297,7 +297,7 @@ def test_hostile_text_in_a_record_is_shown_and_never_run(chrome: Browser, tmp_pa
     assert chrome.errors == []
 
 
-def test_a_hundred_thousand_records_open_zoom_and_pan_and_a_frame_draws_no_more_than_it_can(large: Shown) -> None:
+def test_page_of_a_hundred_thousand_records_draws_a_bounded_number_per_frame(large: Shown) -> None:
     assert large.number("records") >= LARGE_RUN_RECORDS
     assert large.number("drawn.messagesInView") > DRAWN_MAX
     assert drawn(large) < DRAWN_MAX
@@ -308,7 +308,7 @@ def test_a_hundred_thousand_records_open_zoom_and_pan_and_a_frame_draws_no_more_
     assert large.browser.errors == []
 
 
-def test_a_frame_after_a_move_touches_only_what_is_in_view(large: Shown) -> None:
+def test_page_draws_only_the_messages_in_view_after_panning(large: Shown) -> None:
     large.show(2.0, 2.05)
     before = large.number("frames")
     large.browser.press("ArrowRight")
@@ -328,7 +328,7 @@ def drawn(shown: Shown) -> int:
     return sum(shown.number(f"drawn.{part}") for part in ("messages", "events", "requests", "inner"))
 
 
-def test_a_duplicate_answer_of_any_replica_is_found_by_its_mid_in_two_steps(watched: Shown) -> None:
+def test_page_finds_a_third_party_duplicate_reply_by_its_mid(watched: Shown) -> None:
     assert f"{SECOND}: duplicate" in watched.text("#panel-summary pre")
     watched.search("mid", SECOND)
     watched.press_button("#panel-found li:last-child button")
@@ -336,7 +336,7 @@ def test_a_duplicate_answer_of_any_replica_is_found_by_its_mid_in_two_steps(watc
     assert watched.browser.errors == []
 
 
-def test_a_request_that_wandered_is_followed_from_attempt_to_attempt(watched: Shown) -> None:
+def test_page_follows_a_redirected_request_from_attempt_to_attempt(watched: Shown) -> None:
     watched.search("mid", FIRST)
     assert watched.number("found.requests") == 2
     watched.browser.click(*watched.place("request", 0))
@@ -345,7 +345,7 @@ def test_a_request_that_wandered_is_followed_from_attempt_to_attempt(watched: Sh
     assert watched.text("#panel-record h3").startswith(f"put {SECOND} at 0000: duplicate")
 
 
-def test_a_lost_message_of_any_replica_ends_in_a_cross_and_says_why(watched: Shown) -> None:
+def test_lost_third_party_message_is_drawn_with_a_cross_and_its_reason(watched: Shown) -> None:
     assert watched.number("drawn.crosses") == 1
     (lost,) = list(watched.browser.evaluate("window.viewer.messages(1)"))  # type: ignore[call-overload]
     watched.show(1.0015, 1.0025)
@@ -353,7 +353,7 @@ def test_a_lost_message_of_any_replica_ends_in_a_cross_and_says_why(watched: Sho
     assert "lost: cut off" in watched.text("#panel-record")
 
 
-def test_what_replicas_print_stands_at_its_time_and_stays_text(watched: Shown) -> None:
+def test_page_shows_replica_output_at_its_time_as_plain_text(watched: Shown) -> None:
     watched.search("text", "not I")
     found = watched.text("#panel-found li")
     assert found.startswith("1.0000000001prints not I: <script>")
@@ -363,7 +363,7 @@ def test_what_replicas_print_stands_at_its_time_and_stays_text(watched: Shown) -
     assert watched.browser.errors == []
 
 
-def test_the_axis_of_a_watched_run_counts_from_the_first_request(watched: Shown) -> None:
+def test_time_axis_of_a_simulator_run_starts_at_the_first_request(watched: Shown) -> None:
     view = watched.describe("view")
     assert isinstance(view, list)
     assert view[0] < -2.0 < 5.0 < view[1]

@@ -54,7 +54,7 @@ def recorder() -> Recorder:
     return made
 
 
-def test_sending_and_receipt_are_one_message(recorder: Recorder) -> None:
+def test_send_and_receipt_are_drawn_as_one_message(recorder: Recorder) -> None:
     datagram = recorder.send("0001", "consensus", 1, "append", "0002", term=1)
     recorder.receive("0002", datagram)
     sent = Message(send=3, receive=4, source="0001", target="0002", kind="append (empty)", fate=Fate.RECEIVED)
@@ -68,7 +68,7 @@ def test_datagrams_that_arrive_together_are_several_messages(recorder: Recorder)
     assert [(each.source, each.receive) for each in messages(recorder.records)] == [("0001", 5), ("0003", 5)]
 
 
-def test_a_message_that_nobody_received_is_lost(recorder: Recorder) -> None:
+def test_message_never_received_is_drawn_as_lost(recorder: Recorder) -> None:
     recorder.send("0001", "consensus", 1, "vote_reply", "0002", term=1)
     recorder.event("0002", "role.changed", role="candidate", term=1)
     assert [each.fate for each in messages(recorder.records)] == [Fate.LOST]
@@ -89,12 +89,12 @@ def test_a_message_that_came_twice_is_one_received_and_one_repeated(recorder: Re
     ]
 
 
-def test_a_message_that_no_trail_says_who_sent_is_shown_where_it_came(recorder: Recorder) -> None:
+def test_message_without_a_recorded_send_is_drawn_at_its_receiver(recorder: Recorder) -> None:
     recorder.receive("0002", {"clock": 9, "src": "0003", "dst": "0002", "type": "append"})
     assert [(each.send, each.source, each.fate) for each in messages(recorder.records)] == [(-1, "0003", Fate.UNSENT)]
 
 
-def test_what_is_meant_for_everybody_is_not_lost_when_nobody_gets_it(recorder: Recorder) -> None:
+def test_broadcast_is_drawn_only_to_the_replicas_that_received_it(recorder: Recorder) -> None:
     datagram = recorder.send("0001", "consensus", 1, "hello", "FFFF")
     recorder.event("0003", "role.changed", role="candidate", term=1)
     assert messages(recorder.records) == []
@@ -102,22 +102,22 @@ def test_what_is_meant_for_everybody_is_not_lost_when_nobody_gets_it(recorder: R
     assert [each.target for each in messages(recorder.records)] == ["0002"]
 
 
-def test_answers_to_clients_are_no_messages_between_replicas(recorder: Recorder) -> None:
+def test_client_replies_are_not_drawn_as_replica_messages(recorder: Recorder) -> None:
     recorder.send("0001", "consensus", 1, "ok", CLIENT, MID="m")
     assert messages(recorder.records) == []
 
 
 @pytest.mark.parametrize("payload", ['{"type": 7}', "[]", "", "no json", '{"type":"append","entries":3}'])
-def test_a_hostile_payload_is_about_nothing(recorder: Recorder, payload: str) -> None:
+def test_hostile_payload_yields_no_received_message(recorder: Recorder, payload: str) -> None:
     recorder.took("0002", "socket_reader", "Datagrams", {"payloads": [payload, {"base64": "/w=="}], "at": 1.0})
     assert content_of(recorder.records[-1].record).received == ()
 
 
-def test_times_are_microseconds_since_the_first_record(recorder: Recorder) -> None:
+def test_page_times_are_microseconds_since_the_first_record(recorder: Recorder) -> None:
     assert timed(recorder.records).times_us == [0, round(STEP_S * 1e6), round(2 * STEP_S * 1e6)]
 
 
-def test_an_effect_is_moved_behind_its_cause_whatever_the_clocks_say(recorder: Recorder) -> None:
+def test_page_moves_an_effect_after_its_cause_whatever_the_clocks_say(recorder: Recorder) -> None:
     datagram = recorder.send("0001", "consensus", 1, "append", "0002", term=1)
     recorder.now -= 0.03
     recorder.receive("0002", datagram)
@@ -136,7 +136,7 @@ def test_clocks_of_several_machines_are_compared_by_wall_time() -> None:
     assert placed.times_us == [0, 1_000_000]
 
 
-def test_clocks_of_one_machine_are_taken_as_they_are() -> None:
+def test_clocks_of_one_machine_are_used_unadjusted() -> None:
     recorder = Recorder()
     recorder.opened("0001", at=100.0, wall=1_790_000_000.0)
     recorder.opened("0002", at=101.0, wall=1_790_000_001.04)
@@ -145,7 +145,7 @@ def test_clocks_of_one_machine_are_taken_as_they_are() -> None:
     assert placed.times_us == [0, 1_000_000]
 
 
-def test_one_damaged_time_does_not_move_all_that_follows(recorder: Recorder) -> None:
+def test_one_damaged_timestamp_does_not_shift_later_records(recorder: Recorder) -> None:
     recorder.now += 1e9
     recorder.event("0001", "role.changed", role="candidate", term=1)
     recorder.now -= 1e9
@@ -175,7 +175,7 @@ def test_each_change_of_role_or_term_begins_a_band() -> None:
     assert [(band.first, band.last) for band in all_bands(recorder.records)] == [(0, 1), (1, 2), (2, 3)]
 
 
-def test_a_process_that_comes_back_is_in_the_term_that_it_had_stored() -> None:
+def test_band_of_a_restarted_process_shows_its_restored_term() -> None:
     recorder = Recorder()
     recorder.opened("0001")
     recorder.event("0001", "state.restored", term=4, voted_for="0002", last=40)
@@ -184,7 +184,7 @@ def test_a_process_that_comes_back_is_in_the_term_that_it_had_stored() -> None:
 
 
 @pytest.mark.parametrize(("name", "how"), [("node.stopped", "stopped"), ("node.failed", "failed"), ("x", "cut")])
-def test_a_trail_says_how_its_process_ended(recorder: Recorder, name: str, how: str) -> None:
+def test_page_shows_how_each_process_ended(recorder: Recorder, name: str, how: str) -> None:
     recorder.event("0002", name, actor="node")
     _, endings = bands_and_endings(recorder.records, [incarnation_of(each) for each in recorder.records])
     assert [each.how for each in endings if each.node == "0002"] == [how]
@@ -209,31 +209,31 @@ def test_a_request_lasts_from_its_datagram_to_its_answer(recorder: Recorder) -> 
     assert asked(recorder.records) == (Request(node="0001", MID="m", kind="get", came=3, answered=4, answer="ok"),)
 
 
-def test_a_request_without_an_answer_is_open(recorder: Recorder) -> None:
+def test_request_without_a_reply_is_drawn_as_open(recorder: Recorder) -> None:
     recorder.receive("0001", {"src": CLIENT, "dst": "0001", "leader": "FFFF", "type": "put", "MID": "m"})
     assert [(each.answered, each.answer) for each in asked(recorder.records)] == [(-1, "open")]
 
 
-def test_requests_are_known_from_named_events_where_only_these_were_recorded(recorder: Recorder) -> None:
+def test_page_derives_requests_from_events_in_an_events_only_trail(recorder: Recorder) -> None:
     recorder.event("0001", "request.held", mid="m", client=CLIENT)
     recorder.event("0001", "request.answered", mid="m", client=CLIENT, answer="redirect")
     assert [(each.came, each.answered, each.answer) for each in asked(recorder.records)] == [(3, 4, "redirect")]
 
 
-def test_requests_that_are_open_at_the_same_time_stand_above_one_another(recorder: Recorder) -> None:
+def test_overlapping_requests_are_drawn_in_separate_rows(recorder: Recorder) -> None:
     for mid in ("a", "b", "c", "d"):
         recorder.event("0001", "request.held", mid=mid, client=CLIENT)
     assert [each.row for each in asked(recorder.records)] == [0, 1, 2, 2]
 
 
-def test_a_delivery_is_caused_by_the_one_in_whose_handling_it_was_told(recorder: Recorder) -> None:
+def test_delivery_is_linked_to_the_delivery_that_sent_it(recorder: Recorder) -> None:
     n = recorder.took("0001", "socket_reader", "Datagrams", {"payloads": [], "at": 1.0})
     recorder.took("0001", "consensus", "Inbound", {"peers": [], "requests": [], "at": 1.0}, ("socket_reader", n))
     recorder.did("0001", "consensus", 1, "storage", "sync", {})
     assert columns(picture(recorder.records))["cause"] == [0, 0, 0, 0, 1, 1]
 
 
-def test_records_know_the_log_indexes_that_they_are_about(recorder: Recorder) -> None:
+def test_page_knows_the_log_indexes_of_each_record(recorder: Recorder) -> None:
     entries = [{"term": 2, "write": None}] * 3
     n = recorder.took("0001", "log_store", "Append", {"term": 2, "after": 6, "entries": entries, "report": True})
     recorder.did("0001", "log_store", n, "storage", "append", {"entries": entries})

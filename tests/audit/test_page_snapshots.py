@@ -1,4 +1,4 @@
-"""What the page knows of snapshots: where each ends, and which messages carry one."""
+"""Snapshots on the page: their last index, and the messages that carry them."""
 
 from pathlib import Path
 
@@ -38,12 +38,12 @@ def catching_up(to: Recorder) -> None:
 
 
 def spans(recorder: Recorder) -> list[tuple[str, tuple[int, int]]]:
-    """The kind of each record but the first two, and the indexes that it is about."""
+    """Return the kind and the log indexes of each record after the first two."""
     contents = [content_of(each.record) for each in recorder.records]
     return [(content.kind, content.span) for content in contents[2:]]
 
 
-def test_a_snapshot_is_about_the_last_entry_that_it_includes(recorder: Recorder) -> None:
+def test_snapshot_record_is_indexed_by_its_last_included_entry(recorder: Recorder) -> None:
     to = recorder
     to.took("0001", "log_store", "SaveSnapshot", {"last_included_index": 40, "changes": [VALUE]})
     to.did("0001", "log_store", 1, "storage", "save_snapshot", {"last_included": 40, "changes": [VALUE], "first": 36})
@@ -65,21 +65,21 @@ def test_a_snapshot_is_about_the_last_entry_that_it_includes(recorder: Recorder)
     ]
 
 
-def test_entries_behind_a_snapshot_keep_their_indexes(recorder: Recorder) -> None:
+def test_entries_after_a_snapshot_keep_their_indexes(recorder: Recorder) -> None:
     entries = [{"term": 2, "write": None}] * 3
     restored = {"term": 2, "voted_for": None, "first": 41, "entries": entries}
     recorder.took("0001", "consensus", "Restored", restored)
     assert spans(recorder) == [("Restored", (41, 43))]
 
 
-def test_the_parts_of_a_snapshot_are_messages(recorder: Recorder) -> None:
+def test_snapshot_chunks_are_drawn_as_messages(recorder: Recorder) -> None:
     catching_up(recorder)
     drawn = picture(recorder.records)
     assert [drawn.kinds[kind] for kind in drawn.messages[4]] == ["install_snapshot", "snapshot_reply"] * 2
 
 
 @pytest.mark.processes
-def test_a_browser_says_which_part_a_message_carries(recorder: Recorder, tmp_path: Path) -> None:
+def test_tooltip_names_the_snapshot_chunk_of_a_message(recorder: Recorder, tmp_path: Path) -> None:
     chromium()
     catching_up(recorder)
     out = tmp_path / "run.html"
@@ -98,7 +98,7 @@ def test_a_browser_says_which_part_a_message_carries(recorder: Recorder, tmp_pat
 
 
 def _told(number: int) -> str:
-    """What the tip over a message says first."""
+    """Return the first lines of a message's tooltip."""
     return f"""(() => {{
       const {{ x, y }} = window.viewer.locate({{ type: "message", id: {number} }});
       const canvas = document.getElementById("canvas");

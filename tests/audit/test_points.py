@@ -1,4 +1,4 @@
-"""Points of a run: what people may call them, and which records lie before each."""
+"""Points of a run: their syntax, and the records before each."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -61,7 +61,7 @@ def counts(trails: Trails, point: str) -> tuple[int, ...]:
         ("0001/consensus/2", (5, 6)),
     ],
 )
-def test_a_point_is_a_time_a_record_a_delivery_or_the_end(small: Trails, point: str, expected: tuple[int, int]) -> None:
+def test_point_may_be_a_time_a_record_a_delivery_or_the_end(small, point, expected) -> None:
     assert counts(small, point) == expected
 
 
@@ -93,7 +93,7 @@ def test_a_point_is_a_time_a_record_a_delivery_or_the_end(small: Trails, point: 
         "END",
     ],
 )
-def test_what_is_no_point_or_is_not_there_is_one_sentence(small: Trails, point: str) -> None:
+def test_invalid_or_missing_point_is_a_one_line_error(small: Trails, point: str) -> None:
     with pytest.raises(ReadError) as error:
         cut_at(small, point)
     sentence = str(error.value)
@@ -114,7 +114,7 @@ def received(cut: Cut, trails: Trails) -> Iterator[int]:
 
 
 @pytest.mark.sweep
-def test_the_cut_at_a_record_is_consistent(run: NotedRun) -> None:
+def test_cut_at_a_record_is_causally_consistent(run: NotedRun) -> None:
     """Whatever was received before the point was sent before it; and nothing of a replica is left out in between."""
     records = [located for trail in run.trails.nodes for located in trail.records]
     for located in records[::40]:
@@ -129,7 +129,7 @@ def test_the_cut_at_a_record_is_consistent(run: NotedRun) -> None:
         assert cut.last(run.trail(located.record.node)) is located
 
 
-def test_the_cut_at_a_later_record_holds_that_at_an_earlier_one(run: NotedRun) -> None:
+def test_cut_at_a_later_record_contains_the_earlier_cut(run: NotedRun) -> None:
     before = {trail.name: 0 for trail in run.trails.nodes}
     for located in merged(run.trails)[::100]:
         cut = cut_at(run.trails, located.place)
@@ -168,7 +168,7 @@ def test_the_actor_of_a_delivery_may_have_a_slash_in_its_name(tmp_path: Path) ->
     assert counts(read(tmp_path), "0001/replicator/0002/1") == (2,)
 
 
-def test_a_replica_that_left_no_trail_is_named_with_those_that_did(small: Trails) -> None:
+def test_unknown_replica_error_lists_the_available_trails(small: Trails) -> None:
     assert find_trail(small, "0002") is small.nodes[1]
     with pytest.raises(ReadError, match=r"There is no trail of '0009' in .*; available: 0001, 0002\."):
         find_trail(small, "0009")
@@ -180,7 +180,7 @@ def test_a_replica_that_wrote_nothing_has_an_empty_part_in_every_cut(small: Trai
     assert [*cut_at(trails, "0001.jsonl:2").of(silent)] == [*cut_at(trails, "end").of(silent)] == []
 
 
-def test_a_point_may_lie_in_any_part_and_all_parts_before_it_lie_before_it(tmp_path: Path) -> None:
+def test_point_in_a_later_trail_part_includes_all_earlier_parts(tmp_path: Path) -> None:
     for part, file in ((1, "0001.jsonl"), (2, "0001.part2.jsonl"), (3, "0001.part3.jsonl")):
         start = took("0001", float(part), part, "consensus", part, "Start", {"at": 1.0})
         (tmp_path / file).write_bytes(encoded([opened(part=part, at=part - 0.5, clock=part - 1), start]))

@@ -1,4 +1,4 @@
-"""What is read of a trail that is as replicas write it, and of one that is not: shown as far as possible, and said."""
+"""Reading intact and damaged trails: as much as possible is read, and every problem is reported."""
 
 from pathlib import Path
 
@@ -20,7 +20,7 @@ def deliveries(trails: Trails) -> list[int]:
 # --- as replicas write it --------------------------------------------------------------------------------------------
 
 
-def test_every_kind_of_record_is_read(tmp_path: Path) -> None:
+def test_reader_decodes_every_kind_of_record(tmp_path: Path) -> None:
     records = [
         opened("0001", ()),
         event("0001", 0.1, 1, "role.changed", role="leader", level="warning"),
@@ -65,7 +65,7 @@ def test_a_whole_trail_is_complete_and_without_gaps(tmp_path: Path) -> None:
     ]
 
 
-def test_parts_are_one_trail_in_their_order(tmp_path: Path) -> None:
+def test_trail_parts_are_read_in_order_as_one_trail(tmp_path: Path) -> None:
     records = trail_of(11)
     write(tmp_path, "0001.jsonl", encoded(records[:3]))
     for part in range(2, 11):
@@ -88,7 +88,7 @@ def test_each_incarnation_is_a_trail_of_its_own(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["0001.jsonl", "00A1.2.jsonl", "0001.part2.jsonl", "FFF0.12.part34.jsonl"])
-def test_the_name_of_a_file_says_what_it_is_of(name: str) -> None:
+def test_trail_file_name_parses_and_formats_back(name: str) -> None:
     file = trail_file(name)
     assert file is not None
     assert file.name == name
@@ -97,14 +97,14 @@ def test_the_name_of_a_file_says_what_it_is_of(name: str) -> None:
 @pytest.mark.parametrize(
     "name", ["1.jsonl", "00a1.jsonl", "0001.json", "0001.1.jsonl", "0001.part1.jsonl", "0001.02.jsonl", "x0001.jsonl"]
 )
-def test_other_names_are_not_those_of_trails(name: str) -> None:
+def test_other_file_names_are_not_trail_files(name: str) -> None:
     assert trail_file(name) is None
 
 
 # --- lines -----------------------------------------------------------------------------------------------------------
 
 
-def test_an_unfinished_last_line_is_normal(tmp_path: Path) -> None:
+def test_unfinished_last_line_is_not_damage(tmp_path: Path) -> None:
     write(tmp_path, "0001.jsonl", encoded(trail_of(3))[:-30])
     trails = read(tmp_path)
     assert notes(trails) == ["0001.jsonl:4: the last line is incomplete: the replica was killed while writing it."]
@@ -114,7 +114,7 @@ def test_an_unfinished_last_line_is_normal(tmp_path: Path) -> None:
     assert not trails.nodes[0].has_gaps
 
 
-def test_a_last_line_that_lacks_only_its_end_is_whole(tmp_path: Path) -> None:
+def test_last_line_without_a_newline_is_complete(tmp_path: Path) -> None:
     write(tmp_path, "0001.jsonl", encoded(trail_of(3))[:-1])
     trails = read(tmp_path)
     assert trails.problems == ()
@@ -141,7 +141,7 @@ def test_a_change_in_the_checksum_itself_is_damage_at_that_line_only(tmp_path: P
     assert sentence.startswith("0001.jsonl:4: ")
 
 
-def test_every_byte_of_every_line_is_covered(tmp_path: Path) -> None:
+def test_checksum_covers_every_byte_of_every_line(tmp_path: Path) -> None:
     """Whichever byte is changed, the line in which it stands is named, and no line after it."""
     content = encoded(trail_of(3))
     for offset in range(len(content)):
@@ -157,7 +157,7 @@ def test_every_byte_of_every_line_is_covered(tmp_path: Path) -> None:
         assert places <= {f"0001.jsonl:{line}", "0001.jsonl"}, offset
 
 
-def test_a_missing_line_is_damage_where_it_is_missing(tmp_path: Path) -> None:
+def test_missing_line_is_reported_at_its_position(tmp_path: Path) -> None:
     lines = encoded(trail_of(6)).splitlines(keepends=True)
     del lines[3]
     write(tmp_path, "0001.jsonl", b"".join(lines))
@@ -167,7 +167,7 @@ def test_a_missing_line_is_damage_where_it_is_missing(tmp_path: Path) -> None:
     ]
 
 
-def test_lines_that_changed_places_are_damage(tmp_path: Path) -> None:
+def test_swapped_lines_are_reported_as_damage(tmp_path: Path) -> None:
     lines = encoded(trail_of(6)).splitlines(keepends=True)
     lines[3], lines[4] = lines[4], lines[3]
     write(tmp_path, "0001.jsonl", b"".join(lines))
@@ -176,7 +176,7 @@ def test_lines_that_changed_places_are_damage(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("bad", [b"", b"no json", b"[]", b'{"record":"lament"}', b'{"a":' * 5000, b"\xff\xfe\x00"])
-def test_what_is_no_record_is_damage_and_reading_goes_on(tmp_path: Path, bad: bytes) -> None:
+def test_invalid_line_is_damage_and_reading_continues(tmp_path: Path, bad: bytes) -> None:
     lines = encoded(trail_of(6)).splitlines(keepends=True)
     lines[3] = bad + b"\n"
     write(tmp_path, "0001.jsonl", b"".join(lines))
@@ -187,7 +187,7 @@ def test_what_is_no_record_is_damage_and_reading_goes_on(tmp_path: Path, bad: by
     assert trails.nodes[0].has_gaps
 
 
-def test_what_a_decoder_complains_of_stands_in_a_sentence(tmp_path: Path) -> None:
+def test_damage_message_includes_the_decoder_error(tmp_path: Path) -> None:
     lines = encoded(trail_of(6)).splitlines(keepends=True)
     lines[3], lines[4] = b"no json\n", b"[]\n"
     write(tmp_path, "0001.jsonl", b"".join(lines))
@@ -207,7 +207,7 @@ def test_of_very_many_damaged_lines_the_first_are_named_and_the_others_counted()
 # --- what is missing -------------------------------------------------------------------------------------------------
 
 
-def test_missing_deliveries_are_named(tmp_path: Path) -> None:
+def test_missing_deliveries_are_reported_with_their_numbers(tmp_path: Path) -> None:
     records = trail_of(9)
     del records[4:7]
     write(tmp_path, "0001.jsonl", encoded(records))
@@ -216,21 +216,21 @@ def test_missing_deliveries_are_named(tmp_path: Path) -> None:
     assert trails.nodes[0].has_gaps
 
 
-def test_the_first_delivery_is_missed_too(tmp_path: Path) -> None:
+def test_missing_first_delivery_is_reported(tmp_path: Path) -> None:
     records = trail_of(3)
     del records[1]
     write(tmp_path, "0001.jsonl", encoded(records))
     assert damage(read(tmp_path)) == ["0001.jsonl:2: delivery 1 of consensus is missing before this line."]
 
 
-def test_deliveries_out_of_order_are_named(tmp_path: Path) -> None:
+def test_deliveries_out_of_order_are_reported(tmp_path: Path) -> None:
     records = trail_of(6)
     records[3], records[4] = records[4], records[3]
     write(tmp_path, "0001.jsonl", encoded(records))
     assert "0001.jsonl:5: delivery 3 of consensus comes after its delivery 4." in damage(read(tmp_path))
 
 
-def test_what_the_replica_says_that_it_left_out_is_no_damage(tmp_path: Path) -> None:
+def test_records_that_the_replica_shed_are_not_damage(tmp_path: Path) -> None:
     records = trail_of(9)
     records[4:7] = [event("0001", 0.4, 4, "trail.shed", "node", count=5)]
     write(tmp_path, "0001.jsonl", encoded(records))
@@ -240,7 +240,7 @@ def test_what_the_replica_says_that_it_left_out_is_no_damage(tmp_path: Path) -> 
     assert (trails.nodes[0].shed, trails.nodes[0].has_gaps) == (5, True)
 
 
-def test_more_is_missing_than_the_replica_left_out(tmp_path: Path) -> None:
+def test_more_missing_records_than_were_shed_is_damage(tmp_path: Path) -> None:
     records = trail_of(9)
     records[4:7] = [event("0001", 0.4, 4, "trail.shed", "node", count=2)]
     write(tmp_path, "0001.jsonl", encoded(records))
@@ -251,7 +251,7 @@ def later_part(number: int) -> bytes:
     return encoded([opened("0001", (), part=number), took("0001", 9, 9, "consensus", 9 * number, "Start", {"at": 9})])
 
 
-def test_a_missing_part_is_damage(tmp_path: Path) -> None:
+def test_missing_trail_part_is_damage(tmp_path: Path) -> None:
     write(tmp_path, "0001.jsonl", encoded(trail_of(17)))
     write(tmp_path, "0001.part2.jsonl", later_part(2))
     write(tmp_path, "0001.part5.jsonl", later_part(5))
@@ -261,7 +261,7 @@ def test_a_missing_part_is_damage(tmp_path: Path) -> None:
     assert trails.nodes[0].has_gaps
 
 
-def test_parts_that_were_deleted_to_bound_the_disk_are_no_damage(tmp_path: Path) -> None:
+def test_parts_deleted_by_rotation_are_not_damage(tmp_path: Path) -> None:
     """The first part is kept, the oldest others go."""
     write(tmp_path, "0001.jsonl", encoded(trail_of(2)))
     write(tmp_path, "0001.part3.jsonl", later_part(3))
@@ -273,7 +273,7 @@ def test_parts_that_were_deleted_to_bound_the_disk_are_no_damage(tmp_path: Path)
     assert trails.nodes[0].has_gaps
 
 
-def test_a_missing_beginning_is_said(tmp_path: Path) -> None:
+def test_missing_beginning_of_a_trail_is_noted(tmp_path: Path) -> None:
     later = [opened("0001", (), part=3), took("0001", 9, 9, "consensus", 77, "Start", {"at": 9})]
     write(tmp_path, "0001.part3.jsonl", encoded(later))
     trails = read(tmp_path)
@@ -285,7 +285,7 @@ def test_a_missing_beginning_is_said(tmp_path: Path) -> None:
     assert not trails.nodes[0].has_gaps
 
 
-def test_a_missing_replica_is_said(tmp_path: Path) -> None:
+def test_missing_trail_of_a_replica_is_noted(tmp_path: Path) -> None:
     chatter(tmp_path, seed=1, messages=10)
     (tmp_path / "0002.jsonl").unlink()
     assert [sentence.partition(": ")[2] for sentence in notes(read(tmp_path))] == [
@@ -293,7 +293,7 @@ def test_a_missing_replica_is_said(tmp_path: Path) -> None:
     ]
 
 
-def test_a_missing_incarnation_is_said(tmp_path: Path) -> None:
+def test_missing_trail_of_an_earlier_incarnation_is_noted(tmp_path: Path) -> None:
     write(tmp_path, "0001.3.jsonl", encoded(trail_of(1, incarnation=3)))
     missing = "0001.3.jsonl: 0001.2.jsonl, the trail of the previous run of 0001, is missing."
     assert missing in notes(read(tmp_path))

@@ -1,4 +1,4 @@
-"""A replica run again from its trail: the same actors, and what they do is given back instead of being done."""
+"""Replay runs a replica's actors from its trail, and returns their outputs instead of performing them."""
 
 from pathlib import Path
 
@@ -21,12 +21,12 @@ from tests.audit.trails import opened
 
 
 def opening(**others: object) -> Opened:
-    """What the trail of a replica begins with."""
+    """The first record of a replica's trail."""
     return msgspec.convert(opened(**{"settings": {}, **others}), Opened)  # type: ignore[arg-type]  # node and peers, too
 
 
 @pytest.mark.sweep
-def test_every_delivery_of_a_recorded_run_leaves_the_state_that_the_actor_really_had(run: NotedRun) -> None:
+def test_replay_reproduces_the_actor_state_after_every_delivery(run: NotedRun) -> None:
     compared = 0
     for trail in run.trails.nodes:
         assert trail.opened is not None
@@ -42,12 +42,12 @@ def test_every_delivery_of_a_recorded_run_leaves_the_state_that_the_actor_really
     assert compared == len(run.noted) > 1000
 
 
-def test_the_actors_are_those_of_the_wiring() -> None:
+def test_replay_builds_the_same_actors_as_the_wiring() -> None:
     others = {"consensus", "election_timer", "log_store", "socket_reader", "state_machine"}
     assert Replay(opening()).actors.keys() == {*others, "replicator/0002", "replicator/0003"}
 
 
-def test_an_actor_tells_and_acts_in_order_and_nobody_hears_it() -> None:
+def test_replay_returns_outputs_in_order_without_delivering_them() -> None:
     replay = Replay(opening())
     done = replay.take("consensus", Start(at=at(1.0)))
     assert [each.port if isinstance(each, PortCall) else each.to for each in done] == ["datagrams", "election_timer"]
@@ -58,13 +58,13 @@ def test_an_actor_tells_and_acts_in_order_and_nobody_hears_it() -> None:
     assert state_of(replay.actors["election_timer"]) == state_of(Replay(opening()).actors["election_timer"])
 
 
-def test_what_is_done_for_one_message_is_not_given_again_for_the_next() -> None:
+def test_replay_returns_each_output_only_once() -> None:
     replay = Replay(opening())
     assert len(replay.take("consensus", Start(at=at(1.0)))) == 2
     assert replay.take("consensus", ElectionTimeout(epoch=99, at=at(2.0))) == ()
 
 
-def test_storage_keeps_what_it_is_given_and_timers_never_ring() -> None:
+def test_replay_storage_keeps_writes_and_timers_never_fire() -> None:
     replay = Replay(opening())
     saved = replay.take("log_store", SaveHardState(term=Term(4), voted_for=None))
     assert [each.call if isinstance(each, PortCall) else each.type for each in saved] == [
@@ -80,8 +80,8 @@ def test_storage_keeps_what_it_is_given_and_timers_never_ring() -> None:
     assert (timeout.to, timeout.type) == ("consensus", "ElectionTimeout")
 
 
-def test_a_storage_that_had_to_be_synced_has_to_be_again() -> None:
-    """What was written is told to be saved behind the sync, and only then."""
+def test_replay_of_a_syncing_storage_reports_saves_only_after_the_sync() -> None:
+    """A write is reported as saved after the sync, and only then."""
     replay = Replay(opening(storage="synced-memory"))
     written = replay.take("log_store", SaveHardState(term=Term(4), voted_for=None))
     assert [each.call if isinstance(each, PortCall) else each.type for each in written] == ["save_hard_state", "Flush"]
@@ -90,13 +90,13 @@ def test_a_storage_that_had_to_be_synced_has_to_be_again() -> None:
 
 
 @pytest.mark.parametrize(("seed", "same"), [("1", True), ("2", False)])
-def test_the_seed_that_was_recorded_decides_what_is_random(seed: str, same: bool) -> None:
+def test_replay_takes_its_randomness_from_the_recorded_seed(seed: str, same: bool) -> None:
     reset = Reset(epoch=1, since=at(3.0))
     alarms = [Replay(opening(seed=each)).take("election_timer", reset) for each in ("1", seed)]
     assert (alarms[0] == alarms[1]) is same
 
 
-def test_what_an_actor_raises_is_raised() -> None:
+def test_replay_propagates_an_actors_exception() -> None:
     replay = Replay(opening())
     with pytest.raises(AssertionError, match="without gaps"):
         replay.take("state_machine", Apply(first=index(7), entries=puts(1, 1)))
@@ -125,7 +125,7 @@ def took(type_name: str, message: str) -> Took:
         ("Inbound", '{"peers":[{"type":"append"}],"requests":[],"at":1.0}', "missing required field"),
     ],
 )
-def test_what_is_no_message_of_this_version_is_refused(type_name: str, message: str, told: str) -> None:
+def test_replay_refuses_a_message_unknown_to_this_version(type_name: str, message: str, told: str) -> None:
     with pytest.raises(UndecodableError, match=told):
         Replay(opening()).deliver(took(type_name, message))
 
@@ -137,13 +137,13 @@ def test_what_is_no_message_of_this_version_is_refused(type_name: str, message: 
         ({"settings": {"haste": 1}}, "The recorded settings are incompatible with this version: "),
     ],
 )
-def test_what_this_version_does_not_know_is_said_in_one_sentence(others: dict[str, object], told: str) -> None:
+def test_replay_of_an_unsupported_trail_is_a_one_line_error(others: dict[str, object], told: str) -> None:
     with pytest.raises(ReplayError) as error:
         Replay(opening(**others))
     assert str(error.value).startswith(told)
 
 
-def test_a_run_again_writes_no_trail(run: NotedRun, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_replay_writes_no_trail(run: NotedRun, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     before = sorted(run.directory.iterdir())
     Replay(opening()).take("consensus", Start(at=at(1.0)))

@@ -1,4 +1,4 @@
-"""What belongs to the life of a request, and what does not."""
+"""Which records belong to the trace of a request."""
 
 from pathlib import Path
 from typing import Final
@@ -23,7 +23,7 @@ def cluster() -> tuple[Replica, ...]:
 
 
 def told(directory: Path, *cluster: Replica, mid: str = "M1") -> list[str]:
-    """What belongs to a request, as its records' places."""
+    """Return the places of the records in a request's trace."""
     for replica in cluster:
         replica.write(directory)
     order = [(located, content_of(located.record)) for located in merged(read(directory))]
@@ -48,9 +48,7 @@ def applies(replica: Replica, at: float) -> str:
     return last_place(replica)
 
 
-def test_of_acknowledgements_the_first_and_the_one_that_arrives_belong(
-    tmp_path: Path, cluster: tuple[Replica, ...]
-) -> None:
+def test_request_trace_has_the_first_ack_and_the_one_that_arrives(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     first, second, _ = cluster
     accepted = {"term": 1, "match_index": 1, "commit_index": 0, "at": 1.0}
     stored = appends(second, 1.0, ENTRY)
@@ -65,7 +63,7 @@ def test_of_acknowledgements_the_first_and_the_one_that_arrives_belong(
     assert told(tmp_path, *cluster) == [stored, lost, arrives, heard]
 
 
-def test_word_of_the_commit_belongs_until_it_is_applied(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_request_trace_has_the_commit_notification_until_the_apply(tmp_path, cluster) -> None:
     first, second, _ = cluster
     stored = appends(second, 1.0, ENTRY)
     first.clock = 5
@@ -78,7 +76,7 @@ def test_word_of_the_commit_belongs_until_it_is_applied(tmp_path: Path, cluster:
     assert told(tmp_path, *cluster) == [stored, sent, heard, applied]
 
 
-def test_heartbeats_from_before_the_commit_do_not_belong(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_request_trace_omits_heartbeats_before_the_commit(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     first, second, _ = cluster
     stored = appends(second, 1.0, ENTRY)
     first.clock = 5
@@ -86,7 +84,7 @@ def test_heartbeats_from_before_the_commit_do_not_belong(tmp_path: Path, cluster
     assert told(tmp_path, *cluster) == [stored]
 
 
-def test_what_a_replicator_is_told_only_to_watch_does_not_belong(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_request_trace_omits_a_replicate_message_that_sends_nothing(tmp_path, cluster) -> None:
     replica = cluster[0]
     grown = {"first": 1, "entries": [ENTRY], "commit_index": 0, "at": 1.0}
     replica.takes(1.0, "replicator/0002", "Replicate", None, sent=True, **grown)
@@ -94,7 +92,7 @@ def test_what_a_replicator_is_told_only_to_watch_does_not_belong(tmp_path: Path,
     assert told(tmp_path, *cluster) == [last_place(replica)]
 
 
-def test_a_refusal_of_what_carried_it_belongs_and_others_do_not(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_request_trace_has_only_rejections_of_appends_that_carried_it(tmp_path, cluster) -> None:
     first, second, _ = cluster
     payload = first.sends(1.0, "consensus", 1, "append", "0002", entries=[ENTRY], **APPEND)
     sent = last_place(first)
@@ -110,7 +108,7 @@ def test_a_refusal_of_what_carried_it_belongs_and_others_do_not(tmp_path: Path, 
     assert told(tmp_path, *cluster) == [sent, came, refuses, heard]
 
 
-def test_a_truncation_that_takes_it_away_belongs_where_it_was(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_request_trace_has_the_truncation_that_removes_its_entry(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     first, second, _ = cluster
     stored = appends(first, 1.0, ENTRY)
     first.takes(2.0, "log_store", "Truncate", None, after=0)
@@ -122,7 +120,7 @@ def test_a_truncation_that_takes_it_away_belongs_where_it_was(tmp_path: Path, cl
     assert told(tmp_path, *cluster) == [stored, truncates, truncated, instead]
 
 
-def test_the_same_index_before_the_request_came_is_another_story(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_request_trace_omits_records_of_its_index_before_the_request(tmp_path, cluster) -> None:
     """A request is known by its name; its index only once an entry of it has been seen."""
     first = cluster[0]
     first.takes(1.0, "state_machine", "Read", None, requests=[], leader="0001")
@@ -131,7 +129,7 @@ def test_the_same_index_before_the_request_came_is_another_story(tmp_path: Path,
     assert told(tmp_path, *cluster) == [stored]
 
 
-def test_who_has_applied_it_needs_no_word_of_the_commit(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_request_trace_omits_commit_notifications_after_the_apply(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     first, second, _ = cluster
     applied = applies(second, 1.0)
     first.clock = 5

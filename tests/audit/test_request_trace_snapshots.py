@@ -1,4 +1,4 @@
-"""What belongs to the life of an entry that a snapshot includes (Raft §7)."""
+"""The trace of an entry that a snapshot includes (Raft §7)."""
 
 from pathlib import Path
 from typing import Final
@@ -27,7 +27,7 @@ def cluster() -> tuple[Replica, ...]:
 
 
 def told(directory: Path, *cluster: Replica, index: int = 1) -> list[str]:
-    """What belongs to an entry, as its records' places."""
+    """Return the places of the records in an entry's trace."""
     for replica in cluster:
         replica.write(directory)
     order = [(located, content_of(located.record)) for located in merged(read(directory))]
@@ -50,7 +50,7 @@ def takes(replica: Replica, at: float, actor: str, kind: str, part: Json) -> str
     return last_place(replica)
 
 
-def test_the_snapshot_that_includes_it_and_the_one_that_drops_it_belong(
+def test_entry_trace_has_the_snapshots_that_include_and_compact_it(
     tmp_path: Path, cluster: tuple[Replica, ...]
 ) -> None:
     first = cluster[0]
@@ -62,14 +62,14 @@ def test_the_snapshot_that_includes_it_and_the_one_that_drops_it_belong(
     assert told(tmp_path, *cluster, index=3) == [included, dropped]
 
 
-def test_one_that_includes_and_drops_it_belongs_once(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_entry_trace_lists_once_a_snapshot_that_includes_and_compacts_it(tmp_path, cluster) -> None:
     only = saves(cluster[0], 1.0, 4, 5)
     saves(cluster[0], 2.0, 6, 7)
     assert told(tmp_path, *cluster) == [only]
 
 
-def test_the_last_part_of_a_snapshot_brings_it(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
-    """What is said of it inside the replica besides is left out."""
+def test_entry_trace_has_the_last_chunk_of_a_snapshot_that_carries_it(tmp_path, cluster) -> None:
+    """Other records about the chunk inside the replica are left out."""
     first, second, _ = cluster
     begun = first.sends(1.0, "replicator/0002", 1, "install_snapshot", "0002", **INSTALL, **PART)
     second.hears(1.1, begun)
@@ -85,7 +85,7 @@ def test_the_last_part_of_a_snapshot_brings_it(tmp_path: Path, cluster: tuple[Re
     assert told(tmp_path, *cluster) == [sent, came, installed, taken]
 
 
-def test_of_parts_that_are_sent_again_the_first_and_the_one_that_arrives_belong(
+def test_entry_trace_has_the_first_resent_chunk_and_the_one_that_arrives(
     tmp_path: Path, cluster: tuple[Replica, ...]
 ) -> None:
     first, second, _ = cluster
@@ -97,7 +97,7 @@ def test_of_parts_that_are_sent_again_the_first_and_the_one_that_arrives_belong(
     assert told(tmp_path, *cluster) == [sent[0][1], sent[-1][1], last_place(second)]
 
 
-def test_who_has_applied_it_needs_no_snapshot_for_it(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_entry_trace_omits_a_snapshot_sent_to_a_replica_that_applied_it(tmp_path, cluster) -> None:
     first, second, _ = cluster
     second.takes(0.5, "state_machine", "Apply", first=1, entries=[ENTRY])
     applied = last_place(second)
@@ -107,7 +107,7 @@ def test_who_has_applied_it_needs_no_snapshot_for_it(tmp_path: Path, cluster: tu
     assert told(tmp_path, *cluster) == [applied]
 
 
-def test_a_snapshot_of_earlier_entries_does_not_belong(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_entry_trace_omits_a_snapshot_of_earlier_entries(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     first, second, _ = cluster
     saves(first, 1.0, 4, 5)
     second.receives(1.2, first.sends(1.1, "replicator/0002", 1, "install_snapshot", "0002", **INSTALL, **LAST))
@@ -116,9 +116,7 @@ def test_a_snapshot_of_earlier_entries_does_not_belong(tmp_path: Path, cluster: 
     assert told(tmp_path, *cluster, index=5) == []
 
 
-def test_a_process_comes_back_with_it_in_its_snapshot_or_in_its_log(
-    tmp_path: Path, cluster: tuple[Replica, ...]
-) -> None:
+def test_entry_trace_has_its_restore_from_snapshot_or_log(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     first = cluster[0]
     takes(first, 1.0, "consensus", "RestoredChunk", PART)
     in_snapshot = takes(first, 1.0, "consensus", "RestoredChunk", LAST)
@@ -128,7 +126,7 @@ def test_a_process_comes_back_with_it_in_its_snapshot_or_in_its_log(
     assert told(tmp_path, *cluster, index=5) == [in_log]
 
 
-def test_where_only_events_were_recorded_they_tell(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_entry_trace_uses_snapshot_events_in_an_events_only_trail(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     first, second, _ = cluster
     first.says(1.0, "snapshot.saved", "log_store", last_included=4, changes=1, first=2)
     saved = last_place(first)
@@ -141,16 +139,14 @@ def test_where_only_events_were_recorded_they_tell(tmp_path: Path, cluster: tupl
     assert told(tmp_path, *cluster, index=3) == [saved, installed, replaced]
 
 
-def test_an_event_that_says_again_what_a_record_says_does_not_belong(
-    tmp_path: Path, cluster: tuple[Replica, ...]
-) -> None:
+def test_entry_trace_omits_an_event_that_duplicates_a_record(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     first = cluster[0]
     only = saves(first, 1.0, 4, 5)
     first.says(1.0, "snapshot.saved", "log_store", last_included=4, changes=1, first=5)
     assert told(tmp_path, *cluster) == [only]
 
 
-def test_a_put_that_is_applied_again_belongs_to_its_request(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_request_trace_has_the_event_of_its_deduplicated_apply(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     first = cluster[0]
     first.takes(1.0, "state_machine", "Apply", first=1, entries=[ENTRY])
     first.says(2.0, "write.repeated", "state_machine", mid="M1", client="0011", index=9)

@@ -1,7 +1,6 @@
-"""What every command says of a run whose logs do not begin at their beginning."""
+"""The output of every command for a run with compacted logs."""
 
 import json
-from pathlib import Path
 
 import pytest
 
@@ -38,7 +37,7 @@ def last_saved(run: RestartedRun, name: str) -> tuple[int, SavedSnapshot]:
     return saved[-1]
 
 
-def test_a_state_says_where_the_log_begins_and_what_the_snapshot_includes(
+def test_state_shows_the_first_log_index_and_the_snapshot_index(
     run: RestartedRun, capsys: pytest.CaptureFixture[str]
 ) -> None:
     line, snapshot = last_saved(run, "0000")
@@ -51,7 +50,7 @@ def test_a_state_says_where_the_log_begins_and_what_the_snapshot_includes(
     assert not any("names" in line for line in lines)
 
 
-def test_a_state_before_the_first_snapshot_says_that_there_is_none(
+def test_state_before_the_first_snapshot_shows_no_snapshot(
     run: RestartedRun, capsys: pytest.CaptureFixture[str]
 ) -> None:
     place = next(each for each in run.trail("0000").records if isinstance(each.record, Took)).place
@@ -59,7 +58,7 @@ def test_a_state_before_the_first_snapshot_says_that_there_is_none(
     assert lines[2] == "    (no entries; no snapshot)"
 
 
-def test_a_restarted_replica_knows_at_its_start_what_its_disk_held(run: RestartedRun) -> None:
+def test_state_of_a_restarted_replica_starts_from_its_disk(run: RestartedRun) -> None:
     trail = run.trail("0001.2")
     begin = next(each for each in trail.records if isinstance(each.record, Took) and each.record.type == "Start")
     there = replay_to(trail, cut_at(run.trails, begin.place))
@@ -72,9 +71,7 @@ def test_a_restarted_replica_knows_at_its_start_what_its_disk_held(run: Restarte
     assert json.loads(json.dumps(consensus))["core"]["log"]["commit_index"] == there.kept.snapshot_index
 
 
-def test_a_difference_tells_the_log_in_one_line_however_far_it_was_compacted(
-    run: RestartedRun, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_diff_shows_a_compacted_log_in_one_line(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
     line, _ = last_saved(run, "0000")
     arguments = ("--at", "0000.jsonl:400", "--to", f"0000.jsonl:{line}", "--node", "0000", "--actor", "log_store")
     lines = said(capsys, run, "diff", *arguments)
@@ -83,7 +80,7 @@ def test_a_difference_tells_the_log_in_one_line_however_far_it_was_compacted(
     assert any(each.startswith("  log_store  storage.first: ") for each in lines)
 
 
-def test_the_life_of_an_entry_goes_on_in_snapshots(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_of_an_entry_continues_through_snapshots(run, capsys) -> None:
     lines = said(capsys, run, "timeline", "--index", "5")
     told = [(each.split()[1], " ".join(each.split()[3:5])) for each in lines]
     assert len({name for name, what in told if what == "stores save_snapshot"}) >= 2
@@ -91,7 +88,7 @@ def test_the_life_of_an_entry_goes_on_in_snapshots(run: RestartedRun, capsys: py
     assert sum(what.startswith("Apply") for _, what in told) <= 3, "once at each replica, and not after a restart"
 
 
-def test_kinds_of_snapshots_can_be_asked_for(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_filters_by_snapshot_record_kinds(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
     sent = said(capsys, run, "timeline", "--kind", "install_snapshot", "--actor", "replicator")
     assert len(sent) > 2
     assert all("sends install_snapshot" in each and "/t" in each for each in sent)
@@ -99,7 +96,7 @@ def test_kinds_of_snapshots_can_be_asked_for(run: RestartedRun, capsys: pytest.C
     assert said(capsys, run, "timeline", "--kind", "save_snapshot", "--limit", "1")[0].count("log kept from") == 1
 
 
-def test_a_summary_has_a_line_for_each_process(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_summary_has_a_snapshot_line_for_each_process(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
     lines = said(capsys, run, "summary")
     table = lines[lines.index("Snapshots") + 1 :][:7]
     assert [each.split()[0] for each in table] == ["replica", *(trail.name for trail in run.trails.nodes)]
@@ -108,7 +105,7 @@ def test_a_summary_has_a_line_for_each_process(run: RestartedRun, capsys: pytest
     assert any(each["type"] == "install_snapshot" for each in whole["messages"])
 
 
-def test_progress_begins_where_the_snapshot_ends(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_summary_progress_starts_at_the_restored_snapshot(run, capsys) -> None:
     """A process that has just come back has applied what its snapshot includes, without having applied an entry."""
     whole = json.loads("\n".join(said(capsys, run, "summary", "--json")))["summary"]
     for name in ("0000.2", "0001.2", "0002.2"):
@@ -116,14 +113,14 @@ def test_progress_begins_where_the_snapshot_ends(run: RestartedRun, capsys: pyte
         assert applied[0] >= 50
 
 
-def test_a_page_can_be_made(run: RestartedRun, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_page_is_written_for_a_run_with_snapshots(run, tmp_path, capsys) -> None:
     said(capsys, run, "page", "-o", str(tmp_path / "run.html"))
     assert (tmp_path / "run.html").stat().st_size > 100_000
 
 
 @pytest.mark.parametrize("actor", ["consensus", "log_store", "state_machine"])
 @pytest.mark.parametrize("name", ["0002", "0002.2"])
-def test_a_stretch_of_any_actor_is_a_test_that_holds(run: RestartedRun, name: str, actor: str) -> None:
+def test_extracted_test_of_any_actor_passes_with_snapshots(run: RestartedRun, name: str, actor: str) -> None:
     """Also of a log store whose storage held a snapshot and a log when it was started."""
     trail = run.trail(name)
     last = max(each.n for each in records(trail) if isinstance(each, Took) and each.actor == actor)

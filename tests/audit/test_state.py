@@ -1,4 +1,4 @@
-"""`python -m audit state`: what every actor knew at a point, for people and for machines."""
+"""`audit state`: every actor's state at a point, as text and as JSON."""
 
 import json
 from pathlib import Path
@@ -13,9 +13,7 @@ from tests.audit.trails import encoded, event, opened
 AT = "0000/consensus/100"
 
 
-def test_every_actor_of_every_replica_is_shown_with_what_it_had_taken(
-    run: NotedRun, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_state_shows_every_actor_of_every_replica(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["state", str(run.directory), "--at", AT]) == 0
     members, *lines = capsys.readouterr().out.splitlines()
     assert members == "Members: 0000 (leader), 0001 (follower), 0002 (follower)"
@@ -26,14 +24,14 @@ def test_every_actor_of_every_replica_is_shown_with_what_it_had_taken(
     assert max(map(len, lines)) < 200
 
 
-def test_for_machines_it_is_all_that_the_actors_really_knew(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_state_json_equals_the_real_actor_state(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["state", str(run.directory), "--at", AT, "--node", "0000", "--json"]) == 0
     states = json.loads(capsys.readouterr().out)
     assert states.keys() == {"0000"}
     assert states["0000"]["consensus"] == run.noted["0000", "consensus", 100]
 
 
-def test_only_what_is_asked_for_is_shown(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_state_shows_only_the_requested_node_and_actor(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
     command = ["state", str(run.directory), "--at", "end", "--node", "0002", "--actor", "state_machine"]
     assert main(command) == 0
     lines = capsys.readouterr().out.splitlines()
@@ -54,7 +52,7 @@ def test_only_what_is_asked_for_is_shown(run: NotedRun, capsys: pytest.CaptureFi
         (["--at", "end", "--actor", "brain"], "There is no actor 'brain'; there are "),
     ],
 )
-def test_what_is_not_there_is_one_sentence_and_exit_code_2(
+def test_state_rejects_an_unknown_point_node_or_actor_with_exit_code_2(
     run: NotedRun, capsys: pytest.CaptureFixture[str], arguments: list[str], told: str
 ) -> None:
     assert main(["state", str(run.directory), *arguments]) == 2
@@ -64,14 +62,14 @@ def test_what_is_not_there_is_one_sentence_and_exit_code_2(
     assert captured.err.count("\n") == 1
 
 
-def test_a_point_must_be_named(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_state_requires_a_point(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as ended:
         main(["state", str(run.directory)])
     assert ended.value.code == 2
     assert "--at" in capsys.readouterr().err
 
 
-def test_a_replica_whose_state_cannot_be_known_hides_no_others(
+def test_replica_that_cannot_be_replayed_does_not_hide_the_other_states(
     run: NotedRun, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for file in run.directory.iterdir():
@@ -109,5 +107,5 @@ def test_a_trail_without_messages_has_no_states_to_show(tmp_path: Path, capsys: 
         ({"k": "v" * 200}, '{"k":"' + "v" * 91 + "..."),
     ],
 )
-def test_a_value_is_one_line_and_of_a_large_one_its_size_and_end(value: object, text: str) -> None:
+def test_state_value_is_one_line_and_a_large_one_is_abbreviated(value: object, text: str) -> None:
     assert format_value(value) == text  # type: ignore[arg-type]  # plain data, all of it

@@ -1,4 +1,4 @@
-"""One byte of a trail is changed: it is reported at exactly its record.
+"""A change of one byte in a trail is reported at exactly its record.
 
 Without new checksums, whatever was changed is found by them. A forger makes them right again: then running the actors
 again finds what was changed of what they did. What came from outside has no other witness than its effects.
@@ -28,7 +28,7 @@ from tests.sizes import sized
 NEWLINE: Final = 10
 SEEDS: Final = range(sized(3))
 CHANGES: Final = sized(30, sample=10)
-"""So many for each seed."""
+"""Number of changes per seed."""
 
 
 class Change(NamedTuple):
@@ -45,7 +45,7 @@ class Change(NamedTuple):
 
 
 class Trail:
-    """A trail that can be changed, and is whole again for the next change."""
+    """A trail that can be changed, and is restored before the next change."""
 
     def __init__(self, directory: Path, scratch: Path) -> None:
         self.lines: Final = {path.name: sealing.lines(path) for path in sorted(directory.iterdir())}
@@ -102,12 +102,12 @@ def whole(line: bytes) -> range:
 
 
 def told(line: bytes) -> range:
-    """What an actor told, or what left through a port."""
+    """Select the bytes of messages between actors, and of port calls."""
     return range(0) if b'"by":null' in line else sealing.contents(line)
 
 
 def from_outside(line: bytes) -> range:
-    """What the network, a timer or the wiring told."""
+    """Select the bytes of messages from the network, a timer or the wiring."""
     return sealing.contents(line) if b'"by":null' in line else range(0)
 
 
@@ -126,7 +126,7 @@ def test_a_changed_byte_is_reported_as_damage_at_exactly_its_line(
 @pytest.mark.sweep
 @pytest.mark.parametrize("digits", [False, True])
 @pytest.mark.parametrize("where", [sealing.contents, whole])
-def test_verify_says_where_the_damage_is_and_blames_nobody_for_it(
+def test_verify_locates_damage_and_reports_no_violation_for_it(
     where: Callable[[bytes], range], digits: bool, trail: Trail, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Another digit is another term or index, which rules would be broken by."""
@@ -143,7 +143,7 @@ def test_verify_says_where_the_damage_is_and_blames_nobody_for_it(
         assert "Verdict: the trail is damaged; as far as it can be read, all held (" in output, change
 
 
-def test_what_is_as_it_was_written_is_believed_behind_damage_too(trail: Trail) -> None:
+def test_intact_records_after_a_damaged_line_are_still_checked(trail: Trail) -> None:
     """One damaged line hides nothing that its replica did later: here, that it led where another one did."""
     led = re.compile(rb'"event":"role.changed",.*"role":"leader",.*"term":(\d+)')
     files = {file: b"\n".join(lines) for file, lines in trail.lines.items()}
@@ -173,7 +173,7 @@ def test_a_changed_byte_of_the_first_line_is_reported_there(trail: Trail) -> Non
 
 
 def reported(verdict: Verdict) -> list[str]:
-    """The records at which something is wrong: with the line itself, or with what it says."""
+    """Return the places of all records with damage or a divergence."""
     damaged = [problem.place for problem in verdict.trails.problems if problem.severity is Severity.DAMAGE]
     return [*damaged, *(divergence.at.place for divergence in verdict.divergences)]
 
@@ -189,10 +189,10 @@ def test_a_forged_message_of_an_actor_is_reported_at_exactly_its_record(seed: in
 
 @pytest.mark.parametrize("digits", [False, True])
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_forged_message_from_outside_is_reported_by_its_first_effect_unless_it_has_none(
+def test_forged_external_message_is_reported_at_its_first_effect_if_any(
     seed: int, digits: bool, trail: Trail, whole_trails: Trails
 ) -> None:
-    """A stamp of the logical clock has none, nor has an instant that nobody looks at."""
+    """A logical clock stamp has no effect, and neither has an unused instant."""
     for change in trail.changes(seed, from_outside, digits=digits):
         changed = read(trail.change(change, sealing.write_sealed))
         before, after = record_at(change, whole_trails), record_at(change, changed)
@@ -204,7 +204,7 @@ def test_a_forged_message_from_outside_is_reported_by_its_first_effect_unless_it
             assert file == change.file
             assert int(number) >= change.line, "nothing before it is to blame"
         elif after is not None:
-            assert means(before) == means(after), "what nobody noticed makes no difference"
+            assert means(before) == means(after), "an undetected change must have no effect"
 
 
 def record_at(change: Change, trails: Trails) -> Located | None:
@@ -214,7 +214,7 @@ def record_at(change: Change, trails: Trails) -> Located | None:
 
 
 def means(located: Located) -> object:
-    """What the actor makes of it: datagrams that are for it, without stamps; of an alarm nothing but that it rang."""
+    """Return what the message means to its actor: datagrams without stamps, and timers without times."""
     content = content_of(located.record)
     if isinstance(content, Arrivals):
         return [each.message for each in content.datagrams if not isinstance(each.message, Hello | Rejection)]

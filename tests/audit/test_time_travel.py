@@ -1,4 +1,4 @@
-"""Travelling in time: at any point, every actor is as it really was then; or it is said how far one can go, and why."""
+"""Time travel reproduces every actor's state at any point, or says where it had to stop and why."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -21,17 +21,17 @@ NODE = "0000"
 
 @pytest.fixture
 def trail(run: NotedRun) -> NodeTrail:
-    """Of a replica that has seen much."""
+    """The trail of a replica with an eventful run."""
     return run.trail(NODE)
 
 
 def whole(trail: NodeTrail) -> Cut:
-    """The point behind all records."""
+    """The point after all records."""
     return Cut(point="end", counts={trail.name: len(trail.records)})
 
 
 @pytest.mark.sweep
-def test_at_every_delivery_all_actors_of_the_replica_are_as_they_really_were(run: NotedRun) -> None:
+def test_time_travel_to_a_delivery_reproduces_all_actors_of_the_replica(run: NotedRun) -> None:
     for node, actor, n in list(run.noted)[::25]:
         there = replay_to(run.trail(node), cut_at(run.trails, f"{node}/{actor}/{n}"))
         assert there.stopped is None
@@ -42,7 +42,7 @@ def test_at_every_delivery_all_actors_of_the_replica_are_as_they_really_were(run
 
 
 @pytest.mark.sweep
-def test_other_replicas_are_shown_as_far_as_they_can_have_influenced_the_point(run: NotedRun) -> None:
+def test_time_travel_shows_other_replicas_up_to_their_causal_cut(run: NotedRun) -> None:
     for node, actor, n in list(run.noted)[::100]:
         cut = cut_at(run.trails, f"{node}/{actor}/{n}")
         for trail in run.trails.nodes:
@@ -55,13 +55,13 @@ def test_other_replicas_are_shown_as_far_as_they_can_have_influenced_the_point(r
             assert known.items() <= there.states.items()
 
 
-def test_at_the_end_everything_that_was_taken_is_handled(run: NotedRun, trail: NodeTrail) -> None:
+def test_time_travel_to_the_end_handles_every_delivery(run: NotedRun, trail: NodeTrail) -> None:
     there = replay_to(trail, cut_at(run.trails, "end"))
     assert there.taken == {actor: len(run.deliveries(NODE, actor)) for actor in there.states}
     assert there.stopped is None
 
 
-def test_before_the_first_delivery_every_actor_is_as_it_was_built(run: NotedRun, trail: NodeTrail) -> None:
+def test_time_travel_before_the_first_delivery_shows_initial_states(run: NotedRun, trail: NodeTrail) -> None:
     there = replay_to(trail, cut_at(run.trails, f"{NODE}.jsonl:1"))
     assert set(there.taken.values()) == {0}
     assert there.states["state_machine"] == EMPTY
@@ -103,26 +103,26 @@ def told(located: Located, message: bytes) -> Located:
     return msgspec.structs.replace(located, record=changed)
 
 
-def test_it_ends_where_the_replica_shed_records(trail: NodeTrail) -> None:
+def test_time_travel_stops_where_records_were_shed(trail: NodeTrail) -> None:
     there = replay_to(with_record(trail, 50, shed), whole(trail))
     assert there.stopped == f"records are missing from {NODE}.jsonl:51 on: the replica dropped them under load"
     before = sum(isinstance(each.record, Took) for each in trail.records[:50])
     assert sum(there.taken.values()) == before
 
 
-def test_it_ends_before_a_delivery_that_is_damaged(trail: NodeTrail) -> None:
+def test_time_travel_stops_before_a_damaged_delivery(trail: NodeTrail) -> None:
     place = delivery(trail, "consensus", 9)
     there = replay_to(replace(trail, damaged=frozenset({place})), whole(trail))
     assert there.stopped == f"records are missing or damaged at {NODE}.jsonl:{place + 1}"
     assert there.taken["consensus"] == 8
 
 
-def test_damage_that_no_actor_took_stops_nothing(trail: NodeTrail) -> None:
+def test_time_travel_ignores_damage_outside_deliveries(trail: NodeTrail) -> None:
     others = frozenset(each.position for each in trail.records if isinstance(each.record, Did | Event))
     assert replay_to(replace(trail, damaged=others), whole(trail)).stopped is None
 
 
-def test_it_ends_where_a_delivery_is_missing(trail: NodeTrail) -> None:
+def test_time_travel_stops_at_a_missing_delivery(trail: NodeTrail) -> None:
     place = delivery(trail, "consensus", 9)
     there = replay_to(replace(trail, records=trail.records[:place] + trail.records[place + 1 :]), whole(trail))
     following = delivery(trail, "consensus", 10)
@@ -130,7 +130,7 @@ def test_it_ends_where_a_delivery_is_missing(trail: NodeTrail) -> None:
     assert there.taken["consensus"] == 8
 
 
-def test_it_ends_at_a_message_that_this_version_does_not_know(trail: NodeTrail) -> None:
+def test_time_travel_stops_at_an_unknown_message(trail: NodeTrail) -> None:
     place = delivery(trail, "consensus", 9)
     there = replay_to(with_record(trail, place, lambda located: told(located, b"{}")), whole(trail))
     assert there.stopped is not None
@@ -138,7 +138,7 @@ def test_it_ends_at_a_message_that_this_version_does_not_know(trail: NodeTrail) 
     assert there.taken["consensus"] == 8
 
 
-def test_it_ends_where_an_actor_fails(trail: NodeTrail, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_time_travel_stops_where_an_actor_fails(trail: NodeTrail, monkeypatch: pytest.MonkeyPatch) -> None:
     """The state is shown as it was left."""
     right = StateMachine.on_receive
 
@@ -154,7 +154,7 @@ def test_it_ends_where_an_actor_fails(trail: NodeTrail, monkeypatch: pytest.Monk
 
 
 def reopened(trail: NodeTrail, **changes: object) -> NodeTrail:
-    """It began otherwise."""
+    """Return a function that changes the trail's first record."""
     assert trail.opened is not None
     return replace(trail, opened=msgspec.convert({**msgspec.to_builtins(trail.opened), **changes}, Opened))
 
@@ -168,7 +168,7 @@ def reopened(trail: NodeTrail, **changes: object) -> NodeTrail:
         (lambda trail: reopened(trail, storage="tape"), "Storage 'tape' cannot be replayed by this version"),
     ],
 )
-def test_a_replica_that_cannot_be_run_again_has_no_states_and_a_reason(
+def test_replica_that_cannot_be_replayed_has_no_states_and_gives_a_reason(
     trail: NodeTrail, change: Callable[[NodeTrail], NodeTrail], why: str
 ) -> None:
     assert replay_to(change(trail), whole(trail)) == ReplicaState(
@@ -176,7 +176,7 @@ def test_a_replica_that_cannot_be_run_again_has_no_states_and_a_reason(
     )
 
 
-def test_nothing_to_show_is_one_sentence_that_says_why() -> None:
+def test_no_reconstructable_state_is_a_one_line_error_with_the_reasons() -> None:
     unknown = [
         ReplicaState(node=name, taken={}, states={}, kept=None, stopped="it has no messages")
         for name in ("0001", "0002")
@@ -189,7 +189,7 @@ def test_nothing_to_show_is_one_sentence_that_says_why() -> None:
     )
 
 
-def test_an_actor_that_is_nowhere_is_one_sentence_that_names_those_that_are() -> None:
+def test_unknown_actor_is_a_one_line_error_that_lists_the_actors() -> None:
     known = ReplicaState(
         node="0001",
         taken={"log_store": 1, "consensus": 1},

@@ -24,14 +24,14 @@ def shown(capsys: pytest.CaptureFixture[str], directory: Path, *arguments: str) 
     return capsys.readouterr().out.splitlines()
 
 
-def test_a_line_says_when_where_who_what_and_the_essentials(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_line_gives_time_node_actor_action_and_details(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     lines = shown(capsys, run, "--kind", "append", "--node", "0001")
     assert lines[0] == (
         "  1.001000  0001  consensus        sends append            t1 prev 0/t0 + index 1 (t1 M1) commit 0 → 0002"
     )
 
 
-def test_all_records_are_shown_when_nothing_is_asked_for(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_without_filters_shows_all_records(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     lines = sum(len(path.read_text().splitlines()) for path in run.glob("*.jsonl"))
     assert len(shown(capsys, run)) == lines
 
@@ -62,17 +62,17 @@ def outline(lines: list[str]) -> str:
     return "".join(f"{' '.join(line[12:57].split())}\n" for line in lines)
 
 
-def test_a_request_is_told_from_the_clients_datagram_to_the_last_replica_that_applies_it(
+def test_timeline_follows_a_request_from_its_datagram_to_its_last_apply(
     run: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert outline(shown(capsys, run, "--mid", "M1")) == LIFE_OF_M1
 
 
-def test_an_entry_is_told_with_the_request_that_it_is_of(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_by_index_shows_the_request_of_that_entry(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert outline(shown(capsys, run, "--index", "1")) == LIFE_OF_M1
 
 
-def test_a_request_that_was_redirected_is_told(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_follows_a_redirected_request(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert outline(shown(capsys, run, "--mid", "M2")) == (
         "0002 socket_reader Datagrams\n"
         "0002 consensus Inbound\n"
@@ -82,14 +82,14 @@ def test_a_request_that_was_redirected_is_told(run: Path, capsys: pytest.Capture
     )
 
 
-def test_a_request_is_told_as_far_as_events_tell_it(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_follows_a_request_in_an_events_only_trail(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     small_run(tmp_path, events_only=True)
     assert outline(shown(capsys, tmp_path, "--mid", "M1")) == (
         "0001 consensus request.answered\n0001 state_machine entry.committed\n0002 state_machine entry.committed\n"
     )
 
 
-def test_of_a_batch_what_belongs_is_shown_and_the_rest_counted(
+def test_timeline_shows_the_matching_part_of_a_batch_and_counts_the_rest(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     replica = Replica(node="0001", peers=[])
@@ -117,7 +117,7 @@ def test_of_a_batch_what_belongs_is_shown_and_the_rest_counted(
         (["--limit", "2"], "peers 0002, 0003", 2),
     ],
 )
-def test_what_is_asked_for_is_shown(
+def test_timeline_filters_select_the_matching_records(
     run: Path, capsys: pytest.CaptureFixture[str], arguments: list[str], first: str, count: int
 ) -> None:
     lines = shown(capsys, run, *arguments)
@@ -125,11 +125,11 @@ def test_what_is_asked_for_is_shown(
     assert len(lines) == count
 
 
-def test_places_are_points_of_the_run(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_places_are_valid_points_of_the_run(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (plain,) = shown(capsys, run, "--kind", "request.held")
     (line,) = shown(capsys, run, "--kind", "request.held", "--places")
     assert line.endswith(f"  {plain}")
-    assert line.split()[0].startswith("0002.jsonl:"), "an event is of no delivery"
+    assert line.split()[0].startswith("0002.jsonl:"), "an event belongs to no delivery"
     trails = read(run)
     for line in shown(capsys, run, "--kind", "took", "--places"):
         place, delivery = line.split()[:2]
@@ -137,7 +137,7 @@ def test_places_are_points_of_the_run(run: Path, capsys: pytest.CaptureFixture[s
     (line,) = shown(capsys, run, "--kind", "redirect", "--places")
     (record,) = shown(capsys, run, "--kind", "redirect", "--json")
     assert line.split()[1] == f"0002/consensus/{json.loads(record)['n']}", (
-        "what is done is of the delivery in whose handling it was done"
+        "a port call belongs to the delivery that made it"
     )
 
 
@@ -153,7 +153,7 @@ def test_places_are_points_of_the_run(run: Path, capsys: pytest.CaptureFixture[s
         (["--term", "-1"], "--term -1: terms count from 0.\n"),
     ],
 )
-def test_what_no_record_can_be_is_one_sentence_and_exit_code_2(
+def test_timeline_rejects_impossible_filters_with_exit_code_2(
     run: Path, capsys: pytest.CaptureFixture[str], arguments: list[str], told: str
 ) -> None:
     assert main(["timeline", str(run), *arguments]) == 2
@@ -161,7 +161,7 @@ def test_what_no_record_can_be_is_one_sentence_and_exit_code_2(
     assert (captured.out, captured.err) == ("", told)
 
 
-def test_json_is_the_record_and_its_place(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_json_line_is_the_record_and_its_place(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (line,) = shown(capsys, run, "--json", "--kind", "request.held")
     assert json.loads(line) == {
         "record": "event",
@@ -178,7 +178,7 @@ def test_json_is_the_record_and_its_place(run: Path, capsys: pytest.CaptureFixtu
     assert json.loads(line)["place"].startswith("0002.jsonl:")
 
 
-def test_json_of_everything_is_everything(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_json_without_filters_has_every_record(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     by_place = {json.loads(line)["place"]: json.loads(line) for line in shown(capsys, run, "--json")}
     for path in run.glob("*.jsonl"):
         for number, line in enumerate(path.read_text().splitlines(), 1):
@@ -189,7 +189,7 @@ def test_json_of_everything_is_everything(run: Path, capsys: pytest.CaptureFixtu
             assert read == written
 
 
-def test_effects_stand_behind_their_causes(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_puts_effects_after_their_causes(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     chatter(tmp_path, seed=3, messages=100)
     sent: set[tuple[str, int]] = set()
     for line in shown(capsys, tmp_path, "--json"):
@@ -209,7 +209,7 @@ def test_machines_whose_clocks_differ_are_put_on_one_time_line(
     assert [line[:10] for line in shown(capsys, tmp_path)] == ["  0.000000"] * 2
 
 
-def test_a_damaged_trail_is_shown_and_gives_exit_code_1(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_of_a_damaged_trail_is_shown_with_exit_code_1(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     path = run / "0001.jsonl"
     path.write_bytes(path.read_bytes().replace(b'"candidate"', b'"undecided"', 1))
     assert main(["timeline", str(run)]) == 1
@@ -218,7 +218,7 @@ def test_a_damaged_trail_is_shown_and_gives_exit_code_1(run: Path, capsys: pytes
     assert "undecided" in captured.out
 
 
-def test_a_message_that_cannot_be_decoded_is_shown_as_that(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_marks_an_undecodable_message(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     replica = Replica(node="0001", peers=[])
     replica.takes(1.0, "consensus", "Lament", about="nothing")
     replica.does(1.0, "consensus", 1, "datagrams", "send", type="novel")
@@ -231,12 +231,12 @@ def test_a_message_that_cannot_be_decoded_is_shown_as_that(tmp_path: Path, capsy
 @pytest.mark.parametrize(
     "asked", [["--kind", "snapshot.*"], ["--actor", "replicator/0001"], ["--mid", "M1", "--to", "0"]]
 )
-def test_nothing_found_is_said(run: Path, capsys: pytest.CaptureFixture[str], asked: list[str]) -> None:
-    """There might have been some: that is an answer, and no mistake."""
+def test_timeline_says_when_no_record_matches(run: Path, capsys: pytest.CaptureFixture[str], asked: list[str]) -> None:
+    """The filters are valid, so an empty result is not an error."""
     assert main(["timeline", str(run), *asked]) == 0
     assert capsys.readouterr().err == "No record matches the filters.\n"
 
 
-def test_a_replica_that_is_not_there_is_said(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_of_an_unknown_replica_lists_the_available_ones(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["timeline", str(run), "--node", "0009"]) == 2
     assert capsys.readouterr().err == "There is no trail of 0009 here, only of 0001, 0002, 0003.\n"

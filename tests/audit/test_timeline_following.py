@@ -1,4 +1,4 @@
-"""Following a run while it goes on: every record once, in an order that holds, whatever is half written."""
+"""Following a live run yields every record once, in causal order, even from half-written files."""
 
 from pathlib import Path
 from random import Random
@@ -15,7 +15,7 @@ from tests.sizes import sized
 
 
 def pieces_of(source: Path, target: Path, seed: int) -> list[list[str]]:
-    """Copy a run byte by byte, as it were, and follow it; the places of the records of each poll."""
+    """Copy a run in pieces while following it, and return the places of the records of each poll."""
     random = Random(seed)
     contents = {path.name: path.read_bytes() for path in sorted(source.glob("*.jsonl"))}
     follower = Follower(target)
@@ -32,7 +32,7 @@ def pieces_of(source: Path, target: Path, seed: int) -> list[list[str]]:
 
 
 @pytest.mark.parametrize("seed", range(sized(5)))
-def test_every_record_comes_once_however_it_is_written(tmp_path: Path, seed: int) -> None:
+def test_follow_yields_every_record_once_however_the_writes_are_split(tmp_path: Path, seed: int) -> None:
     (tmp_path / "source").mkdir()
     (tmp_path / "target").mkdir()
     chatter(tmp_path / "source", seed=seed, messages=100)
@@ -43,7 +43,7 @@ def test_every_record_comes_once_however_it_is_written(tmp_path: Path, seed: int
         assert own == sorted(own)
 
 
-def test_positions_go_on_over_parts(tmp_path: Path) -> None:
+def test_follow_continues_positions_across_trail_parts(tmp_path: Path) -> None:
     follower = Follower(tmp_path)
     (tmp_path / "0001.jsonl").write_bytes(encoded([opened("0001", ())]))
     first = follower.poll()
@@ -52,7 +52,7 @@ def test_positions_go_on_over_parts(tmp_path: Path) -> None:
     assert [located.position for located in (*first, *follower.poll())] == [0, 1, 2]
 
 
-def test_a_damaged_line_is_a_problem_and_the_next_are_given(tmp_path: Path) -> None:
+def test_follow_reports_a_damaged_line_and_continues(tmp_path: Path) -> None:
     content = encoded([opened("0001", ()), took("0001", 1, 1, "consensus", 1, "Start", {"at": 1})])
     (tmp_path / "0001.jsonl").write_bytes(b"nonsense\n" + content)
     follower = Follower(tmp_path)
@@ -60,12 +60,12 @@ def test_a_damaged_line_is_a_problem_and_the_next_are_given(tmp_path: Path) -> N
     assert follower.problems[0].place == "0001.jsonl:1"
 
 
-def test_a_directory_that_is_gone_is_said(tmp_path: Path) -> None:
+def test_follow_reports_a_missing_directory(tmp_path: Path) -> None:
     with pytest.raises(ReadError, match="no such directory"):
         Follower(tmp_path / "gone").poll()
 
 
-def test_a_cause_that_is_written_a_little_late_still_goes_first(tmp_path: Path) -> None:
+def test_reorder_buffer_puts_a_late_written_cause_first(tmp_path: Path) -> None:
     """0002 has written what it received before 0001 has written that it sent it."""
     small_run(tmp_path)
     order = merged(read(tmp_path))
@@ -76,7 +76,7 @@ def test_a_cause_that_is_written_a_little_late_still_goes_first(tmp_path: Path) 
     assert given == order
 
 
-def test_what_came_with_the_last_lot_waits_for_the_next(tmp_path: Path) -> None:
+def test_reorder_buffer_holds_a_batch_until_the_next_poll(tmp_path: Path) -> None:
     small_run(tmp_path)
     order = merged(read(tmp_path))
     settling = ReorderBuffer()
@@ -86,7 +86,7 @@ def test_what_came_with_the_last_lot_waits_for_the_next(tmp_path: Path) -> None:
     assert settling.rest() == order[10:]
 
 
-def test_what_is_later_than_all_that_is_settled_goes_on_waiting(tmp_path: Path) -> None:
+def test_reorder_buffer_holds_records_later_than_the_settled_ones(tmp_path: Path) -> None:
     """Records of one lot reach their order together; a cause of the newest may still be on its way."""
     small_run(tmp_path)
     order = merged(read(tmp_path))

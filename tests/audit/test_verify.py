@@ -53,7 +53,7 @@ def forge(path: Path, change: Callable[[list[bytes]], list[bytes]]) -> None:
 # --- runs in which nothing is wrong -----------------------------------------------------------------------------
 
 
-def test_a_run_that_obeys_verifies(run: Path, verify: Verify) -> None:
+def test_correct_run_verifies(run: Path, verify: Verify) -> None:
     code, output = verify(run)
     assert code == 0
     counts = re.search(r"Verdict: all held \(([\d,]+) records of 3 replicas read, ([\d,]+) replayed\)", output)
@@ -67,7 +67,7 @@ def test_a_run_that_obeys_verifies(run: Path, verify: Verify) -> None:
 
 
 @pytest.mark.parametrize("seed", range(20, 20 + sized(6)))
-def test_clusters_in_trouble_verify(seed: int, tmp_path: Path, verify: Verify) -> None:
+def test_runs_with_faults_verify(seed: int, tmp_path: Path, verify: Verify) -> None:
     stories.told(tmp_path, seed, trouble_s=10.0)
     code, output = verify(tmp_path)
     assert code == 0, output
@@ -96,7 +96,7 @@ def test_a_replica_that_was_killed_verifies_up_to_its_last_whole_line(run: Path,
     assert re.search(r"^  0001  .* all match the trail; killed: its last line is incomplete$", output, re.MULTILINE)
 
 
-def test_other_code_is_said_but_is_no_fault(run: Path, verify: Verify) -> None:
+def test_verify_notes_a_different_code_version_without_failing(run: Path, verify: Verify) -> None:
     path = run / "0002.jsonl"
     forge(path, lambda lines: [re.sub(rb'"code":"\w+"', b'"code":"0ld0c0de"', lines[0]), *lines[1:]])
     code, output = verify(run)
@@ -115,7 +115,7 @@ def test_a_missing_replica_leaves_something_unchecked(run: Path, verify: Verify)
     assert "Verdict: nothing wrong was found, but records are missing (" in output
 
 
-def test_a_replica_that_wrote_only_events_is_not_run_again(tmp_path: Path, verify: Verify) -> None:
+def test_verify_does_not_replay_a_replica_with_an_events_only_trail(tmp_path: Path, verify: Verify) -> None:
     code, output = verify(elected(tmp_path, quiet=(NodeId("0001"),)))
     assert code == 3
     not_run = "0 records of 0 actors replayed; stopped early: its trail is of level 'events', which records no messages"
@@ -123,7 +123,7 @@ def test_a_replica_that_wrote_only_events_is_not_run_again(tmp_path: Path, verif
     assert "not fully checked: For 0001, its trail was written at level events, without messages" in output
 
 
-def test_a_cluster_that_wrote_only_events_proves_little(tmp_path: Path, verify: Verify) -> None:
+def test_verify_of_events_only_trails_exits_with_3(tmp_path: Path, verify: Verify) -> None:
     everybody = (NodeId("0000"), NodeId("0001"), NodeId("0002"))
     code, output = verify(elected(tmp_path, quiet=everybody))
     assert code == 3
@@ -154,7 +154,7 @@ def fail(lines: list[bytes]) -> list[bytes]:
     return [*lines[:-1], sealing.unsealed(f"{event},{words}")]
 
 
-def test_a_replica_that_failed_is_not_all_well(run: Path, verify: Verify) -> None:
+def test_verify_fails_for_a_replica_that_failed(run: Path, verify: Verify) -> None:
     forge(run / "0001.jsonl", fail)
     code, output = verify(run)
     assert code == 1
@@ -172,7 +172,7 @@ def lie(lines: list[bytes]) -> list[bytes]:
     return [*lines[:place], re.sub(rb'"term":\d+', b'"term":7', lines[place]), *lines[place + 1 :]]
 
 
-def test_a_divergence_is_shown_with_all_that_is_needed_to_understand_it(run: Path, verify: Verify) -> None:
+def test_verify_shows_a_divergence_with_its_context(run: Path, verify: Verify) -> None:
     forge(run / "0001.jsonl", lie)
     code, output = verify(run)
     assert code == 1
@@ -189,7 +189,7 @@ def test_a_divergence_is_shown_with_all_that_is_needed_to_understand_it(run: Pat
     assert around[6].startswith(f"    > {place[1]}  log_store 1 did storage.save_hard_state ")
 
 
-def test_the_records_around_a_divergence_are_as_many_as_one_likes(run: Path, verify: Verify) -> None:
+def test_around_option_sets_the_records_shown_around_a_divergence(run: Path, verify: Verify) -> None:
     forge(run / "0001.jsonl", lie)
     _, output = verify(run, "--around", "1")
     around = output[output.index("the records around it:") : output.index("Rules:")].splitlines()[1:]
@@ -197,7 +197,7 @@ def test_the_records_around_a_divergence_are_as_many_as_one_likes(run: Path, ver
     assert [line[4] for line in around[:3]] == [" ", ">", " "]
 
 
-def test_fewer_than_no_records_are_one_sentence_and_exit_code_2(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_negative_around_option_exits_with_2(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["verify", str(run), "--around", "-3"]) == 2
     captured = capsys.readouterr()
     assert (captured.out, captured.err) == ("", "--around -3: the number of records must not be negative.\n")
@@ -210,7 +210,7 @@ def test_divergences_of_other_replicas_are_named_too(run: Path, verify: Verify) 
     assert output.count("First divergence: ") == output.count("Another divergence: ") == 1
 
 
-def test_damage_is_said_first(run: Path, verify: Verify) -> None:
+def test_verify_reports_damage_first(run: Path, verify: Verify) -> None:
     lines = sealing.lines(run / "0001.jsonl")
     lines[99] = lines[99].replace(b'"node":"0001"', b'"node":"0002"')
     sealing.write(run / "0001.jsonl", lines)
@@ -227,7 +227,7 @@ def test_damage_is_said_first(run: Path, verify: Verify) -> None:
         (fail, "NOT all held ("),
     ],
 )
-def test_damage_is_told_from_what_replicas_did(
+def test_verdict_distinguishes_trail_damage_from_replica_faults(
     run: Path, verify: Verify, change: Callable[[list[bytes]], list[bytes]], verdict: str
 ) -> None:
     forge(run / "0001.jsonl", change)
@@ -238,9 +238,7 @@ def test_damage_is_told_from_what_replicas_did(
     assert output.splitlines()[-1].startswith(f"Verdict: {verdict}")
 
 
-def test_a_directory_without_a_trail_is_a_sentence_and_exit_code_2(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_verify_of_a_directory_without_a_trail_exits_with_2(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["verify", str(tmp_path)]) == 2
     captured = capsys.readouterr()
     assert captured.out == ""
@@ -250,7 +248,7 @@ def test_a_directory_without_a_trail_is_a_sentence_and_exit_code_2(
 # --- for machines -----------------------------------------------------------------------------------------------
 
 
-def test_machines_read_that_all_held(run: Path, verify: Verify) -> None:
+def test_verify_json_reports_a_passing_run(run: Path, verify: Verify) -> None:
     code, output = verify(run, "--json")
     report = json.loads(output)
     assert (report["held"], report["code"]) == (True, code) == (True, 0)
@@ -259,7 +257,7 @@ def test_machines_read_that_all_held(run: Path, verify: Verify) -> None:
     assert all(report[name] == [] for name in ("divergences", "failures", "violations", "problems", "unchecked"))
 
 
-def test_machines_read_what_was_wrong(run: Path, verify: Verify) -> None:
+def test_verify_json_reports_divergences_failures_and_violations(run: Path, verify: Verify) -> None:
     forge(run / "0001.jsonl", lie)
     forge(run / "0001.jsonl", fail)
     code, output = verify(run, "--json")

@@ -1,4 +1,4 @@
-"""Verifying side by side comes to what verifying one after the other does."""
+"""Parallel verification gives the same result as sequential verification."""
 
 import json
 import subprocess
@@ -23,7 +23,7 @@ sys.exit(main(["verify", sys.argv[1], "--json"]))
 
 
 @pytest.mark.parametrize("is_forged", [False, True])
-def test_the_verdict_is_the_same(is_forged: bool, tmp_path, capsys) -> None:
+def test_parallel_verify_gives_the_same_verdict_as_sequential(is_forged: bool, tmp_path, capsys) -> None:
     stories.short(tmp_path)
     if is_forged:
         path = min(tmp_path.iterdir())
@@ -52,7 +52,7 @@ except ZeroDivisionError as error:
 """
 
 
-def test_work_whose_process_is_lost_is_done_here_and_what_is_wrong_is_raised_here() -> None:
+def test_forked_task_falls_back_to_the_parent_and_raises_errors_there() -> None:
     done = subprocess.run([sys.executable, "-c", WORK], capture_output=True, text=True, check=True)
     assert done.stdout.splitlines() == ["True", "here", "integer division or modulo by zero"]
     assert done.stderr == ""

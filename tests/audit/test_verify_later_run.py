@@ -18,12 +18,12 @@ RunOf: TypeAlias = Callable[[int], RestartedRun]
 
 @pytest.fixture(scope="module")
 def run_of(tmp_path_factory: pytest.TempPathFactory) -> RunOf:
-    """The run of a seed, played once; what it left is only read."""
+    """Return the run of a seed, made once and shared read-only."""
     return cache(lambda seed: RestartedRun(tmp_path_factory.mktemp("run"), seed))
 
 
 def later(run: RestartedRun, directory: Path) -> Path:
-    """What the second processes left, as if they were the first that left any."""
+    """Copy the trails of the second processes, as if they were the first."""
     directory.mkdir()
     for path in sorted(run.directory.glob("*.2.jsonl")):
         told = [line.replace(b'"incarnation":2', b'"incarnation":1') for line in lines(path)]
@@ -36,13 +36,13 @@ def directory(request: pytest.FixtureRequest, run_of: RunOf, tmp_path: Path) -> 
     return later(run_of(request.param), tmp_path / "later")
 
 
-def test_what_they_had_before_is_believed(directory: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_verify_trusts_state_restored_from_an_earlier_run(directory: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["verify", str(directory)]) == 0, capsys.readouterr().out
 
 
 @pytest.mark.parametrize("name", ["0000.jsonl", "0001.jsonl", "0002.jsonl", "0001.2.jsonl"])
 @pytest.mark.parametrize("seed", range(sized(3)))
-def test_where_one_process_left_none_of_its_own_what_needs_it_is_believed(
+def test_missing_trail_of_one_incarnation_causes_no_false_violation(
     name: str, seed: int, run_of: RunOf, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Whether it is the first of its replica or the second."""
@@ -54,6 +54,6 @@ def test_where_one_process_left_none_of_its_own_what_needs_it_is_believed(
     assert "DIVERGED" not in said
 
 
-def test_one_that_left_no_trail_leaves_something_unchecked(directory: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_missing_trail_in_a_later_run_leaves_something_unchecked(directory, capsys) -> None:
     min(directory.iterdir()).unlink()
     assert main(["verify", str(directory)]) == 3, capsys.readouterr().out

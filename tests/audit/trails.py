@@ -1,4 +1,4 @@
-"""Writing trails for tests: small and correct ones, as replicas would; and lines, as they stand in files."""
+"""Builders of small, correct trails as replicas write them, and of raw trail lines."""
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
@@ -83,7 +83,7 @@ def took(
 
 
 def did(node: str, at: float, clock: int, actor: str, n: int, port: str, call: str, value: Fields) -> dict[str, object]:
-    """What left through a port."""
+    """A port call."""
     return {
         "record": "did",
         "at": at,
@@ -115,29 +115,29 @@ class Replica:
         self.records.append(event(self.node, at, self.clock, name, actor, **fields))
 
     def takes(self, at: float, actor: str, kind: str, by: tuple[str, int] | None = None, /, **message: object) -> int:
-        """Deliver a message to `actor`; which of its deliveries that is."""
+        """Deliver a message to `actor`, and return the delivery number."""
         n = self._taken[actor] = self._taken.get(actor, 0) + 1
         self.records.append(took(self.node, at, self.clock, actor, n, kind, message, by))
         return n
 
     def does(self, at: float, actor: str, n: int, port: str, call: str, /, **value: object) -> None:
-        """Leave something at a port."""
+        """Add a port call."""
         self.records.append(did(self.node, at, self.clock, actor, n, port, call, value))
 
     def sends(self, at: float, actor: str, n: int, kind: str, dst: str, /, **fields: object) -> str:
-        """Send a datagram; what it is, as text."""
+        """Send a datagram, and return its text."""
         self.clock += 1
         message = {"src": self.node, "dst": dst, "leader": "FFFF", "type": kind, **fields}
         self.does(at, actor, n, "datagrams", "send", **message)
         return stamped(json.dumps(message, separators=(",", ":")).encode(), self.clock).decode()
 
     def receives(self, at: float, *payloads: str) -> int:
-        """Take what came in one batch; which delivery of the socket reader that is."""
+        """Receive a batch, and return the socket reader's delivery number."""
         self.clock = max([self.clock, *(json.loads(each).get("clock", 0) for each in payloads)]) + 1
         return self.takes(at, "socket_reader", "Datagrams", payloads=list(payloads), at=at)
 
     def hears(self, at: float, *payloads: str) -> int:
-        """Take what came in one batch, and have Consensus take what it says; which delivery of Consensus that is."""
+        """Receive a batch and pass it to Consensus; return that delivery number."""
         said = [
             {key: value for key, value in json.loads(each).items() if key not in {"clock", "crc"}} for each in payloads
         ]

@@ -1,1 +1,1 @@
-"""Deliberate faults, each put into a copy of the code, and what `verify` says of the trails that the copy leaves."""
+"""Deliberate bugs, each injected into a copy of the code, and what `verify` reports for that copy's trails."""

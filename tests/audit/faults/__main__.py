@@ -17,7 +17,7 @@ from tests.audit.faults.table import FAULTS, Fault
 
 
 def verdict_on(fault: Fault, seed: int, code: Path) -> Verdict:
-    """What comes of one story."""
+    """Run one story, and return the verdict."""
     with TemporaryDirectory() as trails:
         return verify(read(told(fault, seed, code, Path(trails))))
 

@@ -1,4 +1,4 @@
-"""Putting a fault into a copy of the code, and having that copy tell a story."""
+"""Injecting a bug into a copy of the code, and running a story with that copy."""
 
 import shutil
 import subprocess
@@ -43,7 +43,7 @@ def copied(to: Path) -> Path:
 
 @contextmanager
 def put(fault: Fault, code: Path) -> Iterator[None]:
-    """Have `fault` in the copy `code` for a while; what it replaces must be there, once."""
+    """Apply `fault` temporarily to the copy `code`; the text that it replaces must occur exactly once."""
     path = code / fault.file
     text = path.read_text("utf-8")
     assert text.count(fault.right) == 1, f"{fault.file} holds {text.count(fault.right)} times: {fault.right}"
@@ -55,7 +55,7 @@ def put(fault: Fault, code: Path) -> Iterator[None]:
 
 
 def told(fault: Fault, seed: int, code: Path, trails: Path) -> Path:
-    """The directory `trails`, with those of the story `seed`, told by the faulty code."""
+    """Run the story `seed` with the faulty code, and return the directory `trails`."""
     of_snapshots = ["snapshots"] if fault.of_snapshots else []
     command = [sys.executable, "-m", "tests.audit.stories", str(trails), str(seed), str(fault.trouble_s), *of_snapshots]
     environment = {"PYTHONPATH": str(code), "PYTHONDONTWRITEBYTECODE": "1"}

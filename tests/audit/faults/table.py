@@ -1,4 +1,4 @@
-"""The faults: what each puts in the place of what, and who is guilty then.
+"""The injected bugs: the text that each replaces, and the actor that `verify` must blame.
 
 Each is a mistake that implementations of Raft have made, or could. A fault's seed is a story in which it shows, and, if
 it can, breaks a rule; when the code changes, another seed may be needed, and `python -m tests.audit.faults` finds it.

@@ -19,25 +19,25 @@ from tests.sizes import sampled
 CHOSEN = sampled(FAULTS, every=3)
 
 
-class Said(NamedTuple):
-    """How `verify` ended, and what it printed."""
+class VerifyOutput(NamedTuple):
+    """The exit code and output of `verify`."""
 
     code: int
     output: str
 
     def has(self, pattern: str) -> bool:
-        """Whether a line, or several, are so."""
+        """Whether the output matches the pattern."""
         return re.search(f"^{pattern}$", self.output, re.MULTILINE) is not None
 
 
-Verified: TypeAlias = Callable[[Fault], Said]
+Verified: TypeAlias = Callable[[Fault], VerifyOutput]
 
 
-def verified(trails: Path) -> Said:
+def verified(trails: Path) -> VerifyOutput:
     """Run `python -m audit verify`."""
     with redirect_stdout(StringIO()) as output:
         code = main(["verify", str(trails)])
-    return Said(code, output.getvalue())
+    return VerifyOutput(code, output.getvalue())
 
 
 @pytest.fixture(scope="module")
@@ -47,11 +47,11 @@ def code(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="module")
-def said_of(code: Path, tmp_path_factory: pytest.TempPathFactory) -> Verified:
-    """What is said of the trails of a fault; each fault's story is told once."""
-    known: dict[str, Said] = {}
+def output_of(code: Path, tmp_path_factory: pytest.TempPathFactory) -> Verified:
+    """Return a function that gives the output of `verify` for a fault, running each story once."""
+    known: dict[str, VerifyOutput] = {}
 
-    def of(fault: Fault) -> Said:
+    def of(fault: Fault) -> VerifyOutput:
         if fault.name not in known:
             known[fault.name] = verified(told(fault, fault.seed, code, tmp_path_factory.mktemp("trails")))
         return known[fault.name]
@@ -65,27 +65,27 @@ def of_faults(*faults: Fault) -> pytest.MarkDecorator:
 
 @pytest.mark.processes
 @of_faults(*CHOSEN)
-def test_a_fault_is_found_with_the_guilty_actor_and_message(fault: Fault, said_of: Verified) -> None:
-    said = said_of(fault)
-    assert said.code == 1
+def test_verify_names_the_actor_and_message_of_an_injected_bug(fault: Fault, output_of: Verified) -> None:
+    result = output_of(fault)
+    assert result.code == 1
     actor, kind = fault.guilty
-    assert said.has(rf"First divergence: {actor} of {fault.node}, delivery \d+ \({kind}\)"), said.output
-    assert said.has(rf"  handling  {fault.node}\.jsonl:\d+  {{.*")
-    assert said.has(r"  expected  .+\n  got       .+\n  shown by  .+")
+    assert result.has(rf"First divergence: {actor} of {fault.node}, delivery \d+ \({kind}\)"), result.output
+    assert result.has(rf"  handling  {fault.node}\.jsonl:\d+  {{.*")
+    assert result.has(r"  expected  .+\n  got       .+\n  shown by  .+")
 
 
 @pytest.mark.processes
 @of_faults(*(fault for fault in CHOSEN if fault.breaks))
-def test_the_rules_that_a_fault_breaks_are_named(fault: Fault, said_of: Verified) -> None:
-    said = said_of(fault)
+def test_verify_names_the_rules_that_an_injected_bug_violates(fault: Fault, output_of: Verified) -> None:
+    result = output_of(fault)
     for rule in fault.breaks:
-        assert said.has(rf"  BROKEN  {re.escape(rule)}: .+"), said.output
+        assert result.has(rf"  BROKEN  {re.escape(rule)}: .+"), result.output
 
 
 @pytest.mark.processes
 @of_faults(*(fault for fault in CHOSEN if fault.fails))
-def test_a_replica_that_its_fault_has_stopped_is_reported(fault: Fault, said_of: Verified) -> None:
-    assert said_of(fault).has(r"FAILED  \d{4} failed, handling delivery \d+ of .+ \(.+\): AssertionError.+")
+def test_verify_reports_a_replica_that_an_injected_bug_crashed(fault: Fault, output_of: Verified) -> None:
+    assert output_of(fault).has(r"FAILED  \d{4} failed, handling delivery \d+ of .+ \(.+\): AssertionError.+")
 
 
 @pytest.mark.sweep
@@ -93,19 +93,19 @@ def test_a_replica_that_its_fault_has_stopped_is_reported(fault: Fault, said_of:
     ("seed", "trouble_s", "of_snapshots"),
     sorted({(fault.seed, fault.trouble_s, fault.of_snapshots) for fault in CHOSEN}),
 )
-def test_the_same_stories_verify_when_the_code_has_no_fault(
+def test_stories_of_the_injected_bugs_verify_with_correct_code(
     seed: int, trouble_s: float, of_snapshots: bool, tmp_path: Path
 ) -> None:
     changes = stories.SMALL_SNAPSHOTS if of_snapshots else None
     stories.told(tmp_path, seed, trouble_s=trouble_s, changes=changes)
-    said = verified(tmp_path)
-    assert said.code == 0, said.output
+    result = verified(tmp_path)
+    assert result.code == 0, result.output
 
 
 @pytest.mark.processes
 @pytest.mark.parametrize("right", ["there is no such line", "self"])
-def test_a_fault_whose_place_is_gone_or_doubtful_is_an_error(right: str, code: Path) -> None:
-    """Otherwise it would be looked for in code that has none."""
+def test_injected_bug_whose_text_is_missing_or_ambiguous_is_an_error(right: str, code: Path) -> None:
+    """Otherwise the test would look for the bug in correct code."""
     wrong = put(replace(FAULTS[0], right=right), code)
     with pytest.raises(AssertionError, match=r"actors/log_store\.py holds \d+ times: "), wrong:
         pass

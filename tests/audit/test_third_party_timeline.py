@@ -1,4 +1,4 @@
-"""The timeline of replicas that nobody knows: what the network saw, in lines that can be read."""
+"""The timeline of third-party replicas, from the network trail."""
 
 import json
 import re
@@ -13,7 +13,7 @@ from audit.reading.directory import read
 from audit.reading.network.follower import NetworkFollower
 from audit.reading.records import Located
 from audit.reading.whole_run import whole_run
-from tests.audit.watched_run import FIRST, SECOND, staged, watched_run
+from tests.audit.third_party_run import FIRST, SECOND, staged, watched_run
 from trail.network.events import FILE
 
 COPY: Final = "t3 note <script>ale… entry {MID 0013-000002 value v}"
@@ -48,7 +48,7 @@ def test_a_request_is_followed_from_replica_to_replica_under_any_of_its_names(
     ]
 
 
-def test_times_count_from_the_first_request_as_in_the_report(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_times_count_from_the_first_request_as_in_the_report(run, capsys) -> None:
     assert shown(capsys, run, "--from", "-1", "--to", "0") == [
         "-1.000000  0000  node  role.changed  role leader term 3 reason it names itself",
         "-1.000000  0000  replica  sends beat  t3 → 0001",
@@ -57,14 +57,14 @@ def test_times_count_from_the_first_request_as_in_the_report(run: Path, capsys: 
     ]
 
 
-def test_what_is_under_way_is_received_when_it_comes(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_delayed_message_is_shown_as_received_at_its_arrival(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert shown(capsys, run, "--kind", "late") == [
         "2.000000  0000  replica  sends late  → 0002",
         "2.100000  0002  replica  receives late  ← 0000",
     ]
 
 
-def test_strangers_kinds_replicas_terms_and_streams_can_be_asked_for(
+def test_third_party_timeline_filters_by_kind_node_term_and_stream(
     run: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert len(shown(capsys, run, "--kind", "copy", "--node", "0000")) == 2
@@ -73,7 +73,7 @@ def test_strangers_kinds_replicas_terms_and_streams_can_be_asked_for(
     assert shown(capsys, run, "--kind", "cope", code=2) == []
 
 
-def test_what_strangers_print_steers_no_terminal_and_stays_on_its_line(
+def test_timeline_escapes_control_characters_in_third_party_output(
     run: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(["timeline", str(run)]) == 0
@@ -83,14 +83,14 @@ def test_what_strangers_print_steers_no_terminal_and_stays_on_its_line(
     assert all(re.match(r"\s*-?\d+\.\d{6}  ", line) for line in text.splitlines())
 
 
-def test_records_are_json_for_machines(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_third_party_timeline_records_are_available_as_json(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (line,) = shown(capsys, run, "--json", "--kind", "late", "--node", "0002")
     record = json.loads(line)
     assert (record["record"], record["message"]["src"]) == ("took", "0000")
     assert re.fullmatch(r"network\.jsonl:\d+", record["place"])
 
 
-def test_a_damaged_line_is_told_and_the_rest_is_shown(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_damaged_network_trail_line_is_reported_and_the_rest_is_shown(run, capsys) -> None:
     lines = (run / FILE).read_text().splitlines(keepends=True)
     place = next(number for number, line in enumerate(lines) if "redirect" in line)
     (run / FILE).write_text("".join([*lines[:place], "{rubbish}\n", *lines[place + 1 : -1], lines[-1][:20]]))
@@ -102,7 +102,7 @@ def test_a_damaged_line_is_told_and_the_rest_is_shown(run: Path, capsys: pytest.
 
 
 @pytest.mark.parametrize("command", [["state", "--at", "1"], ["diff", "--at", "1", "--to", "2"], ["verify"]])
-def test_what_looks_inside_replicas_says_that_it_cannot(
+def test_commands_that_need_replica_trails_refuse_a_network_only_trail(
     run: Path, command: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main([command[0], str(run), *command[1:]]) == 2
@@ -112,7 +112,7 @@ def test_what_looks_inside_replicas_says_that_it_cannot(
     )
 
 
-def test_where_replicas_do_not_name_a_put_its_value_does(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_put_is_traced_by_its_value_where_replicas_omit_its_mid(tmp_path, capsys) -> None:
     with staged(tmp_path) as stage:
         stage.at(1.0)
         stage.asks("0000", FIRST, FIRST, value="d41d8cd98f00")

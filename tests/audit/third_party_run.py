@@ -1,4 +1,4 @@
-"""A short run of replicas that nobody knows, as the simulator writes it down: for tests of what is made of that.
+"""A short run of third-party replicas, as the simulator records it.
 
 0000 leads and answers; 0001 redirects, prints, and fails; one client's put wanders from 0001 to 0000, and is answered
 there twice. The first request is due 2 s after the run began.
@@ -39,7 +39,7 @@ class Stage:
         self._printed: Final = [OutputLog(directory, node, lambda: self.now - START_S - WAIT_S) for node in NODES]
 
     def at(self, seconds: float) -> None:
-        """From now on it is so many seconds after the first request."""
+        """Set the time, in seconds after the first request."""
         self.now = START_S + WAIT_S + seconds
 
     def begin(self) -> None:
@@ -73,7 +73,7 @@ class Stage:
         self._printed[NODES.index(NodeId(node))].listener(stream)(text.encode() + b"\n")
 
     def close(self, *broken: Judgement) -> None:
-        """The run is over, and judged."""
+        """End the run, and record its checks."""
         self.network.close()
         for each in self._printed:
             each.close()
@@ -92,7 +92,7 @@ def staged(directory: Path, *broken: Judgement) -> Iterator[Stage]:
 
 
 def watched_run(directory: Path) -> None:
-    """Write the run that stands above."""
+    """Write the run that the module's docstring describes."""
     duplicate = Judgement(name="no duplicate answers", held=False, detail="1, allowed 0", explanation=(EXPLANATION,))
     with staged(directory, duplicate) as stage:
         stage.at(-1.0)

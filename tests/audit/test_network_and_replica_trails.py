@@ -1,4 +1,4 @@
-"""Replicas of ours under the simulator: their own trails, and what only the network knows of them."""
+"""Our replicas under the simulator: their own trails, combined with the network trail."""
 
 import re
 from pathlib import Path
@@ -38,7 +38,7 @@ def shown(capsys: pytest.CaptureFixture[str], directory: Path, *arguments: str) 
     return capsys.readouterr().out.splitlines()
 
 
-def test_the_first_request_is_at_second_0_and_events_are_when_the_scenario_has_them(
+def test_timeline_counts_from_the_first_request_and_matches_scenario_times(
     run: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     lines = shown(capsys, run, "--node", "net")
@@ -48,7 +48,7 @@ def test_the_first_request_is_at_second_0_and_events_are_when_the_scenario_has_t
     assert any(re.search(r"killed \d{4}, the leader", note) and at == 3.0 for note, at in notes.items())
 
 
-def test_a_line_of_what_was_sent_says_why_it_was_lost(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_timeline_says_why_a_sent_message_was_lost(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     lines = shown(capsys, run, "--kind", "append", "--kind", "append_accepted")
     lost = {line.rpartition(", lost: ")[2] for line in lines if ", lost: " in line}
     assert lost == {"dropped", "cut off", "to nobody"}
@@ -63,7 +63,7 @@ def test_a_request_is_shown_with_all_its_attempts(run: Path, capsys: pytest.Capt
     assert len([line for line in lines if "← 00" in line]) >= len(attempts)
 
 
-def test_what_the_network_tells_stands_among_a_replicas_own_records_by_time(run: Path) -> None:
+def test_network_records_are_merged_among_replica_records_by_time(run: Path) -> None:
     trails = read(run)
     order = list(whole_run(trails))
     ended = next(place for place, each in enumerate(order) if getattr(each.record, "event", "") == "process.ended")

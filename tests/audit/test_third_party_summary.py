@@ -1,4 +1,4 @@
-"""The summary of replicas that nobody knows: what failed, what did not hold, and then the run."""
+"""The summary of third-party replicas: crashes, failed checks, and then the run."""
 
 import json
 from pathlib import Path
@@ -9,7 +9,7 @@ from audit.__main__ import main
 from audit.reading import directory as reading
 from audit.reading.network.printed import PrintedLine
 from audit.summary.tracebacks import tracebacks_in
-from tests.audit.watched_run import EXPLANATION, SECOND, staged, watched_run
+from tests.audit.third_party_run import EXPLANATION, SECOND, staged, watched_run
 
 
 @pytest.fixture
@@ -23,9 +23,7 @@ def summary(capsys: pytest.CaptureFixture[str], directory: Path, code: int = 1) 
     return capsys.readouterr().out
 
 
-def test_a_traceback_leads_and_then_comes_what_did_not_hold_with_its_explanation(
-    run: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_summary_shows_crash_output_first_and_then_failed_checks(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     text = summary(capsys, run)
     order = [
         "Crash output",
@@ -52,14 +50,14 @@ def test_requests_messages_and_printed_lines_are_counted(run: Path, capsys: pyte
     assert ["0001", "2", "3"] in lines
 
 
-def test_what_did_not_hold_is_there_for_machines(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_summary_json_lists_the_failed_checks(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["summary", str(run), "--json"]) == 1
     network = json.loads(capsys.readouterr().out)["network"]
     assert [check["name"] for check in network["broken"]] == ["no duplicate answers"]
     assert [wrong["MID"] for wrong in network["wrong"]] == [SECOND]
 
 
-def test_a_run_in_which_all_held_is_no_error(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_summary_of_a_passing_third_party_run_exits_with_0(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     with staged(tmp_path) as stage:
         stage.at(0.0)
         stage.network.requests_begin()
@@ -68,7 +66,7 @@ def test_a_run_in_which_all_held_is_no_error(tmp_path: Path, capsys: pytest.Capt
     assert "Failed checks" not in summary(capsys, tmp_path, code=0)
 
 
-def test_a_trail_that_is_too_large_for_memory_comes_to_the_same(
+def test_streamed_network_trail_gives_the_same_output(
     run: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def everything() -> tuple[str, str]:
@@ -89,7 +87,7 @@ C = ["raft: raft.c:12: main: Assertion `term > 0' failed."]
 
 
 @pytest.mark.parametrize("printed", [PYTHON, CHAINED, GO, JAVA, C])
-def test_a_traceback_of_any_language_is_told_from_what_is_printed_around_it(printed: list[str]) -> None:
+def test_traceback_of_any_language_is_separated_from_other_output(printed: list[str]) -> None:
     texts = ["all is well", *printed, "and on it goes", *printed]
     lines = [PrintedLine(number / 10, "0001", number, "err", text) for number, text in enumerate(texts, 1)]
     first, second = tracebacks_in(lines)
