@@ -17,7 +17,7 @@ LONGEST: Final = (
     "tests/server/test_machines.py",
     "tests/installed/test_upgrade.py",
 )
-"""Files that take so long that a worker which began one late would keep the others waiting."""
+"""Slow files, which start first so that no worker is left running alone at the end."""
 
 YOUNG_OBJECTS: Final = 50_000
 """Garbage collector threshold. The default of 700 is slow with ten thousand collected tests."""

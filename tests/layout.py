@@ -1,4 +1,4 @@
-"""The rules of the house that can be read off the source, each as a function from source to complaints."""
+"""The project's rules that can be checked on the source, each a function from source to complaints."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ PORTS: Mapping[str, frozenset[str]] = {
     "actors/runtime/timers.py": frozenset({"threading"}),
     "actors/runtime/udp.py": frozenset({"socket"}),
 }
-"""The modules that touch the world on behalf of the actors, and with what."""
+"""The modules that do I/O for the actors, and the impure modules that each may use."""
 
 
 _parsed = cache(ast.parse)

@@ -1,4 +1,4 @@
-"""Sockets as other systems make them; all that is not imitated is this machine's."""
+"""Imitations of other operating systems' socket behaviour."""
 
 import errno
 import socket
@@ -22,7 +22,7 @@ def refuse_large_buffers(patch: pytest.MonkeyPatch, most: int) -> None:
 
 
 def give_small_buffers(patch: pytest.MonkeyPatch, most: int) -> None:
-    """Nobody is told, as on Linux with a small `net.core.rmem_max`."""
+    """Cap the buffers silently, as Linux does with a small `net.core.rmem_max`."""
     real = socket.socket.setsockopt
 
     def setsockopt(self: socket.socket, level: int, option: int, value: int) -> None:

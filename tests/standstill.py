@@ -1,4 +1,4 @@
-"""A test that fails while the whole machine stands still says nothing, and is played again.
+"""A test that fails while the whole machine is paused is rerun.
 
 A virtual machine may be halted for half a minute. Then real processes, their clients and what waits for them are late,
 all at once, and no bound of a test allows for that. On a machine that runs, a test that fails has failed.
@@ -13,16 +13,16 @@ import pytest
 from _pytest.runner import runtestprotocol
 
 STOOD: Final = "stood still"
-"""The property of a report that has the seconds."""
+"""The report property that holds the length of the pause, in seconds."""
 
 _BEAT_S: Final = 0.25
 _STOOD_S: Final = 2.0
-"""So late no thread is that only waits for a processor, or for other threads of a test."""
+"""Minimum delay that counts as a pause: longer than any wait for a processor or for other threads."""
 _PLAYS_MAX: Final = 3
 
 
 class Pulse(Thread):
-    """Sleeps all the time, and notices when it has slept for longer."""
+    """A thread that sleeps in a loop, and measures how much it oversleeps."""
 
     def __init__(self) -> None:
         super().__init__(name="pulse", daemon=True)
@@ -39,14 +39,14 @@ class Pulse(Thread):
 
 
 class Standstill:
-    """Plays tests; `stood_s` says for how long the machine has stood still so far."""
+    """Reruns tests after a pause; `stood_s` returns the machine's total pause time so far."""
 
     def __init__(self, stood_s: Callable[[], float]) -> None:
         self._stood_s: Final = stood_s
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> bool:
-        """As pytest does it, but reports are only given when they mean something."""
+        """Run a test as pytest does, but report only the attempt that counts."""
         item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
         for _ in range(_PLAYS_MAX):
             before_s = self._stood_s()
@@ -62,7 +62,7 @@ class Standstill:
         return True
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        """Say which tests were played again."""
+        """List the tests that were rerun."""
         for report in terminalreporter.getreports("passed") + terminalreporter.getreports("failed"):
             for name, stood_s in report.user_properties if report.when == "call" else ():
                 if name == STOOD:

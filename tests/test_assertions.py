@@ -1,4 +1,4 @@
-"""Nothing depends on what `python -O` and `-OO` leave out: assertions in the product only tell types.
+"""Nothing depends on what `python -O` and `-OO` remove: assertions in the product only narrow types.
 
 What must hold is looked at by `if`, and raised, so that it holds however the replica is started.
 """
@@ -69,15 +69,15 @@ def complaints_about(line: str) -> list[str]:
     return assertions_that_do_more(Source(path="actors/bad.py", text=line))
 
 
-def test_assertions_of_the_product_only_tell_types() -> None:
+def test_product_assertions_only_narrow_types() -> None:
     sources = having("assert")
     assert sources
     assert [complaint for source in sources for complaint in assertions_that_do_more(source)] == []
 
 
 @pytest.mark.parametrize("path", ["storage/sqlite.py", "actors/storage.py"])
-def test_a_disk_that_is_noted_in_an_assertion_is_noticed(path: str) -> None:
-    """Replicas that ran with `python -O` forgot whom they had met, and nobody was elected after a power cut."""
+def test_side_effect_in_an_assertion_of_the_disk_check_is_reported(path: str) -> None:
+    """Under `python -O` replicas would forget their peers' disks, and elect no leader after a power cut."""
     right = """\
         if self._disks.setdefault(replica, disk) != disk:
             raise AssertionError("a replica that was met has one disk")
@@ -104,7 +104,7 @@ def test_a_disk_that_is_noted_in_an_assertion_is_noticed(path: str) -> None:
         "assert False",
     ],
 )
-def test_an_assertion_that_does_or_guards_something_is_noticed(line: str) -> None:
+def test_assertion_with_a_side_effect_or_a_guard_is_reported(line: str) -> None:
     assert len(complaints_about(line)) == 1
 
 
@@ -117,7 +117,7 @@ def test_an_assertion_that_does_or_guards_something_is_noticed(line: str) -> Non
         "if term <= old_term:\n    raise AssertionError('terms only grow')",
     ],
 )
-def test_telling_a_type_and_raising_are_no_complaint(line: str) -> None:
+def test_type_narrowing_assertions_and_raise_statements_are_allowed(line: str) -> None:
     assert complaints_about(line) == []
 
 
@@ -130,5 +130,5 @@ def test_the_product_depends_on_no_docstring() -> None:
 @pytest.mark.parametrize(
     "line", ["print(__doc__)", "print(main.__doc__)", "if __debug__: pass", "inspect.getdoc(main)"]
 )
-def test_code_that_depends_on_a_docstring_is_noticed(line: str) -> None:
+def test_code_that_depends_on_a_docstring_is_reported(line: str) -> None:
     assert len(looks_at_what_is_left_out(Source(path="node.py", text=line))) == 1

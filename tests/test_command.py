@@ -10,7 +10,7 @@ from util.exit_codes import INTERRUPTED
 from util.program_name import command
 
 
-def test_without_a_subcommand_all_are_listed(capsys: pytest.CaptureFixture[str]) -> None:
+def test_command_without_a_subcommand_lists_them_all(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([]) == 0
     shown = capsys.readouterr().out
     assert all(f"  {each.name} " in shown and each.line in shown for each in SUBCOMMANDS)

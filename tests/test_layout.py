@@ -1,4 +1,4 @@
-"""The house rules hold in all of the source, and each rule notices when it is broken."""
+"""The layout rules hold in all of the source, and each rule detects its violation."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ Rule = Callable[[Source], list[str]]
 
 
 def complaints(rule: Rule, sources: tuple[Source, ...]) -> list[str]:
-    assert sources, "a rule that reads nothing holds for nothing"
+    assert sources, "the rule was given no source to check"
     return [complaint for source in sources for complaint in rule(source)]
 
 
@@ -55,11 +55,11 @@ def test_imports_point_one_way() -> None:
         ("elsewhere/bad.py", "import messages"),
     ],
 )
-def test_an_import_against_the_direction_is_noticed(path: str, text: str) -> None:
+def test_import_against_the_package_order_is_reported(path: str, text: str) -> None:
     assert len(layout.imports_against_the_direction(Source(path=path, text=text))) == 1
 
 
-def test_imports_along_the_direction_are_no_complaint() -> None:
+def test_imports_along_the_package_order_are_allowed() -> None:
     text = "import ast\nfrom messages.wire import Put\nfrom actors import ports\nfrom . import sibling"
     assert layout.imports_against_the_direction(actor(text)) == []
 
@@ -70,15 +70,15 @@ def test_imports_between_the_folders_of_a_package_point_one_way() -> None:
 
 
 @pytest.mark.parametrize("text", ["from kvstore.store.actor import Store", "from kvstore import wiring"])
-def test_an_import_of_a_higher_layer_is_noticed(text: str) -> None:
+def test_import_of_a_higher_layer_is_reported(text: str) -> None:
     assert len(layout.imports_of_higher_layers(Source(path="kvstore/resp/bad.py", text=text))) == 1
 
 
-def test_no_module_imports_itself_by_way_of_others() -> None:
+def test_product_has_no_import_cycle() -> None:
     assert layout.circle_of_imports(PRODUCT) == []
 
 
-def test_a_circle_of_imports_is_noticed() -> None:
+def test_import_cycle_is_reported() -> None:
     here = Source(path="audit/here.py", text="def late():\n    from audit import there")
     there = Source(path="audit/there.py", text="from audit.here import late")
     assert set(layout.circle_of_imports((here, there))) == {"audit.here", "audit.there"}
@@ -96,19 +96,19 @@ def test_every_package_says_what_it_may_import() -> None:
     assert {source.package for source in SOURCES} == set(layout.MAY_IMPORT)
 
 
-def test_every_module_and_package_of_the_product_says_why_it_exists() -> None:
+def test_every_product_module_has_a_docstring() -> None:
     assert complaints(layout.modules_without_docstring, PRODUCT) == []
 
 
-def test_a_module_without_docstring_is_noticed() -> None:
+def test_module_without_a_docstring_is_reported() -> None:
     assert layout.modules_without_docstring(actor("# why\nimport ast\n")) == ["actors/bad.py: has no docstring"]
 
 
-def test_no_file_of_the_product_is_too_long_to_be_read_at_once() -> None:
+def test_no_product_file_exceeds_700_lines() -> None:
     assert complaints(layout.files_too_long, PRODUCT) == []
 
 
-def test_a_file_that_is_too_long_is_noticed() -> None:
+def test_file_over_700_lines_is_reported() -> None:
     assert layout.files_too_long(actor("x = 1\n" * 700)) == []
     assert layout.files_too_long(actor("x = 1\n" * 701)) == ["actors/bad.py: 701 lines, more than 700"]
 
@@ -122,7 +122,7 @@ def test_actors_depend_on_nothing_but_their_messages_and_ports() -> None:
     ] == []
 
 
-def test_the_exceptions_for_runtime_and_ports_are_all_needed() -> None:
+def test_every_io_exception_for_runtime_and_ports_is_needed() -> None:
     needed = {
         source.path: frozenset(what for what, _ in layout.touches_of_the_world(source))
         for source in ACTORS
@@ -148,11 +148,11 @@ def test_the_exceptions_for_runtime_and_ports_are_all_needed() -> None:
         ("pykka.ActorRegistry.stop_all()", "ActorRegistry"),
     ],
 )
-def test_an_actor_that_touches_the_world_is_noticed(text: str, what: str) -> None:
+def test_actor_that_does_io_is_reported(text: str, what: str) -> None:
     assert touched(text) == [what]
 
 
-def test_a_seeded_generator_and_a_lookup_touch_nothing() -> None:
+def test_seeded_generator_and_dict_lookup_count_as_pure() -> None:
     assert touched("from random import Random\ngenerator = Random(1)\nvalue = values.get(key, '')") == []
 
 
@@ -176,7 +176,7 @@ def test_messages_are_frozen_slotted_and_keyword_only() -> None:
         ("class Call(msgspec.Struct, kw_only=True): ...\n", "1: Call lacks frozen"),
     ],
 )
-def test_a_message_that_is_not_plain_data_is_noticed(text: str, complaint: str) -> None:
+def test_message_that_is_not_plain_data_is_reported(text: str, complaint: str) -> None:
     source = Source(path="messages/bad.py", text=text)
     assert layout.messages_that_are_not_plain_data(source) == [f"messages/bad.py:{complaint}"]
 
@@ -197,22 +197,22 @@ def test_every_actor_receives_by_one_exhaustive_match() -> None:
         "match message:\n    case _:\n        assert_never(message)\nself._count += 1",
     ],
 )
-def test_a_handler_that_is_not_one_exhaustive_match_is_noticed(body: str) -> None:
+def test_handler_that_is_not_one_exhaustive_match_is_reported(body: str) -> None:
     assert len(layout.handlers_that_do_more_than_match(handler(body))) == 1
 
 
-def test_one_exhaustive_match_after_a_docstring_is_no_complaint() -> None:
+def test_handler_with_a_docstring_and_one_exhaustive_match_is_allowed() -> None:
     body = '"""Note."""\nmatch message:\n    case Note():\n        pass\n    case _:\n        assert_never(message)'
     assert layout.handlers_that_do_more_than_match(handler(body)) == []
 
 
-def test_the_version_is_the_same_wherever_it_stands() -> None:
+def test_changelog_version_matches_the_package_version() -> None:
     change = re.search(r"^## \[(\d.*?)\]", (ROOT / "CHANGELOG.md").read_text("utf-8"), re.MULTILINE)
     assert change is not None
     assert change[1] == VERSION
 
 
-def test_the_lock_pins_exact_versions_and_names_no_place_to_get_them_from() -> None:
+def test_lock_file_pins_exact_versions_and_names_no_index() -> None:
     lines = (ROOT / "requirements.lock").read_text("utf-8").splitlines()
     named = [line for line in lines if line and line[0] not in " #"]
     assert named

@@ -20,7 +20,7 @@ WRITERS = ("actors", "kvstore", "server", "trail", "typed_raft")
 
 
 @pytest.mark.parametrize("target", sorted(set(re.findall(r"(?:`|^)make ([a-z-]+)", PAGES, re.MULTILINE))))
-def test_every_target_that_a_page_names_can_be_made(target: str) -> None:
+def test_every_make_target_named_in_the_docs_exists(target: str) -> None:
     if target.startswith("bench-"):
         assert target.removeprefix("bench-") in BENCHMARKS
         target = "bench-%"
@@ -28,12 +28,12 @@ def test_every_target_that_a_page_names_can_be_made(target: str) -> None:
 
 
 @pytest.mark.parametrize("name", sorted(set(re.findall(r"`((?:docs/)?[A-Za-z_]+\.(?:md|py))`", README))))
-def test_every_file_that_the_readme_names_is_there(name: str) -> None:
+def test_every_file_named_in_the_readme_exists(name: str) -> None:
     assert (ROOT / name).exists()
 
 
 @pytest.mark.parametrize("page", ALL)
-def test_every_module_that_a_page_names_is_there(page: str) -> None:
+def test_every_module_named_in_the_docs_exists(page: str) -> None:
     """By its path, or by the end of it; what is typed or made in an example need not be."""
     text = re.sub(
         r"^```.*?^```$|^    .*$", "", (ROOT / page).read_text(encoding="utf-8"), flags=re.MULTILINE | re.DOTALL
@@ -43,7 +43,7 @@ def test_every_module_that_a_page_names_is_there(page: str) -> None:
 
 
 @pytest.mark.parametrize("page", ALL)
-def test_every_place_that_a_page_links_to_is_there(page: str) -> None:
+def test_every_link_in_the_docs_resolves(page: str) -> None:
     text = (ROOT / page).read_text(encoding="utf-8")
     missing = []
     for path, place in re.findall(r"\]\(([\w./-]*)(?:#([\w-]+))?\)", text):
@@ -54,7 +54,7 @@ def test_every_place_that_a_page_links_to_is_there(page: str) -> None:
 
 
 @pytest.mark.parametrize("page", ALL)
-def test_no_line_of_a_page_is_longer_than_one_of_the_source(page: str) -> None:
+def test_no_line_in_the_docs_exceeds_120_characters(page: str) -> None:
     """Code blocks and table rows cannot be wrapped."""
     text = re.sub(r"^```.*?^```$", "", (ROOT / page).read_text(encoding="utf-8"), flags=re.MULTILINE | re.DOTALL)
     assert [line for line in text.splitlines() if len(line) > 120 and not line.startswith("|")] == []
@@ -67,7 +67,7 @@ def anchors(text: str) -> set[str]:
 
 
 @pytest.mark.parametrize("name", sorted(set(re.findall(r"`(RAFT_[A-Z_]+[A-Z])`", PAGES))))
-def test_every_setting_that_a_page_names_is_one(name: str) -> None:
+def test_every_setting_named_in_the_docs_exists(name: str) -> None:
     assert name in known_variables()
 
 
@@ -76,6 +76,6 @@ EVENTS = set(re.findall(r"`([a-z_]+\.[a-z_]+ed|vote\.[a-z]+)`", PAGES)) - {"snap
 
 
 @pytest.mark.parametrize("event", sorted(EVENTS))
-def test_every_event_that_a_page_names_is_written_somewhere(event: str) -> None:
+def test_every_event_named_in_the_docs_is_emitted_by_the_source(event: str) -> None:
     sources = [ROOT / "node.py", *(path for top in WRITERS for path in (ROOT / top).rglob("*.py"))]
     assert any(f'"{event}"' in source.read_text(encoding="utf-8") for source in sources)

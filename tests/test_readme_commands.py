@@ -49,7 +49,7 @@ def test_mypy_rejects_the_wrong_message() -> None:
     assert "Found 1 error" in checked.stdout
 
 
-def test_the_actor_test_passes() -> None:
+def test_readme_actor_test_passes() -> None:
     tested = run(ACTOR_TEST, ROOT)
     assert tested.returncode == 0, tested.stdout
 

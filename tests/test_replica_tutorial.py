@@ -18,7 +18,7 @@ MODULES: Final = {"typed-raft": ["-m", "typed_raft"], "mypy": MYPY, "python": []
 
 
 @pytest.mark.processes
-def test_every_command_prints_the_lines_shown(tmp_path: Path) -> None:
+def test_every_tutorial_command_prints_the_lines_shown(tmp_path: Path) -> None:
     for name, source in re.findall(r"Save this as (\S+):\n\n```python\n(.*?)```", PAGE, re.DOTALL):
         (tmp_path / name).write_text(source, encoding="utf-8")
     environment = {name: value for name, value in os.environ.items() if not name.startswith("RAFT_")}

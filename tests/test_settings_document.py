@@ -25,7 +25,7 @@ RANGES: Final = {
 
 
 @pytest.mark.parametrize("name", [field.name for field in fields(Settings)])
-def test_a_setting_stands_there_with_its_values_and_its_range(name: str) -> None:
+def test_settings_page_lists_each_setting_with_its_values_and_range(name: str) -> None:
     values = [f"{getattr(settings, name):,}" for settings in (SIMULATOR, CLUSTER, SETTINGS)]
     *described_as, meaning = ROWS[variable(name)]
     assert described_as == [*values, RANGES[variable(name)]]
@@ -33,16 +33,16 @@ def test_a_setting_stands_there_with_its_values_and_its_range(name: str) -> None
 
 
 @pytest.mark.parametrize("name", [PROFILE, SEED, *OTHERS])
-def test_what_is_no_number_stands_there_with_its_default_and_what_it_may_be(name: str) -> None:
+def test_settings_page_lists_non_numeric_variables_with_default_and_choices(name: str) -> None:
     assert len(ROWS[name]) == 3
     assert all(ROWS[name])
 
 
-def test_no_variable_stands_there_that_is_none() -> None:
+def test_settings_page_names_no_unknown_variable() -> None:
     assert set(re.findall(r"\bRAFT_\w+[A-Z]", PAGE)) <= known_variables()
 
 
-def test_every_option_of_a_node_stands_there_and_no_other(capsys: pytest.CaptureFixture[str]) -> None:
+def test_settings_page_lists_exactly_the_options_of_a_node(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["--help"])
     options = set(re.findall(r"^ +(?:-h, )?(--[a-z-]+)", capsys.readouterr().out, re.MULTILINE))

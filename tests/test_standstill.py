@@ -1,4 +1,4 @@
-"""What becomes of a test that fails while the machine stands still, and of one that fails by itself."""
+"""A test that fails during a machine pause is rerun; one that fails by itself is not."""
 
 from itertools import chain, repeat
 
@@ -27,14 +27,14 @@ SECOND_TIME = """
 """
 
 
-def test_a_test_that_failed_while_the_machine_stood_still_is_played_again(pytester: pytest.Pytester) -> None:
+def test_case_that_failed_during_a_machine_pause_is_rerun(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(SECOND_TIME)
     stood_s = chain((0.0, 24.6), repeat(24.6))
     done = pytester.inline_run("-p", "no:cacheprovider", plugins=[Standstill(lambda: next(stood_s))])
     done.assertoutcome(passed=2)
 
 
-def test_it_is_said_which(pytester: pytest.Pytester, capsys: pytest.CaptureFixture[str]) -> None:
+def test_rerun_tests_are_named_in_the_summary(pytester: pytest.Pytester, capsys: pytest.CaptureFixture[str]) -> None:
     pytester.makepyfile(SECOND_TIME)
     stood_s = chain((0.0, 24.6), repeat(24.6))
     pytester.inline_run("-p", "no:cacheprovider", plugins=[Standstill(lambda: next(stood_s))])
@@ -42,7 +42,7 @@ def test_it_is_said_which(pytester: pytest.Pytester, capsys: pytest.CaptureFixtu
 
 
 @pytest.mark.parametrize("stood_s", [chain((0.0,), repeat(0.0)), (0.0, 5.0, 5.0, 9.0, 9.0, 12.0, 12.0, 12.0)])
-def test_one_that_fails_by_itself_or_again_and_again_has_failed(stood_s, pytester: pytest.Pytester) -> None:
+def test_case_that_fails_without_a_pause_or_repeatedly_stays_failed(stood_s, pytester: pytest.Pytester) -> None:
     pytester.makepyfile("def test_fails():\n    assert False\n\ndef test_holds():\n    pass\n")
     each = iter(stood_s)
     done = pytester.inline_run("-p", "no:cacheprovider", plugins=[Standstill(lambda: next(each))])

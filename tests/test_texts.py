@@ -16,15 +16,15 @@ NAME = os.fsdecode(b"caf\xe9.json")
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-32"])
-def test_a_text_is_read_in_the_encoding_that_its_mark_names(encoding) -> None:
+def test_text_is_decoded_by_its_byte_order_mark(encoding) -> None:
     assert text_of("café".encode(encoding)) == "café"
 
 
-def test_what_has_no_mark_stays_as_it_is() -> None:
+def test_bytes_without_a_byte_order_mark_are_unchanged() -> None:
     assert unmarked(b"caf\xe9") == b"caf\xe9"
 
 
-def test_a_terminal_shows_the_number_of_a_character_that_it_does_not_know(monkeypatch) -> None:
+def test_terminal_output_escapes_unencodable_characters(monkeypatch) -> None:
     shown = io.BytesIO()
     monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(shown, encoding="ascii", write_through=True))
     show_any_character()
@@ -32,10 +32,10 @@ def test_a_terminal_shows_the_number_of_a_character_that_it_does_not_know(monkey
     assert shown.getvalue() == rb"ferm\xe9 caf\udce9.json"
 
 
-def test_what_people_write_steers_no_terminal() -> None:
+def test_control_characters_in_user_text_are_escaped() -> None:
     assert as_text("a\tb\né\x1b[2J\r\u202e") == "a\tb\né\\x1b[2J\\r\\u202e"
 
 
-def test_json_holds_a_file_name_that_is_no_text() -> None:
+def test_json_output_preserves_a_non_utf_8_file_name() -> None:
     for indent in (None, 2):
         assert json.loads(to_json({"name": NAME}, indent=indent)) == {"name": NAME}

@@ -1,4 +1,4 @@
-"""Runs as the simulator would report them, with nothing wrong but what a test asks for."""
+"""Simulator reports for tests, with no failure except those that a test asks for."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the clients of a real cluster notice: increments that were lost, done twice, or answered out of order."""
+"""The checks of a real cluster's clients: increments that were lost, applied twice, or answered out of order."""
 
 import pytest
 import redis
@@ -24,7 +24,7 @@ def increments(*asked):
         ([(0, 1), (2, 2), (4, None)], 3),
     ],
 )
-def test_what_can_have_happened_is_no_complaint(asked, final) -> None:
+def test_possible_counter_history_has_no_violation(asked, final) -> None:
     assert list(counter_violations(increments(*asked), {"c": final})) == []
 
 
@@ -37,17 +37,17 @@ def test_what_can_have_happened_is_no_complaint(asked, final) -> None:
         ([(0, 2), (2, 1)], 2, "c returned 1 after a higher value"),
     ],
 )
-def test_what_cannot_have_happened_is_told(asked, final, complaint) -> None:
+def test_impossible_counter_history_is_reported(asked, final, complaint) -> None:
     assert complaint in list(counter_violations(increments(*asked), {"c": final}))
 
 
 @pytest.mark.parametrize(("final", "complaints"), [(1, 0), (3, 0), (0, 1), (4, 1)])
-def test_what_was_sent_several_times_may_have_been_done_as_often(final, complaints) -> None:
+def test_resent_increment_may_be_applied_once_per_send(final, complaints) -> None:
     asked = [Increment(counter="c", value=1, asked_at=0, returned_at=1, sends=3)]
     assert len([each for each in counter_violations(asked, {"c": final}) if "acknowledged" in each]) == complaints
 
 
-def test_errors_say_what_became_of_a_request() -> None:
+def test_client_errors_map_to_request_outcomes() -> None:
     assert outcome_of(redis.ResponseError("UNAVAILABLE nobody leads")) == "not done"
     assert outcome_of(redis.ResponseError("UNKNOWN the leader was lost")) == "unknown"
     assert outcome_of(redis.ConnectionError("UNAVAILABLE")) == "lost"

@@ -7,7 +7,7 @@ from typed_raft.client.mirror import Mirror, Update
 FIRST, SECOND = Hold(1, "a", 1), Hold(2, "b", 2)
 
 
-def test_holders_in_turn_are_correct():
+def test_consecutive_lock_holders_are_no_violation():
     assert list(violations([SECOND, FIRST, FIRST], ["a", "a", "b"])) == []
 
 

@@ -38,7 +38,7 @@ def test_an_election_before_a_fault_is_still_reported_at_the_end() -> None:
 
 
 @pytest.mark.parametrize("terms", [(2, 2), (2, None), (None,)])
-def test_an_unchanged_or_unknown_term_passes(terms: tuple[int | None, ...]) -> None:
+def test_election_check_passes_for_an_unchanged_or_unknown_term(terms: tuple[int | None, ...]) -> None:
     begun(*terms).verify()
 
 
@@ -54,7 +54,7 @@ def test_a_thread_that_stays_blocked_on_the_disk_is_a_stall(monkeypatch: pytest.
 
 
 @pytest.mark.processes
-def test_real_nodes_are_checked(tmp_path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unannounced_election_of_real_nodes_is_an_error(tmp_path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A leadership transfer that was not announced stands in for a defect."""
     monkeypatch.setattr(elections, "STALL_S", float("inf"))
 

@@ -23,7 +23,7 @@ def test_an_increment_is_executed_once_if_acknowledged_and_at_most_once_otherwis
     assert list(COUNTED.faults(stored)) == faults
 
 
-def test_the_wait_of_a_client_that_never_goes_on_counts() -> None:
+def test_longest_gap_includes_a_client_that_never_resumes() -> None:
     assert (COUNTED.longest_gap_s(2.0, 5.0), COUNTED.longest_gap_s(2.0, 30.0)) == (2.0, 26.0)
 
 

@@ -1,4 +1,4 @@
-"""Which nodes can serve when ways between them are cut, and what a relay does with a way."""
+"""Which nodes can serve when links are cut, and how the relay closes and stalls a link."""
 
 import socket
 
@@ -13,8 +13,8 @@ from server.peers.dialer import connect_to
 FRAME = frame(b"x" * 1000)
 
 
-class Drawn(Links):
-    """Nobody stands between anybody."""
+class FakeLinks(Links):
+    """Links without real relays."""
 
     def set_state(self, link, state) -> None:
         raise AssertionError("nothing is cut")
@@ -30,8 +30,8 @@ class Drawn(Links):
         ([(0, 1), (1, 2), (2, 0)], ()),
     ],
 )
-def test_a_node_reaches_a_majority_there_and_back(cut, reaching) -> None:
-    assert Drawn(3).reaching(cut) == reaching
+def test_node_serves_only_if_it_reaches_a_majority_in_both_directions(cut, reaching) -> None:
+    assert FakeLinks(3).reaching(cut) == reaching
 
 
 @pytest.fixture(scope="module")
@@ -42,7 +42,7 @@ def links():
 
 @pytest.fixture
 def ends(links):
-    """The end of node 0, which has dialled node 1, and the end of that one."""
+    """Return both ends of a connection from node 0 to node 1."""
     one, other = links.endpoints
     begin = encode_hello(BootstrapRequest(disk="d", address=one.advertised, cluster=()))
     with (
@@ -58,7 +58,7 @@ def ends(links):
 
 
 @pytest.mark.processes
-def test_a_way_that_is_closed_is_cut_off_behind_a_part_of_what_comes_next(links, ends) -> None:
+def test_closed_link_ends_the_connection_partway_through_the_next_data(links, ends) -> None:
     dials, stream = ends
     links.set_state((0, 1), "closed")
     dials.sendall(FRAME)
@@ -67,7 +67,7 @@ def test_a_way_that_is_closed_is_cut_off_behind_a_part_of_what_comes_next(links,
 
 
 @pytest.mark.processes
-def test_a_way_that_stalls_passes_nothing_until_it_is_open_again(links, ends) -> None:
+def test_stalled_link_passes_nothing_until_it_is_reopened(links, ends) -> None:
     dials, stream = ends
     links.set_state((0, 1), "stalled")
     dials.sendall(FRAME)

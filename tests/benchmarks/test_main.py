@@ -33,7 +33,7 @@ def test_options_reach_the_named_benchmark(name: str, capsys: pytest.CaptureFixt
     assert capsys.readouterr().out.startswith(f"usage: python -m benchmarks {name.replace('_', '-')} ")
 
 
-def test_an_unknown_name_is_an_error_with_a_suggestion(capsys: pytest.CaptureFixture[str]) -> None:
+def test_unknown_benchmark_is_an_error_with_a_suggestion(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["latancy"]) == 2
     assert "Unknown benchmark 'latancy'. Did you mean 'latency'?" in capsys.readouterr().err
 

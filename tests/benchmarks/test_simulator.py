@@ -1,4 +1,4 @@
-"""The whole command, but for the runs: what is asked for is what is run and judged."""
+"""The benchmark command without real runs: the requested families are run and evaluated."""
 
 from __future__ import annotations
 
@@ -7,17 +7,17 @@ from benchmarks.support.simulator_options import parse
 from tests.benchmarks.runs import run, turns
 
 
-def test_leaders_are_killed_in_every_profile() -> None:
+def test_failover_benchmark_covers_every_profile() -> None:
     families = families_for(parse(["--only", "failover"], ""))
     assert [(family.profile, family.gap_max_ms) for family in families] == [("simulator", 4_800), ("cluster", 1_200)]
 
 
-def test_a_trial_shortens_what_is_long() -> None:
+def test_seconds_option_shortens_long_runs() -> None:
     families = families_for(parse(["--seconds", "5", "--only", "follower"], ""))
     assert [family.config.lifetime for family in families] == [5]
 
 
-def test_a_family_is_judged_by_its_own_turns() -> None:
+def test_benchmark_family_is_evaluated_on_its_own_runs_only() -> None:
     options = parse(["--only", "follower,size"], "")
     results = evaluate(
         families_for(options),

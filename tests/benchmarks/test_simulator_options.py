@@ -10,13 +10,13 @@ from benchmarks.support.simulator_families import PARTS
 from benchmarks.support.simulator_options import parse
 
 
-def test_everything_is_measured_when_nothing_is_said() -> None:
+def test_benchmark_measures_all_parts_by_default() -> None:
     options = parse([], "")
     assert (options.rounds, options.failovers, options.only) == (3, 10, PARTS)
     assert (options.seconds, options.json) == (None, None)
 
 
-def test_some_parts_a_trial_and_a_file_can_be_asked_for(tmp_path: Path) -> None:
+def test_benchmark_options_select_parts_duration_and_output_file(tmp_path: Path) -> None:
     words = ["--only", "size,messages", "--seconds", "5", "--rounds", "1", "--json", str(tmp_path / "out.json")]
     options = parse(words, "")
     assert (options.only, options.seconds, options.rounds) == (("messages", "size"), 5, 1)
@@ -33,7 +33,7 @@ def test_some_parts_a_trial_and_a_file_can_be_asked_for(tmp_path: Path) -> None:
         (["--json", "/nowhere/out.json"], "'/nowhere/out.json' must be a file in a directory that exists"),
     ],
 )
-def test_what_cannot_be_is_refused_in_a_sentence(
+def test_invalid_benchmark_option_exits_with_2_and_a_reason(
     words: list[str], complaint: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as ended:

@@ -15,10 +15,10 @@ import pytest
 
 MB: Final = 1_000_000
 IMAGE_MB: Final = {"ext4": 60, "btrfs": 120, "xfs": 320}
-"""About the least that each takes."""
+"""The approximate minimum size of each file system."""
 
 FREE_MB: Final = 40
-"""So much the ballast leaves at first."""
+"""Free space that the ballast file leaves at first."""
 
 TOOL_S: Final = 20.0
 
@@ -51,7 +51,7 @@ def disk(kind: str, directory: Path) -> Iterator[Path]:
 
 
 def limited(place: Path, limit_mb: int) -> Path:
-    """A directory of a btrfs that may hold so much."""
+    """A btrfs directory with a quota."""
     _tool("btrfs", "quota", "enable", place)
     _tool("btrfs", "subvolume", "create", place / "limited")
     _tool("btrfs", "qgroup", "limit", f"{limit_mb}M", place / "limited")
@@ -59,7 +59,7 @@ def limited(place: Path, limit_mb: int) -> Path:
 
 
 def take(ballast: Path, *, leave_mb: int = 0) -> None:
-    """Let a file take all the room that there is, or all but so much."""
+    """Fill the disk with a file, leaving the given free space."""
     with ballast.open("ab", buffering=0) as file:
         there = max(shutil.disk_usage(ballast.parent).free - leave_mb * MB, 0)
         with contextlib.suppress(OSError):
@@ -72,14 +72,14 @@ def take(ballast: Path, *, leave_mb: int = 0) -> None:
 
 
 def give_back(ballast: Path) -> None:
-    """Let there be room again; some file systems only count it when they have written that down."""
+    """Free the space again; some file systems count it only after a sync."""
     ballast.unlink()
     _tool("sync", "--file-system", ballast.parent)
 
 
 @contextmanager
 def unwritable(directory: Path) -> Iterator[None]:
-    """Nobody can write there meanwhile, as in a copy on a medium that is read only; skipped where that cannot be."""
+    """Make the directory read-only meanwhile; skip the test where that is impossible."""
     if os.geteuid() != 0:
         directory.chmod(0o555)
         yield

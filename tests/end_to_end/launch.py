@@ -20,13 +20,13 @@ PLAIN: Final = {"PATH": "/usr/bin:/bin"}
 """A shell in which nothing was activated."""
 
 GENEROUS_S: Final = 60.0
-"""Far more than anything here ever takes."""
+"""Timeout that only ends a hang."""
 
 Message = dict[str, object]
 
 
 PATIENT: Final = {"RAFT_ELECTION_TIMEOUT_MIN_MS": "60000", "RAFT_ELECTION_TIMEOUT_MAX_MS": "120000"}
-"""A replica with this begins no campaign while a test looks at what it says, however busy the machine is."""
+"""Settings with which a replica starts no election during a test, however busy the machine is."""
 
 
 class Launched:
@@ -69,13 +69,13 @@ class Launched:
         return datagram
 
     def send(self, message: Message) -> None:
-        """Route `message` to it, after its hello; what a replica says is stamped, as late as its `clock`."""
+        """Route `message` to the replica after its hello, stamped with `clock`."""
         plain = json.dumps({name: value for name, value in message.items() if name != "clock"}).encode()
         is_stamped = message["type"] not in {"get", "put"}
         self.send_bytes(stamped(plain, int(str(message.get("clock", 1)))) if is_stamped else plain)
 
     def send_bytes(self, datagram: bytes) -> None:
-        """The same with anything."""
+        """Route raw bytes to the replica."""
         self.network.sendto(datagram, self._port)
 
     def end(self, with_signal: signal.Signals) -> tuple[int, float]:
@@ -90,7 +90,7 @@ class Launched:
         return self.process.wait(GENEROUS_S)
 
     def complaints(self) -> str:
-        """All that it says on stderr, when it has ended."""
+        """Return its stderr, after it has exited."""
         assert self.process.stderr is not None
         return self.process.stderr.read().decode()
 
@@ -105,7 +105,7 @@ class Launched:
 
 
 def said(datagram: bytes) -> Message:
-    """What a replica said, without what only replicas look at: its clock and its checksum."""
+    """Decode a replica's message, without its clock and checksum."""
     assert stamp_of(datagram) > 0, "it is stamped, and the checksum fits"
     message: Message = json.loads(datagram)
     return {name: value for name, value in message.items() if name not in {"clock", "crc"}}
@@ -124,7 +124,7 @@ def run(*arguments: str, environment: Mapping[str, str] | None = None) -> subpro
 
 
 def cpu_s_of_children() -> float:
-    """What all processes that were started here, and have ended, have used."""
+    """Return the CPU time of all child processes that have exited."""
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
     return used.ru_utime + used.ru_stime
 

@@ -1,4 +1,4 @@
-"""A network for a few real replicas, as small as the contract allows: a socket for each, and nothing is ever lost."""
+"""A minimal, lossless network for a few real replicas, with one socket for each."""
 
 import json
 import selectors
@@ -24,7 +24,7 @@ QUICK: Final = {
 """Elections at once: all replicas say hello before anything is routed."""
 
 PATIENCE_S: Final = 0.2
-"""So long one replica is waited for, when another may know better."""
+"""Timeout for one replica, before another is tried."""
 
 
 class SmallHub:
@@ -94,7 +94,7 @@ class SmallHub:
         self._until_all_have_said_hello()
 
     def insist(self, kind: str, mid: str, *, within_s: float, **fields: str) -> Message | None:
-        """Ask until somebody says `ok`, as long as that takes, but no longer than `within_s`: first who did last."""
+        """Retry until a replica replies `ok`, for at most `within_s`, starting with the last one that did."""
         deadline = time.monotonic() + within_s
         for attempt in count():
             message = {"src": CLIENT, "dst": self._asked, "leader": "FFFF", "type": kind, "MID": f"{mid}.{attempt}"}
@@ -122,7 +122,7 @@ class SmallHub:
     def _until_all_have_said_hello(self) -> None:
         deadline = time.monotonic() + GENEROUS_S
         while len(self._ports) < len(self._sockets):
-            assert time.monotonic() < deadline, "somebody never says hello"
+            assert time.monotonic() < deadline, "a replica never sent its hello"
             self._route()
 
     def _until_answered(self, mid: str) -> Message:
@@ -149,6 +149,6 @@ class SmallHub:
                 self._deliver(datagram, message["dst"])
 
     def _deliver(self, datagram: bytes, replica: str) -> None:
-        """To whom has not said hello yet nothing is delivered."""
+        """Deliver a datagram, unless its recipient has not sent hello yet."""
         if replica in self._ports:
             self._sockets[replica].sendto(datagram, self._ports[replica])

@@ -45,13 +45,13 @@ def killed(node: Launched) -> None:
     node.process.wait(60)
 
 
-def test_a_new_replica_makes_its_directory_and_says_hello(tmp_path: Path) -> None:
+def test_new_durable_replica_creates_its_directory_and_sends_hello(tmp_path: Path) -> None:
     with Launched(tmp_path, durable(tmp_path)) as node:
         assert said(node.receive())["type"] == "hello"
     assert (tmp_path / "data" / "0000" / "raft.sqlite").exists()
 
 
-def test_a_second_process_is_refused_by_the_name_of_the_first(tmp_path: Path) -> None:
+def test_second_process_on_a_data_directory_is_refused_naming_the_first(tmp_path: Path) -> None:
     with Launched(tmp_path, durable(tmp_path)) as node:
         node.receive()
         second = run("8000", *US, environment=durable(tmp_path))
@@ -61,7 +61,7 @@ def test_a_second_process_is_refused_by_the_name_of_the_first(tmp_path: Path) ->
         assert len(second.stderr.splitlines()) == 1
 
 
-def test_after_a_power_cut_the_next_process_may_have_the_directory(tmp_path: Path) -> None:
+def test_data_directory_lock_is_free_after_a_kill(tmp_path: Path) -> None:
     with Launched(tmp_path, durable(tmp_path)) as node:
         node.receive()
         killed(node)
@@ -69,8 +69,8 @@ def test_after_a_power_cut_the_next_process_may_have_the_directory(tmp_path: Pat
         assert said(node.receive())["type"] == "hello"
 
 
-def test_its_clock_goes_on_although_the_time_of_day_goes_back_with_each_start(tmp_path: Path) -> None:
-    """No battery, and no network yet to ask."""
+def test_logical_clock_grows_across_restarts_although_the_date_goes_back(tmp_path: Path) -> None:
+    """The machine has no clock battery, and no time server yet."""
     stamps = []
     for days in (0, 7, 14, 21):
         script = tmp_path / f"{days}.py"
@@ -81,14 +81,14 @@ def test_its_clock_goes_on_although_the_time_of_day_goes_back_with_each_start(tm
     assert stamps == sorted(set(stamps))
 
 
-def test_the_directory_of_another_cluster_is_refused(tmp_path: Path) -> None:
+def test_data_directory_of_another_cluster_is_refused(tmp_path: Path) -> None:
     SqliteStorage.open(tmp_path / "data", me=NodeId("0000"), cluster=[NodeId("0007"), NodeId("0008")]).close()
     refused = run("8000", *US, environment=durable(tmp_path))
     assert refused.returncode == 2
     assert "belongs to the cluster 0000, 0007, 0008, not to 0000, 0001, 0002" in refused.stderr
 
 
-def test_a_directory_that_is_a_file_is_refused(tmp_path: Path) -> None:
+def test_data_directory_that_is_a_file_is_refused(tmp_path: Path) -> None:
     (tmp_path / "data").write_text("")
     refused = run("8000", *US, environment=durable(tmp_path))
     assert refused.returncode == 2
@@ -135,7 +135,7 @@ def power_failures(trails: Path, seed: int, slowdown: int) -> Job:
 
 
 @pytest.mark.parametrize("seed", range(1, 1 + sized(2)))
-def test_nothing_is_lost_when_the_power_fails_for_all_of_them(seed: int, tmp_path: Path) -> None:
+def test_power_failure_of_all_replicas_loses_no_write(seed: int, tmp_path: Path) -> None:
     """Safety must hold in every run; one with too little progress is repeated with a slower schedule.
 
     `make bench-crash` runs hundreds of these.

@@ -1,4 +1,4 @@
-"""Real disks that are full, under real replicas: service goes on when there is room, and nothing is lost."""
+"""Real replicas on real full disks: service resumes when space is freed, and nothing is lost."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ IDS: Final = ("0000", "0001", "0002")
 VALUE: Final = "v" * 20_000
 GENEROUS_S: Final = 60.0
 FULL_S: Final = 1.0
-"""Who is not answered for so long is not answered because the disk is full: mostly it takes milliseconds."""
+"""A request that takes this long is waiting for the full disk; it normally takes milliseconds."""
 
 PUTS_MAX: Final = 500
 
 
 @pytest.fixture(params=sampled(["ext4", "btrfs", "xfs", "quota"], every=3))
 def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Path]:
-    """Little room, by the disk's size or by a quota."""
+    """A directory with little space, limited by disk size or by a quota."""
     with disk("btrfs" if request.param == "quota" else request.param, tmp_path) as mounted:
         if request.param == "quota":
             yield limited(mounted, FREE_MB // 2)
@@ -33,8 +33,8 @@ def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Path]:
 
 
 @pytest.mark.processes
-def test_a_full_disk_loses_nothing_and_is_waited_for(place: Path, tmp_path: Path) -> None:
-    """Filled while clients write; and who is killed while it is full comes back."""
+def test_full_disk_loses_no_write_and_service_resumes_with_free_space(place: Path, tmp_path: Path) -> None:
+    """The disk fills while clients write, and a replica that is killed meanwhile restarts."""
     written: dict[str, str] = {}
     environment = {"RAFT_DATA": str(place / "data"), "RAFT_TRAIL_LEVEL": "off", "RAFT_PROFILE": "cluster"}
 

@@ -80,7 +80,7 @@ def test_an_actor_that_fails_ends_the_node_with_its_traceback_on_stderr_and_in_t
     assert "in sync\n" in str(failed["traceback"])
 
 
-def test_a_node_that_fails_ends_although_nobody_listens_to_its_last_words(tmp_path: Path) -> None:
+def test_failing_node_exits_although_its_stderr_is_closed(tmp_path: Path) -> None:
     with Launched(tmp_path, {}) as listener:
         port = str(listener.network.getsockname()[1])
         listener.receive()
@@ -92,7 +92,7 @@ def test_a_node_that_fails_ends_although_nobody_listens_to_its_last_words(tmp_pa
         assert failing.wait(GENEROUS_S) == 1
 
 
-def test_malformed_datagrams_end_nothing(tmp_path: Path) -> None:
+def test_malformed_datagrams_do_not_stop_the_node(tmp_path: Path) -> None:
     with Launched(tmp_path, PATIENT) as replica:
         replica.receive()
         for payload in (b"", b"\xff", b"{}", b"[" * 60_000, b'{"type":"append"}', b"x" * 65_507):

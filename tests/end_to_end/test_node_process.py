@@ -1,4 +1,4 @@
-"""One replica as a process: how it starts, what it says to people who ask, and how it ends."""
+"""One replica as a process: its startup, help, argument errors and shutdown."""
 
 import signal
 import statistics
@@ -16,7 +16,7 @@ from actors.settings import Settings
 from tests.end_to_end.launch import GENEROUS_S, NODE, PLAIN, ROOT, Launched, cpu_s_of_children, run, said
 
 HELLO = {"src": "0000", "dst": "FFFF", "leader": "FFFF", "type": "hello"}
-"""As the contract has it; the `clock` and the `crc` besides it are ours, which others ignore."""
+"""The hello of the simulator protocol, without our additional `clock` and `crc`."""
 
 LIBRARIES = "import argparse, msgspec, pykka, sqlite3, structlog"
 
@@ -24,15 +24,15 @@ LIBRARIES = "import argparse, msgspec, pykka, sqlite3, structlog"
 
 
 @pytest.mark.processes
-def test_the_first_thing_that_it_says_is_hello_as_the_contract_has_it(tmp_path: Path) -> None:
+def test_replica_first_sends_the_hello_of_the_protocol(tmp_path: Path) -> None:
     """From any directory, in a shell where nothing was activated."""
     with Launched(tmp_path, {}) as replica:
         assert said(replica.receive()) == HELLO
 
 
 @pytest.mark.processes
-def test_it_is_ready_in_less_than_three_times_what_its_libraries_take(tmp_path: Path) -> None:
-    """In turns, for machines differ, and one that is busy is slow: 400 ms of CPU are allowed on an ordinary one."""
+def test_replica_starts_within_three_times_the_cpu_of_importing_its_libraries(tmp_path: Path) -> None:
+    """The runs are interleaved, because machines differ; on an ordinary one, 400 ms of CPU are allowed."""
     ratios = []
     for _ in range(5):
         before = cpu_s_of_children()
@@ -45,7 +45,7 @@ def test_it_is_ready_in_less_than_three_times_what_its_libraries_take(tmp_path: 
 
 
 @pytest.mark.processes
-def test_it_says_no_more_before_the_slowest_sibling_can_be_up(tmp_path: Path) -> None:
+def test_replica_stays_silent_after_hello_until_its_peers_can_be_up(tmp_path: Path) -> None:
     """A message that is routed to a replica which has not said hello may kill that replica for good."""
     began = time.monotonic()
     with Launched(tmp_path, {}) as replica:
@@ -55,7 +55,7 @@ def test_it_says_no_more_before_the_slowest_sibling_can_be_up(tmp_path: Path) ->
 
 
 @pytest.mark.processes
-def test_a_trail_that_cannot_be_written_costs_the_trail_and_not_the_node(tmp_path: Path) -> None:
+def test_unwritable_trail_does_not_stop_the_replica(tmp_path: Path) -> None:
     """Scenario 29."""
     with Launched(tmp_path, {"RAFT_TRAIL": "/proc/nowhere"}) as replica:
         assert said(replica.receive()) == HELLO
@@ -70,7 +70,7 @@ def test_a_trail_that_cannot_be_written_costs_the_trail_and_not_the_node(tmp_pat
 
 @pytest.mark.processes
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGINT])
-def test_a_signal_ends_it_at_once_and_well(tmp_path: Path, how: signal.Signals) -> None:
+def test_signal_stops_the_replica_quickly_with_exit_code_0(tmp_path: Path, how: signal.Signals) -> None:
     """Stopping is compared with starting, which a slow or busy machine delays alike."""
     codes, shares = set(), []
     for number in range(3):
@@ -95,7 +95,7 @@ def test_a_signal_ends_it_at_once_and_well(tmp_path: Path, how: signal.Signals) 
 
 @pytest.mark.processes
 @pytest.mark.parametrize("option", ["--help", "-h"])
-def test_help_tells_of_arguments_and_of_every_setting(option: str) -> None:
+def test_replica_help_lists_arguments_and_settings(option: str) -> None:
     done = run(option)
     assert (done.returncode, done.stderr) == (0, "")
     for told in ("PORT", "ID", "OTHER", "RAFT_HEARTBEAT_MS", "RAFT_SEED", "RAFT_TRAIL", "RAFT_TRAIL_LEVEL"):
@@ -103,7 +103,7 @@ def test_help_tells_of_arguments_and_of_every_setting(option: str) -> None:
 
 
 @pytest.mark.processes
-def test_help_tells_how_ids_and_values_are_written() -> None:
+def test_replica_help_explains_the_format_of_ids_and_values() -> None:
     told = run("--help").stdout
     for how in (
         "upper-case hexadecimal digits: 0001, 00A1. FFFF is reserved",
@@ -113,7 +113,7 @@ def test_help_tells_how_ids_and_values_are_written() -> None:
 
 
 @pytest.mark.processes
-def test_version_tells_name_and_version() -> None:
+def test_version_option_prints_name_and_version() -> None:
     done = run("--version")
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout.startswith("typed-raft 0.")
@@ -139,7 +139,7 @@ def test_version_tells_name_and_version() -> None:
         (["9000", "0000", "0001", "--faster"], "--faster"),
     ],
 )
-def test_a_wrong_argument_is_one_sentence_and_exit_code_2(
+def test_wrong_replica_argument_is_a_one_line_error_with_exit_code_2(
     arguments: list[str], told: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as ended:
@@ -150,7 +150,7 @@ def test_a_wrong_argument_is_one_sentence_and_exit_code_2(
 
 
 @pytest.mark.processes
-def test_so_ends_its_process() -> None:
+def test_replica_process_with_missing_arguments_exits_2_without_a_traceback() -> None:
     done = run("9000")
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr.splitlines()[-1].endswith("ID, OTHER")
@@ -172,7 +172,7 @@ def test_so_ends_its_process() -> None:
         ({"RAFT_SEED": "\udcff"}, "RAFT_SEED must be at most 100 printable ASCII characters."),
     ],
 )
-def test_a_wrong_setting_is_one_sentence_and_exit_code_2(environment: dict[str, str], told: str) -> None:
+def test_wrong_replica_setting_is_a_one_line_error_with_exit_code_2(environment: dict[str, str], told: str) -> None:
     done = run("9000", "0000", "0001", "0002", environment=environment)
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr.startswith(told)
@@ -180,7 +180,7 @@ def test_a_wrong_setting_is_one_sentence_and_exit_code_2(environment: dict[str, 
 
 
 @pytest.mark.processes
-def test_without_an_environment_it_says_how_to_make_one(tmp_path: Path) -> None:
+def test_replica_without_dependencies_says_how_to_install_them(tmp_path: Path) -> None:
     """A copy of the program without the rest of the project beside it, run by a Python that has nothing."""
     copy = tmp_path / "node.py"
     copy.write_bytes(NODE.read_bytes())
@@ -203,8 +203,8 @@ def python_with(directory: Path, *packages: str) -> Path:
 
 
 @pytest.mark.processes
-def test_packages_that_are_too_old_count_as_missing(tmp_path: Path) -> None:
-    """It goes on in the project's own environment."""
+def test_replica_with_outdated_packages_falls_back_to_the_project_environment(tmp_path: Path) -> None:
+    """The replica restarts itself in the project's own environment."""
     python = python_with(tmp_path / "old", "msgspec-0.18.6", "pykka-2.0.2", "structlog-21.1.0")
     command = [str(python), str(NODE), "--version"]
     done = subprocess.run(command, env=PLAIN, capture_output=True, text=True, check=False, timeout=GENEROUS_S)
@@ -213,7 +213,7 @@ def test_packages_that_are_too_old_count_as_missing(tmp_path: Path) -> None:
 
 
 @pytest.mark.processes
-def test_where_only_old_packages_are_it_names_the_versions_that_it_needs(tmp_path: Path) -> None:
+def test_replica_with_only_outdated_packages_names_the_required_versions(tmp_path: Path) -> None:
     copy = tmp_path / "node.py"
     copy.write_bytes(NODE.read_bytes())
     python = python_with(tmp_path / "old", "msgspec-0.22.0", "pykka-4.4.9", "structlog-25.5.0")
@@ -224,7 +224,7 @@ def test_where_only_old_packages_are_it_names_the_versions_that_it_needs(tmp_pat
     assert done.stderr.count("\n") == 1
 
 
-def test_the_versions_that_it_needs_are_those_of_the_project() -> None:
+def test_replica_version_requirements_match_pyproject() -> None:
     listed = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["dependencies"]
     for name, (least, below) in node.REQUIREMENTS.items():
         bounds = f"{name}>={'.'.join(map(str, least))}" + (f",<{'.'.join(map(str, below))}" if below else "")

@@ -1,4 +1,4 @@
-"""The trail of a real node: it says what the node was started with, and misses nothing of what it took and did."""
+"""The trail of a real node records its startup settings, and every delivery and port call."""
 
 import json
 import signal
@@ -24,18 +24,18 @@ HELLO = {"src": "0000", "dst": "FFFF", "leader": "FFFF", "type": "hello"}
 
 
 def put(mid: str, value: str) -> Message:
-    """What a client asks."""
+    """A client's put."""
     return {"src": "0015", "dst": "0000", "leader": "FFFF", "type": "put", "MID": mid, "key": "k", "value": value}
 
 
 def asked(replica: Launched) -> bytes:
-    """Its answer to a question: all that came before is handled."""
+    """Send a request and return the reply, which shows that all earlier messages were handled."""
     replica.send(PRE_VOTE)
     return replica.answer("pre_vote_reply")
 
 
-def lived(directory: Path, environment: dict[str, str] | None = None, *, puts: int = 0) -> Trails:
-    """The trail of a node that was told a few things and ended."""
+def run_node(directory: Path, environment: dict[str, str] | None = None, *, puts: int = 0) -> Trails:
+    """Run a node with a few messages, stop it, and return its trails."""
     with Launched(directory, {"RAFT_TRAIL": str(directory / "trail"), **(environment or {})}) as replica:
         replica.receive()
         for number in range(puts):
@@ -49,7 +49,7 @@ def lived(directory: Path, environment: dict[str, str] | None = None, *, puts: i
 
 
 def only(trails: Trails) -> NodeTrail:
-    """The one trail that there is, of which nothing is missing."""
+    """Return the only trail, which must be complete."""
     (trail,) = trails.nodes
     assert not trails.is_damaged
     assert (trail.is_complete_from_start, trail.has_gaps, trail.cut_off, trail.shed) == (True, False, False, 0)
@@ -59,9 +59,9 @@ def only(trails: Trails) -> NodeTrail:
 # --- level full ---
 
 
-def test_a_trail_begins_with_all_that_running_it_again_needs(tmp_path: Path) -> None:
+def test_node_trail_starts_with_the_data_needed_for_replay(tmp_path: Path) -> None:
     before = time.time()
-    trail = only(lived(tmp_path, {"RAFT_SEED": "a seed", "RAFT_WINDOW": "7"}))
+    trail = only(run_node(tmp_path, {"RAFT_SEED": "a seed", "RAFT_WINDOW": "7"}))
     opened = trail.opened
     assert opened is not None
     assert (opened.format, opened.node, opened.incarnation, opened.part) == (1, "0000", 1, 1)
@@ -72,8 +72,8 @@ def test_a_trail_begins_with_all_that_running_it_again_needs(tmp_path: Path) -> 
     assert opened.at <= trail.records[1].record.at
 
 
-def test_each_actors_deliveries_are_there_without_gaps_from_the_first_to_the_end(tmp_path: Path) -> None:
-    trail = only(lived(tmp_path))
+def test_node_trail_has_every_actors_deliveries_without_gaps(tmp_path: Path) -> None:
+    trail = only(run_node(tmp_path))
     continuity = Continuity()
     taken: dict[str, list[int]] = {}
     for located in trail.records:
@@ -87,14 +87,14 @@ def test_each_actors_deliveries_are_there_without_gaps_from_the_first_to_the_end
     assert last_event.event == "node.stopped"
 
 
-def test_a_trail_can_be_run_again_with_the_same_outcome(tmp_path: Path) -> None:
-    trail = only(lived(tmp_path, puts=2))
+def test_node_trail_replays_without_divergence(tmp_path: Path) -> None:
+    trail = only(run_node(tmp_path, puts=2))
     again = check_replay(trail)
     assert (again.divergence, again.stopped) == (None, None)
     assert again.replayed == sum(isinstance(each.record, Took | Did) for each in trail.records) > 10
 
 
-def test_every_datagram_that_came_or_left_is_in_the_trail_as_it_was(tmp_path: Path) -> None:
+def test_node_trail_has_every_sent_and_received_datagram_unchanged(tmp_path: Path) -> None:
     with Launched(tmp_path, PATIENT) as replica:
         left = [replica.receive(), asked(replica)]
         noise = stamped(b'{"type":"\xff"}', 40)
@@ -121,7 +121,7 @@ def as_message(value: object) -> Message:
     return value
 
 
-def test_a_node_that_is_killed_leaves_what_it_had_written_and_no_damage(tmp_path: Path) -> None:
+def test_killed_node_leaves_an_undamaged_trail(tmp_path: Path) -> None:
     with Launched(tmp_path, {"RAFT_TRAIL": str(tmp_path / "trail")}) as replica:
         replica.receive()
         for number in range(5):
@@ -135,8 +135,8 @@ def test_a_node_that_is_killed_leaves_what_it_had_written_and_no_damage(tmp_path
     assert isinstance(trail.records[0].record, Opened)
 
 
-def test_a_node_that_fails_has_recorded_what_it_failed_at(tmp_path: Path) -> None:
-    """The disk refuses: that something is durable is not in the trail, for it is not."""
+def test_failing_node_records_the_delivery_that_it_failed_on(tmp_path: Path) -> None:
+    """The disk write fails, so the trail must not record a sync."""
     environment = {"RAFT_TRAIL": str(tmp_path / "trail")}
     with Launched(tmp_path, environment, script=broken_node(tmp_path)) as replica:
         replica.receive()
@@ -154,22 +154,22 @@ def test_a_node_that_fails_has_recorded_what_it_failed_at(tmp_path: Path) -> Non
 # --- files ---
 
 
-def test_a_trail_goes_on_in_parts_of_the_size_that_is_asked_for(tmp_path: Path) -> None:
-    trails = lived(tmp_path, {"RAFT_TRAIL_PART_MB": "1"}, puts=18)
+def test_node_trail_rotates_at_the_configured_size(tmp_path: Path) -> None:
+    trails = run_node(tmp_path, {"RAFT_TRAIL_PART_MB": "1"}, puts=18)
     assert only(trails).files == ("0000.jsonl", "0000.part2.jsonl", "0000.part3.jsonl")
     sizes = [(tmp_path / "trail" / name).stat().st_size for name in only(trails).files[:-1]]
     assert all(1_000_000 <= size < 1_200_000 for size in sizes)
 
 
-def test_only_so_many_parts_are_kept_as_is_asked_for(tmp_path: Path) -> None:
-    trails = lived(tmp_path, {"RAFT_TRAIL_PART_MB": "1", "RAFT_TRAIL_PARTS_MAX": "2"}, puts=18)
+def test_node_keeps_only_the_configured_number_of_trail_parts(tmp_path: Path) -> None:
+    trails = run_node(tmp_path, {"RAFT_TRAIL_PART_MB": "1", "RAFT_TRAIL_PARTS_MAX": "2"}, puts=18)
     (trail,) = trails.nodes
     assert trail.files == ("0000.jsonl", "0000.part3.jsonl")
 
 
 def test_a_second_process_of_the_same_name_has_files_of_its_own(tmp_path: Path) -> None:
-    lived(tmp_path)
-    first, second = lived(tmp_path).nodes
+    run_node(tmp_path)
+    first, second = run_node(tmp_path).nodes
     assert (first.files, second.files) == (("0000.jsonl",), ("0000.2.jsonl",))
     assert second.opened is not None
     assert second.opened.incarnation == 2
@@ -178,8 +178,8 @@ def test_a_second_process_of_the_same_name_has_files_of_its_own(tmp_path: Path) 
 # --- the other levels ---
 
 
-def test_of_level_events_are_only_the_named_events(tmp_path: Path) -> None:
-    trail = only(lived(tmp_path, {"RAFT_TRAIL_LEVEL": "events"}))
+def test_trail_level_events_records_only_named_events(tmp_path: Path) -> None:
+    trail = only(run_node(tmp_path, {"RAFT_TRAIL_LEVEL": "events"}))
     assert trail.level == "events"
     assert {type(each.record) for each in trail.records} == {Opened, Event}
     names = [each.record.event for each in trail.records if isinstance(each.record, Event)]
@@ -187,7 +187,7 @@ def test_of_level_events_are_only_the_named_events(tmp_path: Path) -> None:
     assert "term.advanced" in names
 
 
-def test_without_a_trail_nothing_is_left_behind(tmp_path: Path) -> None:
+def test_trail_level_off_leaves_no_files(tmp_path: Path) -> None:
     with Launched(tmp_path, {"RAFT_TRAIL_LEVEL": "off"}) as replica:
         replica.receive()
         asked(replica)
@@ -195,7 +195,7 @@ def test_without_a_trail_nothing_is_left_behind(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-def test_without_a_trail_datagrams_are_stamped_all_the_same(tmp_path: Path) -> None:
+def test_datagrams_are_stamped_even_without_a_trail(tmp_path: Path) -> None:
     """Others of the cluster may write theirs."""
     with Launched(tmp_path, {"RAFT_TRAIL_LEVEL": "off", **PATIENT}) as replica:
         assert said(replica.receive()) == HELLO
@@ -205,7 +205,7 @@ def test_without_a_trail_datagrams_are_stamped_all_the_same(tmp_path: Path) -> N
 # --- people's mistakes ---
 
 
-def test_a_directory_that_cannot_be_written_to_is_said_once_and_the_node_serves(tmp_path: Path) -> None:
+def test_unwritable_trail_directory_is_reported_once_and_the_node_serves(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with Launched(tmp_path, {"RAFT_TRAIL": str(tmp_path / "file")}) as replica:
         replica.receive()
@@ -229,7 +229,7 @@ def test_a_directory_that_cannot_be_written_to_is_said_once_and_the_node_serves(
         ("RAFT_TRAIL_PARTS_MAX", "-2"),
     ],
 )
-def test_a_wrong_value_is_one_sentence_and_exit_code_2(tmp_path: Path, variable: str, value: str) -> None:
+def test_invalid_trail_variable_is_a_one_line_error_with_exit_code_2(tmp_path: Path, variable: str, value: str) -> None:
     environment = {variable: value, "RAFT_TRAIL": str(tmp_path / "trail")}
     done = run("9000", "0000", "0001", "0002", environment=environment)
     assert (done.returncode, done.stdout) == (2, "")

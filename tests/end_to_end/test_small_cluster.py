@@ -38,7 +38,7 @@ def test_values_of_any_size_that_a_datagram_holds_are_kept(tmp_path: Path, value
         assert hub.follow("0001", "get", "g", key="k")["value"] == "v" * value_bytes
 
 
-def test_what_was_acknowledged_survives_the_leader(tmp_path: Path) -> None:
+def test_acknowledged_write_survives_a_leader_kill(tmp_path: Path) -> None:
     with SmallHub(tmp_path, IDS) as hub:
         leader = str(hub.follow("0000", "put", "p", key="k", value="v")["leader"])
         hub.kill(leader)

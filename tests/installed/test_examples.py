@@ -51,7 +51,7 @@ def examples(installed: Environment) -> Path:
 
 
 @pytest.mark.parametrize("example", EXAMPLES, ids=lambda path: path.name)
-def test_an_example_is_short(example: Path) -> None:
+def test_each_example_is_under_60_lines(example: Path) -> None:
     assert len(example.read_text("utf-8").splitlines()) < 60
 
 

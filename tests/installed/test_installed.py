@@ -90,7 +90,7 @@ def in_checkout(*arguments: str) -> str:
     )
 
 
-def test_there_is_one_new_name_to_import(installed: Environment) -> None:
+def test_wheel_installs_a_single_top_level_package(installed: Environment) -> None:
     (record,) = installed.packages.glob("typed_raft-*.dist-info/RECORD")
     tops = {line.split("/")[0] for line in record.read_text().splitlines() if not line.startswith("..")}
     assert tops == {"typed_raft", record.parent.name}
@@ -114,20 +114,20 @@ def test_a_run_in_virtual_time_is_verified_from_its_trail(installed: Environment
     assert "Verdict: all held" in verified.stdout
 
 
-def test_a_checkout_writes_the_same_trails(installed: Environment, trails: Path, tmp_path: Path) -> None:
+def test_checkout_and_wheel_write_the_same_trails(installed: Environment, trails: Path, tmp_path: Path) -> None:
     in_checkout("simulate", "--virtual", str(installed.away / "virtual.json"), "--seed", "1", "--trails", str(tmp_path))
     for name in ("0000.jsonl", "0001.jsonl", "0002.jsonl"):
         assert (tmp_path / trails.name / name).read_bytes() == (trails / name).read_bytes()
 
 
-def test_a_checkout_shows_the_same_state_of_the_actors(installed: Environment, trails: Path) -> None:
+def test_checkout_and_wheel_show_the_same_actor_state(installed: Environment, trails: Path) -> None:
     arguments = ("audit", "state", str(trails), "--at", "end")
     shown = installed.run("typed-raft", *arguments).stdout
     assert "commit_index" in shown
     assert shown == in_checkout(*arguments)
 
 
-def test_a_checkout_computes_the_same_code_digest(installed: Environment) -> None:
+def test_checkout_and_wheel_compute_the_same_code_digest(installed: Environment) -> None:
     program = "from typed_raft._internal.simulator.explore.campaign.batches import code_digest; print(code_digest())"
     assert installed.run("python", "-c", program).stdout == f"{code_digest()}\n"
 
@@ -140,7 +140,7 @@ def test_an_extracted_test_passes_without_pythonpath(installed: Environment, tra
     assert "1 passed" in tested.stdout, tested.stdout + tested.stderr
 
 
-def test_the_deprecated_house_still_offers_the_packages_and_the_replica(installed: Environment) -> None:
+def test_deprecated_house_constant_still_locates_packages_and_replica(installed: Environment) -> None:
     found = installed.run("python", "-c", "from typed_raft import HOUSE; print(HOUSE, end='')")
     assert "DeprecationWarning: typed_raft.HOUSE is deprecated" in found.stderr
     house = found.stdout
@@ -150,7 +150,7 @@ def test_the_deprecated_house_still_offers_the_packages_and_the_replica(installe
     assert first_datagram(replica, installed.away, installed.variables)["src"] == "0000"
 
 
-def test_the_demo_runs(installed: Environment) -> None:
+def test_installed_demo_runs(installed: Environment) -> None:
     demo = installed.run("typed-raft", "demo", "--once")
     assert demo.returncode == 0, demo.stdout + demo.stderr
 
@@ -171,7 +171,7 @@ def test_real_replicas_run_and_their_run_becomes_a_page(installed: Environment) 
     assert "<title>small, seed " in (installed.away / "run.html").read_text()
 
 
-def test_what_is_printed_to_see_a_failure_again_works_as_printed(installed: Environment) -> None:
+def test_printed_command_to_reproduce_a_failure_works(installed: Environment) -> None:
     explored = installed.run("typed-raft", "explore", "--amnesia", "--seed", "1", "--seeds", "1", "--jobs", "2")
     (again,) = (line.partition("reproduce: ")[2] for line in explored.stdout.splitlines() if "reproduce: " in line)
     failed = installed.run(*shlex.split(again, comments=False)[:6])
@@ -180,12 +180,12 @@ def test_what_is_printed_to_see_a_failure_again_works_as_printed(installed: Envi
     assert "a replica that forgot its votes does not vote" in failed.stdout
 
 
-def test_a_replica_serves_until_it_is_ended(installed: Environment) -> None:
+def test_installed_replica_sends_hello_and_stops_on_sigterm(installed: Environment) -> None:
     replica = [str(installed.folder / "bin" / "typed-raft"), "node"]
     assert first_datagram(replica, installed.away, installed.variables)["src"] == "0000"
 
 
-def test_the_module_is_the_command_also_apart_from_the_users_own_modules(installed: Environment) -> None:
+def test_python_m_typed_raft_works_beside_clashing_user_modules(installed: Environment) -> None:
     assert installed.run("python", "-I", "-m", "typed_raft", "--version").stdout == f"typed-raft {VERSION}\n"
     assert "steady-writes" in installed.run("python", "-m", "typed_raft", "simulate", "--list").stdout
 
@@ -207,7 +207,7 @@ def test_help_names_the_subcommand_as_it_was_typed(helps: dict[str, tuple[int, s
     assert "python -m" not in shown
 
 
-def test_documents_that_help_names_are_there(installed: Environment) -> None:
+def test_documents_named_in_the_help_are_installed(installed: Environment) -> None:
     words = installed.run("typed-raft", "simulate", "--help").stdout.split()
     named = [word.strip("():") for word in words if ".md" in word]
     assert len(named) == 2

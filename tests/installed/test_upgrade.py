@@ -1,4 +1,4 @@
-"""A cluster goes from one release to the next and back, node by node, while clients ask; then it uses something new."""
+"""A rolling upgrade and downgrade under load, and then the use of a new data version."""
 
 import io
 import re
@@ -71,7 +71,7 @@ def newer(installed: Environment) -> Environment:
 
 @pytest.fixture
 def place(tmp_path: Path) -> Iterator[Path]:
-    """In memory, if there is room: whoever else uses the disk would keep the nodes waiting."""
+    """A directory in memory if there is space, so that other disk users do not delay the nodes."""
     has_room = IN_MEMORY is not None and shutil.disk_usage(IN_MEMORY).free > ROOM_BYTES
     with TemporaryDirectory(dir=IN_MEMORY if has_room else tmp_path) as directory:
         yield Path(directory)
@@ -87,7 +87,7 @@ def upgrade(node: Node, release: Environment) -> subprocess.CompletedProcess[str
 
 
 def change(nodes: Nodes, some: Iterable[Node], release: Environment, clients: CheckedClients) -> None:
-    """As docs/operations.md has it: one node after the other, the next when it serves again; clients notice little.
+    """Restart the nodes one at a time, as docs/operations.md describes, with little effect on clients.
 
     What the machine keeps from the nodes, because others use it, is not counted against them.
     """
@@ -107,7 +107,7 @@ def change(nodes: Nodes, some: Iterable[Node], release: Environment, clients: Ch
 
 
 @pytest.mark.parametrize("commit", sampled(DATA_VERSIONS, every=2))
-def test_up_and_down_again_under_load_and_no_more_once_something_new_is_used(
+def test_rolling_upgrade_and_downgrade_work_until_a_new_feature_is_used(
     commit: str, newer: Environment, place: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     older, version = release_of(commit, tmp_path_factory.getbasetemp()), DATA_VERSIONS[commit]
@@ -134,8 +134,8 @@ def test_up_and_down_again_under_load_and_no_more_once_something_new_is_used(
         assert f"has tables of version {NEWEST}, and this program knows only versions 1 to {version}" in second.output
 
 
-def test_the_older_release_reads_nothing_that_says_a_version(tmp_path_factory: pytest.TempPathFactory) -> None:
-    """However it may come by it: it would take it for what it says without one."""
+def test_oldest_release_rejects_data_that_carries_a_version(tmp_path_factory: pytest.TempPathFactory) -> None:
+    """Otherwise it would misread the data as unversioned."""
     older = release_of(OLDEST, tmp_path_factory.getbasetemp())
     raised = Configuration(members=(Member(node="0001"),), next=2, version=NEWEST)
     frame = framed(append(Entry(term=Term(1), configuration=raised)), 7)

@@ -1,4 +1,4 @@
-"""How much work something is, in calls: the same on every machine, unlike the time that it takes."""
+"""A measure of work in function calls, which unlike time is the same on every machine."""
 
 from __future__ import annotations
 

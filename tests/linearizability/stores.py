@@ -1,4 +1,4 @@
-"""What clients see of a store that executes each request at one instant, and of stores that are broken."""
+"""Client histories of an atomic store, and of broken stores."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ def history(
     unknown: float = 0.01,
     executing: Execute = execute,
 ) -> list[Request]:
-    """What `clients`, each with a request always under way, see of one store; half of the unknown took effect."""
+    """The history of `clients` that always have a request in flight; half of the unknown requests took effect."""
     rng = random.Random(seed)
     store: Store = {}
     seen = []
@@ -124,7 +124,7 @@ def mixed(keys: int, shared: float) -> Callable[[random.Random, int], Command]:
 
 
 def is_linearizable_by_brute_force(history: Sequence[Request]) -> bool:
-    """The definition, and nothing else: some choice of the unknown, in some order, is a run of one store."""
+    """Apply the definition: some subset of the unknown requests, in some order, is a run of one store."""
     completed = [each for each in history if each.returned_at is not None]
     unknown = [each for each in history if each.returned_at is None]
     return any(

@@ -114,13 +114,13 @@ def test_a_linearizable_history_is_accepted(history: History) -> None:
 
 
 @pytest.mark.parametrize(("history", "core"), NOT_LINEARIZABLE.values(), ids=NOT_LINEARIZABLE)
-def test_a_violation_shows_the_operations_that_make_it_and_no_others(history: History, core: History) -> None:
+def test_violation_lists_exactly_the_operations_that_cause_it(history: History, core: History) -> None:
     violation = check(history)
     assert violation is not None
     assert list(violation.operations) == core
 
 
-def test_the_order_in_which_a_history_is_listed_does_not_matter() -> None:
+def test_verdict_does_not_depend_on_the_order_of_the_history() -> None:
     for history, core in NOT_LINEARIZABLE.values():
         violation = check(reversed(history))
         assert violation is not None
@@ -148,7 +148,7 @@ def test_the_explanation_is_a_sentence_with_the_answer_and_the_operations_beside
     )
 
 
-def test_the_explanation_says_when_nobody_had_written_the_value() -> None:
+def test_explanation_says_when_no_write_of_the_value_had_started() -> None:
     violation = check([get("a", 0, 1), put("a", 2, 3)])
     assert violation is not None
     assert violation.explanation == (
@@ -177,12 +177,12 @@ def test_an_operation_cannot_return_before_it_was_invoked() -> None:
         put("a", 2, 1)
 
 
-def test_an_operation_cannot_return_at_no_time() -> None:
+def test_operation_with_a_nan_return_time_is_rejected() -> None:
     with pytest.raises(ValueError, match="returned at nan s"):
         put("a", 2, float("nan"))
 
 
-def test_a_violation_is_told_on_the_clock_that_is_asked_for() -> None:
+def test_violation_times_are_relative_to_the_given_zero() -> None:
     violation = check([get("a", 10, 11), put("a", 12, 13)], zero_s=9.5)
     assert violation is not None
     assert [(each.invoked_at, each.returned_at) for each in violation.operations] == [(0.5, 1.5)]

@@ -1,4 +1,4 @@
-"""What the model of the commands says besides the answers, to make the search quick, is true of every value."""
+"""The search hints of the command model hold for every value."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ COMMANDS: list[Command] = [
 
 
 @pytest.mark.parametrize("asked", COMMANDS, ids=" ".join)
-def test_the_hints_of_a_command_are_true(asked: Command) -> None:
+def test_search_hints_of_each_command_hold_for_every_value(asked: Command) -> None:
     for answered in ANSWERS:
         for returned_at in (1, None):
             request = Request(client="a", asked=asked, answered=answered, invoked_at=0, returned_at=returned_at)

@@ -1,4 +1,4 @@
-"""A counter that does not add up is told apart: something was lost, or applied twice."""
+"""A wrong counter is classified: increments were lost, or applied twice."""
 
 from __future__ import annotations
 
@@ -24,17 +24,17 @@ HISTORY = [
 
 
 @pytest.mark.parametrize("holds", [8, 9, 10])
-def test_what_is_unknown_may_have_been_applied_or_not(holds: int) -> None:
+def test_unknown_increments_may_or_may_not_be_counted(holds: int) -> None:
     assert miscount(HISTORY, "hits", holds=holds) is None
 
 
-def test_what_was_answered_with_an_error_added_nothing() -> None:
+def test_increment_answered_with_an_error_adds_nothing() -> None:
     refused = replace(added("INCR", "hits"), answered=ERROR)
     in_transaction = replace(added(("INCR", "hits"), ("PING",)), answered=(ERROR, "PONG"))
     assert miscount([refused, in_transaction], "hits", holds=0) is None
 
 
-def test_too_much_was_applied_twice() -> None:
+def test_counter_too_high_is_reported_as_applied_twice() -> None:
     found = miscount(HISTORY, "hits", holds=13)
     assert found is not None
     assert (found.kind, found.by) == ("applied twice", 3)
@@ -44,19 +44,19 @@ def test_too_much_was_applied_twice() -> None:
     )
 
 
-def test_too_little_was_lost() -> None:
+def test_counter_too_low_is_reported_as_lost() -> None:
     found = miscount(HISTORY, "hits", holds=106, held=100)
     assert found is not None
     assert (found.kind, found.by) == ("lost", 2)
 
 
-def test_a_counter_that_counts_down_loses_upwards() -> None:
+def test_decremented_counter_too_high_is_reported_as_lost() -> None:
     found = miscount([added("DECR", "left")] * 3, "left", holds=8, held=10)
     assert found is not None
     assert (found.kind, found.by) == ("lost", 1)
 
 
-def test_where_it_goes_up_and_down_either_may_have_happened() -> None:
+def test_miscount_of_a_two_way_counter_is_lost_or_applied_twice() -> None:
     found = miscount([added("INCR", "k"), added("DECR", "k")], "k", holds=1)
     assert found is not None
     assert (found.kind, found.by) == ("lost or applied twice", 1)

@@ -1,4 +1,4 @@
-"""Hashes and sets are judged, also where chance decides what is answered, and where nobody has heard what it did."""
+"""Hashes and sets are checked, including random replies and unknown outcomes."""
 
 from __future__ import annotations
 
@@ -135,18 +135,18 @@ WRONG: dict[str, History] = {
 
 
 @pytest.mark.parametrize("history", RIGHT.values(), ids=RIGHT)
-def test_what_one_copy_of_the_data_answers_is_explained(history: History) -> None:
+def test_linearizable_collection_history_is_accepted(history: History) -> None:
     assert judged(history) == ""
 
 
 @pytest.mark.parametrize("history", WRONG.values(), ids=WRONG)
-def test_what_it_never_answers_is_found(history: History) -> None:
+def test_non_linearizable_collection_history_is_rejected(history: History) -> None:
     explanation = judged(history)
     assert "is not linearizable together with" in explanation or "no request invoked by then" in explanation
 
 
 def answered_in_turn(seed: int, protocol: str, some: type[RandomHashesAndSets | RandomOrdered]) -> list[Request]:
-    """What a client asks one after the other, and is answered by the commands that nodes work out."""
+    """The history of one sequential client against the store's real command executor."""
     rng, ours, reader = Random(seed), Ours(), hiredis.Reader()
     holdings = some(rng, lambda: f"v{rng.random()}")
     ours.ask(request("HELLO", protocol))
@@ -164,7 +164,7 @@ def answered_in_turn(seed: int, protocol: str, some: type[RandomHashesAndSets | 
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @pytest.mark.parametrize("seed", range(sized(10)))
 @pytest.mark.parametrize(("some", "keys"), [(RandomHashesAndSets, HASH_AND_SET_KEYS), (RandomOrdered, ORDERED_KEYS)])
-def test_the_checker_and_the_store_know_the_same_commands(
+def test_checker_accepts_the_real_stores_replies_to_every_command(
     seed: int, protocol: str, some: type[RandomHashesAndSets | RandomOrdered], keys: tuple[str, ...]
 ) -> None:
     history = answered_in_turn(seed, protocol, some)

@@ -1,4 +1,4 @@
-"""Requests of a Redis client are accepted when one store could have answered them, and refused in few words if not."""
+"""A Redis history is accepted if one store could have produced it, and otherwise rejected briefly."""
 
 from __future__ import annotations
 
@@ -96,14 +96,12 @@ NOT_LINEARIZABLE: dict[str, tuple[History, list[int]]] = {
 
 
 @pytest.mark.parametrize("history", LINEARIZABLE.values(), ids=LINEARIZABLE)
-def test_what_one_store_could_have_answered_is_accepted(history: History) -> None:
+def test_linearizable_redis_history_is_accepted(history: History) -> None:
     assert judge(history) is None
 
 
 @pytest.mark.parametrize(("history", "core"), NOT_LINEARIZABLE.values(), ids=NOT_LINEARIZABLE)
-def test_what_no_store_would_have_answered_is_refused_with_the_few_requests_that_show_it(
-    history: History, core: list[int]
-) -> None:
+def test_non_linearizable_history_is_rejected_with_a_minimal_core(history: History, core: list[int]) -> None:
     found = judge(history)
     assert isinstance(found, Unexplained)
     assert [each.invoked_at for each in found.requests] == [history[number].invoked_at for number in core]
@@ -126,14 +124,14 @@ def test_the_explanation_names_key_client_answer_and_time() -> None:
     )
 
 
-def test_a_request_whose_answer_does_not_matter_is_told_without_it() -> None:
+def test_explanation_omits_a_reply_that_does_not_matter() -> None:
     found = judge(NOT_LINEARIZABLE["MSET half seen"][0])
     assert isinstance(found, Unexplained)
     assert found.requests[0].returned_at is None
     assert "MSET x 1 y 1 of client a (from 0.000000 s, with any outcome)" in found.explanation
 
 
-def test_a_lock_that_many_want_is_judged_cheaply_while_some_outcomes_are_unknown() -> None:
+def test_contended_lock_with_unknown_outcomes_is_checked_cheaply() -> None:
     def command(rng: random.Random, number: int) -> Command:
         take: Command = ("SET", "lock", f"token{number}", "NX")
         return rng.choice([take, take, ("DEL", "lock"), ("GET", "lock")])
@@ -151,7 +149,7 @@ def test_a_search_that_takes_too_long_is_undecided() -> None:
     assert found.explanation == "undecided after 5000 steps: 31 requests on 'k'"
 
 
-def test_what_is_found_on_other_keys_counts_more_than_what_is_undecided() -> None:
+def test_violation_on_one_key_outranks_an_undecided_key() -> None:
     words = [asked(f"APPEND k {number:02}", None, 0) for number in range(30)]
     hard = [*words, asked("GET k", "".join(f"{n:02}" for n in (*range(0, 30, 2), 99)), 1, 2)]
     assert isinstance(judge([*hard, asked("GET other", "x", 0, 1)], steps_max=5_000), Unexplained)
@@ -191,7 +189,7 @@ class Queues:
         return Action(keys=(str(queue),), step=step)
 
 
-def test_any_store_can_be_judged_by_a_model_of_it() -> None:
+def test_checker_accepts_a_custom_model() -> None:
     puts = [asked("PUT q a", None, 0, 5), asked("PUT q b", None, 1, 4)]
     takes = [asked("TAKE q", "b", 6, 7), asked("TAKE q", "a", 8, 9)]
     assert judge([*puts, *takes], model=Queues()) is None
@@ -200,6 +198,6 @@ def test_any_store_can_be_judged_by_a_model_of_it() -> None:
     assert found.requests[-1].invoked_at == 10
 
 
-def test_the_default_model_is_that_of_the_commands() -> None:
+def test_checker_defaults_to_the_redis_command_model() -> None:
     history = [asked("INCR k", 2, 0, 1)]
     assert judge(history) == judge(history, model=Commands()) is not None

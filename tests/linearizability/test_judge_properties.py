@@ -1,4 +1,4 @@
-"""`judge` agrees with a check by brute force, accepts what a store does, refuses broken ones, and stays quick."""
+"""The checker agrees with brute force, accepts correct stores, rejects broken ones, and stays fast."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def small_histories(draw: st.DrawFn) -> list[Request]:
 
 
 class WithoutHints(Commands):
-    """The same model, which says nothing but what it must."""
+    """The same model without its optional search hints."""
 
     def action(self, request: Request) -> Action:
         action = super().action(request)
@@ -72,13 +72,13 @@ class WithoutHints(Commands):
 
 
 @given(small_histories())
-def test_judge_agrees_with_brute_force(history: list[Request]) -> None:
+def test_history_checker_agrees_with_brute_force(history: list[Request]) -> None:
     expected = is_linearizable_by_brute_force(history)
     assert (judge(history) is None) == expected
     assert (judge(history, model=WithoutHints()) is None) == expected
 
 
-def test_judge_and_brute_force_agree_on_many_histories_of_both_verdicts() -> None:
+def test_checker_and_brute_force_agree_on_many_histories_of_both_verdicts() -> None:
     rng = random.Random(4)
     verdicts = {True: 0, False: 0}
     for _ in range(1_000):
@@ -102,7 +102,7 @@ def test_judge_and_brute_force_agree_on_many_histories_of_both_verdicts() -> Non
 
 @pytest.mark.parametrize("shared", [0.0, 0.1, 0.3], ids="{} on several keys".format)
 @pytest.mark.parametrize("unknown", [0.0, 0.02], ids="{} unknown".format)
-def test_what_a_store_does_is_accepted_cheaply(shared: float, unknown: float) -> None:
+def test_history_of_a_correct_store_is_accepted_cheaply(shared: float, unknown: float) -> None:
     for seed in range(2):
         seen = history(seed, 600, mixed(50, shared), unknown=unknown)
         with Effort() as effort:
@@ -110,7 +110,7 @@ def test_what_a_store_does_is_accepted_cheaply(shared: float, unknown: float) ->
         assert effort.calls < 400_000
 
 
-def test_where_the_search_is_stuck_for_a_while_nothing_contradicts_the_rest() -> None:
+def test_stalled_search_of_a_correct_history_suspects_no_contradiction() -> None:
     model = Commands()
     looked = 0
     for seed in range(12):
@@ -124,8 +124,8 @@ def test_where_the_search_is_stuck_for_a_while_nothing_contradicts_the_rest() ->
     assert looked >= 20
 
 
-def test_what_has_an_order_has_one_where_nobody_knows_what_was_there_before() -> None:
-    """`Contradiction` looks at the end of a history alone. There, a read finds out what somebody may have written."""
+def test_linearizable_history_stays_so_with_an_unknown_initial_state() -> None:
+    """`Contradiction` checks only the end of a history, where a read may return any earlier write."""
     both = (("INCR", "n"), ("INCR", "m"))
     commands: list[Command] = [("INCR", "n"), ("GET", "n"), ("INCR", "m"), ("GET", "m"), both, both]
     for seed in range(sized(2_000)):
@@ -134,7 +134,7 @@ def test_what_has_an_order_has_one_where_nobody_knows_what_was_there_before() ->
         assert Search([(request, model.action(request)) for request in seen], ANYTHING).finds_an_order(), seed
 
 
-def test_a_request_of_unknown_outcome_may_be_needed_for_another_key_than_it_was_tried_for() -> None:
+def test_unknown_transaction_may_be_needed_to_explain_another_key() -> None:
     seen = [
         Request(client="a", asked=("SET", "m", "5"), invoked_at=5, returned_at=None),
         Request(client="b", asked=(("INCR", "m"), ("INCR", "k")), invoked_at=2, returned_at=None),
@@ -169,7 +169,7 @@ def half_of_it(store: Store, asked: Command, past: Store) -> Hashable:
 
 
 def broken(bug: Callable[[Store, Command, Store], Hashable], commands: set[object], every: int) -> Execute:
-    """A store that executes one in so many of these commands wrongly."""
+    """A store that executes every nth of these commands wrongly."""
     past: Store = {}
     executed = 0
 
@@ -198,7 +198,7 @@ def broken(bug: Callable[[Store, Command, Store], Hashable], commands: set[objec
     ],
     ids=["stale read", "lost update", "applied twice", "never written", "MSET in halves", "transaction in halves"],
 )
-def test_what_a_broken_store_does_is_refused_with_few_requests(
+def test_history_of_a_broken_store_is_rejected_with_few_requests(
     bug: Callable[[Store, Command, Store], Hashable], commands: set[object], every: int
 ) -> None:
     for seed in (1, 2):
@@ -209,7 +209,7 @@ def test_what_a_broken_store_does_is_refused_with_few_requests(
         assert isinstance(judge(found.requests), Unexplained)
 
 
-def test_each_answer_of_an_explanation_is_needed() -> None:
+def test_every_reply_in_an_explanation_is_needed() -> None:
     seen = history(1, 600, mixed(6, 0.2), clients=4, executing=broken(lost_update, {"INCR"}, every=20))
     found = judge(seen)
     assert isinstance(found, Unexplained)

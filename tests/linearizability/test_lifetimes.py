@@ -1,4 +1,4 @@
-"""Keys that end are judged without a clock: they are there until some time after their deadline, and no longer."""
+"""Expiring keys are checked without a clock: a key exists until some time after its expiry, and no longer."""
 
 from __future__ import annotations
 
@@ -98,23 +98,23 @@ WRONG: dict[str, History] = {
 
 
 @pytest.mark.parametrize("history", RIGHT.values(), ids=RIGHT)
-def test_what_one_store_could_have_answered_is_accepted(history: History) -> None:
+def test_linearizable_history_with_expiry_is_accepted(history: History) -> None:
     assert judged(history) == ""
 
 
 @pytest.mark.parametrize("history", WRONG.values(), ids=WRONG)
-def test_what_no_store_could_have_answered_is_refused(history: History) -> None:
+def test_impossible_history_with_expiry_is_rejected(history: History) -> None:
     assert judged(history)
 
 
-def test_where_clocks_are_set_a_key_may_end_at_any_time_and_still_only_once() -> None:
-    """The deadline may be over at once, or never; a key that is gone is gone all the same."""
+def test_with_unbounded_clock_error_a_key_expires_at_any_time_but_only_once() -> None:
+    """The expiry may come at once or never, but an expired key does not come back."""
     for name in ("it is gone too early", "it is there too long"):
         assert judged(WRONG[name], early_s=math.inf, late_s=None) == ""
     for name in ("a deadline survives SET", "it comes back"):
         assert judged(WRONG[name], early_s=math.inf, late_s=None)
 
 
-def test_a_command_without_a_model_is_refused() -> None:
+def test_expiry_option_without_a_model_is_refused() -> None:
     with pytest.raises(ValueError, match="no model of SET"):
         judged([asked("SET k a EXAT 5", "OK", 0, 1)])

@@ -36,7 +36,7 @@ def operation(
 
 
 def is_linearizable_by_brute_force(history: Sequence[Operation]) -> bool:
-    """The definition, and nothing else: some choice of the unknown puts, in some order, is a run of one register."""
+    """Apply the definition: some subset of the unknown puts, in some order, is a run of one register."""
     completed = [each for each in history if each.returned_at is not None]
     unknown = [each for each in history if each.returned_at is None and each.kind == "put"]
     return any(
@@ -94,7 +94,7 @@ def atomic_histories(draw: st.DrawFn, min_size: int = 0, max_size: int = 40) -> 
 
 
 def contended_history(seed: int, operations: int, clients: int, values: int, unknown: float) -> list[Operation]:
-    """What `clients`, each with a request always under way, see of one real register."""
+    """The history of one real register, with `clients` that always have a request in flight."""
     rng = random.Random(seed)
     free_at = [rng.random() for _ in range(clients)]
     spans = []
@@ -118,7 +118,7 @@ def contended_history(seed: int, operations: int, clients: int, values: int, unk
 
 
 @given(atomic_histories())
-def test_what_a_real_register_does_is_accepted(history: list[Operation]) -> None:
+def test_history_of_a_real_register_is_accepted(history: list[Operation]) -> None:
     assert check(history) is None
 
 
@@ -144,7 +144,7 @@ def test_the_checker_and_brute_force_agree_on_tiny_histories_of_both_verdicts() 
     assert min(verdicts.values()) >= 500, verdicts
 
 
-def test_a_violation_is_the_least_that_still_is_one() -> None:
+def test_reported_violation_is_minimal() -> None:
     rng = random.Random(5)
     sizes = set()
     for _ in range(2_000):
@@ -223,7 +223,7 @@ def test_memory_grows_with_the_operations_and_not_with_their_square() -> None:
 
 
 @pytest.mark.parametrize("returned_at", [1_000, None], ids=["answered", "unknown"])
-def test_hundreds_of_puts_at_once_seen_in_any_order_are_no_burden(returned_at: float | None) -> None:
+def test_hundreds_of_concurrent_puts_are_checked_cheaply(returned_at: float | None) -> None:
     numbers = list(range(400))
     puts = [operation(n, "put", f"v{n}", n / 1_000, returned_at) for n in numbers]
     random.Random(3).shuffle(numbers)
@@ -235,7 +235,7 @@ def test_hundreds_of_puts_at_once_seen_in_any_order_are_no_burden(returned_at: f
     assert effort.calls < 12_000_000
 
 
-def test_twenty_unknown_puts_of_two_values_are_each_seen_once() -> None:
+def test_each_unknown_put_can_explain_only_one_change_of_value() -> None:
     puts = [operation(n, "put", f"v{n % 2}", n / 100, None) for n in range(20)]
     reads = [operation(20 + n, "get", f"v{n % 2}", 1 + n, 1.5 + n) for n in range(21)]
     with Effort() as effort:

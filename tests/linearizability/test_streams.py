@@ -98,12 +98,12 @@ WRONG: dict[str, History] = {
 
 
 @pytest.mark.parametrize("history", RIGHT.values(), ids=RIGHT)
-def test_a_possible_history_is_accepted(history: History) -> None:
+def test_possible_stream_history_is_accepted(history: History) -> None:
     assert judged(history) == ""
 
 
 @pytest.mark.parametrize("history", WRONG.values(), ids=WRONG)
-def test_an_impossible_history_is_rejected(history: History) -> None:
+def test_impossible_stream_history_is_rejected(history: History) -> None:
     assert judged(history) != ""
 
 
@@ -115,7 +115,7 @@ def test_an_unsupported_command_gets_an_error_instead_of_a_verdict(command: str)
 
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @pytest.mark.parametrize("seed", range(sized(10)))
-def test_the_model_agrees_with_the_store(seed: int, protocol: str) -> None:
+def test_stream_model_agrees_with_the_store(seed: int, protocol: str) -> None:
     ours, reader, clock = Ours(), hiredis.Reader(), count()
     streams = RandomStreams(Random(seed), lambda: f"v{next(clock)}")
     history: list[Request] = []

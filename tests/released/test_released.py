@@ -42,7 +42,7 @@ RUNS = sorted(Path(__file__).parent.glob("run_*.tar.xz"))
 
 
 def records_of(directory: Path) -> AppliedState:
-    """All that a node of one would serve: each entry was committed when it was durable."""
+    """Return the records that a single node would serve; each durable entry was committed."""
     identity = IdentityFile(directory).identity()
     assert identity is not None
     return records_of_replica(directory, identity.node, identity.members)
@@ -66,14 +66,14 @@ def records_of_replica(directory: Path, me: NodeId, members: Iterable[NodeId]) -
 
 
 def unpack(archive: Path, scratch: Path) -> None:
-    """Put all of it under `scratch`."""
+    """Unpack the archive under `scratch`."""
     with tarfile.open(archive) as packed:
         packed.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         packed.extractall(scratch)
 
 
 def unpacked(archive: Path, scratch: Path) -> list[list[object]]:
-    """What the directory held that is now under `scratch`."""
+    """Unpack the archive under `scratch`, and return the values that it should hold."""
     unpack(archive, scratch)
     values: list[list[object]] = json.loads((scratch / "values.json").read_text(encoding="utf-8"))
     assert len(values) > 3
@@ -81,7 +81,7 @@ def unpacked(archive: Path, scratch: Path) -> list[list[object]]:
 
 
 def scripts(scratch: Path) -> list[str]:
-    """What was loaded or run; older releases knew none."""
+    """Return the scripts that were loaded or run; older releases had none."""
     path = scratch / "scripts.json"
     return json.loads(path.read_text(encoding="utf-8")) if path.exists() else []
 
@@ -104,14 +104,14 @@ def reply_to(batch: BatchExecutor, db: int, arguments: Iterable[str]) -> object:
 
 
 def held(batch: BatchExecutor, db: int, key: str, kind: str) -> object:
-    """What is under a key: a text, fields with their texts, members, or elements in order."""
+    """Return a key's value: a string, hash fields, set members, or list elements."""
     name, *options = LOOKS[kind]
     answer = reply_to(batch, db, (name, key, *options))
     return sorted(answer) if kind == "list" else answer
 
 
 @pytest.mark.parametrize("archive", REPLICAS, ids=lambda archive: archive.name)
-def test_a_replica_has_all_values_that_it_had(archive, tmp_path) -> None:
+def test_replica_data_of_an_earlier_release_opens_with_all_values(archive, tmp_path) -> None:
     values = unpacked(archive, tmp_path)
     (data,) = (tmp_path / "node" / "data").iterdir()
     others = tuple(NodeId(path.stem) for path in (tmp_path / "node" / "trail").iterdir() if path.stem != data.name)
@@ -132,7 +132,7 @@ def test_a_replica_has_all_values_that_it_had(archive, tmp_path) -> None:
 
 
 @pytest.mark.parametrize("archive", CLUSTERS, ids=lambda archive: archive.name)
-def test_a_stored_directory_holds_all_that_it_held(archive, tmp_path) -> None:
+def test_node_directory_of_an_earlier_release_opens_with_all_data(archive, tmp_path) -> None:
     values = unpacked(archive, tmp_path)
     records = records_of(tmp_path / "node")
     holds(records, values, scripts(tmp_path))
@@ -142,7 +142,7 @@ def test_a_stored_directory_holds_all_that_it_held(archive, tmp_path) -> None:
 
 
 @pytest.mark.parametrize("archive", BACKUPS, ids=lambda archive: archive.name)
-def test_a_backup_holds_all_that_the_cluster_held(archive, tmp_path) -> None:
+def test_backup_of_an_earlier_release_restores_all_data(archive, tmp_path) -> None:
     values = unpacked(archive, tmp_path)
     assert restore([str(tmp_path / "monday.backup"), str(tmp_path / "new")]) == 0
     adopt_restored(tmp_path / "new", NodeId("0001"), ())
@@ -168,7 +168,7 @@ def test_streams_field_ttls_and_functions_give_the_recorded_replies(is_restored,
 
 
 def holds(records: AppliedState, values: list[list[object]], scripts: list[str]) -> None:
-    """Whether there is all of this, and nothing else."""
+    """Assert that the records hold exactly this data."""
     batch = BatchExecutor(records.keyspace, index=records.last_applied + 1, now_ms=0)
     for db, key, value, deadline, *named in values:
         kind = f"a {named[0]}" if named else type(value).__name__
@@ -183,7 +183,7 @@ def holds(records: AppliedState, values: list[list[object]], scripts: list[str])
 
 @pytest.mark.parametrize("archive", RUNS, ids=lambda archive: archive.name)
 @pytest.mark.parametrize("is_seen", [False, True], ids=["replicas' trails", "what the network saw"])
-def test_the_record_of_a_run_tells_what_happened(archive, is_seen, tmp_path, capsys) -> None:
+def test_trails_of_an_earlier_release_are_summarized_and_verified(archive, is_seen, tmp_path, capsys) -> None:
     unpack(archive, tmp_path)
     run = tmp_path / "run"
     for trail in run.glob("0*.jsonl") if is_seen else ():
@@ -194,7 +194,7 @@ def test_the_record_of_a_run_tells_what_happened(archive, is_seen, tmp_path, cap
     assert main(["verify", str(run)]) == (2 if is_seen else 0)
 
 
-def test_who_goes_on_alone_stays_at_the_version_of_the_data(tmp_path) -> None:
+def test_recover_keeps_the_data_version_of_an_old_directory(tmp_path) -> None:
     unpack(Path(__file__).parent / "cluster_10.tar.xz", tmp_path)
     assert recover([str(tmp_path / "node"), "--yes"]) == 0
     identity = IdentityFile(tmp_path / "node").identity()
@@ -203,7 +203,7 @@ def test_who_goes_on_alone_stays_at_the_version_of_the_data(tmp_path) -> None:
 
 
 @pytest.mark.parametrize("archive", KEYS, ids=lambda archive: archive.name)
-def test_a_node_is_known_by_its_keys_as_it_was(archive, tmp_path) -> None:
+def test_credentials_of_an_earlier_release_keep_the_node_identity(archive, tmp_path) -> None:
     unpack(archive, tmp_path)
     known = Credentials(tmp_path / "node" / CREDENTIALS_DIR, timedelta(days=30))
     identity = IdentityFile(tmp_path / "node").identity()
@@ -214,7 +214,7 @@ def test_a_node_is_known_by_its_keys_as_it_was(archive, tmp_path) -> None:
     tls_from(known.folder, owner_of)
 
 
-def test_there_is_something_to_open() -> None:
+def test_every_kind_of_released_archive_is_present() -> None:
     assert KEYS
     assert CLUSTERS
     assert REPLICAS

@@ -1,4 +1,4 @@
-"""What tests of the trail share: an opening, records, files that hang or are full, and a reader of checksums."""
+"""Helpers of the trail tests: an opening record, records, blocking and full files, and a checksum reader."""
 
 import io
 import json
@@ -51,7 +51,7 @@ def records(data: bytes) -> list[dict[str, object]]:
     return found
 
 
-def behind_opened(data: bytes) -> list[dict[str, object]]:
+def after_opened(data: bytes) -> list[dict[str, object]]:
     """All but the first record of a part."""
     first, *others = records(data)
     assert first["record"] == "opened"
@@ -60,11 +60,11 @@ def behind_opened(data: bytes) -> list[dict[str, object]]:
 
 def numbers(data: bytes) -> list[object]:
     """Of all events that `event` made, in a part."""
-    return [record["number"] for record in behind_opened(data) if "number" in record]
+    return [record["number"] for record in after_opened(data) if "number" in record]
 
 
-class Gate(io.BytesIO):
-    """A file that takes nothing before it is opened, and then everything."""
+class BlockingFile(io.BytesIO):
+    """A file whose writes block until it is opened."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -85,7 +85,7 @@ class Gate(io.BytesIO):
 
 
 def written(directory: Path, *recorded: Took | Did | dict[str, object]) -> bytes:
-    """What a trail holds when it was given just these."""
+    """Return the content of a trail that was given these records."""
     trail = Trail(directory, OPENING)
     for record in recorded:
         if isinstance(record, dict):

@@ -9,14 +9,14 @@ from trail import LEVELS, Level, TrailError, audit_log, level_from
 
 
 def written(level: Level, method: str = "info") -> list[EventDict]:
-    """The records of one event, told with the logger's `method`."""
+    """Return the records of one event, logged with `method`."""
     records: list[EventDict] = []
     log = audit_log(records.append, node="0001", clock=lambda: 12.5, logical_clock=lambda: 7, level=level)
     getattr(log.bind(actor="consensus"), method)("role.changed", term=3)
     return records
 
 
-def test_a_record_says_when_where_what_and_who() -> None:
+def test_event_record_has_time_node_event_and_actor() -> None:
     (record,) = written("events")
     assert record == {
         "record": "event",
@@ -39,11 +39,11 @@ def test_every_named_event_is_written_under_its_level(level: Level, method: str)
 
 
 @pytest.mark.parametrize("method", ["debug", "info", "warning", "error"])
-def test_with_off_nothing_is_written(method: str) -> None:
+def test_trail_level_off_writes_nothing(method: str) -> None:
     assert written("off", method) == []
 
 
-def test_one_actors_name_is_not_anothers() -> None:
+def test_binding_an_actor_name_does_not_affect_other_loggers() -> None:
     records: list[EventDict] = []
     log = audit_log(records.append, node="0001", clock=lambda: 0.0, logical_clock=lambda: 0, level="full")
     one, other = log.bind(actor="one"), log.bind(actor="other")
@@ -57,10 +57,10 @@ def test_one_actors_name_is_not_anothers() -> None:
     ("environment", "level"),
     [({}, "full"), ({"RAFT_TRAIL_LEVEL": ""}, "full"), *(({"RAFT_TRAIL_LEVEL": name}, name) for name in LEVELS)],
 )
-def test_the_level_comes_from_the_environment(environment: Mapping[str, str], level: Level) -> None:
+def test_trail_level_is_read_from_the_environment(environment: Mapping[str, str], level: Level) -> None:
     assert level_from(environment) == level
 
 
-def test_a_level_that_there_is_not_is_refused_in_one_sentence() -> None:
+def test_unknown_trail_level_is_a_one_line_error() -> None:
     with pytest.raises(TrailError, match=r"^RAFT_TRAIL_LEVEL must be one of off, .*, not 'loud'\.$"):
         level_from({"RAFT_TRAIL_LEVEL": "loud"})

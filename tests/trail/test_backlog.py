@@ -1,4 +1,4 @@
-"""What waits for the writer is bounded; what is shed is counted, where it is missing."""
+"""The writer's backlog is bounded, and shed records are counted where they are missing."""
 
 import threading
 from random import Random
@@ -18,7 +18,7 @@ def small(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def drained(backlog: Backlog, count_max: int = 1000) -> list[object]:
-    """What was taken: a number for each record, and for a note of what is missing its text."""
+    """Take records, and return a number for each, or the text of a shed note."""
     return [
         record.n
         if isinstance(record, Took | Did)
@@ -36,21 +36,21 @@ def filled(count: int, weight_bytes: int = 0) -> Backlog:
     return backlog
 
 
-def test_what_was_added_is_taken_in_order_in_lots() -> None:
+def test_backlog_returns_records_in_order_in_batches() -> None:
     backlog = filled(5)
     assert drained(backlog, 3) == [0, 1, 2]
     assert drained(backlog, 3) == [3, 4]
     assert drained(backlog, 3) == []
 
 
-def test_the_note_stands_where_the_records_are_missing() -> None:
+def test_shed_note_takes_the_place_of_the_missing_records() -> None:
     backlog = filled(15)
     assert drained(backlog, 8) == list(range(8))
     backlog.add(took(15), 0)
     assert drained(backlog) == [8, 9, "5 missing", 15]
 
 
-def test_the_note_tells_the_moment_of_the_first_that_is_missing() -> None:
+def test_shed_note_has_the_time_of_the_first_missing_record() -> None:
     backlog = filled(15)
     backlog.add_event(event(15))
     note = backlog.take(12)[10]
@@ -66,14 +66,14 @@ def test_the_note_tells_the_moment_of_the_first_that_is_missing() -> None:
     }
 
 
-def test_records_that_are_missing_at_the_end_are_counted_too() -> None:
+def test_records_shed_at_the_end_are_counted_too() -> None:
     backlog = filled(15)
     assert drained(backlog, 10) == list(range(10))
     assert drained(backlog) == ["5 missing"]
     assert drained(backlog) == []
 
 
-def test_it_sheds_until_half_is_written() -> None:
+def test_backlog_sheds_until_half_of_it_is_written() -> None:
     backlog = filled(11)
     drained(backlog, 4)
     backlog.add(took(11), 0)
@@ -82,7 +82,7 @@ def test_it_sheds_until_half_is_written() -> None:
     assert drained(backlog) == [5, 6, 7, 8, 9, "2 missing", 12]
 
 
-def test_an_event_is_kept_among_what_is_shed_and_each_gap_has_its_note() -> None:
+def test_events_survive_shedding_and_each_gap_gets_a_note() -> None:
     backlog = filled(12)
     backlog.add_event(event(12))
     backlog.add(took(13), 0)
@@ -90,27 +90,27 @@ def test_an_event_is_kept_among_what_is_shed_and_each_gap_has_its_note() -> None
     assert drained(backlog) == [*range(10), "2 missing", 12, "1 missing", 14]
 
 
-def test_what_keeps_much_memory_is_shed_sooner() -> None:
+def test_large_records_are_shed_sooner() -> None:
     backlog = filled(5, weight_bytes=400)
     assert drained(backlog, 3) == [0, 1, 2]
     backlog.add(took(5), 0)
     assert drained(backlog) == ["2 missing", 5]
 
 
-def test_what_was_written_weighs_nothing_any_more() -> None:
+def test_written_records_no_longer_count_towards_the_size_limit() -> None:
     backlog = Backlog()
     for number in range(100):
         backlog.add(took(number), 999)
         assert drained(backlog) == [number]
 
 
-def test_events_have_a_bound_of_their_own() -> None:
+def test_events_have_their_own_backlog_limit() -> None:
     backlog = Backlog()
     assert [backlog.add_event(event(number)) for number in range(42)] == [True] * 40 + [False] * 2
 
 
-def test_whatever_several_threads_add_every_record_is_taken_or_counted() -> None:
-    """And of each thread in order, with a note in every gap."""
+def test_records_of_concurrent_threads_are_all_taken_or_counted_as_shed() -> None:
+    """Each thread's records keep their order, with a note in every gap."""
     backlog, adders, random = Backlog(), 3, Random(7)
     taken: list[object] = []
 
@@ -143,7 +143,7 @@ def _assert_gaps_have_notes(taken: list[object]) -> None:
             noted = True
 
 
-def test_when_there_is_no_time_events_get_through_and_the_rest_is_counted() -> None:
+def test_dropping_traced_records_keeps_events_and_counts_the_rest() -> None:
     backlog = Backlog()
     for number in range(10):
         backlog.add(took(number), 0)
@@ -156,7 +156,7 @@ def test_when_there_is_no_time_events_get_through_and_the_rest_is_counted() -> N
     assert backlog.take(100) == []
 
 
-def test_when_there_is_no_time_and_no_event_what_is_missing_is_still_said() -> None:
+def test_dropping_traced_records_leaves_a_shed_note_even_without_events() -> None:
     backlog = Backlog()
     backlog.add(took(1), 5)
     backlog.drop_traced_records()

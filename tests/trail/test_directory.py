@@ -1,4 +1,4 @@
-"""Where a run's trail goes: where the environment says, or where all children of one process agree to go."""
+"""A run's trail directory comes from the environment, or is shared by all children of one process."""
 
 import os
 import subprocess
@@ -13,23 +13,23 @@ ROOT = Path(__file__).resolve().parents[2]
 ASK = "from pathlib import Path; from trail import run_directory; print(run_directory({}, Path('here')))"
 
 
-def test_the_environment_names_the_directory(tmp_path: Path) -> None:
+def test_trail_directory_is_read_from_the_environment(tmp_path: Path) -> None:
     assert run_directory({"RAFT_TRAIL": str(tmp_path)}, Path("elsewhere")) == tmp_path
 
 
-def test_an_empty_name_is_none(tmp_path: Path) -> None:
+def test_empty_trail_variable_counts_as_unset(tmp_path: Path) -> None:
     assert run_directory({"RAFT_TRAIL": ""}, tmp_path) == run_directory({}, tmp_path)
 
 
-def test_by_default_it_is_named_after_the_process_that_started_this_one(tmp_path: Path) -> None:
+def test_default_trail_directory_is_named_after_the_parent_process(tmp_path: Path) -> None:
     directory = run_directory({}, tmp_path)
     assert directory.parent == tmp_path / "runs"
     assert directory.name.startswith(f"run-{os.getppid()}-")
-    assert directory.name.rpartition("-")[2].isdigit(), "when it was started, for process IDs are used again"
+    assert directory.name.rpartition("-")[2].isdigit(), "the name has the start time, because process IDs are reused"
 
 
 @pytest.mark.processes
-def test_all_children_of_one_process_agree_without_asking_each_other() -> None:
+def test_children_of_one_process_choose_the_same_trail_directory() -> None:
     command = [sys.executable, "-c", ASK]
     answers = {subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout for _ in range(2)}
     assert len(answers) == 1

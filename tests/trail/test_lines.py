@@ -41,7 +41,7 @@ def lines(*given: Record) -> bytes:
 
 
 @given(st.lists(RECORDS, max_size=10))
-def test_whatever_is_recorded_each_record_is_a_line_of_json_whose_checksum_holds(given_records: list[Record]) -> None:
+def test_every_record_becomes_a_json_line_with_a_valid_checksum(given_records: list[Record]) -> None:
     assert len(records(lines(*given_records))) == len(given_records)
 
 
@@ -53,7 +53,7 @@ def test_a_delivery_is_written_in_the_order_of_its_fields() -> None:
     )
 
 
-def test_what_left_through_a_port_is_written_in_the_order_of_its_fields() -> None:
+def test_port_call_is_written_in_the_order_of_its_fields() -> None:
     (line,) = lines(did(5, {})).splitlines()
     assert line.startswith(
         b'{"record":"did","at":0.5,"clock":5,"node":"0001","actor":"log_store","n":5,"port":"storage","call":"sync",'
@@ -61,7 +61,7 @@ def test_what_left_through_a_port_is_written_in_the_order_of_its_fields() -> Non
     )
 
 
-def test_the_checksum_is_the_last_member_and_begins_with_that_of_the_line_before() -> None:
+def test_checksum_is_the_last_field_and_chains_from_the_previous_line() -> None:
     first, second = lines(event(1), event(2)).splitlines()
     before = zlib.crc32(first[: first.index(b',"crc":')])
     assert first.endswith(b',"crc":"%08x"}' % before)
@@ -80,23 +80,23 @@ def test_payloads_are_texts_where_they_are_utf_8_and_base64_elsewhere() -> None:
 
 
 @given(st.binary(max_size=50))
-def test_a_payload_that_is_a_text_is_read_back_exactly(payload: bytes) -> None:
+def test_text_payload_round_trips_exactly(payload: bytes) -> None:
     (line,) = lines(took(1, Payloads((payload,), 0.0))).splitlines()
     (read,) = json.loads(line)["message"]["payloads"]
     assert isinstance(read, dict) or read.encode() == payload
 
 
-def test_values_without_json_are_written_as_python_shows_them() -> None:
+def test_values_without_a_json_form_are_written_as_their_repr() -> None:
     (record,) = records(lines({**event(1), "value": ValueError("x")}))
     assert record["value"] == "ValueError('x')"
 
 
-def test_a_mapping_of_any_kind_is_an_object() -> None:
+def test_any_mapping_is_written_as_a_json_object() -> None:
     (record,) = records(lines(MappingProxyType({**event(1), "inner": MappingProxyType({"a": 1})})))
     assert record == {**event(1), "inner": {"a": 1}}
 
 
-def test_a_record_that_has_no_json_is_shown_by_an_event_at_its_moment() -> None:
+def test_unencodable_record_is_replaced_by_an_error_event() -> None:
     for record in (took(7, "half a surrogate \ud800"), {**event(7), "value": "half a surrogate \ud800"}):
         (found,) = records(lines(record))
         assert "half a surrogate \\ud800" in str(found.pop("what"))

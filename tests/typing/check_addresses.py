@@ -62,8 +62,8 @@ def references_take_what_their_actors_handle(
     socket_reader.tell(b"bytes")  # type: ignore[arg-type]
 
 
-def nobody_waits_for_an_actor(consensus: ActorRef[Consensus]) -> None:
-    """Actors tell."""
+def ask_is_rejected(consensus: ActorRef[Consensus]) -> None:
+    """`ask` is a type error, because actors never wait for replies."""
     consensus.ask(START)  # type: ignore[deprecated]
     consensus.proxy()  # type: ignore[deprecated]
 
@@ -92,7 +92,7 @@ def addresses_take_their_union(
 def an_address_may_be_narrowed_and_never_widened(
     log_store: Address[LogStoreMessage], flushes: Address[Flush], everything: Address[object]
 ) -> None:
-    """Who takes all of a union takes a part of it; the other way round is a lie."""
+    """An address for a union may be used for part of it, but not the reverse."""
     narrowed: Address[Append | Truncate] = log_store
     widened: Address[LogStoreMessage] = flushes  # type: ignore[assignment]
     narrowed.tell(Flush(moves_on=False))  # type: ignore[arg-type]
@@ -100,10 +100,10 @@ def an_address_may_be_narrowed_and_never_widened(
     del widened, any_part
 
 
-def a_forward_has_the_type_of_what_is_behind_it(
+def a_forward_has_the_type_of_its_target(
     log_store: Address[LogStoreMessage], replicator: Address[ReplicatorMessage]
 ) -> None:
-    """An address that is given out early is no hole in the types."""
+    """A forward address has the type of its target."""
     forward: Forward[LogStoreMessage] = Forward()
     forward.bind(log_store)
     forward.bind(replicator)  # type: ignore[arg-type]
@@ -114,7 +114,7 @@ def a_forward_has_the_type_of_what_is_behind_it(
 
 
 def numbers_and_names_are_not_interchangeable(term: Term, index: LogIndex, node: NodeId, client: ClientId) -> None:
-    """A term is no index, a client no replica, an instant no number."""
+    """Terms, indexes, client IDs, node IDs and instants are distinct types."""
     Truncate(after=term)  # type: ignore[arg-type]
     Truncate(after=7)  # type: ignore[arg-type]
     SaveHardState(term=index, voted_for=None)  # type: ignore[arg-type]
@@ -130,7 +130,7 @@ def numbers_and_names_are_not_interchangeable(term: Term, index: LogIndex, node:
 
 
 def messages_never_change(start: Start) -> None:
-    """What was told may be read by several threads."""
+    """Messages are immutable, because several threads may read them."""
     start.at = AT  # type: ignore[misc]
 
 
@@ -174,7 +174,7 @@ def an_actor_is_given_addresses_of_the_right_kind(
     myself: Address[Flush],
     settings: Settings,
 ) -> None:
-    """Each actor says in its constructor what it tells to whom."""
+    """An actor's constructor declares what it sends to each address."""
     LogStore(
         settings=settings,
         audit=audit,
@@ -195,14 +195,14 @@ def an_actor_is_given_addresses_of_the_right_kind(
     )
 
 
-def what_leaves_the_node_is_what_replicas_say(datagrams: Datagrams, hello: Hello, get: Get) -> None:
-    """A replica asks no replica for a key."""
+def only_replica_messages_leave_the_node(datagrams: Datagrams, hello: Hello, get: Get) -> None:
+    """Client requests cannot be sent to another replica."""
     datagrams.send(hello)
     datagrams.send(get)  # type: ignore[arg-type]
     datagrams.send(START)  # type: ignore[arg-type]
 
 
 def a_runtime_runs_actors_only(runtime: Runtime) -> None:
-    """What has no `on_receive` cannot be told anything."""
+    """An object without `on_receive` cannot be spawned."""
     runtime.spawn("x", Settings)  # type: ignore[arg-type]
     runtime.spawn("x", Actor).tell(START)  # type: ignore[arg-type]

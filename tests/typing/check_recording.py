@@ -31,7 +31,7 @@ RESET = Reset(epoch=1, since=Instant(1.0))
 
 
 def a_recorded_runtime_is_a_runtime(within: ThreadRuntime, recorder: Recorder) -> None:
-    """It stands wherever one does, also around another one of its kind."""
+    """A recorded runtime can replace any runtime, and can wrap another recorded one."""
     recorded: Runtime = RecordingRuntime(within, recorder)
     RecordingRuntime(recorded, recorder)
     RecordingRuntime(recorder, recorder)  # type: ignore[arg-type]
@@ -66,7 +66,7 @@ def wirings_are_checked_through_the_recording(
     consensus: Address[ElectionTimeout],
     state: Address[StateMachineMessage],
 ) -> None:
-    """A constructor's arguments, and what a timer may ring."""
+    """Constructor arguments and timer targets are checked."""
     runtime.spawn("x", ElectionTimer, settings=settings, consensus=consensus)  # type: ignore[call-arg]
     runtime.spawn("x", Settings)  # type: ignore[arg-type]
     runtime.spawn_reader("x", SocketReader, me=1)  # type: ignore[call-arg, arg-type]
@@ -74,7 +74,7 @@ def wirings_are_checked_through_the_recording(
     runtime.timer(state)  # type: ignore[arg-type]
 
 
-def a_noting_address_takes_what_is_behind_it(
+def a_noting_address_has_the_type_of_its_target(
     behind: Address[Tagged[Flush]], bare: Address[Flush], recorder: Recorder
 ) -> None:
     """It adds the cause; the mailbox must take both."""
@@ -87,7 +87,7 @@ def a_noting_address_takes_what_is_behind_it(
 def recording_ports_are_the_ports(
     recorder: Recorder, network: Network, udp: UdpDatagrams, storage: Storage, timer: Timer, hello: Hello, get: Get
 ) -> None:
-    """They stand wherever the ports do, and are as strict."""
+    """Recording ports can replace the real ones, and are as strict."""
     datagrams: Datagrams = RecordingDatagrams(udp, recorder)
     datagrams.send(get)  # type: ignore[arg-type]
     network.transmit(hello)  # type: ignore[call-arg]
@@ -100,7 +100,7 @@ def recording_ports_are_the_ports(
 
 
 def a_trail_takes_records_and_no_messages(trail: Trail, sink: Sink) -> None:
-    """What is recorded is said in full."""
+    """A trail takes complete records, not bare messages."""
     where: Sink = trail
     sink.record(Apply(first=LogIndex(1), entries=()))  # type: ignore[arg-type]
     sink.record(Rang(epoch=1, at=Instant(1.0)))  # type: ignore[arg-type]

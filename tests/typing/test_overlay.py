@@ -59,30 +59,30 @@ def directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return directory
 
 
-def test_an_actor_that_handles_all_that_it_is_told_is_accepted(directory: Path) -> None:
+def test_mypy_accepts_an_actor_that_handles_all_its_messages(directory: Path) -> None:
     assert verdict_on(ONE_ACTOR, directory) == ([], "Success: no issues found in 1 source file")
 
 
-def test_a_handler_that_forgets_a_message_is_an_error(directory: Path) -> None:
+def test_mypy_rejects_a_handler_that_misses_a_message_type(directory: Path) -> None:
     forgetful = ONE_ACTOR.replace("            case str():\n                pass\n", "")
     errors, _ = verdict_on(forgetful, directory)
     assert errors == ['Argument 1 to "assert_never" has incompatible type "str"; expected "Never"  [arg-type]']
 
 
-def test_a_message_that_is_not_handled_is_an_error_where_it_is_told(directory: Path) -> None:
+def test_mypy_rejects_sending_a_message_that_the_actor_does_not_handle(directory: Path) -> None:
     errors, _ = verdict_on(ONE_ACTOR.replace("clerk.tell(1)", "clerk.tell(1.5)"), directory)
     assert len(errors) == 1
     assert errors[0].endswith("[arg-type]")
 
 
-def test_waiting_for_an_answer_is_an_error(directory: Path) -> None:
+def test_mypy_rejects_ask_on_an_actor(directory: Path) -> None:
     errors, _ = verdict_on(ONE_ACTOR.replace("clerk.tell(1)", "clerk.ask(1)"), directory)
     assert len(errors) == 1
     assert "actors never wait" in errors[0]
     assert errors[0].endswith("[deprecated]")
 
 
-def test_losing_the_overlay_turns_the_check_red(directory: Path) -> None:
+def test_type_checks_fail_without_the_pykka_stub_overlay(directory: Path) -> None:
     """Without `mypy_path`, pykka's own types accept everything: every ignored wrong send is then one too many."""
     lines = (ROOT / "mypy.ini").read_text().splitlines()
     config = directory / "mypy.ini"

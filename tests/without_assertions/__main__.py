@@ -16,11 +16,11 @@ from tests.mutants.trial import Trial
 
 LOT_SEEDS: Final = 100
 MUTANT_SEEDS: Final = 2_000
-"""A mutant survives when so many seeds do not find it."""
+"""Number of seeds after which a mutant counts as surviving."""
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Play, and try; 0 when no seed found anything, and every mutant was caught."""
+    """Run seeds and mutants; return 0 if no seed failed and every mutant was caught."""
     parser = _parser()
     asked = parser.parse_args(arguments)
     if asked.seeds <= 0 and asked.mutants <= 0:
@@ -48,12 +48,12 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def lots(seeds: int) -> list[tuple[int, int]]:
-    """The first seed of each lot, and how many it has."""
+    """Return the first seed and the size of each batch."""
     return [(first, min(LOT_SEEDS, seeds - first)) for first in range(0, seeds, LOT_SEEDS)]
 
 
 def chosen(count: int) -> list[Mutant]:
-    """So many mutants, evenly from the table, in which families stand together."""
+    """Pick this many mutants evenly from the table, which is ordered by family."""
     few = min(count, len(MUTANTS))
     return [MUTANTS[number * len(MUTANTS) // few] for number in range(few)]
 

@@ -1,4 +1,4 @@
-"""Runs a module so that replicas have no assertions, and all that surrounds and judges them has its own.
+"""Runs a module with assertions stripped from the replica, but kept in the simulator and the checkers.
 
     python -m tests.without_assertions.loading MODULE ARGUMENT...
 

@@ -1,4 +1,4 @@
-"""Replicas can be played without their assertions, and are judged all the same by a simulator that has its own."""
+"""Replicas can run without their assertions, under a simulator that keeps its own."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ for package in ('actors', 'messages', 'storage', 'simulator', 'audit'):
 
 
 @pytest.mark.processes
-def test_assertions_of_a_replica_do_not_fire_and_those_of_its_judges_do(tmp_path: Path) -> None:
+def test_loader_strips_assertions_from_the_replica_but_not_from_the_checkers(tmp_path: Path) -> None:
     """In one process, as in virtual time."""
     for package in ("actors", "messages", "storage", "simulator", "audit"):
         (tmp_path / package).mkdir()
@@ -50,7 +50,7 @@ def test_assertions_of_a_replica_do_not_fire_and_those_of_its_judges_do(tmp_path
 
 
 def loaded(module: str, *, path: str, directory: Path) -> subprocess.CompletedProcess[str]:
-    """Run a module so."""
+    """Run a module through the stripping loader."""
     command = [sys.executable, "-m", "tests.without_assertions.loading", module]
     return subprocess.run(
         command, cwd=directory, env={"PYTHONPATH": path}, capture_output=True, text=True, check=False, timeout=60
@@ -65,7 +65,7 @@ def test_a_bug_is_caught_without_the_assertions_of_the_replica() -> None:
     assert (trial.seed, trial.checker) == (0, "Raft's rules")
 
 
-def test_every_seed_is_in_one_lot() -> None:
+def test_every_seed_is_in_exactly_one_batch() -> None:
     assert [seed for first, count in lots(250) for seed in range(first, first + count)] == list(range(250))
 
 

@@ -1,4 +1,4 @@
-"""What is started with `python -O` or `-OO` keeps its promises, and says as much, as without."""
+"""A replica under `python -O` or `-OO` keeps the same guarantees and the same help."""
 
 from __future__ import annotations
 
@@ -41,19 +41,19 @@ GUARDS: Final = (
 
 
 def optimized(*arguments: str) -> subprocess.CompletedProcess[str]:
-    """What a Python says that has neither assertions nor docstrings."""
+    """Run Python without assertions and docstrings."""
     command = [sys.executable, "-OO", *arguments]
     return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False, timeout=120)
 
 
-def test_what_would_lose_promised_data_stops_a_replica_all_the_same() -> None:
+def test_data_safety_guards_still_fire_under_python_oo() -> None:
     """Pytest sees to the assertions of the tests themselves, and warns that there are no others."""
     options = ("-q", "-p", "no:xdist", "-p", "no:cacheprovider", "-W", "ignore::pytest.PytestConfigWarning")
     done = optimized("-m", "pytest", *options, *(f"tests/{guard}" for guard in GUARDS))
     assert done.returncode == 0, done.stdout
 
 
-def test_a_replica_remembers_whom_it_has_met(tmp_path: Path) -> None:
+def test_replica_remembers_peer_disks_under_python_oo(tmp_path: Path) -> None:
     environment = {"PYTHONOPTIMIZE": "2", "RAFT_DATA": str(tmp_path / "data"), "RAFT_TRAIL_LEVEL": "off"}
 
     def is_known(disk: str) -> object:
@@ -74,7 +74,7 @@ def introduction(disk: str) -> Message:
     return {"src": "0001", "dst": "0000", "leader": "FFFF", "type": "introduce", "disk": disk}
 
 
-def test_two_replicas_of_three_come_back_from_a_power_cut_and_serve(tmp_path: Path) -> None:
+def test_two_of_three_replicas_recover_from_a_power_cut_under_python_oo(tmp_path: Path) -> None:
     config = Config(
         lifetime=12,
         replicas=3,
@@ -100,7 +100,7 @@ def test_two_replicas_of_three_come_back_from_a_power_cut_and_serve(tmp_path: Pa
         (("node.py",), "One replica of a key-value store replicated by Raft"),
     ],
 )
-def test_help_says_what_a_command_is_for(command: tuple[str, ...], description: str) -> None:
+def test_help_keeps_its_description_under_python_oo(command: tuple[str, ...], description: str) -> None:
     done = optimized(*command, "--help")
     assert done.returncode == 0
     assert description in " ".join(done.stdout.split())

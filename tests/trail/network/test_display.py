@@ -16,7 +16,7 @@ def shown(payload):
     return json.loads(raw)
 
 
-def test_an_object_stays_as_it_was_written_but_for_its_ends_of_lines():
+def test_json_datagram_is_kept_verbatim_except_for_line_ends():
     written = b'{"type": "vote",\r\n "term": 12345678901234567890123, "of": 1.10}'
     assert bytes(as_json(written)) == written.replace(b"\r\n", b"  ")
 
@@ -32,11 +32,11 @@ def test_an_object_stays_as_it_was_written_but_for_its_ends_of_lines():
         (b"[" * 3000, "[" * 200 + "… (3000 characters)"),
     ],
 )
-def test_what_is_no_json_is_shown_as_text_or_as_bytes(payload, says):
+def test_non_json_datagram_is_shown_as_text_or_base64(payload, says):
     assert shown(payload) == says
 
 
-def test_long_texts_in_a_long_message_are_cut_and_all_else_stays():
+def test_long_strings_in_a_long_datagram_are_truncated():
     entries = [{"term": number, "value": "x" * 1000} for number in range(10)]
     said = shown(json.dumps({"type": "append", "entries": entries}).encode())
     assert said["type"] == "append"
@@ -45,5 +45,5 @@ def test_long_texts_in_a_long_message_are_cut_and_all_else_stays():
 
 
 @given(st.binary(max_size=60) | st.text(max_size=5000).map(lambda text: text.encode(errors="surrogatepass")))
-def test_whatever_a_replica_sends_has_its_line(payload):
+def test_any_datagram_is_shown_as_one_json_line(payload):
     shown(payload)

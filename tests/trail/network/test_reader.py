@@ -1,4 +1,4 @@
-"""Reading the network's own trail: all of it, up to where it was cut off, or a sentence."""
+"""Reading the network trail: all of it, up to a truncated end, or a one-line error."""
 
 import pytest
 
@@ -17,13 +17,13 @@ def read(tmp_path, content):
     return list(lines_of(tmp_path))
 
 
-def test_events_come_with_their_lines(tmp_path):
+def test_network_trail_events_carry_their_line_numbers(tmp_path):
     (first, second) = read(tmp_path, BEGAN + NOTED)
     assert (first.number, type(first.event), first.event.seed) == (1, RunBegan, 1)
     assert (second.number, second.event) == (2, RunNoted(2.5, text="all partitions end"))
 
 
-def test_a_last_line_that_is_cut_off_is_left_out(tmp_path):
+def test_truncated_last_line_of_a_network_trail_is_ignored(tmp_path):
     assert len(read(tmp_path, BEGAN + NOTED[:-9])) == 1
 
 
@@ -36,6 +36,6 @@ def test_a_last_line_that_is_cut_off_is_left_out(tmp_path):
         (BEGAN.replace(b'"format":1', b'"format":2'), "is of format 2; this program reads 1."),
     ],
 )
-def test_what_cannot_be_read_is_told_with_its_place(tmp_path, content, sentence):
+def test_unreadable_network_trail_line_is_reported_with_its_position(tmp_path, content, sentence):
     with pytest.raises(CaptureError, match=sentence):
         read(tmp_path, content)

@@ -20,6 +20,6 @@ def test_a_node_imports_no_rich_though_it_is_installed(command: list[str]) -> No
     assert "rich.console" not in imported
 
 
-def test_who_wants_rich_later_finds_it() -> None:
+def test_rich_can_still_be_imported_after_the_lean_structlog_import() -> None:
     program = "from util.lazy_imports import import_structlog; import_structlog(); import structlog, rich.console"
     subprocess.run([sys.executable, "-c", program], cwd=ROOT, check=True)
