@@ -32,7 +32,7 @@ def scenarios_cited(text: str) -> set[int]:
 
 
 def docstrings() -> Iterator[tuple[str, str]]:
-    """Every docstring under `tests`, behind the name of its file and of what it describes."""
+    """Every docstring under `tests`, with the names of its file and of what it describes."""
     for path in sorted(TESTS.rglob("*.py")):
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef) and (text := ast.get_docstring(node)):

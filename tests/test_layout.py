@@ -92,7 +92,7 @@ def test_no_folder_of_the_large_packages_has_more_than_twenty_modules() -> None:
     assert len(folders) > 20
 
 
-def test_every_package_says_what_it_may_import() -> None:
+def test_every_package_has_an_entry_in_the_import_table() -> None:
     assert {source.package for source in SOURCES} == set(layout.MAY_IMPORT)
 
 

@@ -15,7 +15,7 @@ ITEM: Final = re.compile(rf"(?P<rule>.+): `(?P<function>[\w.]+)`, {NAMED_TEST}")
 ROWS: Final = [match.group("rule", "function", "file", "test") for item in ITEMS if (match := ITEM.fullmatch(item))]
 
 
-def test_every_item_names_a_rule_a_function_and_a_test() -> None:
+def test_every_raft_rule_in_the_docs_names_a_function_and_a_test() -> None:
     """An item that this file cannot read is not checked; so there is none, outside of what is not implemented."""
     lines = [line for line in RULES.splitlines() if line and not line.startswith(("## ", "  "))]
     assert len(lines) == len(ITEMS) == len(ROWS) >= 70

@@ -59,7 +59,7 @@ class NotedRun:
         return noting
 
     def _state(self, node: str, actor: object) -> Plain:
-        """What is behind a recording port is not seen through it."""
+        """Read the state through the recording ports, which would otherwise hide it."""
         state = state_of(actor)
         if type(actor).__name__ == "LogStore":
             assert isinstance(state, dict)

@@ -12,7 +12,7 @@ from tests.audit.trails import Fields, opened, took
 
 
 def trail_of(count: int, node: str = "0001", peers: Sequence[str] = (), **of_opened: object) -> list[Fields]:
-    """The records of a replica whose Consensus took so many messages."""
+    """The records of a replica whose Consensus handled the given number of messages."""
     taken = [took(node, n / 10, n, "consensus", n, "Start", {"at": n / 10}) for n in range(1, count + 1)]
     return [opened(node, peers, **of_opened), *taken]
 

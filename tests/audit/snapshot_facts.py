@@ -116,7 +116,7 @@ class Snapshotting:
         entries: tuple[LoggedEntry, ...] = (),
         name: str = ONE,
     ) -> None:
-        """A replica is restarted with a snapshot, in two parts, and entries behind or before its end."""
+        """Restart a replica with a snapshot in two chunks, and entries before or after its last index."""
         replica = self.replicas[name] = self._begun(name, 2)
         told = records(self.log, up_to) if told is None else told
         term = self.log[up_to - 1].term

@@ -12,7 +12,7 @@ NOTHING: Final[Json] = {"term": 1, "voted_for": None, "first": 5, "entries": [],
 
 
 def restored(facts: Facts, node: int = 0, incarnation: int = 1) -> None:
-    """A process begins with a snapshot and one entry behind it, and applies that."""
+    """Start a process from a snapshot and one entry after it, and apply that entry."""
     own = {**NOTHING, "entries": [entry(1, "p5", "new")]}
     facts.comes_back(node, own, incarnation, snapshot=chunk(4, TERMS, VALUE))
 

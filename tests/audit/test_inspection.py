@@ -140,7 +140,7 @@ def test_stateless_actor_has_no_state() -> None:
     assert state_of(Part(audit=AuditProbe())) is None
 
 
-def test_an_alarm_shows_when_it_is_due() -> None:
+def test_state_of_an_alarm_shows_its_due_time() -> None:
     alarm = Alarm(FakeTimer())
     alarm.ring_by(at(4.0))
     assert state_of(alarm) == {"due": 4.0, "epoch": 1}

@@ -126,7 +126,7 @@ def test_log_matching_is_checked_across_different_snapshot_bases() -> None:
 
 
 def test_log_matching_covers_entries_before_the_first_seen_base() -> None:
-    """0000 is met first, and shows its log behind 5; the others show entry 5 later."""
+    """0000 is seen first, with its log after 5; the others show entry 5 later."""
     cluster = RestoredCluster(bases=(5, 4, 3))
     cluster.goes_on(0)
     assert cluster.broken == [Rule.COMMIT_BY_MAJORITY]

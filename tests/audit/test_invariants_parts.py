@@ -23,7 +23,7 @@ def log_of(entries: list[int]) -> LogTerms:
 
 @given(st.lists(st.one_of(st.integers(1, 3), st.integers(-8, 0)), max_size=30))
 def test_log_terms_behave_like_a_plain_list(steps: list[int]) -> None:
-    """A positive step appends an entry of that term, another one truncates behind its opposite."""
+    """A positive step appends an entry of that term; a step -n truncates after index n."""
     log, plain = LogTerms(), list[int]()
     for step in steps:
         if step > 0:

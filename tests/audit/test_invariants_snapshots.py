@@ -171,7 +171,7 @@ def test_storage_may_install_a_snapshot_after_its_state_machine_moved_on(cluster
     assert cluster.broken == []
 
 
-def test_a_storage_may_be_two_snapshots_behind_its_state_machine(cluster: Snapshotting) -> None:
+def test_storage_may_lag_its_state_machine_by_two_snapshots(cluster: Snapshotting) -> None:
     for last in (2, 4):
         cluster.rules.state_taken(cluster.replicas["0001"], last, HERE)
     for last in (2, 4):

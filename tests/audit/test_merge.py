@@ -83,7 +83,7 @@ def test_merge_keeps_a_record_with_an_older_clock_in_file_order(tmp_path: Path) 
 
 
 def test_damaged_clock_value_does_not_reorder_the_merge(tmp_path: Path) -> None:
-    """One flipped digit must not put all that follows behind everything else."""
+    """One flipped digit must not move all later records to the end."""
     cluster = replicas(2)
     for replica in cluster:
         for clock in range(1, 6):

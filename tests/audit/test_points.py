@@ -150,7 +150,7 @@ def test_the_cut_at_a_time_ends_before_the_first_record_that_is_later(run: Noted
         assert is_later(trail.records[cut.counts[trail.name]])
 
 
-def test_a_second_process_of_a_name_has_points_of_its_own(tmp_path: Path) -> None:
+def test_points_can_address_the_second_incarnation_of_a_replica(tmp_path: Path) -> None:
     for number, file in ((1, "0001.jsonl"), (2, "0001.2.jsonl")):
         records = [opened(incarnation=number), took("0001", 1.0, number, "consensus", 1, "Start", {"at": 1.0})]
         (tmp_path / file).write_bytes(encoded(records))

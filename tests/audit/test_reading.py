@@ -44,7 +44,7 @@ def test_reader_decodes_every_kind_of_record(tmp_path: Path) -> None:
     assert trails.problems == ()
 
 
-def test_a_record_knows_its_line_and_its_position(tmp_path: Path) -> None:
+def test_trail_record_carries_its_line_number_and_position(tmp_path: Path) -> None:
     write(tmp_path, "0001.jsonl", encoded(trail_of(2)))
     located = read(tmp_path).nodes[0].records
     assert [(each.place, each.position) for each in located] == [

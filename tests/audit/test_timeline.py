@@ -58,7 +58,7 @@ LIFE_OF_M1: Final = """\
 
 
 def outline(lines: list[str]) -> str:
-    """Who did what, without times and essentials."""
+    """Return node, actor and action of each line, without times and details."""
     return "".join(f"{' '.join(line[12:57].split())}\n" for line in lines)
 
 

@@ -87,7 +87,7 @@ def test_reorder_buffer_holds_a_batch_until_the_next_poll(tmp_path: Path) -> Non
 
 
 def test_reorder_buffer_holds_records_later_than_the_settled_ones(tmp_path: Path) -> None:
-    """Records of one lot reach their order together; a cause of the newest may still be on its way."""
+    """The records of a batch are ordered together, and a cause of the newest may not be written yet."""
     small_run(tmp_path)
     order = merged(read(tmp_path))
     settling = ReorderBuffer()

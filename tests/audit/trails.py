@@ -158,7 +158,7 @@ def replicas(count: int = 3) -> tuple[Replica, ...]:
 
 
 def chatter(directory: Path, *, seed: int, messages: int, count: int = 3) -> None:
-    """Write the trails of `count` replicas that send one another so many messages, of which some are lost."""
+    """Write the trails of `count` replicas that exchange messages, some of which are lost."""
     random = Random(seed)
     cluster = replicas(count)
     for step in range(messages):

@@ -127,7 +127,7 @@ def test_verdict_does_not_depend_on_the_order_of_the_history() -> None:
         assert sorted(each.mid for each in violation.operations) == sorted(each.mid for each in core)
 
 
-def test_each_key_is_a_register_of_its_own() -> None:
+def test_each_key_is_checked_as_an_independent_register() -> None:
     elsewhere = [replace(each, key="elsewhere") for each in (put("b", 2, 3), get("b", 4, 5))]
     assert check([put("a", 0, 1), *elsewhere, get("a", 6, 7)]) is None
 
@@ -139,7 +139,7 @@ def test_a_violation_names_its_key() -> None:
     assert violation.key == "wrong"
 
 
-def test_the_explanation_is_a_sentence_with_the_answer_and_the_operations_beside_it() -> None:
+def test_explanation_names_the_reply_and_the_conflicting_operations() -> None:
     violation = check([put("a", 0, None), put("b", 1, 2), get("b", 3, 4), get("", 5, 6.25)])
     assert violation is not None
     assert violation.explanation == (

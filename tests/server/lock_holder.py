@@ -2,7 +2,7 @@
 
     python -m tests.server.lock_holder PORT PATH SEED {numbered,blind}
 
-Each line of the file is `HOLDER ROUNDS`: the number of who has written it, and how often the file was written by then.
+Each line of the file is `HOLDER ROUNDS`: the fencing token of its writer, and how often the file was written by then.
 A blind one writes whatever the file says.
 """
 

@@ -141,7 +141,7 @@ def test_a_bad_configuration_file_gets_exit_code_2(tmp_path: Path) -> None:
     assert done.stderr == f"{path}: `replicas` is 50; it must be from 3 to 21.\n"
 
 
-def test_all_runs_every_built_in_scenario_with_its_own_seeds() -> None:
+def test_all_option_runs_every_built_in_scenario_with_each_seed() -> None:
     jobs = parse_arguments(["all", "--repeat", "3", "--seed", "7", "--replica", FLOOR]).jobs
     assert len(jobs) == 3 * len(SCENARIOS)
     assert [job.seed for job in jobs[:3]] == [7, 8, 9]

@@ -34,7 +34,7 @@ def drawn(display: LiveDisplay, stage: Stage) -> str:
     return capture.get()
 
 
-def test_the_display_shows_who_leads_terms_commit_indexes_requests_and_the_caption() -> None:
+def test_live_display_shows_leader_terms_commit_indexes_requests_and_caption() -> None:
     shown = drawn(LiveDisplay("demo", SETTING), staged())
     assert "demo, seed 1" in shown
     assert "Look at this." in shown

@@ -134,7 +134,7 @@ def test_processor_time_is_known_while_a_process_runs(spawn: Spawn) -> None:
     assert 0 < cpu_s < 10
 
 
-def test_an_executable_of_an_unknown_format_is_named_in_one_sentence(tmp_path: Path) -> None:
+def test_executable_of_an_unknown_format_is_a_one_line_error(tmp_path: Path) -> None:
     program = tmp_path / "broken"
     program.write_bytes(b"nothing that can run\0")
     program.chmod(0o755)

@@ -68,7 +68,7 @@ def test_a_put_acknowledged_during_the_read_may_come_before_or_after_it(value: s
     assert permitted(value, put("a", 1, 2), put("b", 3, 5.5), read_from=5, to=6)
 
 
-def test_a_value_that_nobody_wrote_is_not_permitted() -> None:
+def test_reading_a_value_that_was_never_written_is_not_permitted() -> None:
     assert not permitted("x", put("a", 1, 2), read_from=3, to=4)
 
 

@@ -60,7 +60,7 @@ def test_restart_waits_its_delay_even_if_the_process_exits_early() -> None:
 
 
 @pytest.mark.parametrize("after_s", [0.5, 0.6, 600.0])
-def test_nothing_is_started_at_the_end_of_the_run_or_after_it(after_s: float) -> None:
+def test_no_replica_restarts_at_or_after_the_end_of_the_run(after_s: float) -> None:
     machine = Machine(Restart(time=5, after_s=after_s))
     assert [action.replica for action in on_processes(machine.until(5.5))] == ["0000", "0001", "0002"]
     assert machine.run.over

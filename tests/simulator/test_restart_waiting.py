@@ -10,7 +10,7 @@ from tests.simulator.machine import Machine
 from tests.simulator.stage import FOLLOWER, LEADER, requests_in
 
 
-def test_the_restart_of_a_leader_is_a_failover_that_its_new_process_may_end() -> None:
+def test_leader_restart_is_a_failover_that_its_new_process_may_end() -> None:
     machine = Machine(Restart(time=1, after_s=0.5), requests=5)
     machine.until(1.7)
     assert [(each.leader, each.cause, each.at) for each in machine.run.failovers.all] == [(LEADER, "killed", 1.5)]

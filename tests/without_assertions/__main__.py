@@ -1,4 +1,4 @@
-"""Plays seeds, and tries mutants: `python -m tests.without_assertions [--seeds N] [--mutants N] [--jobs J]`."""
+"""Runs seeds and mutants: `python -m tests.without_assertions [--seeds N] [--mutants N] [--jobs J]`."""
 
 from __future__ import annotations
 

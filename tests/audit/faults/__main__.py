@@ -32,7 +32,7 @@ def shows(fault: Fault, verdict: Verdict) -> bool:
 
 
 def main(part: str) -> None:
-    """Print the least seed for each fault whose name has `part` in it, and who is guilty there."""
+    """Print the lowest seed, and the blamed actor, for each fault whose name contains `part`."""
     with TemporaryDirectory() as scratch:
         code = copied(Path(scratch))
         for fault in FAULTS:

@@ -52,7 +52,7 @@ def test_peers_that_send_no_time_are_not_checked_for_skew() -> None:
     assert sampler.said == []
 
 
-def test_the_operator_is_told_when_cluster_time_is_uncertain_agreed_and_stepped(monkeypatch) -> None:
+def test_cluster_time_changes_are_logged_when_uncertain_agreed_or_stepped(monkeypatch) -> None:
     true_ms, hour_ms = 1_767_225_600_000, 3_600_000
     monkeypatch.setattr(clock_skew, "now", lambda: 5.0)
     monkeypatch.setattr(clock_skew, "wall_ms", lambda: true_ms + hour_ms)

@@ -100,7 +100,7 @@ def test_explanation_blames_a_leader_that_received_but_did_not_apply_a_write() -
     assert "0001 had received 'new'" in wrong_value_of(read(scene, 2, leader="0001")).guess
 
 
-def test_explanation_names_no_holders_of_a_value_that_messages_encode() -> None:
+def test_explanation_allows_for_values_that_replicas_encode_in_messages() -> None:
     scene = TrailBuilder().begin().sends(0, "0001", "0002", "append", "0001", entry="b2xk")
     for number, value in enumerate(("old", "new")):
         scene.asks(number, "0000", value, "k", value).answers(number + 0.1, "0000", value)

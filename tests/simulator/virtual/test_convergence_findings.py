@@ -66,7 +66,7 @@ def test_liveness_check_reports_a_replica_in_an_older_term() -> None:
 
 @pytest.mark.parametrize(("margin", "bound_s"), [(0, 1.9), (1, 1.0)])
 def test_liveness_deadline_allows_for_a_snapshot_transfer(margin: int, bound_s: float) -> None:
-    """One entry is one record at most, so one part, and behind it the leader pauses."""
+    """One entry is at most one record, so one chunk, after which the leader pauses."""
     settings = replace(SETTINGS, snapshot_margin=margin, snapshot_pause_ms=900)
     cluster = Cluster(settings=settings)
 

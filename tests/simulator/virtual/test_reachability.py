@@ -46,7 +46,7 @@ def all_but(*names: NodeId) -> frozenset[NodeId]:
 # --- who reaches whom --------------------------------------------------------------------------------------------
 
 
-def test_without_a_partition_everybody_reaches_everybody() -> None:
+def test_without_a_partition_all_replicas_reach_each_other() -> None:
     assert reachable_peers(cluster()) == dict.fromkeys(NAMES, ALL)
 
 
@@ -72,7 +72,7 @@ def test_link_cut_one_way_counts_as_unreachable_both_ways() -> None:
 
 
 @pytest.mark.parametrize("state", [State.PAUSED, State.KILLED, State.DIED, State.STARTING])
-def test_a_replica_that_does_not_run_reaches_nobody_and_is_reached_by_nobody(state: State) -> None:
+def test_stopped_replica_is_unreachable_in_both_directions(state: State) -> None:
     for run in (cluster(), cluster(links((A, B)))):
         run.cluster.replicas[E].state = state
         reached = reachable_peers(run)

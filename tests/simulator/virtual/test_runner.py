@@ -111,7 +111,7 @@ def test_trail_does_not_depend_on_the_location_of_the_code(places: tuple[Path, P
 
 
 @pytest.mark.processes
-def test_a_trail_ends_with_why_its_replica_failed(places: tuple[Path, Path, Path]) -> None:
+def test_trail_ends_with_the_reason_of_its_replicas_failure(places: tuple[Path, Path, Path]) -> None:
     last_words = [content.splitlines()[-1] for content in contents(places[0] / "full").values()]
     assert sum(b'"event":"node.failed"' in words and b"no space left on device" in words for words in last_words) == 1
     assert sum(b'"event":"node.stopped"' in words for words in last_words) == 2

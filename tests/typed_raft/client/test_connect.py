@@ -113,7 +113,7 @@ def test_a_wrong_password_is_reported_at_once(stage):
         ("CHANGES $ PREFIX BLOCK WITHCURSOR BLOCK 100", 0.1),
     ],
 )
-def test_the_blocking_time_is_read_from_the_command(command, seconds):
+def test_client_parses_the_timeout_of_a_blocking_command(command, seconds):
     assert blocking_s(command.split()) == blocking_s(command.encode().split()) == seconds
 
 

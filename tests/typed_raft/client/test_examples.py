@@ -75,7 +75,7 @@ def test_the_live_configuration_follows_changes(cluster):
         assert interrupt(service) == 0
 
 
-def test_a_watch_behind_a_snapshot_resyncs_and_continues(cluster):
+def test_watch_older_than_a_snapshot_resyncs_and_continues(cluster):
     stop = threading.Event()
     with typed_raft.connect(cluster.addresses, decode_responses=True) as store, time_limit(stop.set):
         watched = WatchedPrefix(store, typed_raft.watch(store, PREFIX, stop=stop))
