@@ -10,8 +10,8 @@ from actors.state_machine import StateMachine
 from messages.consensus import Restored, RestoredChunk
 from messages.snapshot import Chunk
 from messages.wire import AppendAccepted, AppendEntries, AppendRejected, InstallSnapshot, SnapshotReply
+from tests.actors.consensus.builders import A, B, C, append, entry
 from tests.actors.consensus.driver import Replica
-from tests.actors.consensus.sayings import A, B, C, append, entry
 from tests.actors.probes import Wire
 from tests.actors.replicator_stage import Stage
 from tests.actors.samples import index

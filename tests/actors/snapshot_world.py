@@ -24,7 +24,7 @@ from messages.state_machine import Apply
 from messages.timer import Rang
 from messages.wire import AppendAccepted, AppendEntries, AppendRejected, SnapshotReply
 from tests.actors.agenda import Agenda
-from tests.actors.consensus.sayings import B
+from tests.actors.consensus.builders import B
 from tests.actors.probes import AuditProbe, Probe, Wire, of_kind
 from tests.actors.replicator_stage import SETTINGS, TERM, Stage
 from tests.actors.samples import PEER, at, index

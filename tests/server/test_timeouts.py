@@ -16,8 +16,8 @@ from server.net.hello import PeerInfo
 from server.peers.relay import REPORT_TIMEOUT_S, RelayRouter
 from server.process import SETTINGS
 from server.timeouts import TimeoutComparison
+from tests.actors.consensus.builders import accepted
 from tests.actors.consensus.driver import Replica, campaigns, is_elected
-from tests.actors.consensus.sayings import accepted
 from tests.actors.probes import Probe
 from typed_raft.cli import client
 from typed_raft.cli.start_options import parser, plan_of

@@ -31,11 +31,11 @@ GUARDS: Final = (
     "actors/test_state_machine.py::test_an_index_that_was_applied_or_is_not_next_is_refused",
     "actors/test_state_machine_snapshots.py::test_what_was_applied_is_never_taken_back",
     "actors/test_state_machine_snapshots.py::test_parts_that_do_not_follow_one_another_are_a_defect",
-    "actors/consensus/test_log.py::test_what_is_committed_is_never_truncated",
-    "actors/consensus/test_log.py::test_commits_move_forward_and_stay_within_the_log",
-    "actors/consensus/test_log.py::test_what_is_committed_is_never_taken_back_by_a_snapshot",
-    "actors/consensus/test_log.py::test_a_gap_behind_the_snapshot_is_a_defect",
-    "actors/consensus/test_term_map.py::test_a_falling_term_is_refused",
+    "actors/consensus/test_log.py::test_log_refuses_to_truncate_committed_entries",
+    "actors/consensus/test_log.py::test_commit_index_only_advances_and_stays_within_the_log",
+    "actors/consensus/test_log.py::test_log_refuses_a_snapshot_that_would_undo_committed_entries",
+    "actors/consensus/test_log.py::test_log_refuses_restored_entries_that_leave_a_gap_after_the_snapshot",
+    "actors/consensus/test_term_map.py::test_term_map_refuses_a_decreasing_term",
 )
 """The tests of what would corrupt or lose promised data, and so must stop a replica."""
 

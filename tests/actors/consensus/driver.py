@@ -1,4 +1,4 @@
-"""One Consensus, A, among probes: what it hears, when its disk reports, and what it then says and does."""
+"""A driver for one Consensus, A, whose collaborators are probes. The test controls its input and its disk."""
 
 from collections.abc import Sequence
 from typing import Final, TypeVar
@@ -34,25 +34,25 @@ from messages.members import Founded
 from messages.replicator import ChunkRead, EntriesRead
 from messages.state_machine import Apply, ForgetChunks, Read, TakeChunk
 from messages.wire import ClientRequest, PeerMessage, PutOk, Redirect
-from tests.actors.consensus.sayings import EVERYBODY, A, append, entries, pre_vote_reply, vote_reply
+from tests.actors.consensus.builders import EVERYBODY, A, append, entries, pre_vote_reply, vote_reply
 from tests.actors.probes import AuditProbe, Probe, SyncedStorage, Wire
 
 K = TypeVar("K")
 
 STARTED_AT: Final = 100.0
-"""The clock of A does not begin at zero, so that forgetting to look at it shows."""
+"""The clock of A does not start at zero, so that code which ignores it fails a test."""
 
 SETTINGS: Final = Settings(election_timeout_min_ms=750, election_timeout_max_ms=1500, heartbeat_ms=200)
-"""What tests count with, whatever the profiles are."""
+"""Fixed timeouts, independent of the product's profiles."""
 
 TICK_S: Final = 0.001
 
 
 class Replica:
-    """The dialogue with A: each call is one message to Consensus, a tick later than the last.
+    """Drives A: each call delivers one message to Consensus, one tick after the previous one.
 
-    The disk is a real LogStore. It is prompt unless `prompt_disk` is False: then nothing is durable or acknowledged
-    before `disk()`, or `disk_writes()`; what it reports to A arrives with `disk_reports()`.
+    The disk is a real LogStore, which syncs at once unless `prompt_disk` is False. Then nothing is durable or
+    acknowledged before `disk()` or `disk_writes()`, and its reports reach A with `disk_reports()`.
     """
 
     def __init__(
@@ -111,7 +111,7 @@ class Replica:
     # --- what A is told ----------------------------------------------------------------------------------------
 
     def tell(self, message: ConsensusMessage) -> None:
-        """Hand over one message, and what a prompt disk has to report after it."""
+        """Deliver one message, and then the reports of a prompt disk."""
         self.consensus.on_receive(message)
         for asked in self.timer.told:
             self._epoch = asked.epoch
@@ -119,76 +119,76 @@ class Replica:
             self.disk()
 
     def hears(self, *messages: PeerMessage) -> None:
-        """One batch of other replicas' messages arrives."""
+        """Deliver one batch of peer messages."""
         self.receives(messages, ())
 
     def asked(self, *requests: ClientRequest) -> None:
-        """One batch of clients' requests arrives."""
+        """Deliver one batch of client requests."""
         self.receives((), requests)
 
     def receives(self, messages: Sequence[PeerMessage], requests: Sequence[ClientRequest]) -> None:
-        """One batch of both arrives."""
+        """Deliver one batch of peer messages and client requests."""
         self.now += TICK_S
         self.tell(Inbound(peers=tuple(messages), requests=tuple(requests), at=Instant(self.now)))
 
     def passes(self, milliseconds: float) -> None:
-        """Time goes on, and A is told nothing."""
+        """Advance the time without delivering anything."""
         self.now += milliseconds / 1000
 
     def times_out(self, *, after_ms: float = 1500) -> None:
-        """The election timer rings for what was last asked of it."""
+        """Fire the election timer, with its latest epoch."""
         self.passes(after_ms)
         self.tell(ElectionTimeout(epoch=self._epoch, at=Instant(self.now)))
 
-    def is_to_stop(self) -> None:
-        """Whoever runs A wants it to hand over what it leads."""
+    def begins_transfer(self) -> None:
+        """Ask A to transfer its leadership."""
         self.now += TICK_S
         self.tell(HandOver(at=Instant(self.now)))
 
     def misses(self, peer: NodeId, term: int) -> None:
-        """The replicator of `peer` says that an answer is overdue."""
+        """Report, as the replicator of `peer`, that a reply is overdue."""
         self.now += TICK_S
         self.tell(AnswerOverdue(peer=peer, term=Term(term), at=Instant(self.now)))
 
     def is_due_a_heartbeat(self, peer: NodeId, term: int) -> None:
-        """The replicator of `peer` has been silent for long."""
+        """Report, as the replicator of `peer`, that a heartbeat is due."""
         self.passes(self.settings.heartbeat_ms)
         self.tell(HeartbeatDue(peer=peer, term=Term(term), at=Instant(self.now)))
 
     # --- the disk ----------------------------------------------------------------------------------------------
 
     def disk(self) -> None:
-        """All that was told to the log store becomes durable, and is reported."""
+        """Make all pending writes durable, and deliver the reports."""
         self.disk_writes()
         self.disk_reports()
 
     def disk_writes(self) -> None:
-        """All that was told to the log store becomes durable, and is acknowledged; the reports are under way."""
+        """Make all pending writes durable and send their acknowledgements, but hold back the reports to A."""
         self.disk_hears()
         self._disk.on_receive(Flush(moves_on=False))
 
     def disk_hears(self) -> None:
-        """All that was told to the log store is written, but not durable yet."""
+        """Write all pending writes, without a sync."""
         for message in self.log_store.take():
             self._disk.on_receive(message)
 
     def disk_reports(self) -> None:
-        """The reports that are under way arrive."""
+        """Deliver the reports that were held back."""
         for report in self._reports.take():
             self.tell(report)
 
     # --- what A says and does ----------------------------------------------------------------------------------
 
     def says(self, kind: type[K]) -> list[K]:
-        """What A has sent of `kind` since the last look; what else it sent is forgotten."""
+        """Return the messages of `kind` that A has sent since the last call, and discard the others."""
         return [message for message in self.wire.take() if isinstance(message, kind)]
 
     def told(self, peer: NodeId, kind: type[K]) -> list[K]:
-        """What the replicator of `peer` was told of `kind` since the last look; the rest is forgotten."""
+        """Return the messages of `kind` to the replicator of `peer` since the last call, and discard the others."""
         return [message for message in self.replicators[peer].take() if isinstance(message, kind)]
 
     def applied(self) -> list[Entry]:
-        """All that the state machine was told to apply so far."""
+        """Return all entries that were sent to the state machine."""
         return [entry for message in self.state_machine.only(Apply) for entry in message.entries]
 
     def read(self) -> list[str]:
@@ -196,23 +196,23 @@ class Replica:
         return [request.MID for message in self.state_machine.only(Read) for request in message.requests]
 
     def confirmed(self) -> list[str]:
-        """The MIDs of all puts that were answered `ok` since the last look; what else was sent is forgotten."""
+        """Return the MIDs of the puts that got `ok` since the last call, and discard the other messages."""
         return [answer.MID for answer in self.says(PutOk)]
 
     # --- what A believes ---------------------------------------------------------------------------------------
 
     @property
     def core(self) -> Core:
-        """What all parts of Consensus share."""
+        """The state that all parts of Consensus share."""
         return self.consensus._core
 
     def role(self) -> Role:
-        """Follower, pre-candidate, candidate or leader; a method, because it changes between two looks."""
+        """Return the current role."""
         return self.core.role
 
     @property
     def commit_index(self) -> int:
-        """How far the log is committed, as A knows."""
+        """The commit index of A."""
         return self.core.log.commit_index
 
     @property
@@ -229,33 +229,33 @@ def candidate(size: int = 3, *, prompt_disk: bool = True) -> Replica:
     return replica
 
 
-def enough(replica: Replica) -> tuple[NodeId, ...]:
-    """The least majority, but for A."""
+def majority_peers(replica: Replica) -> tuple[NodeId, ...]:
+    """Return the fewest peers that form a majority with A."""
     return replica.peers[: majority(len(replica.peers) + 1) - 1]
 
 
 def campaigns(replica: Replica) -> None:
-    """A hears nobody for long, and a majority would vote for it: it begins the next term."""
+    """Let A time out and win the pre-vote, so that it starts the next term as a candidate."""
     replica.times_out()
     if replica.role() is Role.FOLLOWER:
         replica.times_out()
-    assert replica.role() is Role.PRE_CANDIDATE, "the first ring may only notice that a leader was heard"
+    assert replica.role() is Role.PRE_CANDIDATE, "the replica should be a pre-candidate after at most two timeouts"
     proposed = replica.core.term + 1
-    replica.hears(*(pre_vote_reply(peer, proposed=proposed) for peer in enough(replica)))
+    replica.hears(*(pre_vote_reply(peer, proposed=proposed) for peer in majority_peers(replica)))
 
 
 def is_elected(replica: Replica) -> None:
-    """The least majority votes for A."""
+    """Give A the votes of the smallest majority."""
     term = replica.core.term
-    replica.hears(*(vote_reply(peer, term=term) for peer in enough(replica)))
+    replica.hears(*(vote_reply(peer, term=term) for peer in majority_peers(replica)))
 
 
 def leader(
     size: int = 3, *, settings: Settings | None = None, behind: tuple[Entry, ...] = (), framing: Framing = UDP
 ) -> Replica:
-    """A leads; its no-op stands behind the entries `behind`, which are not known to be committed.
+    """Return A as a leader whose no-op follows the entries `behind`, which are not known to be committed.
 
-    With `behind` the term is one more than that of their last; without, it is 1.
+    The term is one more than that of their last entry, or 1 without them.
     """
     replica = Replica(size, settings=settings, framing=framing)
     if behind:
@@ -267,7 +267,7 @@ def leader(
 
 
 def voter(*terms: int, prompt_disk: bool = True) -> Replica:
-    """A has a log with an entry of each of `terms`, and has heard no leader for so long that no lease counts on it."""
+    """Return A with an entry of each of `terms`, after any leader's lease has expired."""
     replica = Replica(3)
     if terms:
         replica.hears(append(replica.peers[0], term=max(terms), entries=entries(*terms)))
@@ -278,14 +278,14 @@ def voter(*terms: int, prompt_disk: bool = True) -> Replica:
 
 
 def forget(replica: Replica) -> None:
-    """What was said, and what the replicators were told so far, is not of interest."""
+    """Discard the messages sent so far, to the network and to the replicators."""
     replica.wire.take()
     for peer in replica.peers:
         replica.replicators[peer].take()
 
 
-def fates(replica: Replica) -> list[tuple[str, str]]:
-    """What clients heard since the last look: which request, and `ok` or the leader to ask."""
+def client_replies(replica: Replica) -> list[tuple[str, str]]:
+    """Return the replies to clients since the last call: each MID with `ok`, or the leader to redirect to."""
     return [
         (answer.MID, "ok" if isinstance(answer, PutOk) else answer.leader)
         for answer in replica.wire.take()

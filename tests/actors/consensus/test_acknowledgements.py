@@ -1,12 +1,12 @@
-"""What is acknowledged: only what a leader validated, only when it is durable, and in its order."""
+"""A follower acknowledges only entries that the leader validated, only when they are durable, and in order."""
 
 from messages.wire import AppendAccepted, VoteReply
+from tests.actors.consensus.builders import A, B, C, append, entries, request_vote, vote_reply
 from tests.actors.consensus.driver import Replica, campaigns, is_elected
-from tests.actors.consensus.sayings import A, B, C, append, entries, request_vote, vote_reply
 
 
 def follower(*terms: int) -> Replica:
-    """A has durably taken an entry of each of `terms` from B; from now on its disk waits for the test."""
+    """Return A with a durable entry of each of `terms` from B. From now on the test controls its disk."""
     replica = Replica(3)
     replica.hears(append(B, term=max(terms, default=1), entries=entries(*terms)))
     replica.wire.take()
@@ -15,7 +15,7 @@ def follower(*terms: int) -> Replica:
 
 
 def acknowledged(replica: Replica) -> list[tuple[str, int, int]]:
-    """What A has acknowledged since the last look: to whom, in which term, up to which index."""
+    """Return the receiver, term and match index of each acknowledgement since the last call."""
     return [(reply.dst, reply.term, reply.match_index) for reply in replica.says(AppendAccepted)]
 
 
@@ -39,8 +39,8 @@ def test_nothing_is_acknowledged_in_a_term_that_is_not_durable() -> None:
     assert acknowledged(replica) == [(C, 2, 1)]
 
 
-def test_an_acknowledgement_never_leaves_behind_a_vote_of_a_newer_term() -> None:
-    """Scenario 8: after the vote it would be a lie; before it, the candidate's log was compared with what it covers."""
+def test_acknowledgement_is_never_sent_after_a_vote_in_a_newer_term() -> None:
+    """Scenario 8: after the vote it would be wrong; before it, the candidate's log was compared with those entries."""
     replica = follower(1)
     replica.passes(1000)
     replica.hears(append(B, term=1, prev=(1, 1), entries=entries(1)))
@@ -50,8 +50,8 @@ def test_an_acknowledgement_never_leaves_behind_a_vote_of_a_newer_term() -> None
     assert [type(reply) for reply in replica.wire.take()] == [AppendAccepted, VoteReply]
 
 
-def test_an_entry_that_is_not_durable_yet_counts_when_logs_are_compared() -> None:
-    """Raft §5.4.1: it may be acknowledged by the time when the vote is; a candidate that lacks it is refused."""
+def test_vote_log_check_includes_entries_that_are_not_durable_yet() -> None:
+    """Raft §5.4.1: the entry may be acknowledged before the vote is sent, so a candidate that lacks it is rejected."""
     replica = follower(1)
     replica.hears(append(B, term=1, prev=(1, 1), entries=entries(1)))
     replica.passes(1000)
@@ -61,7 +61,7 @@ def test_an_entry_that_is_not_durable_yet_counts_when_logs_are_compared() -> Non
 
 
 def test_an_entry_of_an_older_term_is_acknowledged_to_the_new_leader_that_validated_it() -> None:
-    """Raft §5.3: behind what the older term's leader was told."""
+    """Raft §5.3: this follows the acknowledgement to the leader of the older term."""
     replica = follower(1)
     replica.hears(append(B, term=1, prev=(1, 1), entries=entries(1)))
     replica.hears(append(C, term=2, prev=(2, 1)))
@@ -69,8 +69,8 @@ def test_an_entry_of_an_older_term_is_acknowledged_to_the_new_leader_that_valida
     assert acknowledged(replica) == [(B, 1, 2), (C, 2, 2)]
 
 
-def test_the_replacement_of_a_durable_entry_is_acknowledged_when_it_is_durable_itself() -> None:
-    """Truncation takes back what was durable."""
+def test_entry_that_replaces_a_durable_one_is_acknowledged_only_when_it_is_durable_itself() -> None:
+    """Truncation lowers the durable index."""
     replica = follower(1, 1, 1)
     replica.hears(append(C, term=2, prev=(1, 1)))
     replica.disk()
@@ -81,15 +81,15 @@ def test_the_replacement_of_a_durable_entry_is_acknowledged_when_it_is_durable_i
     assert acknowledged(replica) == [(C, 2, 3)]
 
 
-def test_only_what_the_leader_validated_is_acknowledged() -> None:
-    """Raft §5.3: entries of this log behind it may be others than the leader's."""
+def test_follower_acknowledges_only_up_to_the_index_that_the_leader_validated() -> None:
+    """Raft §5.3: later entries of this log may differ from the leader's."""
     replica = follower(1, 1, 1)
     replica.hears(append(C, term=2, prev=(1, 1)))
     replica.disk()
     assert acknowledged(replica) == [(C, 2, 1)]
 
 
-def test_what_is_durable_is_acknowledged_while_the_rest_waits() -> None:
+def test_durable_entries_are_acknowledged_while_later_ones_wait_for_the_disk() -> None:
     """Pipelining (thesis §10.2.1): the leader commits as far as it can."""
     replica = follower(1)
     replica.hears(append(B, term=1, prev=(1, 1), entries=entries(1)))
@@ -100,8 +100,8 @@ def test_what_is_durable_is_acknowledged_while_the_rest_waits() -> None:
     assert acknowledged(replica) == [(B, 1, 3)]
 
 
-def test_an_acknowledgement_echoes_the_instant_of_the_message() -> None:
-    """Thesis §6.4: it proves to the leader that it was followed after that."""
+def test_acknowledgement_echoes_the_send_time_of_the_append() -> None:
+    """Thesis §6.4: it proves to the leader that it was still followed after that time."""
     replica = follower(1)
     replica.hears(append(B, term=1, prev=(1, 1), at=42.25))
     replica.disk()
@@ -112,7 +112,7 @@ def test_an_acknowledgement_echoes_the_instant_of_the_message() -> None:
 
 
 def elected(*terms: int) -> Replica:
-    """A leads with an entry of each of `terms` behind it; its disk has not been heard of since the election."""
+    """Return A as a leader with an entry of each of `terms`, and no disk report since the election."""
     replica = follower(*terms)
     replica.prompt_disk = True
     campaigns(replica)
@@ -131,12 +131,12 @@ def test_a_leader_counts_its_own_entries_only_when_they_are_durable() -> None:
 
 
 def test_a_new_leader_knows_how_much_of_its_log_is_durable() -> None:
-    """What it took as a follower was reported with its own vote, behind which it is written."""
+    """Its entries as a follower were reported together with its own vote, which is written after them."""
     assert elected(1, 1, 1).core.log.durable_index == 3
 
 
-def test_a_report_of_an_older_term_is_dropped() -> None:
-    """Scenario 8: what it speaks of may have been replaced."""
+def test_durability_report_of_an_older_term_is_dropped() -> None:
+    """Scenario 8: its entries may have been replaced."""
     replica = elected()
     replica.disk_writes()
     replica.hears(vote_reply(C, term=9, granted=False))
@@ -145,8 +145,8 @@ def test_a_report_of_an_older_term_is_dropped() -> None:
     assert replica.audit.events("report.outdated")
 
 
-def test_a_report_of_an_entry_that_was_replaced_meanwhile_makes_nothing_durable() -> None:
-    """The ABA case: A's vote in term 2 was saved behind its index 2 of term 1, which B replaces before A hears so."""
+def test_durability_report_of_a_replaced_entry_is_ignored() -> None:
+    """The ABA case: A's vote in term 2 was saved after its entry 2 of term 1, which B replaces before the report."""
     replica = follower(1, 1)
     replica.hears(append(B, term=2, prev=(1, 1)))
     replica.disk_writes()
@@ -156,8 +156,8 @@ def test_a_report_of_an_entry_that_was_replaced_meanwhile_makes_nothing_durable(
     assert replica.core.log.durable_index == 1
 
 
-def test_a_report_of_an_entry_that_was_replaced_and_put_back_makes_nothing_durable() -> None:
-    """The ABA case to the end: the entry is the same again, and not yet on the disk again; the report's term tells."""
+def test_durability_report_of_an_entry_that_was_replaced_and_restored_is_ignored() -> None:
+    """The full ABA case: the same entry is back, but not yet on the disk; the term of the report shows this."""
     replica = follower(1, 1)
     replica.hears(append(B, term=2, prev=(1, 1)))
     replica.disk_writes()

@@ -1,4 +1,4 @@
-"""A replica that has lost its disk must not vote under its old name: who has which disk is known to the others."""
+"""A replica that has lost its disk must not vote under its old name, so its peers register its disk ID."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ from messages.consensus import Restored
 from messages.ids import DiskId, LogIndex, NodeId, Term
 from messages.log_store import SaveDisk
 from messages.wire import AppendAccepted, Introduce, Introduced, PreVote, PreVoteReply, VoteReply
+from tests.actors.consensus.builders import A, B, C, D, append, entries, introduce, introduced, pre_vote, request_vote
 from tests.actors.consensus.driver import Replica, forget
-from tests.actors.consensus.sayings import A, B, C, D, append, entries, introduce, introduced, pre_vote, request_vote
 
 MINE = DiskId("mine")
 
 
 def durable(*known: tuple[NodeId, str], size: int = 3, prompt_disk: bool = True) -> Replica:
-    """A keeps its promises on a disk, and was told of these when an earlier process of it ran."""
+    """Return A with a disk, on which an earlier process registered these disk IDs."""
     disks = tuple((name, DiskId(disk)) for name, disk in known)
     restored = Restored(term=Term(0), voted_for=None, first=LogIndex(1), entries=(), disk=MINE, disks=disks)
     replica = Replica(size, restored=(restored,), prompt_disk=prompt_disk)
@@ -24,11 +24,11 @@ def durable(*known: tuple[NodeId, str], size: int = 3, prompt_disk: bool = True)
 
 
 def saved(replica: Replica) -> list[tuple[NodeId, DiskId]]:
-    """What the log store was told of disks, and has not taken yet."""
+    """Return the disk registrations that the log store has not yet processed."""
     return [(message.replica, message.disk) for message in replica.log_store.only(SaveDisk)]
 
 
-def test_a_new_replica_asks_to_be_introduced_before_it_asks_for_votes() -> None:
+def test_new_replica_registers_its_disk_id_before_it_requests_votes() -> None:
     replica = durable()
     replica.times_out()
     said = replica.wire.take()
@@ -36,7 +36,7 @@ def test_a_new_replica_asks_to_be_introduced_before_it_asks_for_votes() -> None:
     assert not any(isinstance(message, PreVote) for message in said)
 
 
-def test_it_votes_for_nobody_until_then() -> None:
+def test_replica_grants_no_vote_until_its_disk_id_is_registered() -> None:
     replica = durable()
     replica.hears(pre_vote(B, term=1), request_vote(B, term=1))
     assert [reply.granted for reply in replica.says(PreVoteReply)] == [False]
@@ -44,8 +44,8 @@ def test_it_votes_for_nobody_until_then() -> None:
     assert [reply.granted for reply in replica.says(VoteReply)] == [False]
 
 
-def test_more_than_half_of_the_others_must_know_it() -> None:
-    """Of four others three, of two both: any two such groups have somebody in common."""
+def test_disk_id_must_be_registered_by_more_than_half_of_the_peers() -> None:
+    """Three of four peers, or both of two: any two such groups overlap."""
     for size, needed in ((3, 2), (5, 3)):
         replica = durable(size=size)
         for count, peer in enumerate(replica.peers, start=1):
@@ -53,8 +53,8 @@ def test_more_than_half_of_the_others_must_know_it() -> None:
             assert replica.core.is_introduced is (count >= needed)
 
 
-def test_introduced_at_once_it_campaigns_no_sooner_than_it_would_vote_for_another() -> None:
-    """A leader may hold a lease that counts on a promise of before the restart (thesis §6.4.1)."""
+def test_newly_registered_replica_does_not_campaign_before_it_may_vote() -> None:
+    """A leader's lease may depend on a promise from before the restart (thesis §6.4.1)."""
     restored = Restored(term=Term(1), voted_for=None, first=LogIndex(1), entries=entries(1), disk=MINE, disks=())
     replica = Replica(3, restored=(restored,))
     replica.hears(introduced(B, disk=MINE), introduced(C, disk=MINE))
@@ -65,20 +65,20 @@ def test_introduced_at_once_it_campaigns_no_sooner_than_it_would_vote_for_anothe
     assert replica.role() is Role.PRE_CANDIDATE
 
 
-def test_who_says_it_twice_counts_once() -> None:
+def test_duplicate_disk_registration_reply_counts_once() -> None:
     replica = durable(size=5)
     replica.hears(*[introduced(B, disk=MINE)] * 3)
     assert not replica.core.is_introduced
 
 
-def test_an_answer_about_another_disk_does_not_count() -> None:
-    """One that an earlier process has asked for, which had the disk that is gone."""
+def test_registration_reply_for_another_disk_id_does_not_count() -> None:
+    """An earlier process requested it, for the disk that was lost."""
     replica = durable()
     replica.hears(introduced(B, disk="lost"), introduced(C, disk="lost"))
     assert not replica.core.is_introduced
 
 
-def test_that_it_was_introduced_is_durable_before_it_votes() -> None:
+def test_completed_disk_registration_is_durable_before_the_replica_votes() -> None:
     replica = durable(prompt_disk=False)
     replica.hears(introduced(B, disk=MINE), introduced(C, disk=MINE))
     assert saved(replica) == [(A, MINE)]
@@ -87,19 +87,19 @@ def test_that_it_was_introduced_is_durable_before_it_votes() -> None:
     assert replica.says(VoteReply) == []
 
 
-def test_who_was_introduced_before_a_restart_still_is() -> None:
+def test_disk_registration_survives_a_restart() -> None:
     replica = durable((A, "mine"))
     replica.hears(request_vote(B, term=1))
     assert [reply.granted for reply in replica.says(VoteReply)] == [True]
 
 
-def test_whoever_is_known_with_another_disk_is_refused() -> None:
+def test_peer_that_is_registered_with_another_disk_id_is_rejected() -> None:
     replica = durable((B, "old"), (C, "same"))
     replica.hears(introduce(B, disk="new"), introduce(C, disk="same"))
     assert [(reply.dst, reply.known) for reply in replica.says(Introduced)] == [(B, False), (C, True)]
 
 
-def test_a_disk_is_noted_durably_before_it_is_said_to_be_known() -> None:
+def test_peers_disk_id_is_saved_durably_before_it_is_confirmed() -> None:
     replica = durable(prompt_disk=False)
     replica.hears(introduce(B, disk="new"))
     assert saved(replica) == [(B, "new")]
@@ -109,15 +109,15 @@ def test_a_disk_is_noted_durably_before_it_is_said_to_be_known() -> None:
     assert [reply.known for reply in replica.says(Introduced)] == [True]
 
 
-def test_the_first_disk_of_a_replica_stands() -> None:
+def test_first_registered_disk_id_of_a_peer_is_never_replaced() -> None:
     replica = durable()
     replica.hears(introduce(B, disk="first"))
     replica.hears(introduce(B, disk="second"))
     assert [reply.known for reply in replica.says(Introduced)] == [True, False]
 
 
-def test_who_is_asked_and_was_not_introduced_either_asks_in_return() -> None:
-    """So a cluster that is started has introduced all within two round trips."""
+def test_unregistered_replica_responds_to_a_registration_with_its_own() -> None:
+    """So a new cluster registers all disks within two round trips."""
     replica = durable()
     replica.hears(introduce(B, disk="b"))
     assert [message.dst for message in replica.says(Introduce)] == [B, C]
@@ -125,7 +125,7 @@ def test_who_is_asked_and_was_not_introduced_either_asks_in_return() -> None:
     assert replica.says(Introduce) == []
 
 
-def test_a_replica_that_lost_its_disk_follows_and_does_not_disturb() -> None:
+def test_replica_that_lost_its_disk_follows_the_leader_but_never_campaigns() -> None:
     replica = durable()
     replica.hears(introduced(B, disk=MINE, known=False), introduced(C, disk=MINE, known=False))
     assert len(replica.audit.events("introduction.refused")) == 2
@@ -138,7 +138,7 @@ def test_a_replica_that_lost_its_disk_follows_and_does_not_disturb() -> None:
     assert replica.wire.take() == []
 
 
-def test_a_replica_without_a_disk_is_introduced_to_nobody() -> None:
+def test_replica_without_a_disk_needs_no_registration_and_saves_none() -> None:
     replica = Replica()
     replica.hears(introduce(B, disk="b"))
     assert [reply.known for reply in replica.says(Introduced)] == [True]
@@ -146,7 +146,7 @@ def test_a_replica_without_a_disk_is_introduced_to_nobody() -> None:
     assert replica.core.is_introduced
 
 
-def test_those_who_answered_are_not_asked_again() -> None:
+def test_disk_registration_is_not_resent_to_peers_that_replied() -> None:
     replica = durable(size=5)
     replica.times_out()
     replica.hears(introduced(B, disk=MINE), introduced(C, disk=MINE, known=False))
@@ -155,8 +155,8 @@ def test_those_who_answered_are_not_asked_again() -> None:
     assert [message.dst for message in replica.says(Introduce)] == [D, *replica.peers[3:]]
 
 
-def test_who_hears_a_leader_first_is_introduced_while_the_others_are_there() -> None:
-    """When its leader has died, there may be too few of them."""
+def test_replica_registers_its_disk_id_as_soon_as_it_hears_a_leader() -> None:
+    """After the leader has crashed, too few peers may be left."""
     replica = durable()
     replica.hears(append(B, term=1))
     assert [message.dst for message in replica.says(Introduce)] == [B, C]
@@ -167,7 +167,7 @@ def test_who_hears_a_leader_first_is_introduced_while_the_others_are_there() -> 
     assert [message.dst for message in replica.says(Introduce)] == [B, C]
 
 
-def test_a_stranger_does_not_ask_for_ever() -> None:
+def test_replica_whose_disk_id_was_rejected_stops_requesting_registration() -> None:
     replica = durable()
     replica.hears(introduced(B, disk=MINE, known=False))
     forget(replica)

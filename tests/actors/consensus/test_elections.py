@@ -1,4 +1,4 @@
-"""Asking for votes: the start, the campaign, the timer (Raft §5.2)."""
+"""Requesting votes: the start, the campaign and the election timer (Raft §5.2)."""
 
 from actors.consensus.role import Role
 from messages.consensus import ElectionTimeout
@@ -6,8 +6,7 @@ from messages.election_timer import Reset
 from messages.ids import NOBODY, Instant
 from messages.log_store import SaveHardState
 from messages.wire import Hello, RequestVote
-from tests.actors.consensus.driver import STARTED_AT, Replica, campaigns, candidate, is_elected
-from tests.actors.consensus.sayings import (
+from tests.actors.consensus.builders import (
     A,
     B,
     C,
@@ -19,18 +18,19 @@ from tests.actors.consensus.sayings import (
     request_vote,
     vote_reply,
 )
+from tests.actors.consensus.driver import STARTED_AT, Replica, campaigns, candidate, is_elected
 
 # --- the start -------------------------------------------------------------------------------------------------
 
 
-def test_the_first_word_is_hello() -> None:
-    """Nothing may be delivered to a replica before it has said so."""
+def test_first_message_of_a_replica_is_hello() -> None:
+    """Nothing may be delivered to a replica before its hello."""
     replica = Replica()
     assert replica.wire.take() == [Hello(src=A, dst=NOBODY, leader=NOBODY)]
 
 
-def test_the_first_election_waits_for_slow_siblings() -> None:
-    """Scenario 38: whoever starts two seconds later is not talked to before it has said hello."""
+def test_first_election_waits_for_replicas_that_start_late() -> None:
+    """Scenario 38: a replica that starts two seconds later is sent nothing before its hello."""
     replica = Replica(5)
     (asked,) = replica.timer.take()
     assert isinstance(asked, Reset)
@@ -54,7 +54,7 @@ def test_a_replica_starts_as_a_follower_in_term_0() -> None:
 # --- the campaign ----------------------------------------------------------------------------------------------
 
 
-def test_a_candidate_votes_for_itself_and_asks_all_others() -> None:
+def test_candidate_votes_for_itself_and_requests_votes_from_all_peers() -> None:
     """Raft §5.2, Figure 2 'Candidates'."""
     replica = Replica(3)
     replica.hears(append(B, term=1, entries=entries(1)))
@@ -64,8 +64,8 @@ def test_a_candidate_votes_for_itself_and_asks_all_others() -> None:
     assert [(ask.dst, ask.term, ask.last_log_index, ask.last_log_term) for ask in asked] == [(B, 2, 1, 1), (C, 2, 1, 1)]
 
 
-def test_nobody_is_asked_before_the_own_vote_is_durable() -> None:
-    """Scenario 1, Raft Figure 2: who crashed and forgot its vote could vote for another in that term."""
+def test_candidate_requests_no_votes_before_its_own_vote_is_durable() -> None:
+    """Scenario 1, Raft Figure 2: after a crash that lost its vote, it could vote for another in that term."""
     replica = candidate(prompt_disk=False)
     assert replica.log_store.only(SaveHardState)[-1] == SaveHardState(term=replica.core.term, voted_for=A)
     assert not replica.wire.only(RequestVote)
@@ -75,8 +75,8 @@ def test_nobody_is_asked_before_the_own_vote_is_durable() -> None:
     assert len(replica.says(RequestVote)) == 2
 
 
-def test_a_slow_disk_uses_up_no_tries() -> None:
-    """Nobody can be asked meanwhile: afterwards, the others are asked as often as by anybody."""
+def test_slow_disk_uses_up_none_of_a_candidates_vote_request_retries() -> None:
+    """No request can be sent meanwhile, so the full number of tries follows the sync."""
     replica = candidate(prompt_disk=False)
     for _ in range(replica.settings.campaign_tries):
         replica.times_out(after_ms=120)
@@ -86,8 +86,8 @@ def test_a_slow_disk_uses_up_no_tries() -> None:
     assert len(replica.says(RequestVote)) == 2 * replica.settings.campaign_tries
 
 
-def test_votes_that_come_late_elect() -> None:
-    """Where the disks of voters are slow, they come behind the last try."""
+def test_votes_that_arrive_after_the_last_retry_still_elect_the_candidate() -> None:
+    """This happens when the voters' disks are slow."""
     replica = candidate()
     for _ in range(replica.settings.campaign_tries):
         replica.times_out(after_ms=120)
@@ -96,7 +96,7 @@ def test_votes_that_come_late_elect() -> None:
     assert (replica.role(), replica.core.term) == (Role.LEADER, 1)
 
 
-def test_the_own_vote_counts_only_when_it_is_durable() -> None:
+def test_candidate_counts_its_own_vote_only_when_it_is_durable() -> None:
     """Scenario 1: one vote of three is no majority, even with the own one on its way to the disk."""
     replica = candidate(prompt_disk=False)
     replica.hears(vote_reply(B, term=1))
@@ -114,7 +114,7 @@ def test_a_majority_of_votes_makes_a_leader() -> None:
     assert (replica.role(), replica.core.leader) == (Role.LEADER, A)
 
 
-def test_a_vote_given_twice_counts_once() -> None:
+def test_duplicate_vote_counts_once() -> None:
     """Scenario 3."""
     replica = candidate(5)
     replica.hears(*(vote_reply(B, term=1) for _ in range(4)))
@@ -141,7 +141,7 @@ def test_a_vote_of_an_older_term_is_dropped() -> None:
 
 
 def campaigns_again(replica: Replica) -> None:
-    """A's candidacy comes to nothing, and it begins another."""
+    """Let A's candidacy fail, and start another."""
     for _ in range(replica.settings.campaign_tries):
         if replica.role() is not Role.FOLLOWER:
             replica.times_out(after_ms=120)
@@ -174,7 +174,7 @@ def test_a_candidate_ignores_a_leader_of_an_older_term() -> None:
     assert (replica.role(), replica.core.term) == (Role.CANDIDATE, 4)
 
 
-def test_a_vote_that_arrives_after_the_election_changes_nothing() -> None:
+def test_vote_that_arrives_after_the_election_is_won_changes_nothing() -> None:
     """A leader needs no more votes."""
     replica = candidate(3)
     is_elected(replica)
@@ -194,8 +194,8 @@ def test_any_message_of_a_newer_term_ends_a_candidacy() -> None:
 # --- the timer -------------------------------------------------------------------------------------------------
 
 
-def test_a_timeout_that_was_set_anew_meanwhile_does_nothing() -> None:
-    """Timers carry an epoch: a ring that crossed a vote on its way is stale."""
+def test_election_timeout_with_a_stale_epoch_is_ignored() -> None:
+    """A timeout that was on its way while a vote reset the timer is stale."""
     replica = Replica(3)
     stale = replica.core.timer_epoch
     replica.passes(1000)
@@ -204,8 +204,8 @@ def test_a_timeout_that_was_set_anew_meanwhile_does_nothing() -> None:
     assert replica.role() is Role.FOLLOWER
 
 
-def test_a_valid_leader_resets_the_timer() -> None:
-    """Scenario 10, Raft §5.2: also with entries that do not fit; the ring is noticed, and put off from then."""
+def test_append_from_the_current_leader_resets_the_election_timer() -> None:
+    """Scenario 10, Raft §5.2: also if the entries do not match. The timer fires, and is postponed from then."""
     replica = Replica(3)
     replica.passes(3000)
     replica.hears(append(B, term=1, prev=(9, 1)))
@@ -217,8 +217,8 @@ def test_a_valid_leader_resets_the_timer() -> None:
     assert (asked.since, replica.role()) == (heard_at, Role.FOLLOWER)
 
 
-def test_a_leader_that_is_silent_after_that_is_not_waited_for() -> None:
-    """Raft §5.2: put off once for each time that it was heard, and no more."""
+def test_follower_campaigns_if_the_leader_stays_silent_after_a_timer_reset() -> None:
+    """Raft §5.2: each contact postpones the election once."""
     replica = Replica(3)
     replica.passes(3000)
     replica.hears(append(B, term=1))
@@ -227,7 +227,7 @@ def test_a_leader_that_is_silent_after_that_is_not_waited_for() -> None:
     assert replica.role() is Role.PRE_CANDIDATE
 
 
-def test_nothing_but_a_leader_or_a_granted_vote_resets_a_followers_timer() -> None:
+def test_only_a_current_leader_or_a_granted_vote_resets_the_election_timer() -> None:
     """Scenario 10: a rejected candidate, an old leader or a client must not put off an election."""
     replica = Replica(3)
     replica.passes(3000)

@@ -1,4 +1,4 @@
-"""A client that does not know what became of a write sends it again: it is applied once, or refused (Raft §8)."""
+"""A client that does not know the outcome of a write resends it: it is applied once, or refused (Raft §8)."""
 
 from __future__ import annotations
 
@@ -10,21 +10,21 @@ from msgspec import UNSET
 from actors.snapshots.records import REMEMBERED
 from messages.state_machine import Read
 from messages.wire import Fail, PutOk
-from tests.actors.consensus.driver import Replica, campaigns, fates, forget, is_elected, leader
-from tests.actors.consensus.sayings import B, accepted, append, entries, get, put
+from tests.actors.consensus.builders import B, accepted, append, entries, get, put
+from tests.actors.consensus.driver import Replica, campaigns, client_replies, forget, is_elected, leader
 
 SHORT: Final = 5
-"""So long writes are remembered here, in indexes."""
+"""The deduplication window of these tests, in log indexes."""
 
 
 @pytest.fixture(autouse=True)
-def _remembered_shortly(monkeypatch: pytest.MonkeyPatch) -> None:
+def _short_deduplication_window(monkeypatch: pytest.MonkeyPatch) -> None:
     assert REMEMBERED > SHORT
     monkeypatch.setattr("actors.consensus.requests.REMEMBERED", SHORT)
 
 
 def serving(*, log: int = 1) -> Replica:
-    """A leads; its log has so many entries, all committed."""
+    """Return A as a leader whose log has that many entries, all committed."""
     replica = leader(behind=entries(*[1] * (log - 1)))
     commit(replica)
     forget(replica)
@@ -43,29 +43,29 @@ def refused(replica: Replica) -> list[str]:
 # --- index in answers --------------------------------------------------------------------------------------------
 
 
-def test_who_writes_with_an_index_is_told_where_the_entry_is() -> None:
+def test_write_with_a_since_index_gets_the_index_of_its_entry_in_the_reply() -> None:
     replica = serving(log=3)
     replica.asked(put("1", since=0), put("2", since=3))
     commit(replica)
     assert [(answer.MID, answer.index) for answer in replica.says(PutOk)] == [("1", 4), ("2", 5)]
 
 
-def test_who_writes_without_an_index_is_told_none() -> None:
-    """Other programs' clients may not expect more than the contract says."""
+def test_write_without_a_since_index_gets_no_index_in_the_reply() -> None:
+    """Third-party clients may expect only the fields of the simulator protocol."""
     replica = serving()
     replica.asked(put("1"))
     commit(replica)
     assert [answer.index for answer in replica.says(PutOk)] == [UNSET]
 
 
-def test_a_read_with_an_index_reaches_the_state_machine_as_it_is() -> None:
-    """Only that knows how far it has applied the log."""
+def test_read_with_a_since_index_reaches_the_state_machine_unchanged() -> None:
+    """Only the state machine knows how far it has applied the log."""
     replica = serving()
     replica.asked(get("1", since=0))
     assert [request.since for message in replica.state_machine.only(Read) for request in message.requests] == [0]
 
 
-def test_an_index_does_not_get_into_the_log() -> None:
+def test_since_index_of_a_write_is_not_stored_in_the_log() -> None:
     replica, other = serving(), serving()
     replica.asked(put("1", since=1))
     other.asked(put("1"))
@@ -75,8 +75,8 @@ def test_an_index_does_not_get_into_the_log() -> None:
 # --- repetition --------------------------------------------------------------------------------------------------
 
 
-def test_a_write_that_was_answered_and_comes_again_gets_an_entry_and_ok_again() -> None:
-    """Its entry has no effect: that is the state machine's business."""
+def test_resent_acknowledged_write_gets_a_new_entry_and_ok_again() -> None:
+    """The state machine ensures that the new entry has no effect."""
     replica = serving()
     for index in (2, 3):
         replica.asked(put("1", since=1))
@@ -85,30 +85,30 @@ def test_a_write_that_was_answered_and_comes_again_gets_an_entry_and_ok_again() 
     assert len(replica.log_terms) == 3
 
 
-def test_a_write_that_is_open_and_comes_again_is_answered_once() -> None:
+def test_resent_write_that_is_still_pending_gets_one_reply() -> None:
     replica = serving()
     replica.asked(put("1", since=1))
     replica.asked(put("1", since=1))
     commit(replica)
-    assert fates(replica) == [("1", "ok")]
+    assert client_replies(replica) == [("1", "ok")]
     assert len(replica.log_terms) == 2
 
 
 # --- refusal -----------------------------------------------------------------------------------------------------
 
 
-def test_a_write_is_taken_while_a_repetition_would_be_noticed_and_refused_when_not() -> None:
-    """Where it may have been applied, behind `since`, is out of what is remembered."""
+def test_write_is_refused_once_it_is_older_than_the_deduplication_window() -> None:
+    """It may have been applied after `since`, at an index that is no longer remembered."""
     replica = serving(log=6)
     replica.asked(put("old", since=1))
     assert refused(replica) == ["old"]
     replica.asked(put("young", since=2))
     commit(replica)
-    assert fates(replica) == [("young", "ok")]
+    assert client_replies(replica) == [("young", "ok")]
     assert len(replica.log_terms) == 7
 
 
-def test_a_write_that_is_refused_gets_no_entry_and_why_is_audited() -> None:
+def test_write_refused_for_its_age_gets_no_entry_and_is_audited() -> None:
     replica = serving(log=8)
     replica.asked(put("1", since=0))
     assert len(replica.log_terms) == 8
@@ -117,26 +117,26 @@ def test_a_write_that_is_refused_gets_no_entry_and_why_is_audited() -> None:
     assert event["reason"] == "whether it was applied before is forgotten"
 
 
-def test_who_is_refused_may_ask_again() -> None:
+def test_write_refused_for_its_age_is_accepted_with_a_newer_since_index() -> None:
     replica = serving(log=8)
     replica.asked(put("1", since=0))
     replica.asked(put("1", since=8))
     assert refused(replica) == ["1"]
     commit(replica)
-    assert fates(replica) == [("1", "ok")]
+    assert client_replies(replica) == [("1", "ok")]
 
 
-def test_of_writes_that_come_together_each_is_judged_by_the_index_that_it_would_get() -> None:
+def test_deduplication_window_of_each_write_in_a_batch_is_checked_at_its_own_index() -> None:
     replica = serving(log=4)
     replica.asked(put("a"), put("b", since=1), put("c", since=1), put("d", since=2), put("e", since=2))
     assert refused(replica) == ["c", "e"]
     commit(replica)
-    assert fates(replica) == [("a", "ok"), ("b", "ok"), ("d", "ok")]
+    assert client_replies(replica) == [("a", "ok"), ("b", "ok"), ("d", "ok")]
     assert len(replica.log_terms) == 7
 
 
-def test_writes_that_were_held_are_judged_when_they_get_into_the_log() -> None:
-    """Behind the no-op of a new leader."""
+def test_deduplication_window_of_a_held_write_is_checked_when_it_is_appended() -> None:
+    """It is appended after the no-op of the new leader."""
     replica = Replica(3)
     replica.hears(append(B, term=1, entries=entries(*[1] * 5)))
     replica.passes(2000)
@@ -145,22 +145,22 @@ def test_writes_that_were_held_are_judged_when_they_get_into_the_log() -> None:
     is_elected(replica)
     assert refused(replica) == ["old"]
     commit(replica)
-    assert fates(replica) == [("young", "ok")]
+    assert client_replies(replica) == [("young", "ok")]
 
 
-def test_a_write_without_an_index_is_never_refused_for_its_age() -> None:
+def test_write_without_a_since_index_is_never_refused_for_its_age() -> None:
     replica = serving(log=50)
     replica.asked(put("1"))
     commit(replica)
-    assert fates(replica) == [("1", "ok")]
+    assert client_replies(replica) == [("1", "ok")]
 
 
-def test_an_index_from_the_future_is_no_reason_to_refuse() -> None:
-    """The client has heard of it from a leader that this one has not heard of yet, or is mistaken."""
+def test_write_with_a_since_index_beyond_the_log_is_accepted() -> None:
+    """The client has the index from a newer leader, or is mistaken."""
     replica = serving()
     replica.asked(put("1", since=10**9))
     commit(replica)
-    assert fates(replica) == [("1", "ok")]
+    assert client_replies(replica) == [("1", "ok")]
 
 
 def test_a_read_is_never_refused_for_its_age() -> None:

@@ -1,4 +1,4 @@
-"""A disk that is full, or hangs: its replica leads nobody, and takes part again when it answers (scenario 28)."""
+"""A replica whose disk is full or hangs does not lead, and rejoins when the disk recovers (scenario 28)."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from actors.consensus.role import Role
 from messages.framing import Framing
 from messages.log_store import Flush
 from messages.wire import PreVote
+from tests.actors.consensus.builders import B, C, accepted, append, put
 from tests.actors.consensus.driver import Replica, forget, leader
-from tests.actors.consensus.sayings import B, C, accepted, append, put
 
 
 def stalled(replica: Replica) -> Replica:
@@ -17,7 +17,7 @@ def stalled(replica: Replica) -> Replica:
 
 
 def beats(replica: Replica, times: int, every_ms: float = 300) -> None:
-    """The followers go on answering."""
+    """Let the followers keep replying."""
     for _ in range(times):
         replica.passes(every_ms)
         at = replica.now
@@ -33,7 +33,7 @@ def test_a_leader_whose_disk_hangs_gives_up_its_leadership() -> None:
     assert replica.log_store.told[-1] == Flush(moves_on=False)
 
 
-def test_a_disk_is_given_time_for_what_is_large() -> None:
+def test_disk_stall_timeout_grows_with_the_size_of_the_write() -> None:
     """Or a value of 8 MB would cost a busy machine its leader."""
     replica = stalled(leader(framing=Framing(frame_bytes_max=9_000_000)))
     replica.asked(put("1", value="v" * 8_000_000))
@@ -46,14 +46,14 @@ def test_a_disk_is_given_time_for_what_is_large() -> None:
     assert replica.role() is Role.FOLLOWER
 
 
-def test_a_leader_with_nothing_to_save_needs_no_disk() -> None:
+def test_leader_without_pending_writes_stays_although_its_disk_hangs() -> None:
     replica = stalled(leader())
     beats(replica, 5)
     replica.times_out(after_ms=0)
     assert replica.role() is Role.LEADER
 
 
-def test_a_leader_whose_disk_is_slow_leads_on_while_something_is_saved_now_and_then() -> None:
+def test_leader_with_a_slow_disk_stays_while_writes_keep_completing() -> None:
     replica = stalled(leader())
     for number in range(6):
         replica.asked(put(str(number)))
@@ -66,7 +66,7 @@ def test_a_leader_whose_disk_is_slow_leads_on_while_something_is_saved_now_and_t
         replica.disk()
 
 
-def test_who_can_save_nothing_asks_nobody_for_votes() -> None:
+def test_replica_whose_disk_hangs_requests_no_votes() -> None:
     replica = stalled(Replica())
     replica.hears(append(B, term=1))
     forget(replica)
@@ -79,8 +79,8 @@ def test_who_can_save_nothing_asks_nobody_for_votes() -> None:
     assert len(replica.says(PreVote)) == 2
 
 
-def test_a_disk_that_stands_still_is_tried_again() -> None:
-    """It may have been full, and have room now."""
+def test_write_to_a_stalled_disk_is_retried() -> None:
+    """The disk may have been full, and have free space now."""
     replica = stalled(Replica())
     replica.hears(append(B, term=1))
     replica.times_out()
@@ -88,8 +88,8 @@ def test_a_disk_that_stands_still_is_tried_again() -> None:
     assert replica.log_store.only(Flush)
 
 
-def test_a_disk_that_was_full_is_tried_again_with_the_next_heartbeat() -> None:
-    """Otherwise a leader steps down although there has been room for long."""
+def test_write_to_a_full_disk_is_retried_with_the_next_heartbeat() -> None:
+    """Otherwise a leader would step down long after space was freed."""
     replica = stalled(leader())
     replica.asked(put("1"))
     assert replica.log_store.only(Flush) == []

@@ -5,21 +5,21 @@ import pytest
 from actors.consensus.followers import Followers
 from actors.consensus.members import Members
 from messages.ids import LogIndex
-from tests.actors.consensus.sayings import A, B, C
+from tests.actors.consensus.builders import A, B, C
 
 
 @pytest.mark.parametrize(
     "followers",
     [Followers(peers=(B, C)), Followers((B, C)), Followers(members=Members(A, (B, C))), Followers(Members(A, (B, C)))],
 )
-def test_peers_and_members_give_the_same_majority(followers: Followers) -> None:
+def test_followers_computes_the_same_majority_from_peers_or_members(followers: Followers) -> None:
     assert followers.stored_by_majority(LogIndex(5)) == 0
     followers.accepted(C, LogIndex(3))
     assert followers.stored_by_majority(LogIndex(5)) == 3
     assert followers.needed == 1
 
 
-def test_exactly_one_of_members_and_peers_is_given() -> None:
+def test_followers_constructor_needs_exactly_one_of_members_and_peers() -> None:
     with pytest.raises(TypeError, match="either"):
         Followers()
     with pytest.raises(TypeError, match="either"):

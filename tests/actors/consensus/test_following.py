@@ -1,4 +1,4 @@
-"""AppendEntries as a follower takes them: log matching, truncation, and how far they commit (Raft §5.3)."""
+"""A follower's handling of AppendEntries: log matching, truncation and the commit index (Raft §5.3)."""
 
 from dataclasses import replace
 
@@ -7,8 +7,8 @@ import pytest
 from actors.consensus.role import Role
 from messages.log_store import Acknowledge, Append, Truncate
 from messages.wire import AppendAccepted, AppendEntries, AppendRejected
+from tests.actors.consensus.builders import NOWHERE, B, C, Place, accepted, append, entries, entry
 from tests.actors.consensus.driver import Replica, leader
-from tests.actors.consensus.sayings import NOWHERE, B, C, Place, accepted, append, entries, entry
 
 
 def follower(*terms: int, commit: int = 0) -> Replica:
@@ -26,12 +26,12 @@ def rejection(replica: Replica) -> AppendRejected:
 
 
 def matches(replica: Replica) -> list[int]:
-    """The match indexes that A has acknowledged since the last look."""
+    """Return the match indexes that A has acknowledged since the last call."""
     return [reply.match_index for reply in replica.says(AppendAccepted)]
 
 
-def test_a_commit_says_in_which_term_and_whether_it_was_decided_here_or_told() -> None:
-    """Also where the replica leads no more a moment later."""
+def test_commit_event_records_the_term_and_whether_this_replica_decided_it() -> None:
+    """This also holds if the replica steps down a moment later."""
     told, decided = follower(1, commit=1), leader(3)
     decided.hears(accepted(B, term=1, match=1, at=decided.now))
     events = [replica.audit.events("entry.committed")[0] for replica in (told, decided)]
@@ -44,14 +44,14 @@ def test_a_commit_says_in_which_term_and_whether_it_was_decided_here_or_told() -
 # --- who leads -----------------------------------------------------------------------------------------------------
 
 
-def test_a_leader_of_a_newer_term_is_followed() -> None:
+def test_follower_accepts_a_leader_of_a_newer_term() -> None:
     """Raft §5.1, §5.2."""
     replica = follower(1)
     replica.hears(append(C, term=2, prev=(1, 1)))
     assert (replica.core.term, replica.core.leader, matches(replica)) == (2, C, [1])
 
 
-def test_a_leader_of_an_older_term_is_rejected_and_told_the_term() -> None:
+def test_follower_rejects_append_with_stale_term_and_returns_its_own_term() -> None:
     """Raft Figure 2, AppendEntries 1."""
     replica = follower(1, 3)
     replica.hears(append(C, term=2, prev=(1, 1), entries=entries(2), commit=2))
@@ -60,15 +60,15 @@ def test_a_leader_of_an_older_term_is_rejected_and_told_the_term() -> None:
     assert (replica.log_terms, replica.commit_index, replica.core.leader) == ([1, 3], 0, B)
 
 
-def test_a_leader_that_hears_a_newer_one_follows_it() -> None:
+def test_leader_steps_down_and_follows_a_leader_of_a_newer_term() -> None:
     """Raft §5.1."""
     replica = leader(3)
     replica.hears(append(B, term=2, entries=entries(2)))
     assert (replica.role(), replica.core.leader, replica.log_terms) == (Role.FOLLOWER, B, [2])
 
 
-def test_every_message_names_the_leader_that_is_believed_in() -> None:
-    """Whoever routes messages reads it off them."""
+def test_every_outgoing_message_names_the_current_leader() -> None:
+    """The simulator's router reads the leader from the messages."""
     replica = follower(1)
     replica.hears(append(B, term=1, prev=(1, 1)))
     assert [message.leader for message in replica.wire.take()] == [B]
@@ -77,7 +77,7 @@ def test_every_message_names_the_leader_that_is_believed_in() -> None:
 # --- log matching --------------------------------------------------------------------------------------------------
 
 
-def test_entries_behind_a_matching_one_are_taken_stored_and_acknowledged() -> None:
+def test_follower_stores_and_acknowledges_entries_after_a_matching_previous_entry() -> None:
     """Raft §5.3, Figure 2, AppendEntries 4."""
     replica = follower(1)
     replica.hears(append(B, term=2, prev=(1, 1), entries=entries(2, 2)))
@@ -86,20 +86,20 @@ def test_entries_behind_a_matching_one_are_taken_stored_and_acknowledged() -> No
     assert matches(replica) == [3]
 
 
-def test_what_need_not_be_answered_is_taken_and_not_acknowledged() -> None:
+def test_follower_stores_a_quiet_append_without_acknowledging_it() -> None:
     replica = follower(1)
     replica.hears(replace(append(B, term=1, prev=(1, 1), entries=entries(1), commit=1), quiet=True))
     assert (replica.log_terms, replica.commit_index, matches(replica)) == ([1, 1], 1, [])
 
 
-def test_what_need_not_be_answered_is_rejected_all_the_same() -> None:
+def test_follower_rejects_a_mismatching_append_even_if_it_is_quiet() -> None:
     """The leader would not notice otherwise that something was lost."""
     replica = follower(1)
     replica.hears(replace(append(B, term=1, prev=(3, 1)), quiet=True))
     assert rejection(replica).conflict_index == 2
 
 
-def test_the_log_store_is_told_what_is_appended_and_where() -> None:
+def test_follower_passes_new_entries_and_their_index_to_the_log_store() -> None:
     """Raft Figure 2: the log is persistent state."""
     replica = follower(1)
     replica.prompt_disk = False
@@ -118,7 +118,7 @@ def test_the_log_store_is_told_what_is_appended_and_where() -> None:
         ((2, 2), (1, 1)),
     ],
 )
-def test_entries_behind_a_missing_one_are_rejected_with_a_hint(prev: Place, conflict: Place) -> None:
+def test_follower_rejects_entries_after_a_gap_with_a_conflict_hint(prev: Place, conflict: Place) -> None:
     """Raft §5.3, Figure 2, AppendEntries 2; the hint skips a whole term at a time."""
     replica = follower(1, 1, 2, 2, 2)
     replica.hears(append(B, term=3, prev=prev, entries=entries(3)))
@@ -127,8 +127,8 @@ def test_entries_behind_a_missing_one_are_rejected_with_a_hint(prev: Place, conf
     assert replica.log_terms == [1, 1, 2, 2, 2]
 
 
-def test_a_rejection_echoes_the_leaders_instant() -> None:
-    """Thesis §6.4: it is a sign that the leader is followed, too."""
+def test_append_rejection_echoes_the_send_time_of_the_leader() -> None:
+    """Thesis §6.4: it also confirms the leader."""
     replica = follower(1)
     replica.hears(append(B, term=1, prev=(9, 1), at=77.5))
     assert rejection(replica).at == 77.5
@@ -154,15 +154,15 @@ def test_conflicting_entries_are_replaced_with_all_that_follow_them() -> None:
         append(B, term=2, prev=(1, 1), entries=entries(2)),
     ],
 )
-def test_a_delayed_or_empty_message_does_not_truncate_what_follows(delayed: AppendEntries) -> None:
-    """Scenario 6: only a conflict does; entries behind may have been acknowledged already."""
+def test_delayed_or_empty_append_does_not_truncate_later_entries(delayed: AppendEntries) -> None:
+    """Scenario 6: only a conflict truncates, because later entries may have been acknowledged."""
     replica = follower(1, 2, 2)
     replica.hears(delayed)
     assert replica.log_terms == [1, 2, 2]
     assert not replica.audit.events("log.truncated")
 
 
-def test_a_duplicated_message_is_acknowledged_and_not_appended_again() -> None:
+def test_duplicated_append_is_acknowledged_and_not_appended_again() -> None:
     """Scenario 37."""
     replica = follower(1)
     again = append(B, term=1, prev=(1, 1), entries=entries(1))
@@ -171,7 +171,7 @@ def test_a_duplicated_message_is_acknowledged_and_not_appended_again() -> None:
     assert (replica.log_terms, matches(replica)) == ([1, 1], [2, 2])
 
 
-def test_messages_that_arrive_in_the_wrong_order_lead_to_the_same_log() -> None:
+def test_reordered_appends_lead_to_the_same_log() -> None:
     """Scenario 37: the later one is rejected until the earlier one has come."""
     replica = follower(1)
     early = append(B, term=1, prev=(1, 1), entries=entries(1))
@@ -183,7 +183,7 @@ def test_messages_that_arrive_in_the_wrong_order_lead_to_the_same_log() -> None:
     assert replica.log_terms == [1, 1, 1]
 
 
-def test_an_overlapping_message_adds_only_what_is_new() -> None:
+def test_overlapping_append_adds_only_the_new_entries() -> None:
     """Raft Figure 2, AppendEntries 4: 'any new entries not already in the log'."""
     replica = follower(1, 1)
     replica.prompt_disk = False
@@ -195,7 +195,7 @@ def test_an_overlapping_message_adds_only_what_is_new() -> None:
 # --- commits -------------------------------------------------------------------------------------------------------
 
 
-def test_what_the_leader_has_committed_is_applied_in_order() -> None:
+def test_follower_applies_committed_entries_in_order() -> None:
     """Raft §5.3, Figure 2, AppendEntries 5 and 'All Servers' 1."""
     replica = follower()
     new = (entry(1, "first"), entry(1, "second"), entry(1, "third"))
@@ -214,14 +214,14 @@ def test_what_the_leader_has_committed_is_applied_in_order() -> None:
         (append(C, term=2, prev=(3, 2), commit=3), 0),  # rejected: nothing was validated
     ],
 )
-def test_commits_are_bounded_by_what_this_message_validated(message: AppendEntries, commit_index: int) -> None:
+def test_follower_commits_no_further_than_the_append_validated(message: AppendEntries, commit_index: int) -> None:
     """Scenario 7, Raft Figure 2, AppendEntries 5: 'index of last new entry', not the end of this log."""
     replica = follower(1, 1, 1)
     replica.hears(message)
     assert replica.commit_index == commit_index
 
 
-def test_the_commit_index_never_falls() -> None:
+def test_commit_index_never_decreases() -> None:
     """Raft Figure 2: 'increases monotonically'; a delayed message knows less (scenario 37)."""
     replica = follower(1, 1, commit=2)
     replica.hears(append(B, term=1, prev=(2, 1), commit=1))

@@ -9,8 +9,8 @@ from messages.consensus import HeartbeatDue
 from messages.ids import Instant, NodeId, Term
 from messages.replicator import Acknowledged, Heartbeat, Replicate, ScheduleHeartbeat
 from messages.wire import AppendAccepted, AppendEntries
+from tests.actors.consensus.builders import B, C, accepted, append, entries, get, pre_vote, put
 from tests.actors.consensus.driver import SETTINGS, TICK_S, Replica, forget, leader
-from tests.actors.consensus.sayings import B, C, accepted, append, entries, get, pre_vote, put
 
 INTERVAL_MS = round(20_000 * TICK_S)
 HEDGED = replace(SETTINGS, thrifty=0, hedge_ms=INTERVAL_MS, lease_reads=0)
@@ -51,7 +51,7 @@ def test_an_entry_after_a_pause_goes_to_all_followers() -> None:
     assert replicated(replica, B) == replicated(replica, C) == [(3, 1)]
 
 
-def test_deferred_entries_travel_together_within_the_interval() -> None:
+def test_deferred_entries_are_sent_together_within_the_hedging_interval() -> None:
     replica = busy_leader()
     replica.asked(put("a"))
     began = replica.now
@@ -133,7 +133,7 @@ def test_a_follower_confirms_a_new_leader_only_once_the_term_is_durable() -> Non
         (5, 1.0, 1, Role.FOLLOWER),
     ],
 )
-def test_a_follower_campaigns_early_only_if_no_other_can_win(
+def test_follower_campaigns_early_only_if_the_other_candidate_cannot_win(
     size: int, silence: float, last_index: int, role: Role
 ) -> None:
     replica = follower(size)

@@ -1,7 +1,7 @@
-"""Well-formed lies in the name of peers: they may cost a replica its log or its leader, but never its life.
+"""Well-formed forged peer messages may cost a replica its log or its leader, but never crash it.
 
-Assertions are fail-stop, so none may be within the reach of the network. The liar here is a clever one: it knows the
-terms, the indexes and the clock of whom it lies to, and so gets past every plausibility check there is.
+Assertions stop the node, so the network must not be able to trigger one. The forger knows the victim's terms, indexes
+and clock, and so passes every plausibility check.
 """
 
 from collections.abc import Callable
@@ -31,16 +31,16 @@ from messages.wire import (
     VoteReply,
 )
 from tests.actors.cluster import Cluster, Node
+from tests.actors.consensus.builders import get, put
 from tests.actors.consensus.clients import encode_request
-from tests.actors.consensus.sayings import get, put
 from tests.sizes import sized
 
 LIES: Final = 1500
 SETTINGS: Final = Settings(start_wait_ms=0, start_wait_per_peer_ms=0, requests_open_max=50)
 
 
-class Liar:
-    """Says anything that a peer could say to `victim`."""
+class Forger:
+    """Generates any message that a peer could send to `victim`."""
 
     def __init__(self, random: Random, victim: Node) -> None:
         self._random: Final = random
@@ -50,15 +50,15 @@ class Liar:
         self._plays_leader = False
 
     def lie(self) -> bytes:
-        """The datagram of one message that the codec takes."""
+        """Return the datagram of one message that the codec accepts."""
         while True:
             datagram = stamped(encode(self._message()), next(self._stamps))
-            assert stamp_of(datagram), "nobody would look at what is in it"
+            assert stamp_of(datagram), "a datagram without a stamp would be dropped unread"
             if not isinstance(decode(datagram), Rejection):
                 return datagram
 
     def _message(self) -> PeerMessage:
-        """Now it plays the leader, now it lets the victim win and lead, for a while each."""
+        """Alternate between acting as the leader and letting the victim win and lead."""
         self._patience -= 1
         if self._patience <= 0:
             self._patience = self._random.randrange(20, 200)
@@ -162,7 +162,7 @@ class Liar:
         return tuple(entries)
 
     def _install(self) -> InstallSnapshot:
-        """All of a snapshot in one part, from whom the victim follows; what it says of terms and writes is invented."""
+        """Return a one-chunk snapshot from the victim's leader, with invented terms and writes."""
         core = self._victim.consensus._core
         leader = self._peer() if core.leader in {None, core.me} else core.leader_or_nobody
         term = Term(max(self._term(), 1))
@@ -235,12 +235,12 @@ class Liar:
 
 
 @pytest.mark.parametrize("seed", range(sized(40)))
-def test_no_lie_stops_a_replica(seed: int) -> None:
-    """Scenario 39: neither Consensus nor any actor behind it; what is promised only grows; nothing piles up."""
+def test_forged_peer_messages_never_crash_a_replica(seed: int) -> None:
+    """Scenario 39: no actor fails, terms and commit indexes only grow, and memory stays bounded."""
     random = Random(f"liar {seed}")
     cluster = Cluster(3, seed, SETTINGS)
     victim = random.choice(list(cluster.nodes.values()))
-    liar = Liar(random, victim)
+    liar = Forger(random, victim)
     for node in cluster.nodes.values():
         node.is_dead = node is not victim and random.random() < 0.7
     cluster.run(1.8)

@@ -1,4 +1,4 @@
-"""What no replica that follows the protocol sends: dropped, without any effect, and without a crash."""
+"""Messages that no correct replica sends are dropped, without any effect or crash."""
 
 import pytest
 
@@ -7,8 +7,7 @@ from actors.consensus.term_limit import TERM_JUMP_MAX, TERM_PLAUSIBLE_MAX
 from messages.entry import no_op
 from messages.ids import Term
 from messages.wire import AppendAccepted, AppendEntries, AppendRejected, PeerMessage, Redirect
-from tests.actors.consensus.driver import Replica, campaigns, leader
-from tests.actors.consensus.sayings import (
+from tests.actors.consensus.builders import (
     B,
     C,
     accepted,
@@ -20,12 +19,13 @@ from tests.actors.consensus.sayings import (
     request_vote,
     vote_reply,
 )
+from tests.actors.consensus.driver import Replica, campaigns, leader
 
 ABSURD = TERM_PLAUSIBLE_MAX + 3 * TERM_JUMP_MAX
 
 
 def state(replica: Replica) -> object:
-    """All that A believes."""
+    """Return the whole state of A."""
     core = replica.core
     return (
         core.term,
@@ -39,7 +39,7 @@ def state(replica: Replica) -> object:
 
 
 def has_no_effect(replica: Replica, message: PeerMessage) -> bool:
-    """Whether `message` changes nothing, is answered with nothing, and is written down."""
+    """Return whether `message` changes nothing, gets no reply, and is audited."""
     before = state(replica)
     replica.wire.take()
     replica.timer.take()
@@ -48,7 +48,7 @@ def has_no_effect(replica: Replica, message: PeerMessage) -> bool:
     return dropped and state(replica) == before and not replica.wire.sent and not replica.timer.told
 
 
-def test_a_second_leader_of_the_same_term_is_ignored() -> None:
+def test_follower_ignores_a_second_leader_of_the_same_term() -> None:
     """Raft §5.2, election safety: there is none."""
     replica = Replica(3)
     replica.hears(append(B, term=1, entries=entries(1, 1)))
@@ -72,15 +72,15 @@ def test_a_leader_ignores_another_leader_of_its_term() -> None:
     ],
     ids=lambda message: message.type,
 )
-def test_a_term_that_no_election_can_have_reached_is_not_entered(message: PeerMessage) -> None:
-    """Scenario 39: it would use up the terms; and nobody who lost a bit may depose a leader."""
+def test_implausibly_large_term_is_ignored(message: PeerMessage) -> None:
+    """Scenario 39: it would use up the terms, and a flipped bit must not depose a leader."""
     replica = Replica(3)
     replica.passes(1000)
     assert has_no_effect(replica, message)
 
 
-def test_jumps_of_the_term_lock_nobody_out() -> None:
-    """Scenario 39: what one replica was made to enter, all others enter when they hear of it; then they elect."""
+def test_replicas_still_elect_a_leader_after_large_term_jumps() -> None:
+    """Scenario 39: a term that one replica was made to enter is accepted by all others."""
     jumper, other = Replica(3), leader(3)
     for term in (10**6, 10**9, 10**15):
         jumper.hears(vote_reply(B, term=term, granted=False))
@@ -104,7 +104,7 @@ def test_jumps_of_the_term_lock_nobody_out() -> None:
     ],
     ids=["beyond the log", "from the future", "of nothing", "of what is not there", "in the future"],
 )
-def test_an_answer_to_what_was_never_sent_is_ignored(message: AppendAccepted | AppendRejected) -> None:
+def test_leader_ignores_a_reply_to_an_append_that_it_never_sent(message: AppendAccepted | AppendRejected) -> None:
     """Scenario 39: it neither counts, nor renews the lease, nor reaches a replicator."""
     replica = leader(3, behind=entries(1, 1))
     replica.replicators[B].take()
@@ -119,8 +119,8 @@ def test_an_answer_to_what_was_never_sent_is_ignored(message: AppendAccepted | A
         append(C, term=2, prev=(1, 1), entries=entries(2, 2), commit=3),
     ],
 )
-def test_what_is_committed_is_never_replaced(message: AppendEntries) -> None:
-    """Raft §5.4, leader completeness: whoever was elected has it."""
+def test_append_that_would_replace_committed_entries_is_ignored(message: AppendEntries) -> None:
+    """Raft §5.4, Leader Completeness: every elected leader has them."""
     replica = Replica(3)
     replica.hears(append(B, term=1, entries=entries(1, 1, 1), commit=2))
     replica.hears(message)
@@ -129,10 +129,10 @@ def test_what_is_committed_is_never_replaced(message: AppendEntries) -> None:
     assert not replica.wire.only(AppendRejected)
 
 
-def test_an_entry_that_only_has_the_term_of_an_own_write_is_not_taken_for_it() -> None:
-    """Scenario 39: A owns a write of term 1 at index 2; what a forger commits there is a no-op of term 1.
+def test_forged_entry_with_the_index_and_term_of_a_pending_write_does_not_acknowledge_it() -> None:
+    """Scenario 39: A has a pending write of term 1 at index 2, where a forger commits a no-op of term 1.
 
-    The client hears `redirect`: its write is not there.
+    The client gets `redirect`, because its write is not there.
     """
     replica = leader(3)
     replica.asked(put("1"))
@@ -142,7 +142,7 @@ def test_an_entry_that_only_has_the_term_of_an_own_write_is_not_taken_for_it() -
 
 
 def test_a_leader_does_not_step_down_for_an_older_term() -> None:
-    """Scenario 8: whatever it says."""
+    """Scenario 8: this holds for every type of message."""
     replica = leader(3, behind=entries(4))
     replica.hears(
         append(B, term=4),

@@ -1,4 +1,4 @@
-"""Snapshots that no replica can have are dropped before anybody is told of them; terms come first (Raft §5.1, §7)."""
+"""Invalid snapshots are dropped before they reach another actor; the term is handled first (Raft §5.1, §7)."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from messages.ids import Instant
 from messages.snapshot import Record
 from messages.state_machine import TakeChunk
 from messages.wire import AppendAccepted, InstallSnapshot, Redirect, SnapshotReply, VoteReply
+from tests.actors.consensus.builders import A, B, C, append, entries, put, request_vote
 from tests.actors.consensus.driver import Replica, campaigns, candidate, leader
-from tests.actors.consensus.sayings import A, B, C, append, entries, put, request_vote
-from tests.actors.consensus.snapshot_sayings import snapshot, state
+from tests.actors.consensus.snapshot_builders import snapshot, state
 
 TERMS = (1, 1, 2, 2, 2)
 
@@ -74,8 +74,8 @@ def impossible(replica: Replica) -> list[object]:
     ],
 )
 @pytest.mark.parametrize("each", [1, 100])
-def test_records_that_say_what_cannot_be_are_not_installed(wrong: tuple[Record, ...], each: int) -> None:
-    """No assertion fails, here or in the state machine, for what another replica says."""
+def test_snapshot_with_invalid_records_is_not_installed(wrong: tuple[Record, ...], each: int) -> None:
+    """No message from a peer may trigger an assertion, here or in the state machine."""
     replica = follower()
     records = (*wrong, ("v/key", "value"))
     replica.hears(*snapshot(B, *TERMS, term=3, records=records, each=each))
@@ -83,10 +83,10 @@ def test_records_that_say_what_cannot_be_are_not_installed(wrong: tuple[Record, 
     assert replica.log_terms == [1]
     assert not [told for told in replica.state_machine.only(TakeChunk) if told.chunk.done]
     replica.hears(*snapshot(B, *TERMS, term=3, each=2, at=50.0))
-    assert replica.log_terms == list(TERMS), "and a good one is taken afterwards"
+    assert replica.log_terms == list(TERMS), "a valid snapshot should still be installed afterwards"
 
 
-def test_a_snapshot_that_replaces_what_is_committed_is_impossible() -> None:
+def test_snapshot_that_conflicts_with_committed_entries_is_dropped() -> None:
     """State machine safety (Raft Figure 3)."""
     replica = follower()
     replica.hears(*snapshot(B, 2, term=3))
@@ -95,8 +95,8 @@ def test_a_snapshot_that_replaces_what_is_committed_is_impossible() -> None:
     assert not replica.says(AppendAccepted)
 
 
-def test_terms_may_come_in_any_order_and_in_any_part() -> None:
-    """The order of records is the storage's."""
+def test_term_records_of_a_snapshot_may_come_in_any_order_and_chunk() -> None:
+    """The storage decides the order of the records."""
     replica = follower()
     first, second, *others = state(*TERMS)
     replica.hears(*snapshot(B, *TERMS, term=3, records=(*others, second, first), each=1))
@@ -106,7 +106,7 @@ def test_terms_may_come_in_any_order_and_in_any_part() -> None:
 # --- terms and leaders -------------------------------------------------------------------------------------------
 
 
-def test_a_deposed_leaders_snapshot_is_answered_with_the_newer_term() -> None:
+def test_snapshot_from_a_deposed_leader_is_rejected_with_the_newer_term() -> None:
     """Raft §5.1: it steps down."""
     replica = follower()
     replica.hears(append(C, term=4, prev=(1, 1)))
@@ -117,13 +117,13 @@ def test_a_deposed_leaders_snapshot_is_answered_with_the_newer_term() -> None:
     assert replica.log_terms == [1]
 
 
-def test_a_snapshot_of_a_newer_term_is_entered_and_its_sender_followed() -> None:
+def test_follower_adopts_the_newer_term_of_a_snapshot_and_follows_its_sender() -> None:
     replica = follower()
     replica.hears(*snapshot(C, *TERMS, term=5))
     assert (replica.core.term, replica.core.leader, replica.log_terms) == (5, C, list(TERMS))
 
 
-def test_a_candidate_that_hears_a_snapshot_of_its_term_follows_its_sender() -> None:
+def test_candidate_that_receives_a_snapshot_of_its_term_follows_the_sender() -> None:
     """Raft §5.2: the sender leads."""
     replica = candidate()
     replica.hears(*snapshot(C, 1, 1, term=1))
@@ -131,21 +131,21 @@ def test_a_candidate_that_hears_a_snapshot_of_its_term_follows_its_sender() -> N
     assert replica.log_terms == [1, 1]
 
 
-def test_a_leader_hears_of_no_other_one_in_its_own_term() -> None:
+def test_leader_drops_a_snapshot_from_another_leader_of_its_term() -> None:
     replica = leader()
     replica.hears(*snapshot(B, 1, 1, term=1))
     assert impossible(replica) == ["another one leads"]
     assert (replica.role(), replica.log_terms) == (Role.LEADER, [1])
 
 
-def test_a_second_leader_of_the_same_term_is_impossible() -> None:
+def test_follower_drops_a_snapshot_from_a_second_leader_of_the_same_term() -> None:
     replica = follower()
     replica.hears(*snapshot(C, *TERMS, term=3))
     assert impossible(replica) == ["another one leads"]
     assert replica.log_terms == [1]
 
 
-def test_a_term_that_is_absurd_is_not_entered_for_a_snapshot() -> None:
+def test_snapshot_with_an_implausibly_large_term_is_ignored() -> None:
     replica = follower()
     replica.hears(*snapshot(B, *TERMS, term=2**53 - 1))
     assert replica.core.term == 3
@@ -159,8 +159,8 @@ def part(at: float) -> InstallSnapshot:
     return snapshot(B, *TERMS, term=3, each=1, at=at)[0]
 
 
-def test_a_part_is_a_sign_of_the_leaders_life() -> None:
-    """Nobody is voted for while a transfer goes on, and held requests are redirected to its sender."""
+def test_snapshot_chunk_counts_as_contact_with_the_leader() -> None:
+    """No vote is granted during a transfer, and held requests are redirected to its sender."""
     replica = follower()
     replica.passes(700)
     replica.asked(put("1"))
@@ -172,7 +172,7 @@ def test_a_part_is_a_sign_of_the_leaders_life() -> None:
     assert replica.core.term == 3
 
 
-def test_a_part_puts_the_election_off() -> None:
+def test_snapshot_chunk_resets_the_election_timer() -> None:
     replica = follower()
     replica.passes(3000)
     replica.hears(part(at=1.0))
@@ -182,8 +182,8 @@ def test_a_part_puts_the_election_off() -> None:
     assert replica.role() is Role.CANDIDATE
 
 
-def test_a_part_that_is_refused_is_a_sign_of_life_too_and_answered_with_its_time() -> None:
-    """The leader's lease may count on it: it was followed when it sent it."""
+def test_rejected_snapshot_chunk_counts_as_leader_contact_and_its_send_time_is_echoed() -> None:
+    """The leader's lease may depend on this reply."""
     replica = follower()
     replica.hears(snapshot(B, *TERMS, term=3, each=1, at=7.0)[2])
     (reply,) = replica.says(SnapshotReply)

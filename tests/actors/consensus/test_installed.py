@@ -1,4 +1,4 @@
-"""What becomes of log, commits and votes when a snapshot comes: it replaces no more than it must (Raft §7)."""
+"""The log, commits and votes after a snapshot is installed: it replaces no more than necessary (Raft §7)."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ import pytest
 from actors.consensus.role import Role
 from messages.state_machine import Apply, TakeChunk
 from messages.wire import AppendAccepted, AppendEntries, AppendRejected, VoteReply
+from tests.actors.consensus.builders import B, C, Place, accepted, append, entries, request_vote
 from tests.actors.consensus.driver import Replica, campaigns, is_elected
-from tests.actors.consensus.sayings import B, C, Place, accepted, append, entries, request_vote
-from tests.actors.consensus.snapshot_sayings import snapshot
+from tests.actors.consensus.snapshot_builders import snapshot
 
 TERMS = (1, 1, 2, 2, 2)
-"""Those of the entries that the snapshot includes."""
+"""The terms of the entries that the snapshot covers."""
 
 
 def follower(*terms: int, commit: int = 0) -> Replica:
@@ -24,7 +24,7 @@ def follower(*terms: int, commit: int = 0) -> Replica:
 
 
 def installed(*terms: int, commit: int = 0) -> Replica:
-    """The same, and A has taken B's snapshot."""
+    """The same, after A has installed B's snapshot."""
     replica = follower(*terms, commit=commit)
     replica.hears(*snapshot(B, *TERMS, term=3))
     replica.wire.take()
@@ -32,7 +32,7 @@ def installed(*terms: int, commit: int = 0) -> Replica:
 
 
 def replaced(replica: Replica) -> bool:
-    """Whether the state machine has given way to a snapshot."""
+    """Return whether a snapshot has replaced the state machine's data."""
     return any(told.chunk.done for told in replica.state_machine.only(TakeChunk))
 
 
@@ -43,8 +43,8 @@ def matches(replica: Replica) -> list[int]:
 # --- not needed --------------------------------------------------------------------------------------------------
 
 
-def test_a_snapshot_at_or_below_the_commit_index_is_not_installed_and_acknowledged() -> None:
-    """Raft §7: the follower has all that it says."""
+def test_snapshot_at_or_below_the_commit_index_is_acknowledged_but_not_installed() -> None:
+    """Raft §7: the follower already has all its entries."""
     for commit in (5, 6):
         replica = follower(*TERMS, 3, commit=commit)
         replica.hears(snapshot(B, *TERMS, term=3, each=1)[0])
@@ -63,7 +63,7 @@ def test_a_snapshot_whose_last_entry_is_in_the_log_only_commits_and_the_suffix_i
     assert [entry.term for entry in replica.applied()] == list(TERMS)
 
 
-def test_a_snapshot_that_is_not_needed_is_acknowledged_behind_what_is_being_written() -> None:
+def test_unneeded_snapshot_is_acknowledged_only_after_pending_writes_are_durable() -> None:
     replica = Replica(3)
     replica.hears(append(B, term=3))
     replica.wire.take()
@@ -75,7 +75,7 @@ def test_a_snapshot_that_is_not_needed_is_acknowledged_behind_what_is_being_writ
     assert matches(replica) == [5, 5]
 
 
-def test_a_transfer_is_no_more_needed_when_its_entries_have_come_another_way() -> None:
+def test_snapshot_transfer_ends_when_its_entries_arrive_by_append() -> None:
     replica = follower(1)
     first, second, *_ = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(first)
@@ -89,16 +89,16 @@ def test_a_transfer_is_no_more_needed_when_its_entries_have_come_another_way() -
 
 
 @pytest.mark.parametrize("terms", [(), (1,), (1, 1, 1, 1), (1, 1, 1, 1, 1), (1, 1, 1, 1, 1, 1, 1)])
-def test_a_log_that_ends_before_or_conflicts_gives_way_to_the_snapshot(terms: tuple[int, ...]) -> None:
+def test_snapshot_replaces_a_log_that_is_shorter_or_conflicts(terms: tuple[int, ...]) -> None:
     """Raft §7: 'the follower discards its entire log'; what it had acknowledged of that is in the snapshot."""
     replica = installed(*terms)
     assert replica.log_terms == list(TERMS)
     assert (replica.commit_index, replica.storage.last_index()) == (5, 5)
     assert replaced(replica)
-    assert replica.applied() == [], "nobody applies what is included"
+    assert replica.applied() == [], "entries that the snapshot covers must not be applied"
 
 
-def test_entries_that_are_committed_and_not_in_the_snapshot_cannot_be_lost() -> None:
+def test_installing_a_snapshot_keeps_the_entries_that_were_already_applied() -> None:
     """What this replica had applied is a prefix of what the snapshot includes."""
     replica = follower(1, 1, 1, 1, commit=2)
     replica.hears(*snapshot(B, *TERMS, term=3))
@@ -106,7 +106,7 @@ def test_entries_that_are_committed_and_not_in_the_snapshot_cannot_be_lost() -> 
     assert replica.commit_index == 5
 
 
-def test_entries_go_on_behind_the_snapshot() -> None:
+def test_follower_appends_entries_after_an_installed_snapshot() -> None:
     replica = installed()
     replica.hears(append(B, term=3, prev=(5, 2), entries=entries(3, 3), commit=6))
     assert matches(replica) == [7]
@@ -114,7 +114,7 @@ def test_entries_go_on_behind_the_snapshot() -> None:
     assert [(message.first, len(message.entries)) for message in replica.state_machine.only(Apply)] == [(6, 1)]
 
 
-def test_what_comes_behind_a_snapshot_can_be_cut_off_as_usual() -> None:
+def test_entries_after_an_installed_snapshot_can_be_truncated() -> None:
     replica = installed()
     replica.hears(append(B, term=3, prev=(5, 2), entries=entries(2, 2)))
     replica.hears(append(B, term=3, prev=(5, 2), entries=entries(3)))
@@ -122,7 +122,7 @@ def test_what_comes_behind_a_snapshot_can_be_cut_off_as_usual() -> None:
     assert replica.storage.last_index() == 6
 
 
-def test_a_later_snapshot_takes_the_place_of_one_that_was_installed() -> None:
+def test_later_snapshot_replaces_an_installed_one() -> None:
     replica = installed()
     replica.hears(*snapshot(B, *TERMS, 3, 3, term=3, each=2, at=50.0))
     assert (replica.commit_index, replica.log_terms) == (7, [*TERMS, 3, 3])
@@ -137,7 +137,7 @@ def ask(*, prev: Place, terms: tuple[int, ...] = ()) -> AppendEntries:
 
 
 @pytest.mark.parametrize("prev", [(0, 0), (1, 1), (2, 1), (3, 2), (5, 2)])
-def test_logs_match_at_entries_that_are_included_and_dropped(prev: Place) -> None:
+def test_log_matching_works_for_entries_covered_by_an_installed_snapshot(prev: Place) -> None:
     """Raft §5.3: the terms of all entries stay known."""
     replica = installed()
     replica.hears(ask(prev=prev, terms=TERMS[prev[0] :]))
@@ -145,7 +145,7 @@ def test_logs_match_at_entries_that_are_included_and_dropped(prev: Place) -> Non
     assert replica.log_terms == list(TERMS)
 
 
-def test_entries_that_overlap_with_the_snapshot_are_taken_from_where_it_ends() -> None:
+def test_append_that_overlaps_the_snapshot_adds_only_the_entries_after_it() -> None:
     replica = installed()
     replica.hears(ask(prev=(2, 1), terms=(2, 2, 2, 4)))
     assert matches(replica) == [6]
@@ -153,7 +153,7 @@ def test_entries_that_overlap_with_the_snapshot_are_taken_from_where_it_ends() -
 
 
 @pytest.mark.parametrize(("prev", "conflict"), [((6, 2), (6, 0)), ((4, 1), (3, 2)), ((2, 2), (1, 1))])
-def test_a_rejection_tells_of_terms_in_the_snapshot(prev: Place, conflict: Place) -> None:
+def test_conflict_hint_includes_terms_covered_by_an_installed_snapshot(prev: Place, conflict: Place) -> None:
     """Raft §5.3, end."""
     replica = installed()
     replica.hears(ask(prev=prev))
@@ -161,7 +161,7 @@ def test_a_rejection_tells_of_terms_in_the_snapshot(prev: Place, conflict: Place
     assert (answer.conflict_index, answer.conflict_term) == conflict
 
 
-def test_entries_that_would_replace_what_is_included_are_impossible() -> None:
+def test_append_that_conflicts_with_an_installed_snapshot_is_dropped() -> None:
     """State machine safety (Raft Figure 3)."""
     replica = installed()
     replica.hears(ask(prev=(2, 1), terms=(3,)))
@@ -175,7 +175,7 @@ def test_entries_that_would_replace_what_is_included_are_impossible() -> None:
 
 
 @pytest.mark.parametrize(("last", "granted"), [((9, 1), False), ((4, 2), False), ((5, 2), True), ((1, 3), True)])
-def test_a_candidates_log_is_compared_with_the_snapshot(last: Place, granted: bool) -> None:
+def test_vote_log_check_uses_the_last_entry_of_an_installed_snapshot(last: Place, granted: bool) -> None:
     """Raft §5.4.1."""
     replica = installed()
     replica.passes(2000)
@@ -183,7 +183,7 @@ def test_a_candidates_log_is_compared_with_the_snapshot(last: Place, granted: bo
     assert [reply.granted for reply in replica.says(VoteReply)] == [granted]
 
 
-def test_who_has_installed_a_snapshot_can_lead_and_commits_behind_it() -> None:
+def test_replica_that_installed_a_snapshot_can_lead_and_commit_after_it() -> None:
     replica = installed()
     campaigns(replica)
     is_elected(replica)
@@ -194,8 +194,8 @@ def test_who_has_installed_a_snapshot_can_lead_and_commits_behind_it() -> None:
     assert replica.commit_index == 6
 
 
-def test_a_snapshot_counts_as_durable_for_a_leader_when_its_disk_says_so() -> None:
-    """Raft Figure 2: its own log counts only as far."""
+def test_leader_counts_its_installed_snapshot_only_once_it_is_durable() -> None:
+    """Raft Figure 2: its own log counts only as far as it is durable."""
     replica = Replica(5)
     replica.hears(append(B, term=3))
     replica.hears(*snapshot(B, *TERMS, term=3))
@@ -205,8 +205,8 @@ def test_a_snapshot_counts_as_durable_for_a_leader_when_its_disk_says_so() -> No
     assert replica.core.log.durable_index == 6
 
 
-def test_a_report_of_before_the_snapshot_makes_nothing_durable_that_is_not() -> None:
-    """The entry that it names was cut off with the log."""
+def test_durability_report_from_before_a_snapshot_install_is_ignored() -> None:
+    """Its entry was discarded with the log."""
     replica = Replica(3)
     replica.hears(append(B, term=3, entries=entries(1, 1, 1, 1)))
     replica.prompt_disk = False

@@ -1,4 +1,4 @@
-"""A follower takes its leader's snapshot part by part, in order, and as a whole or not at all (Raft §7, Figure 13)."""
+"""A follower receives a snapshot chunk by chunk, in order, and installs all of it or none (Raft §7, Figure 13)."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from messages.log_store import StoreChunk
 from messages.snapshot import Chunk
 from messages.state_machine import TakeChunk
 from messages.wire import AppendAccepted, SnapshotReply
+from tests.actors.consensus.builders import A, B, C, append, entries
 from tests.actors.consensus.driver import Replica
-from tests.actors.consensus.sayings import A, B, C, append, entries
-from tests.actors.consensus.snapshot_sayings import sent_again, snapshot, wants
+from tests.actors.consensus.snapshot_builders import sent_again, snapshot, wants
 
 TERMS = (1, 1, 2, 2, 2)
-"""Those of the entries that the snapshot includes; its records are two of terms and two of values."""
+"""The terms of the entries that the snapshot covers. It has two records of terms and two of values."""
 
 
 def follower() -> Replica:
@@ -26,7 +26,7 @@ def follower() -> Replica:
 
 
 def offsets(replica: Replica) -> list[int]:
-    """What was wanted next, in each answer since the last look."""
+    """Return the offset that each reply since the last call requests next."""
     return [reply.offset for reply in replica.says(SnapshotReply)]
 
 
@@ -34,8 +34,8 @@ def refusals(replica: Replica) -> list[object]:
     return [event["reason"] for event in replica.audit.events("snapshot.refused")]
 
 
-def handed_on(replica: Replica) -> list[tuple[int, bool]]:
-    """Of each part that the state machine was told so far: its offset, and whether it is the last."""
+def delivered_chunks(replica: Replica) -> list[tuple[int, bool]]:
+    """Return the offset of each chunk sent to the state machine, and whether it is the last."""
     return [(message.chunk.offset, message.chunk.done) for message in replica.state_machine.only(TakeChunk)]
 
 
@@ -46,7 +46,7 @@ def is_installed(replica: Replica) -> bool:
 # --- parts in order ----------------------------------------------------------------------------------------------
 
 
-def test_each_part_is_answered_with_what_is_wanted_next() -> None:
+def test_reply_to_each_snapshot_chunk_requests_the_next_offset() -> None:
     replica = follower()
     first, second, *_ = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(first)
@@ -57,7 +57,7 @@ def test_each_part_is_answered_with_what_is_wanted_next() -> None:
     assert offsets(replica) == [2]
 
 
-def test_parts_go_to_the_log_store_and_to_the_state_machine_as_they_come() -> None:
+def test_snapshot_chunks_go_to_the_log_store_and_the_state_machine_as_they_arrive() -> None:
     replica = follower()
     replica.prompt_disk = False
     for part in snapshot(B, *TERMS, term=3, each=2):
@@ -75,7 +75,7 @@ def test_parts_go_to_the_log_store_and_to_the_state_machine_as_they_come() -> No
         replica.state_machine.take()
 
 
-def test_the_last_part_is_answered_when_all_of_it_is_in_the_place_of_the_log() -> None:
+def test_last_snapshot_chunk_is_acknowledged_once_the_snapshot_has_replaced_the_log() -> None:
     replica = follower()
     *others, last = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(*others)
@@ -88,14 +88,14 @@ def test_the_last_part_is_answered_when_all_of_it_is_in_the_place_of_the_log() -
     assert (answer.dst, answer.match_index, answer.commit_index, answer.at) == (B, 5, 5, last.at)
 
 
-def test_a_snapshot_of_one_part_is_installed_at_once() -> None:
+def test_snapshot_of_one_chunk_is_installed_at_once() -> None:
     replica = follower()
     replica.hears(*snapshot(B, *TERMS, term=3))
     assert is_installed(replica)
     assert replica.log_terms == list(TERMS)
 
 
-def test_the_acknowledgement_of_an_installed_snapshot_leaves_only_when_it_is_durable() -> None:
+def test_installed_snapshot_is_acknowledged_only_when_it_is_durable() -> None:
     """Raft Figure 2: the leader would count what a crash of this replica loses."""
     replica = follower()
     replica.prompt_disk = False
@@ -109,16 +109,16 @@ def test_the_acknowledgement_of_an_installed_snapshot_leaves_only_when_it_is_dur
 # --- parts out of order ------------------------------------------------------------------------------------------
 
 
-def test_a_part_that_comes_twice_is_answered_twice_and_handed_on_once() -> None:
-    """The first answer may have been lost."""
+def test_duplicate_snapshot_chunk_gets_a_second_reply_but_is_stored_once() -> None:
+    """The first reply may have been lost."""
     replica = follower()
     first, *_ = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(first, first, sent_again(first, at=5.0))
     assert offsets(replica) == [1, 1, 1]
-    assert handed_on(replica) == [(0, False)]
+    assert delivered_chunks(replica) == [(0, False)]
 
 
-def test_a_last_part_that_comes_twice_is_acknowledged_twice() -> None:
+def test_duplicate_last_snapshot_chunk_is_acknowledged_again() -> None:
     replica = follower()
     parts = snapshot(B, *TERMS, term=3, each=2)
     replica.hears(*parts, sent_again(parts[-1], at=9.0), parts[0])
@@ -127,11 +127,11 @@ def test_a_last_part_that_comes_twice_is_acknowledged_twice() -> None:
         (5, 9.0),
         (5, 1.0),
     ]
-    assert handed_on(replica) == [(0, False), (2, True)]
+    assert delivered_chunks(replica) == [(0, False), (2, True)]
 
 
-def test_a_stale_part_of_an_earlier_send_is_dropped() -> None:
-    """It was overtaken: the leader knows by now that it is here, and an answer would be news of the past."""
+def test_stale_copy_of_an_earlier_snapshot_chunk_is_dropped() -> None:
+    """The leader already knows that it arrived, so a reply would be outdated."""
     replica = follower()
     first, second, third, _ = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(sent_again(first, at=10.0), sent_again(second, at=11.0), sent_again(third, at=12.0))
@@ -139,28 +139,28 @@ def test_a_stale_part_of_an_earlier_send_is_dropped() -> None:
     replica.hears(first, sent_again(second, at=11.5))
     assert replica.wire.take() == []
     assert refusals(replica) == ["stale", "stale"]
-    assert handed_on(replica) == [(0, False), (1, False), (2, False)]
+    assert delivered_chunks(replica) == [(0, False), (1, False), (2, False)]
 
 
-def test_a_first_part_that_was_overtaken_does_not_begin_anew() -> None:
+def test_delayed_first_snapshot_chunk_does_not_restart_the_transfer() -> None:
     replica = follower()
     parts = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(*parts[:3], sent_again(parts[0], at=2.5), parts[3])
     assert is_installed(replica)
 
 
-def test_a_part_that_does_not_follow_makes_the_leader_begin_anew() -> None:
-    """This replica has restarted, say, and what it had is gone."""
+def test_out_of_order_snapshot_chunk_makes_the_leader_restart_the_transfer() -> None:
+    """For example, this replica has restarted and lost the earlier chunks."""
     replica = follower()
     parts = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(parts[1])
     assert [wants(reply) for reply in replica.says(SnapshotReply)] == [(B, 5, 0)]
     assert refusals(replica) == ["out_of_order"]
-    assert handed_on(replica) == []
+    assert delivered_chunks(replica) == []
 
 
 @pytest.mark.parametrize("gap", [2, 3])
-def test_after_a_gap_nothing_but_the_first_part_is_taken(gap: int) -> None:
+def test_only_the_first_snapshot_chunk_is_accepted_after_a_gap(gap: int) -> None:
     replica = follower()
     parts = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(parts[0], sent_again(parts[gap], at=8.0), sent_again(parts[1], at=9.0))
@@ -169,7 +169,7 @@ def test_after_a_gap_nothing_but_the_first_part_is_taken(gap: int) -> None:
     assert is_installed(replica)
 
 
-def test_a_leader_that_begins_anew_is_followed() -> None:
+def test_follower_accepts_a_snapshot_transfer_that_the_leader_restarts() -> None:
     replica = follower()
     first, second, _, _ = snapshot(B, *TERMS, term=3, each=1)
     again = snapshot(B, *TERMS, term=3, each=3, at=10.0)
@@ -181,8 +181,8 @@ def test_a_leader_that_begins_anew_is_followed() -> None:
 # --- parts of different snapshots --------------------------------------------------------------------------------
 
 
-def test_parts_of_two_leaders_never_mix() -> None:
-    """Though they may say the same, C may cut its snapshot elsewhere, or give it in another order."""
+def test_snapshot_chunks_of_two_leaders_never_mix() -> None:
+    """The contents may be equal, but C may split or order its snapshot differently."""
     replica = follower()
     replica.hears(snapshot(B, *TERMS, term=3, each=1)[0])
     replica.wire.take()
@@ -194,22 +194,22 @@ def test_parts_of_two_leaders_never_mix() -> None:
 
 
 @pytest.mark.parametrize("src", [B, C])
-def test_what_a_leader_of_another_term_sends_is_not_stale_whatever_its_clock_says(src: NodeId) -> None:
-    """Clocks begin anywhere, and a leader that has restarted has another one."""
+def test_snapshot_chunk_from_a_newer_term_is_not_stale_whatever_its_send_time(src: NodeId) -> None:
+    """Clocks start at arbitrary values, and a restarted leader has a new one."""
     replica = follower()
     replica.hears(snapshot(B, *TERMS, term=3, each=1, at=100.0)[0], *snapshot(src, *TERMS, term=4, each=1, at=1.0))
     assert is_installed(replica)
 
 
-def test_parts_of_two_terms_of_the_same_leader_never_mix() -> None:
+def test_snapshot_chunks_from_two_terms_of_the_same_leader_never_mix() -> None:
     replica = follower()
     replica.hears(snapshot(B, *TERMS, term=3, each=1)[0])
     replica.hears(snapshot(B, *TERMS, term=5, each=1)[1])
     assert offsets(replica) == [1, 0]
 
 
-def test_parts_of_two_snapshots_of_a_leader_never_mix() -> None:
-    """It has moved on, and who read the one before was no longer waited for."""
+def test_chunks_of_two_snapshots_of_one_leader_never_mix() -> None:
+    """The leader has taken a newer snapshot, after it stopped waiting for this follower."""
     replica = follower()
     replica.hears(snapshot(B, *TERMS, term=3, each=1)[0])
     later = snapshot(B, *TERMS, 3, term=3, each=1, at=20.0)
@@ -219,16 +219,16 @@ def test_parts_of_two_snapshots_of_a_leader_never_mix() -> None:
     assert replica.log_terms == [*TERMS, 3]
 
 
-def test_the_first_part_of_a_later_snapshot_takes_the_place_of_the_one_before() -> None:
+def test_first_chunk_of_a_later_snapshot_replaces_the_partial_earlier_one() -> None:
     replica = follower()
     replica.hears(snapshot(B, *TERMS, term=3, each=1)[0], *snapshot(B, *TERMS, 3, term=3, each=2, at=20.0))
     assert replica.log_terms == [*TERMS, 3]
-    assert handed_on(replica) == [(0, False), (0, False), (2, False), (4, True)]
+    assert delivered_chunks(replica) == [(0, False), (0, False), (2, False), (4, True)]
 
 
 @pytest.mark.parametrize("late", [0, 1])
-def test_a_late_part_of_an_earlier_snapshot_is_stale(late: int) -> None:
-    """Else a single datagram that was long under way would throw away what has come of the later one."""
+def test_late_chunk_of_an_earlier_snapshot_is_dropped(late: int) -> None:
+    """Otherwise a single delayed datagram would discard the chunks of the later snapshot."""
     replica = follower()
     old = snapshot(B, *TERMS, term=3, each=1)
     new = snapshot(B, *TERMS, 3, term=3, each=1, at=20.0)

@@ -3,12 +3,12 @@
 from actors.consensus.role import Role
 from messages.consensus import DiskWorking, ExpectPauses
 from messages.wire import AppendAccepted, PreVote
+from tests.actors.consensus.builders import B, append, entries, put
 from tests.actors.consensus.driver import Replica, leader, voter
-from tests.actors.consensus.sayings import B, append, entries, put
 from tests.actors.consensus.test_failing_disk import beats, stalled
 
 
-def test_a_leader_stays_while_its_log_store_makes_progress_and_no_longer() -> None:
+def test_leader_stays_only_while_its_log_store_makes_progress() -> None:
     replica = stalled(leader())
     replica.asked(put("1"))
     for _ in range(30):

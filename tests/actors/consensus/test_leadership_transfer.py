@@ -1,4 +1,4 @@
-"""A leader that is to stop hands its leadership over (thesis §3.10)."""
+"""Leadership transfer by a leader that is about to stop (thesis §3.10)."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from messages.log_store import Append
 from messages.members import ReplaceMembers
 from messages.replicator import Heartbeat
 from messages.wire import PreVote, RequestVote, TimeoutNow
-from tests.actors.consensus.driver import Replica, fates, forget, leader
-from tests.actors.consensus.sayings import A, B, C, D, accepted, append, get, put, request_vote, timeout_now
+from tests.actors.consensus.builders import A, B, C, D, accepted, append, get, put, request_vote, timeout_now
+from tests.actors.consensus.driver import Replica, client_replies, forget, leader
 
 
 def settled_leader(size: int = 3) -> Replica:
@@ -24,31 +24,31 @@ def settled_leader(size: int = 3) -> Replica:
     return replica
 
 
-def letting_go(size: int = 3) -> Replica:
-    """The same, and B was told to take over."""
+def transferring_leader(size: int = 3) -> Replica:
+    """The same, after B was sent TimeoutNow."""
     replica = settled_leader(size)
-    replica.is_to_stop()
+    replica.begins_transfer()
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
     assert told(replica) == [B]
     return replica
 
 
 def told(replica: Replica) -> list[NodeId]:
-    """Who was told to campaign since the last look."""
+    """Return the peers that were sent TimeoutNow since the last call."""
     return [message.dst for message in replica.says(TimeoutNow)]
 
 
 def outcomes(replica: Replica) -> list[NodeId | None]:
-    """Who leads, as was reported since the last look."""
+    """Return the leaders that were reported as the outcome of a transfer since the last call."""
     return [message.leader for message in replica.superior.take()]
 
 
 # --- the leader ------------------------------------------------------------------------------------------------------
 
 
-def test_the_first_that_answers_and_has_the_whole_log_is_told_to_campaign() -> None:
+def test_transfer_sends_timeout_now_to_the_first_up_to_date_follower_that_replies() -> None:
     replica = settled_leader()
-    replica.is_to_stop()
+    replica.begins_transfer()
     assert [len(replica.told(peer, Heartbeat)) for peer in replica.peers] == [1, 1]
     assert told(replica) == []
     replica.hears(accepted(C, term=1, match=1, at=replica.now))
@@ -56,44 +56,44 @@ def test_the_first_that_answers_and_has_the_whole_log_is_told_to_campaign() -> N
     assert told(replica) == [C]
 
 
-def test_an_answer_to_what_was_sent_before_says_nothing_of_who_lives_now() -> None:
+def test_transfer_ignores_replies_to_appends_sent_before_it_began() -> None:
     replica = settled_leader()
     before = replica.now
-    replica.is_to_stop()
+    replica.begins_transfer()
     replica.hears(accepted(B, term=1, match=1, at=before))
     assert told(replica) == []
 
 
-def test_nobody_is_told_before_it_has_all_that_the_leader_took() -> None:
+def test_transfer_sends_no_timeout_now_before_a_follower_has_the_whole_log() -> None:
     replica = settled_leader(5)
     replica.asked(put("1"))
-    replica.is_to_stop()
+    replica.begins_transfer()
     replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in replica.peers))
     assert told(replica) == []
     replica.hears(accepted(D, term=1, match=2, at=replica.now))
-    assert told(replica) == [], "its clients have no answer yet"
+    assert told(replica) == [], "no TimeoutNow may be sent while writes are uncommitted"
     replica.hears(accepted(C, term=1, match=2, at=replica.now))
     assert replica.commit_index == 2
     assert told(replica) == [C]
 
 
-def test_no_write_is_taken_any_more_and_the_next_leader_gets_it() -> None:
-    replica = letting_go()
+def test_writes_during_a_transfer_are_held_for_the_next_leader() -> None:
+    replica = transferring_leader()
     replica.asked(put("1"))
     assert replica.core.log.last_index == 1
     assert outcomes(replica) == []
     replica.hears(request_vote(B, term=2, last=(1, 1), transfer=True))
     assert (replica.role(), replica.core.voted_for, outcomes(replica)) == (Role.FOLLOWER, B, [])
     replica.hears(append(B, term=2, prev=(1, 1)))
-    assert fates(replica) == [("1", B)]
+    assert client_replies(replica) == [("1", B)]
     assert outcomes(replica) == [B]
     assert len(replica.audit.events("leadership.transferred")) == 1
 
 
-def test_reads_are_served_until_it_lets_go_and_only_confirmed_ones_behind_that() -> None:
-    """Whoever was told to campaign may lead by now: nobody waits for the lease to lapse."""
+def test_reads_use_the_lease_until_timeout_now_is_sent_and_need_confirmation_afterwards() -> None:
+    """The successor may already lead, because voters do not wait for the lease to expire."""
     replica = settled_leader()
-    replica.is_to_stop()
+    replica.begins_transfer()
     replica.asked(get("under the lease"))
     assert replica.read() == ["under the lease"]
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
@@ -104,8 +104,8 @@ def test_reads_are_served_until_it_lets_go_and_only_confirmed_ones_behind_that()
     assert [event["mid"] for event in replica.audit.events("request.held")] == ["held"]
 
 
-def test_a_leader_that_nobody_replaces_within_an_election_timeout_leads_on_without_a_lease() -> None:
-    replica = letting_go()
+def test_leader_resumes_without_a_lease_if_the_transfer_times_out() -> None:
+    replica = transferring_leader()
     replica.asked(put("1"))
     replica.hears(accepted(C, term=1, match=1, at=replica.now))
     replica.times_out(after_ms=replica.settings.election_timeout_min_ms - 10)
@@ -114,13 +114,13 @@ def test_a_leader_that_nobody_replaces_within_an_election_timeout_leads_on_witho
     replica.hears(accepted(C, term=1, match=2, at=replica.now))
     assert replica.confirmed() == ["1"]
     replica.asked(get("2"))
-    assert replica.read() == [], "who was told to campaign may do so late"
+    assert replica.read() == [], "the lease is invalid, because the successor may campaign late"
     replica.hears(accepted(C, term=1, match=2, at=replica.now))
     assert replica.read() == ["2"]
 
 
-def test_who_does_not_campaign_is_told_again() -> None:
-    replica = letting_go()
+def test_timeout_now_is_resent_to_a_successor_that_does_not_campaign() -> None:
+    replica = transferring_leader()
     replica.asked(get("1"))
     assert told(replica) == []
     replica.passes(replica.settings.campaign_retry_ms)
@@ -128,27 +128,27 @@ def test_who_does_not_campaign_is_told_again() -> None:
     assert told(replica) == [B]
 
 
-def test_another_one_is_told_when_the_first_has_died() -> None:
-    """One answer may be lost; the second makes the difference."""
-    replica = letting_go()
+def test_transfer_picks_another_successor_when_the_first_has_crashed() -> None:
+    """One missing reply may be a loss; the second decides."""
+    replica = transferring_leader()
     replica.hears(accepted(C, term=1, match=1, at=replica.now))
     replica.misses(B, term=1)
     assert told(replica) == []
-    assert len(replica.told(B, Heartbeat)) == 2, "one when it began, one now"
+    assert len(replica.told(B, Heartbeat)) == 2, "expected one heartbeat at the start of the transfer, and one now"
     replica.misses(B, term=1)
     assert told(replica) == [C]
 
 
-def test_another_one_is_told_when_the_first_has_left_the_cluster() -> None:
-    replica = letting_go()
+def test_transfer_picks_another_successor_when_the_first_has_left_the_cluster() -> None:
+    replica = transferring_leader()
     replica.hears(accepted(C, term=1, match=1, at=replica.now))
     replica.tell(ReplaceMembers(members=(A, C), at=Instant(replica.now)))
     assert told(replica) == [C]
 
 
-def test_a_leader_that_nobody_answers_leads_on() -> None:
+def test_transfer_is_abandoned_if_no_follower_replies() -> None:
     replica = settled_leader()
-    replica.is_to_stop()
+    replica.begins_transfer()
     for peer in (B, C, B, C):
         assert outcomes(replica) == []
         replica.misses(peer, term=1)
@@ -158,46 +158,46 @@ def test_a_leader_that_nobody_answers_leads_on() -> None:
     assert replica.core.log.last_index == 2
 
 
-def test_a_leader_that_has_heard_nobody_for_long_does_not_even_begin() -> None:
+def test_transfer_does_not_begin_without_recent_contact_with_a_follower() -> None:
     replica = settled_leader()
     replica.passes(replica.settings.election_timeout_min_ms)
-    replica.is_to_stop()
+    replica.begins_transfer()
     assert outcomes(replica) == [A]
 
 
-def test_who_is_alone_has_nobody_to_hand_over_to() -> None:
+def test_transfer_in_a_single_node_cluster_keeps_the_leader() -> None:
     replica = Replica(1)
     replica.times_out()
-    replica.is_to_stop()
+    replica.begins_transfer()
     assert (replica.role(), outcomes(replica)) == (Role.LEADER, [A])
 
 
 @pytest.mark.parametrize("leads", [B, None])
-def test_a_follower_has_nothing_to_hand_over(leads: NodeId | None) -> None:
+def test_transfer_request_to_a_follower_changes_nothing(leads: NodeId | None) -> None:
     replica = Replica()
     if leads is not None:
         replica.hears(append(leads, term=1))
-    replica.is_to_stop()
+    replica.begins_transfer()
     assert replica.superior.take() == [HandedOver(leader=leads)]
     assert [event["leader"] for event in replica.audit.events("leadership.not_held")] == [leads or NOBODY]
 
 
-def test_who_is_asked_twice_answers_once() -> None:
-    replica = letting_go()
-    replica.is_to_stop()
+def test_repeated_transfer_request_reports_one_outcome() -> None:
+    replica = transferring_leader()
+    replica.begins_transfer()
     replica.hears(append(B, term=2, prev=(1, 1)))
     assert outcomes(replica) == [B]
 
 
-def test_who_steps_down_and_hears_of_no_successor_says_so() -> None:
-    replica = letting_go()
+def test_transfer_reports_no_leader_if_no_successor_appears_after_the_step_down() -> None:
+    replica = transferring_leader()
     replica.hears(request_vote(B, term=2, last=(1, 1), transfer=True))
     replica.times_out()
     assert outcomes(replica) == [None]
 
 
-def test_what_a_store_proposes_waits_and_is_taken_if_nobody_else_leads() -> None:
-    replica = letting_go()
+def test_proposal_during_a_transfer_is_appended_if_the_transfer_fails() -> None:
+    replica = transferring_leader()
     batch = Batch(changes=(("k", "v"),), answers=())
     replica.log_store.take()
     replica.tell(Propose(term=Term(1), after=LogIndex(1), batch=batch))
@@ -207,8 +207,8 @@ def test_what_a_store_proposes_waits_and_is_taken_if_nobody_else_leads() -> None
     assert [entry.batch for message in replica.log_store.only(Append) for entry in message.entries] == [batch]
 
 
-def test_what_a_store_proposes_is_void_when_another_one_leads() -> None:
-    replica = letting_go()
+def test_proposal_during_a_transfer_is_dropped_if_another_node_takes_over() -> None:
+    replica = transferring_leader()
     replica.tell(Propose(term=Term(1), after=LogIndex(1), batch=Batch(changes=(), answers=())))
     replica.hears(append(B, term=2, prev=(1, 1)))
     assert replica.core.log.last_index == 1
@@ -227,7 +227,7 @@ def follower(prompt_disk: bool = True) -> Replica:
     return replica
 
 
-def test_who_is_told_campaigns_at_once_and_asks_nobody_beforehand() -> None:
+def test_timeout_now_starts_an_election_without_a_pre_vote() -> None:
     replica = follower()
     replica.hears(timeout_now(B, term=1))
     assert (replica.role(), replica.core.term) == (Role.CANDIDATE, 2)
@@ -236,7 +236,7 @@ def test_who_is_told_campaigns_at_once_and_asks_nobody_beforehand() -> None:
     assert [message.transfer for message in said if isinstance(message, RequestVote)] == [True, True]
 
 
-def test_its_own_vote_is_durable_before_it_asks_for_others() -> None:
+def test_successor_saves_its_own_vote_before_it_requests_others() -> None:
     replica = follower(prompt_disk=False)
     replica.hears(timeout_now(B, term=1))
     assert replica.says(RequestVote) == []
@@ -244,7 +244,7 @@ def test_its_own_vote_is_durable_before_it_asks_for_others() -> None:
     assert len(replica.says(RequestVote)) == 2
 
 
-def test_who_is_told_twice_campaigns_once() -> None:
+def test_duplicate_timeout_now_starts_one_election() -> None:
     replica = follower()
     replica.hears(timeout_now(B, term=1), timeout_now(B, term=1))
     replica.hears(timeout_now(B, term=1))
@@ -252,15 +252,15 @@ def test_who_is_told_twice_campaigns_once() -> None:
 
 
 @pytest.mark.parametrize("who", [C, B])
-def test_only_the_leader_that_it_follows_can_tell_it(who: NodeId) -> None:
-    """Of a newer term it has not followed anybody yet; a leader says it again."""
+def test_timeout_now_is_accepted_only_from_the_current_leader(who: NodeId) -> None:
+    """It has no leader in a newer term yet, and a real leader resends the message."""
     replica = follower()
     replica.hears(timeout_now(who, term=1 if who == C else 2))
     assert replica.role() is Role.FOLLOWER
     assert [event["refusal"] for event in replica.audit.events("takeover.asked")] == ["it was not followed"]
 
 
-def test_a_later_campaign_is_an_ordinary_one() -> None:
+def test_election_after_a_failed_transfer_uses_a_pre_vote_again() -> None:
     """Only the leader of that term has given up its lease."""
     replica = follower()
     replica.hears(timeout_now(B, term=1))
@@ -277,27 +277,27 @@ def test_a_later_campaign_is_an_ordinary_one() -> None:
 
 
 @pytest.mark.parametrize("transfer", [True, False])
-def test_a_voter_listens_to_a_candidate_that_the_leader_wants_although_that_lives(transfer: bool) -> None:
+def test_transfer_vote_request_is_granted_although_the_leader_is_alive(transfer: bool) -> None:
     replica = follower()
     replica.hears(request_vote(C, term=2, transfer=transfer))
     assert replica.core.voted_for == (C if transfer else None)
 
 
-def test_a_voter_that_has_entered_the_term_for_another_reason_listens_too() -> None:
+def test_voter_that_already_entered_the_transfer_term_votes_only_once() -> None:
     replica = follower()
     replica.hears(append(B, term=1), request_vote(C, term=2, last=(0, 0), transfer=True))
     replica.hears(request_vote(B, term=2, transfer=True))
-    assert replica.core.voted_for == C, "and votes once in a term, all the same"
+    assert replica.core.voted_for == C, "the replica must vote only once in a term"
 
 
-def test_a_term_that_has_a_leader_elects_no_other() -> None:
+def test_transfer_vote_request_is_rejected_in_a_term_that_has_a_leader() -> None:
     replica = follower()
     replica.hears(append(C, term=2))
     replica.hears(request_vote(B, term=2, transfer=True))
     assert replica.core.voted_for is None
 
 
-def test_a_log_that_lacks_something_is_not_voted_for_either() -> None:
+def test_transfer_vote_request_with_an_outdated_log_is_rejected() -> None:
     replica = settled_leader()
     replica.hears(request_vote(B, term=2, transfer=True))
     assert (replica.role(), replica.core.voted_for) == (Role.FOLLOWER, None)

@@ -1,4 +1,4 @@
-"""A leader's term: the no-op, replication, the commit rule, going back (Raft §5.3, §5.4.2, §8)."""
+"""A leader's term: the no-op, replication, the commit rule and backtracking (Raft §5.3, §5.4.2, §8)."""
 
 import pytest
 
@@ -8,8 +8,7 @@ from messages.ids import LogIndex, Term
 from messages.log_store import Append
 from messages.replicator import Acknowledged, Heard, Lead, Rejected, Replicate
 from messages.wire import AppendEntries
-from tests.actors.consensus.driver import Replica, campaigns, is_elected, leader
-from tests.actors.consensus.sayings import (
+from tests.actors.consensus.builders import (
     B,
     C,
     D,
@@ -22,19 +21,20 @@ from tests.actors.consensus.sayings import (
     put,
     rejected,
 )
+from tests.actors.consensus.driver import Replica, campaigns, is_elected, leader
 
 # --- the beginning -------------------------------------------------------------------------------------------------
 
 
 def test_a_leader_opens_its_term_with_a_no_op() -> None:
-    """Raft §8: by its commit it learns what is committed."""
+    """Raft §8: its commit tells the leader which entries are committed."""
     replica = leader(3, behind=entries(1, 1))
     assert replica.log_terms == [1, 1, 2]
     assert replica.storage.read(LogIndex(3), 1) == (no_op(Term(2)),)
 
 
-def test_a_leader_wakes_every_replicator_with_the_end_of_its_log_and_then_the_no_op() -> None:
-    """Raft Figure 2 'Volatile state on leaders': the next index is behind the last one."""
+def test_new_leader_starts_every_replicator_at_the_end_of_its_log_and_then_sends_the_no_op() -> None:
+    """Raft Figure 2 'Volatile state on leaders': the next index follows the last one."""
     replica = leader(3, behind=entries(1))
     for peer in replica.peers:
         lead, replicate = [message for message in replica.replicators[peer].told if not isinstance(message, Heard)]
@@ -44,8 +44,8 @@ def test_a_leader_wakes_every_replicator_with_the_end_of_its_log_and_then_the_no
         assert (replicate.first, replicate.entries) == (2, (no_op(Term(2)),))
 
 
-def test_the_log_store_is_told_before_the_replicators() -> None:
-    """A replicator that reads on finds in the log store what it was told of."""
+def test_leader_passes_entries_to_the_log_store_before_the_replicators() -> None:
+    """A replicator that reads from the log store must find the entries that it was told of."""
     replica = Replica(3)
     campaigns(replica)
     replica.prompt_disk = False
@@ -64,7 +64,7 @@ def test_requests_held_during_the_election_follow_the_no_op_at_once() -> None:
     assert [write and write.MID for write in writes] == [None, "1", "2"]
 
 
-def test_a_leader_never_touches_its_own_entries() -> None:
+def test_leader_never_overwrites_its_own_log() -> None:
     """Raft §5.3, leader append-only: an entry from an older leader that it had is still there."""
     replica = leader(3, behind=entries(1, 1))
     replica.asked(put("1"))
@@ -86,7 +86,9 @@ def test_a_leader_never_touches_its_own_entries() -> None:
         (2, (9, 0), (1, 1)),  # it hints at what is not before: back by one at least
     ],
 )
-def test_a_rejection_leads_back_to_where_the_logs_may_agree(prev: int, conflict: Place, next_prev: Place) -> None:
+def test_append_rejection_moves_the_next_index_back_to_where_the_logs_may_match(
+    prev: int, conflict: Place, next_prev: Place
+) -> None:
     """Raft §5.3, end; Figure 2 'Leaders' 3."""
     replica = leader(3, behind=entries(1, 1, 2, 4, 4))
     replica.hears(rejected(B, term=5, prev=prev, conflict=conflict, at=replica.now))
@@ -94,8 +96,8 @@ def test_a_rejection_leads_back_to_where_the_logs_may_agree(prev: int, conflict:
     assert (told.prev_log_index, told.next_prev_index, told.next_prev_term) == (prev, *next_prev)
 
 
-def test_going_back_always_ends() -> None:
-    """Raft §5.3: each rejection leads to an earlier place, whatever the follower says, down to the empty log."""
+def test_log_backtracking_always_terminates() -> None:
+    """Raft §5.3: each rejection leads to a lower index, whatever the follower's hint, down to the empty log."""
     replica = leader(3, behind=entries(1, 1, 2, 4, 4))
     for prev in range(1, 7):
         for conflict_index in range(1, 9):
@@ -105,7 +107,7 @@ def test_going_back_always_ends() -> None:
                 assert 0 <= told.next_prev_index < prev
 
 
-def test_answers_of_an_older_term_are_dropped() -> None:
+def test_leader_drops_append_replies_of_an_older_term() -> None:
     """Scenario 8: this replica led that term too, but its log is another one now."""
     replica = leader(3, behind=entries(1, 1))
     replica.hears(
@@ -139,7 +141,7 @@ def test_a_follower_that_acknowledges_twice_counts_once() -> None:
     assert replica.commit_index == 0
 
 
-def test_a_new_leader_counts_from_nothing() -> None:
+def test_new_leader_resets_all_match_indexes_to_zero() -> None:
     """Raft Figure 2: match indexes are 0 after election; B had index 3 in term 1, and has perhaps another one now."""
     replica = leader(5)
     replica.asked(put("1"), put("2"))
@@ -173,7 +175,7 @@ def test_an_entry_of_an_older_term_is_not_committed_by_counting() -> None:
     assert (replica.commit_index, replica.applied()) == (0, [])
 
 
-def test_with_an_entry_of_the_leaders_term_all_before_it_are_committed() -> None:
+def test_committing_an_entry_of_the_leaders_term_commits_all_earlier_entries() -> None:
     """Raft §5.4.2: indirectly, by log matching."""
     replica = leader(5, behind=entries(1, 1))
     replica.hears(accepted(B, term=2, match=3, at=replica.now), accepted(C, term=2, match=3, at=replica.now))
@@ -181,7 +183,7 @@ def test_with_an_entry_of_the_leaders_term_all_before_it_are_committed() -> None
     assert replica.applied() == [*entries(1, 1), no_op(Term(2))]
 
 
-def test_a_put_is_answered_when_it_is_committed_and_not_before() -> None:
+def test_put_is_acknowledged_when_it_is_committed_and_not_before() -> None:
     """Raft §8: a majority has it."""
     replica = leader(3)
     replica.asked(put("1"))

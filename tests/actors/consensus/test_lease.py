@@ -1,4 +1,4 @@
-"""The lease: what was confirmed when, and until when nobody else can have been elected."""
+"""The leader's lease: when leadership was confirmed, and until when no other leader can be elected."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -7,7 +7,7 @@ from actors.consensus.lease import Lease
 from actors.consensus.members import Members
 from actors.settings import Settings
 from messages.ids import Instant, NodeId
-from tests.actors.consensus.sayings import A, B, C, D, E
+from tests.actors.consensus.builders import A, B, C, D, E
 
 _CONFIRMATIONS = st.lists(st.tuples(st.sampled_from([B, C, D, E]), st.integers(0, 100)), max_size=20)
 
@@ -18,10 +18,10 @@ def lease_of_five(lease_s: float = 10.0) -> Lease:
 
 
 @given(_CONFIRMATIONS)
-def test_leadership_is_confirmed_when_the_second_of_four_peers_followed(
+def test_leadership_is_confirmed_once_two_of_four_peers_have_replied(
     confirmations: list[tuple[NodeId, int]],
 ) -> None:
-    """Raft §8: with the leader itself, two of four peers are a majority; answers come in any order, and twice."""
+    """Raft §8: with the leader, two of four peers are a majority. Replies may be reordered or duplicated."""
     lease = lease_of_five()
     latest = dict.fromkeys((B, C, D, E), -1e18)
     for peer, at in confirmations:
@@ -30,7 +30,7 @@ def test_leadership_is_confirmed_when_the_second_of_four_peers_followed(
     assert lease.confirmed_at(Instant(100.0)) == sorted(latest.values())[-2]
 
 
-def test_one_peer_of_four_confirms_nothing() -> None:
+def test_one_of_four_peers_does_not_confirm_leadership() -> None:
     """However often it answers (thesis §6.4)."""
     lease = lease_of_five()
     lease.confirm(B, Instant(1.0))
@@ -38,8 +38,8 @@ def test_one_peer_of_four_confirms_nothing() -> None:
     assert not lease.holds(Instant(2.0))
 
 
-def test_a_lease_lapses_after_its_duration() -> None:
-    """Thesis §6.4.1: counted from the sending of what was confirmed, not from the answer."""
+def test_lease_expires_after_its_duration() -> None:
+    """Thesis §6.4.1: it counts from the sending of the confirmed message, not from the reply."""
     lease = lease_of_five(lease_s=10.0)
     lease.confirm(B, Instant(5.0))
     lease.confirm(C, Instant(6.0))
@@ -47,15 +47,15 @@ def test_a_lease_lapses_after_its_duration() -> None:
     assert not lease.holds(Instant(15.0))
 
 
-def test_an_election_is_contact_but_no_lease() -> None:
-    """A new leader is given time to be heard (thesis §6.2), but reads nothing on the strength of its votes."""
+def test_election_counts_for_check_quorum_but_grants_no_lease() -> None:
+    """A new leader has time to reach its followers (thesis §6.2), but its votes allow no reads."""
     lease = Lease((B, C), lease_s=10.0, since=Instant(3.0))
     assert lease.last_contact(Instant(4.0)) == 3.0
     assert not lease.holds(Instant(3.0))
 
 
-def test_who_has_been_silent_still_is_when_others_come() -> None:
-    """And who comes has time to be heard."""
+def test_membership_change_does_not_refresh_the_contact_time_of_silent_peers() -> None:
+    """New members get time to reply."""
     lease = Lease((B, C), lease_s=10.0, since=Instant(3.0))
     lease.confirm(B, Instant(5.0))
     lease.replace(Members(A, (B, C, D)), Instant(9.0))
@@ -63,7 +63,7 @@ def test_who_has_been_silent_still_is_when_others_come() -> None:
 
 
 @given(st.integers(0, 50), st.integers(10, 10_000), st.floats(-1, 1), st.floats(-1, 1))
-def test_a_lease_lapses_before_any_follower_votes_again(
+def test_lease_expires_before_any_follower_votes_again(
     error_percent: int, timeout_ms: int, leader_drift: float, follower_drift: float
 ) -> None:
     """Scenario 40, thesis §6.4.1: whatever the two clocks do within the allowed error."""
@@ -77,6 +77,6 @@ def test_a_lease_lapses_before_any_follower_votes_again(
     assert lease_lasts_ms <= votes_refused_ms * (1 + 1e-9)
 
 
-def test_a_clock_that_may_err_shortens_the_lease() -> None:
+def test_allowed_clock_error_shortens_the_lease() -> None:
     """Scenario 40: or the property above would hold for a lease of any allowance."""
     assert Settings(clock_error_percent=10).lease_ms < Settings(clock_error_percent=0).lease_ms == 1200

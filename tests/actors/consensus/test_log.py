@@ -1,4 +1,4 @@
-"""What Consensus knows of its log, against a model that forgets nothing."""
+"""The log metadata of Consensus, compared with a model that keeps every entry."""
 
 import pytest
 from hypothesis import given
@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from actors.consensus.log import Log
 from messages.ids import LogIndex, Term
-from tests.actors.consensus.sayings import entries, entry
+from tests.actors.consensus.builders import entries, entry
 
 
 def log_of(*terms: int) -> Log:
@@ -17,7 +17,7 @@ def log_of(*terms: int) -> Log:
 
 
 @given(st.data())
-def test_what_is_committed_is_what_was_appended_and_not_truncated(data: st.DataObject) -> None:
+def test_log_commits_exactly_the_entries_that_were_appended_and_not_truncated(data: st.DataObject) -> None:
     """Raft §5.3: in order, each entry once, whatever was cut off in between."""
     log, model, committed = Log(), list[object](), list[object]()
     for term in range(1, 1 + data.draw(st.integers(1, 12))):
@@ -33,15 +33,15 @@ def test_what_is_committed_is_what_was_appended_and_not_truncated(data: st.DataO
         assert log.last_index == len(model)
 
 
-def test_a_report_makes_the_log_durable_up_to_its_index() -> None:
+def test_durability_report_makes_the_log_durable_up_to_its_index() -> None:
     """Raft Figure 2: only what is durable is acknowledged."""
     log = log_of(1, 1, 2)
     log.store_reports(LogIndex(2), Term(1))
     assert log.durable_index == 2
 
 
-def test_truncation_lowers_what_is_durable_at_once() -> None:
-    """Scenario 2: the entries that take the place of durable ones are not durable for that."""
+def test_truncation_lowers_the_durable_index_at_once() -> None:
+    """Scenario 2: entries that replace durable ones are not durable themselves."""
     log = log_of(1, 1, 1)
     log.store_reports(LogIndex(3), Term(1))
     log.truncate(LogIndex(1))
@@ -49,7 +49,7 @@ def test_truncation_lowers_what_is_durable_at_once() -> None:
     assert log.durable_index == 1
 
 
-def test_a_report_of_an_entry_that_was_replaced_says_nothing() -> None:
+def test_log_ignores_the_durability_report_of_a_replaced_entry() -> None:
     """The ABA case: same index, another term, another entry."""
     log = log_of(1, 1)
     log.truncate(LogIndex(1))
@@ -58,16 +58,16 @@ def test_a_report_of_an_entry_that_was_replaced_says_nothing() -> None:
     assert log.durable_index == 0
 
 
-def test_a_late_report_does_not_lower_what_is_durable() -> None:
-    """Reports may be told in order; believing them must not depend on it."""
+def test_late_durability_report_does_not_lower_the_durable_index() -> None:
+    """Correctness must not depend on the order of the reports."""
     log = log_of(1, 1)
     log.store_reports(LogIndex(2), Term(1))
     log.store_reports(LogIndex(1), Term(1))
     assert log.durable_index == 2
 
 
-def test_what_is_committed_is_never_truncated() -> None:
-    """Raft §5.4: to be asked for it is a defect."""
+def test_log_refuses_to_truncate_committed_entries() -> None:
+    """Raft §5.4: such a request is a bug."""
     log = log_of(1, 1)
     log.commit(LogIndex(2))
     with pytest.raises(AssertionError, match="never truncated"):
@@ -75,7 +75,7 @@ def test_what_is_committed_is_never_truncated() -> None:
 
 
 @pytest.mark.parametrize("index", [0, 1, 3])
-def test_commits_move_forward_and_stay_within_the_log(index: int) -> None:
+def test_commit_index_only_advances_and_stays_within_the_log(index: int) -> None:
     """Raft Figure 2: the commit index increases monotonically."""
     log = log_of(1, 1)
     log.commit(LogIndex(1))
@@ -89,7 +89,7 @@ TERMS: tuple[int, ...] = (1, 1, 2, 2)
 RUNS = [(LogIndex(1), Term(1)), (LogIndex(3), Term(2))]
 
 
-def test_a_log_is_empty_behind_a_snapshot_and_all_that_it_includes_is_committed() -> None:
+def test_installed_snapshot_empties_the_log_and_commits_all_that_it_covers() -> None:
     """Raft §7."""
     log = log_of(1, 1, 1)
     log.commit(LogIndex(1))
@@ -99,7 +99,7 @@ def test_a_log_is_empty_behind_a_snapshot_and_all_that_it_includes_is_committed(
     assert [log.terms.term_at(LogIndex(index)) for index in range(1, 5)] == list(TERMS)
 
 
-def test_nothing_of_before_the_snapshot_is_committed_with_what_comes_behind_it() -> None:
+def test_commit_after_a_snapshot_returns_no_entry_from_before_it() -> None:
     log = log_of(1, 1, 1, 1, 1, 1)
     log.install(LogIndex(4), RUNS)
     new = entries(2, 3)
@@ -107,7 +107,7 @@ def test_nothing_of_before_the_snapshot_is_committed_with_what_comes_behind_it()
     assert log.commit(LogIndex(6)) == new
 
 
-def test_an_installed_snapshot_is_durable_when_the_log_store_says_so() -> None:
+def test_installed_snapshot_is_durable_once_the_log_store_reports_it() -> None:
     log = log_of(1)
     log.install(LogIndex(4), RUNS)
     log.store_reports(LogIndex(4), Term(2))
@@ -115,7 +115,7 @@ def test_an_installed_snapshot_is_durable_when_the_log_store_says_so() -> None:
 
 
 @pytest.mark.parametrize("last", [1, 2])
-def test_what_is_committed_is_never_taken_back_by_a_snapshot(last: int) -> None:
+def test_log_refuses_a_snapshot_that_would_undo_committed_entries(last: int) -> None:
     log = log_of(1, 1)
     log.commit(LogIndex(2))
     with pytest.raises(AssertionError, match="never taken back"):
@@ -123,10 +123,10 @@ def test_what_is_committed_is_never_taken_back_by_a_snapshot(last: int) -> None:
 
 
 @given(kept_from=st.integers(1, 5), parts=st.lists(st.integers(1, 5), max_size=4), behind=st.integers(0, 4))
-def test_what_is_restored_is_the_snapshot_and_what_follows_it_however_much_overlaps(
+def test_restored_log_is_the_snapshot_plus_later_entries_however_they_overlap(
     kept_from: int, parts: list[int], behind: int
 ) -> None:
-    """Some entries that the snapshot includes are kept, and come again."""
+    """Some entries that the snapshot covers are kept in the log, and are restored too."""
     terms = (*TERMS, *[3] * behind)
     found = [entry(term, str(index)) for index, term in enumerate(terms, start=1)]
     log = Log()
@@ -140,7 +140,7 @@ def test_what_is_restored_is_the_snapshot_and_what_follows_it_however_much_overl
         assert log.commit(log.last_index) == tuple(found[4:])
 
 
-def test_a_gap_behind_the_snapshot_is_a_defect() -> None:
+def test_log_refuses_restored_entries_that_leave_a_gap_after_the_snapshot() -> None:
     log = Log()
     log.install(LogIndex(4), RUNS)
     with pytest.raises(AssertionError, match="without gaps"):

@@ -1,4 +1,4 @@
-"""How much of what a leader sends comes back, and what it takes for a majority to answer at once."""
+"""The leader's estimate of message loss, and the fan-out with which a majority replies at once."""
 
 import random
 
@@ -13,7 +13,7 @@ PAUSE_S = 0.06
 
 
 class Network:
-    """Loses a share of all messages, both ways, after so many puts that nobody would notice."""
+    """Loses a share of all messages in both directions, after a number of puts without loss."""
 
     def __init__(self, loss, gone=()):
         self.reach = LossEstimator()
@@ -33,13 +33,13 @@ class Network:
         return self.reach
 
 
-def test_while_nothing_is_lost_as_many_are_asked_as_a_majority_needs():
+def test_fan_out_without_loss_is_just_a_majority():
     reach = Network(loss=0.0).carry(puts=100)
     assert not reach.is_lossy
     assert reach.effort(2, 4) == FanOut(followers=2, copies=1)
 
 
-def test_who_is_gone_says_nothing_of_the_network():
+def test_crashed_followers_do_not_count_as_message_loss():
     assert not Network(loss=0.0, gone=PEERS[:2]).carry(puts=100).is_lossy
 
 
@@ -55,19 +55,19 @@ def test_who_is_gone_says_nothing_of_the_network():
     ],
 )
 @pytest.mark.parametrize("copies", [1, 2])
-def test_the_more_is_lost_the_more_are_asked_and_then_in_copies(loss, followers, effort, copies):
-    """What several copies bring counts for each of them, so that the estimate stays what it is."""
+def test_higher_loss_raises_the_fan_out_and_then_the_number_of_copies(loss, followers, effort, copies):
+    """Each copy counts in the estimate, so that sending copies does not distort it."""
     assert Network(loss).carry(puts=300, copies=copies).effort(2, followers) == effort
 
 
-def test_it_is_thrifty_again_soon_after_the_last_loss():
+def test_fan_out_returns_to_a_majority_soon_after_the_last_loss():
     network = Network(loss=0.3)
     assert network.carry(puts=50).is_lossy
     network.loss = 0.0
     assert not network.carry(puts=100).is_lossy
 
 
-def test_an_answer_that_is_only_late_was_not_lost():
+def test_late_reply_does_not_count_as_message_loss():
     reach, before = LossEstimator(), Instant(0.0)
     for number in range(1, 100):
         now = Instant(number * PAUSE_S)
@@ -77,5 +77,5 @@ def test_an_answer_that_is_only_late_was_not_lost():
     assert not reach.is_lossy
 
 
-def test_where_followers_are_too_few_those_that_are_there_get_all_that_is_allowed():
+def test_too_few_followers_under_loss_each_get_the_maximum_number_of_copies():
     assert Network(loss=0.3).carry(puts=100).effort(2, 1) == FanOut(2, 3)

@@ -1,10 +1,10 @@
-"""A follower that comes back with less than it had acknowledged: an older copy of its disk, or none at all."""
+"""A follower that returns with less than it had acknowledged: with an older copy of its disk, or an empty one."""
 
 from actors.consensus.role import Role
 from messages.replicator import Heartbeat, Lead, Rejected
 from messages.wire import AppendAccepted
+from tests.actors.consensus.builders import B, C, accepted, put, rejected
 from tests.actors.consensus.driver import Replica, leader
-from tests.actors.consensus.sayings import B, C, accepted, put, rejected
 
 
 def agreed() -> Replica:
@@ -17,7 +17,7 @@ def agreed() -> Replica:
     return replica
 
 
-def test_a_follower_that_lacks_what_it_had_acknowledged_is_begun_with_anew() -> None:
+def test_leader_restarts_replication_to_a_follower_that_lost_acknowledged_entries() -> None:
     replica = agreed()
     replica.passes(200)
     replica.hears(rejected(B, term=1, prev=2, conflict=(1, 0), at=replica.now))
@@ -26,8 +26,8 @@ def test_a_follower_that_lacks_what_it_had_acknowledged_is_begun_with_anew() -> 
     assert (event["peer"], event["match_index"], event["term"]) == (B, 2, 1)
 
 
-def test_what_it_had_acknowledged_commits_nothing_any_more() -> None:
-    """The next entry is on the disks of A and of nobody else, whatever B acknowledged in its earlier life."""
+def test_earlier_acknowledgements_of_a_follower_that_lost_entries_no_longer_count() -> None:
+    """The next entry is only on A's disk, whatever B acknowledged before."""
     replica = agreed()
     replica.passes(200)
     replica.hears(rejected(B, term=1, prev=2, conflict=(1, 0), at=replica.now))
@@ -37,8 +37,8 @@ def test_what_it_had_acknowledged_commits_nothing_any_more() -> None:
     assert replica.commit_index == 3
 
 
-def test_a_rejection_of_what_was_sent_before_it_agreed_says_nothing() -> None:
-    """Scenario 8: what was sent first may have arrived last."""
+def test_rejection_of_an_append_sent_before_the_acknowledgement_is_not_taken_for_lost_entries() -> None:
+    """Scenario 8: the messages may have been reordered."""
     replica = leader(3)
     replica.asked(put("1"))
     sent_at = replica.now
@@ -50,7 +50,7 @@ def test_a_rejection_of_what_was_sent_before_it_agreed_says_nothing() -> None:
     assert replica.audit.events("follower.lost_entries") == []
 
 
-def test_one_that_lacks_what_it_never_acknowledged_has_lost_nothing() -> None:
+def test_follower_that_lacks_unacknowledged_entries_is_not_reported_as_having_lost_any() -> None:
     replica = agreed()
     replica.asked(put("2"))
     replica.passes(200)

@@ -9,8 +9,8 @@ from messages.consensus import Inbound
 from messages.ids import Instant, NodeId, Term
 from messages.leadership import Confirm, Confirmed
 from messages.replicator import Heartbeat
+from tests.actors.consensus.builders import B, C, accepted, append
 from tests.actors.consensus.driver import SETTINGS, Replica, campaigns, forget, is_elected
-from tests.actors.consensus.sayings import B, C, accepted, append
 from tests.actors.probes import Probe
 
 

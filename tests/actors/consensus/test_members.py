@@ -1,4 +1,4 @@
-"""Other members, other majorities: replaced at once in everything that Consensus knows of its peers."""
+"""A new set of members changes every majority in Consensus at once."""
 
 import pytest
 
@@ -9,8 +9,8 @@ from messages.ids import Instant, NodeId
 from messages.log_store import SaveMembers
 from messages.members import ReplaceMembers
 from messages.replicator import Heartbeat, Lead, Replicate, StepDown
+from tests.actors.consensus.builders import A, B, C, D, E, accepted, get, put, vote_reply
 from tests.actors.consensus.driver import Replica, campaigns, leader
-from tests.actors.consensus.sayings import A, B, C, D, E, accepted, get, put, vote_reply
 from tests.actors.probes import Probe
 
 
@@ -21,7 +21,7 @@ def with_members(replica: Replica, *members: NodeId) -> None:
     replica.tell(ReplaceMembers(members=members, at=Instant(replica.now)))
 
 
-def test_a_majority_of_more_members_is_more_of_them() -> None:
+def test_adding_members_raises_the_majority_for_commits() -> None:
     replica = leader(3)
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
     with_members(replica, A, B, C, D, E)
@@ -32,7 +32,7 @@ def test_a_majority_of_more_members_is_more_of_them() -> None:
     assert (replica.commit_index, replica.confirmed()) == (2, ["1"])
 
 
-def test_what_fewer_members_have_already_is_committed_at_once() -> None:
+def test_removing_members_commits_at_once_what_the_new_majority_has() -> None:
     replica = leader(5)
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
     assert replica.commit_index == 0
@@ -40,7 +40,7 @@ def test_what_fewer_members_have_already_is_committed_at_once() -> None:
     assert replica.commit_index == 1
 
 
-def test_the_replicator_of_one_who_joins_begins_and_that_of_one_who_leaves_sleeps() -> None:
+def test_replicator_starts_for_an_added_member_and_stops_for_a_removed_one() -> None:
     replica = leader(3)
     for peer in replica.peers:
         replica.replicators[peer].take()
@@ -52,8 +52,8 @@ def test_the_replicator_of_one_who_joins_begins_and_that_of_one_who_leaves_sleep
     assert replica.replicators[C].take() == []
 
 
-def test_one_who_has_left_is_not_listened_to_any_more() -> None:
-    """What it said may have been under way."""
+def test_messages_from_a_removed_member_are_ignored() -> None:
+    """They may have been in flight."""
     replica = leader(3)
     with_members(replica, A, B, D)
     replica.hears(accepted(C, term=1, match=1, at=replica.now))
@@ -62,7 +62,7 @@ def test_one_who_has_left_is_not_listened_to_any_more() -> None:
     assert [event["reason"] for event in replica.audit.events("message.outdated")] == ["it is no member any more"]
 
 
-def test_the_votes_of_the_members_decide() -> None:
+def test_election_needs_a_majority_of_the_current_members() -> None:
     replica = Replica(5)
     campaigns(replica)
     replica.hears(vote_reply(B, term=1))
@@ -71,7 +71,7 @@ def test_the_votes_of_the_members_decide() -> None:
     assert replica.role() is Role.LEADER
 
 
-def test_the_vote_of_one_who_has_left_does_not_count() -> None:
+def test_vote_of_a_removed_member_does_not_count() -> None:
     replica = Replica(5)
     campaigns(replica)
     replica.hears(vote_reply(B, term=1))
@@ -79,7 +79,7 @@ def test_the_vote_of_one_who_has_left_does_not_count() -> None:
     assert replica.role() is Role.CANDIDATE
 
 
-def test_a_lease_of_fewer_confirms_nothing_for_more() -> None:
+def test_lease_from_a_smaller_configuration_is_invalid_after_members_are_added() -> None:
     replica = leader(3)
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
     with_members(replica, A, B, C, D, E)
@@ -89,7 +89,7 @@ def test_a_lease_of_fewer_confirms_nothing_for_more() -> None:
     assert replica.read() == ["1"]
 
 
-def test_those_who_join_have_time_to_answer_before_the_leader_gives_up() -> None:
+def test_added_members_get_time_to_reply_before_check_quorum_fails() -> None:
     """Check-quorum (thesis §6.2) counts from the change."""
     replica = leader(3)
     replica.passes(replica.settings.election_timeout_min_ms - 1)
@@ -100,13 +100,13 @@ def test_those_who_join_have_time_to_answer_before_the_leader_gives_up() -> None
     assert replica.role() is Role.FOLLOWER
 
 
-def test_who_belongs_is_kept_on_disk() -> None:
+def test_members_are_saved_to_disk() -> None:
     replica = Replica(3, prompt_disk=False)
     with_members(replica, A, B)
     assert [message.members for message in replica.log_store.only(SaveMembers)] == [(A, B)]
 
 
-def test_who_is_alone_elects_itself_and_serves() -> None:
+def test_single_member_elects_itself_and_serves_requests() -> None:
     replica = Replica(1)
     replica.times_out()
     assert replica.role() is Role.LEADER
@@ -115,7 +115,7 @@ def test_who_is_alone_elects_itself_and_serves() -> None:
     assert [type(asked) for asked in replica.timer.told][-1] is Reset
 
 
-def test_a_replica_belongs_to_its_cluster_once() -> None:
+def test_members_must_be_unique_and_include_the_replica_itself() -> None:
     with pytest.raises(ValueError, match="named once"):
         Members(A, (B, B))
     with pytest.raises(ValueError, match="does not belong"):

@@ -1,4 +1,4 @@
-"""Members that come and go by entries of the log, one at a time (thesis §4, and its correction of 2015)."""
+"""Membership changes through log entries, one at a time (thesis §4, and its correction of 2015)."""
 
 from dataclasses import replace
 
@@ -13,8 +13,7 @@ from messages.members import Configuration, Configured, Founded, Join, Member, M
 from messages.replicator import Heartbeat, Lead, StepDown
 from messages.snapshot import Chunk
 from messages.wire import PreVote, RequestVote, TimeoutNow, VoteReply
-from tests.actors.consensus.driver import STARTED_AT, Replica, campaigns, forget, is_elected
-from tests.actors.consensus.sayings import (
+from tests.actors.consensus.builders import (
     A,
     B,
     C,
@@ -28,6 +27,7 @@ from tests.actors.consensus.sayings import (
     request_vote,
     vote_reply,
 )
+from tests.actors.consensus.driver import STARTED_AT, Replica, campaigns, forget, is_elected
 from tests.actors.probes import Probe
 
 NEXT = 14
@@ -70,7 +70,7 @@ def leading(configuration: Configuration, size: int = 3) -> Replica:
 
 
 def hear_all(replica: Replica, *but: NodeId) -> None:
-    """Everybody, but for some, has all that there is."""
+    """Let all peers, except the given ones, acknowledge the whole log."""
     last, at = replica.core.log.last_index, replica.now
     there = [peer for peer in replica.core.peers if peer not in but]
     replica.hears(*(accepted(peer, term=replica.core.term, match=last, at=at) for peer in there))
@@ -95,27 +95,27 @@ def members(replica: Replica) -> dict[str, str]:
     return {each.node: each.standing for each in replica.core.configuration.members}
 
 
-def test_a_newcomer_is_given_a_name_and_the_log_and_has_no_vote() -> None:
+def test_joining_node_gets_a_name_and_the_log_but_no_vote() -> None:
     replica = leading(of(A, B, C))
     join(replica)
     assert members(replica)[E] == "newcomer"
     assert [type(message) for message in replica.replicators[E].take()] == [Lead, Heartbeat]
     replica.hears(accepted(E, term=1, match=2, at=replica.now))
-    assert replica.commit_index == 1, "it counts for nothing"
+    assert replica.commit_index == 1, "this acknowledgement must not count"
     replica.hears(accepted(B, term=1, match=2, at=replica.now))
     assert replica.commit_index == 2
     join(replica)
     assert rulings(replica) == ["waits", "done"]
 
 
-def test_one_who_asks_again_joins_once() -> None:
+def test_repeated_join_request_adds_the_node_once() -> None:
     replica = leading(of(A, B, C))
     join(replica)
     join(replica)
     assert (len(members(replica)), replica.core.log.last_index) == (4, 2)
 
 
-def test_nothing_changes_before_the_leader_has_committed_an_entry_of_its_term() -> None:
+def test_membership_change_waits_until_the_leader_has_committed_an_entry_of_its_term() -> None:
     replica = founded(of(A, B, C))
     campaigns(replica)
     is_elected(replica)
@@ -126,7 +126,7 @@ def test_nothing_changes_before_the_leader_has_committed_an_entry_of_its_term() 
     assert len(members(replica)) == 2
 
 
-def test_the_next_change_waits_until_the_one_before_it_is_committed() -> None:
+def test_membership_change_waits_until_the_previous_one_is_committed() -> None:
     replica = leading(of(A, B, C, D, E), size=5)
     remove(replica, E)
     remove(replica, D)
@@ -136,8 +136,8 @@ def test_the_next_change_waits_until_the_one_before_it_is_committed() -> None:
     assert len(members(replica)) == 3
 
 
-def test_a_change_counts_for_its_own_entry() -> None:
-    """Of four, three must store what makes them four."""
+def test_new_configuration_decides_the_commit_of_its_own_entry() -> None:
+    """The entry that makes four voters must be stored by three."""
     replica = leading(of(A, B, C))
     join(replica)
     hear_all(replica)
@@ -158,7 +158,7 @@ def keeps_up(replica: Replica, rounds: int = 10) -> None:
         hear_all(replica)
 
 
-def test_a_newcomer_that_lags_does_not_vote_and_a_learner_never_does_before_it_is_promoted() -> None:
+def test_lagging_new_member_and_unpromoted_learner_do_not_become_voters() -> None:
     replica = leading(of(A, B, C, learners=(D,)))
     join(replica)
     for number in range(20):
@@ -175,7 +175,7 @@ def test_a_newcomer_that_lags_does_not_vote_and_a_learner_never_does_before_it_i
     assert members(replica)[D] == "voter"
 
 
-def test_whom_a_newcomer_replaces_goes_when_it_votes() -> None:
+def test_replaced_member_is_removed_once_its_replacement_is_a_voter() -> None:
     replica = leading(of(A, B, C))
     join(replica, replaces=C)
     for _ in range(15):
@@ -184,7 +184,7 @@ def test_whom_a_newcomer_replaces_goes_when_it_votes() -> None:
     assert members(replica) == {A: "voter", B: "voter", E: "voter"}
 
 
-def test_a_change_that_is_truncated_is_rolled_back() -> None:
+def test_truncated_membership_change_is_rolled_back() -> None:
     replica = founded(of(A, B, C))
     replica.hears(append(B, term=1, entries=(member(of(A, B, C, D)),)))
     assert D in members(replica)
@@ -194,15 +194,15 @@ def test_a_change_that_is_truncated_is_rolled_back() -> None:
     assert [(len(message.configuration.members), message.is_committed) for message in told] == [(4, False), (3, True)]
 
 
-def test_a_follower_counts_by_a_change_before_it_is_committed() -> None:
+def test_follower_uses_a_new_configuration_before_it_is_committed() -> None:
     replica = founded(of(A))
     replica.hears(append(B, term=1, entries=(member(of(A, B)),)))
     replica.times_out()
     replica.times_out()
-    assert replica.role() is Role.PRE_CANDIDATE, "one of two elects nobody"
+    assert replica.role() is Role.PRE_CANDIDATE, "one of two voters must not win the pre-vote"
 
 
-def test_what_would_leave_too_few_that_can_be_reached_is_refused() -> None:
+def test_removal_that_would_leave_no_reachable_majority_is_refused() -> None:
     replica = leading(of(A, B, C))
     replica.passes(3 * replica.settings.election_timeout_max_ms)
     hear_all(replica, C)
@@ -229,7 +229,7 @@ def test_what_would_leave_too_few_that_can_be_reached_is_refused() -> None:
         ),
     ],
 )
-def test_what_can_never_be_is_refused_with_the_reason(change, reason) -> None:
+def test_invalid_membership_change_is_refused_with_the_reason(change, reason) -> None:
     replica = founded(of(A, learners=(B,)), size=1)
     replica.times_out()
     replica.superior.take()
@@ -237,7 +237,7 @@ def test_what_can_never_be_is_refused_with_the_reason(change, reason) -> None:
     assert replica.superior.take() == [Ruled(number=1, ruling="refused", reason=reason)]
 
 
-def test_names_are_never_given_again() -> None:
+def test_member_names_are_never_reused() -> None:
     replica = leading(of(A, B, C))
     join(replica, "one")
     hear_all(replica)
@@ -247,7 +247,7 @@ def test_names_are_never_given_again() -> None:
     assert list(members(replica)) == [A, B, C, "000F"]
 
 
-def test_a_leader_that_removes_itself_counts_without_its_own_log_and_then_hands_over() -> None:
+def test_leader_that_removes_itself_commits_without_its_own_log_and_then_transfers_leadership() -> None:
     replica = leading(of(A, B, C))
     remove(replica, A)
     replica.hears(accepted(B, term=1, match=2, at=replica.now))
@@ -261,11 +261,11 @@ def test_a_leader_that_removes_itself_counts_without_its_own_log_and_then_hands_
     forget(replica)
     replica.times_out()
     replica.times_out()
-    assert replica.says(PreVote) == [], "it asks for no votes"
+    assert replica.says(PreVote) == [], "this replica must not request votes"
 
 
-def test_a_leader_that_was_removed_and_hears_nobody_lets_the_others_find_a_successor() -> None:
-    """They may hear it, and wait for it."""
+def test_removed_leader_steps_down_if_no_follower_replies_to_the_transfer() -> None:
+    """The followers may still hear it, and would keep waiting for it."""
     replica = leading(of(A, B, C))
     remove(replica, A)
     hear_all(replica)
@@ -277,17 +277,17 @@ def test_a_leader_that_was_removed_and_hears_nobody_lets_the_others_find_a_succe
             replica.is_due_a_heartbeat(peer, term=1)
             replica.misses(peer, term=1)
         since = max([since, *(asked.since for asked in replica.timer.take())])
-        assert replica.now < STARTED_AT + 10 * longest_s, "the timer is to ring"
+        assert replica.now < STARTED_AT + 10 * longest_s, "the election timer never fired"
     replica.times_out(after_ms=0)
     assert replica.role() is Role.FOLLOWER
 
 
-def test_a_leader_whose_removal_nobody_else_has_leads_again_until_they_do() -> None:
-    """Its log is ahead of the other's, who could be elected by nobody (thesis §4.2.2)."""
+def test_leader_whose_own_removal_is_unreplicated_can_be_reelected_to_commit_it() -> None:
+    """Its log is ahead of the other voter's, which therefore cannot be elected (thesis §4.2.2)."""
     replica = leading(of(A, B), size=2)
     remove(replica, A)
     replica.times_out()
-    assert replica.role() is Role.FOLLOWER, "nothing was heard of B"
+    assert replica.role() is Role.FOLLOWER, "the replica should step down without a reply from B"
     forget(replica)
     replica.times_out()
     assert [message.dst for message in replica.says(PreVote)] == [B]
@@ -301,7 +301,7 @@ def test_a_leader_whose_removal_nobody_else_has_leads_again_until_they_do() -> N
     assert [message.dst for message in replica.says(TimeoutNow)] == [B]
 
 
-def test_who_is_removed_is_left_alone() -> None:
+def test_leader_stops_replicating_to_a_removed_member_and_ignores_its_acknowledgements() -> None:
     replica = leading(of(A, B, C))
     remove(replica, C)
     assert [type(message) for message in replica.replicators[C].take()] == [StepDown]
@@ -309,7 +309,7 @@ def test_who_is_removed_is_left_alone() -> None:
     assert replica.commit_index == 1
 
 
-def test_a_learner_asks_for_no_votes_and_is_asked_for_none() -> None:
+def test_learner_requests_no_votes_and_is_sent_no_vote_requests() -> None:
     learner = founded(of(B, C, learners=(A,)))
     learner.times_out()
     learner.times_out()
@@ -322,8 +322,8 @@ def test_a_learner_asks_for_no_votes_and_is_asked_for_none() -> None:
     assert replica.role() is Role.CANDIDATE
 
 
-def test_who_may_have_joined_meanwhile_is_heard_and_voted_for() -> None:
-    """An entry that is not here yet may say so, and without this vote nobody could be elected (thesis §4.1)."""
+def test_replica_votes_for_a_candidate_that_is_not_in_its_configuration_yet() -> None:
+    """The entry that adds it may not have arrived, and the election may need this vote (thesis §4.1)."""
     replica = founded(of(A, B, C))
     replica.passes(replica.settings.election_timeout_min_ms + 1)
     replica.hears(pre_vote(D, term=1))
@@ -333,7 +333,7 @@ def test_who_may_have_joined_meanwhile_is_heard_and_voted_for() -> None:
     assert D in members(replica)
 
 
-def test_a_snapshot_says_who_belongs_to_the_cluster() -> None:
+def test_installed_snapshot_sets_the_configuration() -> None:
     records = (configuration_record(of(A, D)), term_record(LogIndex(1), Term(1)))
     chunk = Chunk(last_included_index=LogIndex(5), last_included_term=Term(1), offset=0, records=records, done=True)
     restored = Restored(term=Term(1), voted_for=None, first=LogIndex(6), entries=(member(of(A, D, E)),))
@@ -343,8 +343,8 @@ def test_a_snapshot_says_who_belongs_to_the_cluster() -> None:
     assert list(members(replica)) == [A, D]
 
 
-def test_an_old_snapshot_does_not_take_back_at_the_start_what_was_known_to_be_committed() -> None:
-    """Its addresses may be those that all others have left."""
+def test_old_snapshot_does_not_override_a_newer_committed_configuration_at_restart() -> None:
+    """Its addresses may be outdated."""
     before, moved = of(A, B, C), of(A, B, C, D)
     records = (configuration_record(before), term_record(LogIndex(1), Term(1)))
     chunk = Chunk(last_included_index=LogIndex(5), last_included_term=Term(1), offset=0, records=records, done=True)
@@ -360,7 +360,7 @@ def test_an_old_snapshot_does_not_take_back_at_the_start_what_was_known_to_be_co
     assert committed() == [moved]
 
 
-def test_a_change_is_rolled_back_though_what_was_before_it_in_the_log_is_committed() -> None:
+def test_membership_change_directly_after_the_commit_index_is_rolled_back_when_truncated() -> None:
     replica = founded(of(A, B, C))
     replica.hears(append(B, term=1, entries=(Entry(term=Term(1)), member(of(A, B, C, D))), commit=1))
     assert D in members(replica)

@@ -1,11 +1,10 @@
-"""Asking beforehand: a campaign that cannot be won begins no term (thesis §9.6)."""
+"""PreVote: a campaign that cannot be won starts no term (thesis §9.6)."""
 
 from actors.consensus.role import Role
 from messages.election_timer import Reset, ResetShort
 from messages.ids import NOBODY
 from messages.wire import PreVote, PreVoteReply
-from tests.actors.consensus.driver import Replica
-from tests.actors.consensus.sayings import (
+from tests.actors.consensus.builders import (
     B,
     C,
     D,
@@ -14,10 +13,11 @@ from tests.actors.consensus.sayings import (
     pre_vote,
     pre_vote_reply,
 )
+from tests.actors.consensus.driver import Replica
 
 
-def test_a_follower_that_hears_nobody_asks_beforehand_and_begins_no_term() -> None:
-    """Thesis §9.6: with its own term, the one that it would leave, and the end of its log (scenario 11)."""
+def test_follower_without_a_leader_requests_pre_votes_without_starting_a_term() -> None:
+    """Thesis §9.6: the request has its current term and the end of its log (scenario 11)."""
     replica = Replica(3)
     replica.hears(append(B, term=4, entries=entries(3, 4)))
     replica.times_out()
@@ -26,8 +26,8 @@ def test_a_follower_that_hears_nobody_asks_beforehand_and_begins_no_term() -> No
     assert (replica.role(), replica.core.term) == (Role.PRE_CANDIDATE, 4)
 
 
-def test_a_cut_off_replica_never_raises_its_term() -> None:
-    """Scenario 11, 14: it may ask for ever; when it comes back, it disturbs nobody."""
+def test_partitioned_replica_never_raises_its_term() -> None:
+    """Scenario 11, 14: it may request pre-votes indefinitely, and causes no disruption when it returns."""
     replica = Replica(3)
     for _ in range(50):
         replica.times_out()
@@ -44,7 +44,7 @@ def test_a_majority_of_pre_votes_begins_the_next_term() -> None:
     assert (replica.role(), replica.core.term) == (Role.CANDIDATE, 1)
 
 
-def test_a_pre_vote_given_twice_counts_once() -> None:
+def test_duplicate_pre_vote_counts_once() -> None:
     """Scenario 3."""
     replica = Replica(5)
     replica.times_out()
@@ -53,7 +53,7 @@ def test_a_pre_vote_given_twice_counts_once() -> None:
 
 
 def test_a_pre_vote_for_another_term_does_not_count() -> None:
-    """Scenario 4: it answers a question of an earlier campaign."""
+    """Scenario 4: it is a reply to an earlier campaign."""
     replica = Replica(3)
     replica.hears(append(B, term=3))
     replica.times_out()
@@ -70,8 +70,8 @@ def test_a_pre_vote_that_comes_after_a_leader_was_heard_does_not_count() -> None
     assert (replica.role(), replica.core.term) == (Role.FOLLOWER, 1)
 
 
-def test_a_refusal_by_a_majority_ends_the_campaign() -> None:
-    """And the next one waits for another random timeout (Raft §5.2)."""
+def test_pre_vote_rejected_by_a_majority_ends_the_campaign() -> None:
+    """The next campaign waits for another random timeout (Raft §5.2)."""
     replica = Replica(3)
     replica.times_out()
     replica.timer.take()
@@ -80,8 +80,8 @@ def test_a_refusal_by_a_majority_ends_the_campaign() -> None:
     assert isinstance(replica.timer.told[-1], Reset)
 
 
-def test_a_refusal_of_a_later_term_is_entered() -> None:
-    """Scenario 12: one that is behind learns the term by asking, and asks for a later one next time."""
+def test_pre_candidate_adopts_the_newer_term_of_a_rejection() -> None:
+    """Scenario 12: a replica in an old term learns the current one, and proposes a later one next time."""
     replica = Replica(3)
     replica.times_out()
     replica.hears(pre_vote_reply(B, proposed=1, granted=False, term=7))
@@ -90,8 +90,8 @@ def test_a_refusal_of_a_later_term_is_entered() -> None:
     assert [ask.term for ask in replica.says(PreVote)][-1] == 7
 
 
-def test_those_who_have_not_answered_are_asked_again() -> None:
-    """Datagrams get lost; who has answered is left alone."""
+def test_pre_vote_is_resent_only_to_peers_that_have_not_replied() -> None:
+    """Datagrams may be lost."""
     replica = Replica(5)
     replica.times_out()
     replica.hears(pre_vote_reply(B, proposed=1), pre_vote_reply(C, proposed=1, granted=False))
@@ -100,8 +100,8 @@ def test_those_who_have_not_answered_are_asked_again() -> None:
     assert [ask.dst for ask in replica.says(PreVote)] == [D, "000E"]
 
 
-def test_who_refused_and_then_campaigns_itself_is_asked_again() -> None:
-    """It hears no leader any more. Its log is behind, so nobody else may have the votes that are needed."""
+def test_pre_vote_is_resent_to_a_peer_that_rejected_it_and_then_campaigns_itself() -> None:
+    """That peer has lost the leader too. Its log is shorter, so no other replica may be able to win."""
     replica = Replica(4)
     replica.hears(append(B, term=1, entries=entries(1)))
     replica.times_out()
@@ -113,28 +113,30 @@ def test_who_refused_and_then_campaigns_itself_is_asked_again() -> None:
     assert replica.role() is Role.CANDIDATE
 
 
-def test_two_who_refuse_one_another_do_not_ask_again_and_again() -> None:
+def test_two_pre_candidates_do_not_trigger_each_others_resends_endlessly() -> None:
     replica = Replica(4)
     replica.hears(append(B, term=1, entries=entries(1)))
     replica.times_out()
     replica.hears(pre_vote_reply(D, proposed=2, granted=False))
     replica.wire.take()
     replica.hears(pre_vote(D, term=2, last=(2, 1)), pre_vote(C, term=2))
-    assert replica.says(PreVote) == [], "one has the longer log, and the other has not answered yet"
+    assert replica.says(PreVote) == [], (
+        "no resend is due: one peer has the longer log, and the other has not replied yet"
+    )
 
 
-def asks_until_it_is_tired(replica: Replica) -> None:
-    """A campaigns, and asks as often as it does; nobody answers."""
+def exhaust_pre_vote_retries(replica: Replica) -> None:
+    """Let A campaign and use up its retries without any reply."""
     replica.times_out()
     for _ in range(replica.settings.campaign_tries):
         assert isinstance(replica.timer.take()[-1], ResetShort)
         replica.times_out(after_ms=120)
 
 
-def test_after_a_few_tries_a_random_timeout_decides_who_is_next() -> None:
+def test_pre_candidate_waits_for_a_random_timeout_after_its_last_retry() -> None:
     """Raft §5.2."""
     replica = Replica(3)
-    asks_until_it_is_tired(replica)
+    exhaust_pre_vote_retries(replica)
     assert isinstance(replica.timer.take()[-1], Reset)
     replica.says(PreVote)
     replica.times_out()
@@ -142,26 +144,26 @@ def test_after_a_few_tries_a_random_timeout_decides_who_is_next() -> None:
     assert isinstance(replica.timer.take()[-1], ResetShort)
 
 
-def test_until_then_late_answers_count() -> None:
+def test_pre_votes_that_arrive_after_the_last_retry_still_count() -> None:
     """Over a slow network, a round trip takes longer than all tries."""
     replica = Replica(3)
-    asks_until_it_is_tired(replica)
+    exhaust_pre_vote_retries(replica)
     replica.passes(500)
     replica.hears(pre_vote_reply(C, proposed=1))
     assert (replica.role(), replica.core.term) == (Role.CANDIDATE, 1)
 
 
-def test_answers_of_the_campaign_before_do_not_count_in_the_next_one() -> None:
+def test_pre_votes_of_the_previous_campaign_do_not_count_in_the_next() -> None:
     replica = Replica(5)
-    asks_until_it_is_tired(replica)
+    exhaust_pre_vote_retries(replica)
     replica.hears(pre_vote_reply(B, proposed=1))
     replica.times_out()
     replica.hears(pre_vote_reply(C, proposed=1))
     assert replica.role() is Role.PRE_CANDIDATE
 
 
-def test_who_would_not_vote_for_another_does_not_campaign_either() -> None:
-    """A leader may hold a lease that counts on it: it was heard, or this replica began, not long ago (Raft §6)."""
+def test_replica_does_not_campaign_while_it_would_refuse_to_vote() -> None:
+    """A lease may depend on this replica, because it recently heard a leader or started (Raft §6)."""
     replica = Replica(3)
     replica.hears(append(B, term=1))
     since = replica.core.heard_at
@@ -172,8 +174,8 @@ def test_who_would_not_vote_for_another_does_not_campaign_either() -> None:
     assert replica.says(PreVote) == []
 
 
-def test_a_leader_that_was_not_heard_for_long_is_not_named() -> None:
-    """Whoever hears of it would send clients there."""
+def test_messages_do_not_name_a_leader_that_has_long_been_silent() -> None:
+    """Their receivers would redirect clients to it."""
     replica = Replica(3)
     replica.hears(append(B, term=1))
     replica.passes(replica.settings.election_timeout_max_ms - 100)

@@ -1,8 +1,8 @@
 """Reads: under the lease, or after a round that confirms leadership; never stale (Raft §8, thesis §6.4)."""
 
 from messages.replicator import Heartbeat
+from tests.actors.consensus.builders import B, C, D, accepted, append, entries, get, put, rejected
 from tests.actors.consensus.driver import Replica, campaigns, forget, is_elected, leader
-from tests.actors.consensus.sayings import B, C, D, accepted, append, entries, get, put, rejected
 
 LEASE_MS = 720
 """750 ms, less what two clocks may err by 2 %: 720.6."""
@@ -18,7 +18,7 @@ def serving(size: int = 3) -> Replica:
 
 
 def rounds(replica: Replica) -> list[float]:
-    """The instants of the confirming rounds that were begun since the last look; all peers are asked in each."""
+    """Return the instants of the confirmation rounds begun since the last call. Each round goes to all peers."""
     asked = [[beat.at for beat in replica.told(peer, Heartbeat)] for peer in replica.peers]
     assert all(each == asked[0] for each in asked)
     return [float(at) for at in asked[0]]
@@ -28,7 +28,7 @@ def rounds(replica: Replica) -> list[float]:
 
 
 def test_a_read_is_served_at_once_under_the_lease() -> None:
-    """Thesis §6.4.1: without a word to the others."""
+    """Thesis §6.4.1: no message to a peer is needed."""
     replica = serving()
     replica.passes(LEASE_MS - 10)
     replica.asked(get("1"))
@@ -36,7 +36,7 @@ def test_a_read_is_served_at_once_under_the_lease() -> None:
     assert rounds(replica) == []
 
 
-def test_a_read_is_not_served_when_the_lease_has_lapsed() -> None:
+def test_read_is_not_served_when_the_lease_has_expired() -> None:
     """Scenario 15, thesis §6.4.1: a leader that was paused cannot know whether another one leads."""
     replica = serving()
     replica.passes(LEASE_MS + 10)
@@ -45,8 +45,8 @@ def test_a_read_is_not_served_when_the_lease_has_lapsed() -> None:
     assert rounds(replica) == [replica.now]
 
 
-def test_the_lease_is_shorter_than_the_election_timeout_by_what_clocks_may_err() -> None:
-    """Scenario 40: in the last part of the least election timeout a fast clock elsewhere may have run out already."""
+def test_lease_is_shorter_than_the_election_timeout_by_the_allowed_clock_error() -> None:
+    """Scenario 40: near the end of the minimum election timeout, a faster clock may already have passed it."""
     replica = serving()
     replica.passes(740)
     replica.asked(get("1"))
@@ -54,7 +54,7 @@ def test_the_lease_is_shorter_than_the_election_timeout_by_what_clocks_may_err()
 
 
 def test_the_lease_counts_from_when_the_confirmed_message_was_sent() -> None:
-    """Thesis §6.4.1: an answer that was long under way confirms the past, not the present."""
+    """Thesis §6.4.1: a delayed reply confirms the past, not the present."""
     replica = serving()
     sent_at = replica.now
     replica.passes(600)
@@ -64,7 +64,7 @@ def test_the_lease_counts_from_when_the_confirmed_message_was_sent() -> None:
     assert replica.read() == []
 
 
-def test_one_follower_of_four_keeps_no_lease() -> None:
+def test_one_follower_of_four_does_not_renew_the_lease() -> None:
     """A majority of five is three, the leader included."""
     replica = serving(5)
     replica.passes(LEASE_MS + 10)
@@ -76,7 +76,7 @@ def test_one_follower_of_four_keeps_no_lease() -> None:
 
 
 def test_a_rejection_in_the_leaders_term_renews_the_lease_too() -> None:
-    """Who rejects entries that do not fit follows nevertheless, and refuses its vote to others."""
+    """A follower that rejects mismatching entries still follows, and refuses its vote to others."""
     replica = serving()
     replica.passes(LEASE_MS + 10)
     replica.hears(rejected(B, term=1, prev=1, conflict=(1, 0), at=replica.now))
@@ -84,7 +84,7 @@ def test_a_rejection_in_the_leaders_term_renews_the_lease_too() -> None:
     assert replica.read() == ["1"]
 
 
-def test_an_answer_of_an_older_term_renews_no_lease() -> None:
+def test_reply_of_an_older_term_does_not_renew_the_lease() -> None:
     """Scenario 8: that it was followed then says nothing about now."""
     replica = leader(3, behind=entries(1))
     replica.hears(accepted(B, term=2, match=2, at=replica.now))
@@ -108,8 +108,8 @@ def test_a_read_waits_for_an_entry_of_the_leaders_term() -> None:
     assert replica.read() == ["1"]
 
 
-def test_a_read_is_served_when_a_majority_confirms_what_was_sent_after_it_came() -> None:
-    """Raft §8, thesis §6.4: a heartbeat's round."""
+def test_read_is_served_once_a_majority_acknowledges_a_heartbeat_sent_after_it_arrived() -> None:
+    """Raft §8, thesis §6.4."""
     replica = serving()
     replica.passes(LEASE_MS + 10)
     replica.asked(get("1"))
@@ -118,8 +118,8 @@ def test_a_read_is_served_when_a_majority_confirms_what_was_sent_after_it_came()
     assert replica.read() == ["1"]
 
 
-def test_a_confirmation_of_what_was_sent_before_the_read_came_is_not_enough() -> None:
-    """Thesis §6.4: between that and the read, another one may have been elected, and have committed."""
+def test_acknowledgement_of_a_heartbeat_sent_before_a_read_does_not_confirm_it() -> None:
+    """Thesis §6.4: between the two, another leader may have been elected and have committed a write."""
     replica = serving()
     sent_at = replica.now
     replica.passes(LEASE_MS + 10)
@@ -128,7 +128,7 @@ def test_a_confirmation_of_what_was_sent_before_the_read_came_is_not_enough() ->
     assert replica.read() == []
 
 
-def test_reads_that_come_during_a_round_wait_for_the_next_one() -> None:
+def test_reads_that_arrive_during_a_confirmation_round_wait_for_the_next_one() -> None:
     """Thesis §6.4: one round at a time, each for all that came before it."""
     replica = serving()
     replica.passes(LEASE_MS + 10)
@@ -145,7 +145,7 @@ def test_reads_that_come_during_a_round_wait_for_the_next_one() -> None:
     assert replica.read() == ["1", "2", "3"]
 
 
-def test_a_lost_round_is_made_good_by_the_next_heartbeat() -> None:
+def test_next_heartbeat_confirms_a_read_whose_round_was_lost() -> None:
     """Any confirmation after the read came will do."""
     replica = serving()
     replica.passes(LEASE_MS + 10)
@@ -157,8 +157,8 @@ def test_a_lost_round_is_made_good_by_the_next_heartbeat() -> None:
     assert replica.read() == ["1"]
 
 
-def test_a_round_that_spans_a_change_of_leader_is_not_reused() -> None:
-    """Scenario 17: A leads term 1, B leads term 2, A leads term 3; the answer of term 1 confirms nothing."""
+def test_read_confirmation_round_is_not_reused_after_a_change_of_leader() -> None:
+    """Scenario 17: A leads term 1, B term 2, and A term 3; the reply of term 1 confirms nothing."""
     replica = serving()
     replica.passes(LEASE_MS + 10)
     replica.asked(get("1"))
@@ -175,7 +175,7 @@ def test_a_round_that_spans_a_change_of_leader_is_not_reused() -> None:
 
 
 def test_a_new_leader_inherits_no_confirmation_from_its_earlier_term() -> None:
-    """Scenario 17: what was confirmed lately is term 1; term 3 has been confirmed for an instant long ago only."""
+    """Scenario 17: the recent confirmation is of term 1; that of term 3 is for a much earlier instant."""
     replica = serving()
     replica.hears(append(B, term=2, prev=(1, 1)))
     campaigns(replica)
@@ -186,8 +186,8 @@ def test_a_new_leader_inherits_no_confirmation_from_its_earlier_term() -> None:
     assert (replica.commit_index, replica.read()) == (2, [])
 
 
-def test_reads_see_what_was_committed_in_the_same_breath() -> None:
-    """The state machine is told of the commit first."""
+def test_read_sees_entries_committed_by_the_reply_that_confirms_it() -> None:
+    """The state machine gets the commit first."""
     replica = serving()
     replica.asked(put("1"))
     replica.receives([accepted(B, term=1, match=2, at=replica.now)], [get("2")])
@@ -196,7 +196,7 @@ def test_reads_see_what_was_committed_in_the_same_breath() -> None:
 
 
 def test_a_leader_that_steps_down_serves_no_read() -> None:
-    """Raft §8: the reads that wait are held for whoever leads then, in their order, before those that came later."""
+    """Raft §8: pending reads are held for the next leader, in order, before those that arrive later."""
     replica = serving(5)
     replica.passes(LEASE_MS + 10)
     replica.asked(get("1"), get("2"))

@@ -1,12 +1,11 @@
-"""How a leader replicates: at once where it can, thriftily where it may (Raft §5.3, thesis §10.2.1)."""
+"""The leader's replication: immediate sends, and thrifty replication (Raft §5.3, thesis §10.2.1)."""
 
 from actors.settings import Settings
 from messages.consensus import AnswerOverdue, HeartbeatDue
 from messages.ids import Instant, NodeId, Term
 from messages.replicator import Acknowledged, Heard, Heartbeat, Replicate, StepDown
 from messages.wire import AppendEntries, Fail
-from tests.actors.consensus.driver import Replica, forget, leader
-from tests.actors.consensus.sayings import (
+from tests.actors.consensus.builders import (
     B,
     C,
     D,
@@ -19,6 +18,7 @@ from tests.actors.consensus.sayings import (
     pre_vote,
     put,
 )
+from tests.actors.consensus.driver import Replica, forget, leader
 
 # --- replication ---------------------------------------------------------------------------------------------------
 
@@ -34,8 +34,8 @@ def test_writes_of_one_batch_are_appended_and_replicated_together() -> None:
         assert (told.first, [each.write and each.write.MID for each in told.entries]) == (2, ["1", "2", "3"])
 
 
-def test_a_write_that_no_datagram_can_carry_is_refused() -> None:
-    """It could never be replicated; what came with it is."""
+def test_write_too_large_for_a_datagram_is_refused() -> None:
+    """It could never be replicated. The other writes of its batch are accepted."""
     replica = leader(3)
     replica.asked(put("small"), put("large", "x" * 70_000), put("after"))
     assert [answer.MID for answer in replica.says(Fail)] == ["large"]
@@ -44,7 +44,7 @@ def test_a_write_that_no_datagram_can_carry_is_refused() -> None:
     assert [each.write and each.write.MID for each in replica.applied()] == [None, "small", "after"]
 
 
-def test_an_acknowledgement_is_handed_on_after_the_commit() -> None:
+def test_acknowledgement_reaches_the_replicator_with_the_commit_index_that_it_caused() -> None:
     """The replicator learns the match index, its term, and the commit index that followed from it."""
     replica = leader(3)
     sent_at = replica.now
@@ -56,7 +56,7 @@ def test_an_acknowledgement_is_handed_on_after_the_commit() -> None:
 
 
 def test_an_older_acknowledgement_does_not_lower_the_match_index() -> None:
-    """Scenario 37: they may overtake one another."""
+    """Scenario 37: acknowledgements may be reordered."""
     replica = leader(3)
     replica.asked(put("1"))
     replica.hears(accepted(B, term=1, match=2, at=replica.now))
@@ -74,22 +74,21 @@ def test_a_heartbeat_that_is_due_carries_the_commit_index() -> None:
 
 
 def test_a_heartbeat_that_was_due_in_an_older_term_is_not_sent() -> None:
-    """That term is over: the replicator has been told since."""
+    """That term is over, and the replicator has been stopped since."""
     replica = leader(3, behind=entries(1))
     replica.is_due_a_heartbeat(B, 1)
     assert replica.told(B, Heartbeat) == []
 
 
-def test_a_follower_that_asks_hears_of_its_leader() -> None:
-    """It redirects clients only to a leader that it has heard."""
+def test_leader_responds_to_a_leader_check_of_a_follower() -> None:
+    """A follower redirects clients only to a leader that it has just heard."""
     replica = leader(3)
     replica.hears(leader_check(C, term=1))
     assert len(replica.told(C, Heartbeat)) == 1
     assert replica.told(B, Heartbeat) == []
 
 
-def test_a_peer_that_says_anything_is_known_to_be_back() -> None:
-    """It resumes at once when heard, whatever it says."""
+def test_any_message_from_a_silent_peer_resumes_replication_to_it() -> None:
     replica = leader(3)
     replica.replicators[C].take()
     replica.hears(pre_vote(C, term=2))
@@ -104,8 +103,8 @@ def test_a_leader_that_steps_down_stops_its_replicators() -> None:
     assert replica.told(C, StepDown)
 
 
-def test_a_peer_that_has_all_before_is_sent_new_entries_at_once() -> None:
-    """Without the hop to its replicator, which is told so and watches over them."""
+def test_up_to_date_follower_is_sent_new_entries_directly() -> None:
+    """This saves the hop through its replicator, which is informed and handles retransmission."""
     replica = leader(3)
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
     forget(replica)
@@ -116,8 +115,8 @@ def test_a_peer_that_has_all_before_is_sent_new_entries_at_once() -> None:
     assert [told.sent for told in replica.told(B, Replicate)] == [True]
 
 
-def test_a_peer_with_something_outstanding_is_sent_new_entries_by_its_replicator() -> None:
-    """Which knows what goes before them."""
+def test_follower_with_entries_in_flight_is_sent_new_entries_by_its_replicator() -> None:
+    """The replicator knows which entries precede them."""
     replica = leader(3)
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
     replica.asked(put("1"))
@@ -127,7 +126,7 @@ def test_a_peer_with_something_outstanding_is_sent_new_entries_by_its_replicator
     assert [told.sent for told in replica.told(B, Replicate)] == [False]
 
 
-def test_no_more_entries_than_the_bound_are_sent_at_once() -> None:
+def test_entries_beyond_the_batch_limit_are_left_to_the_replicator() -> None:
     """The replicator cuts them into batches."""
     replica = leader(3, settings=Settings(batch_entries=2))
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
@@ -136,7 +135,7 @@ def test_no_more_entries_than_the_bound_are_sent_at_once() -> None:
     assert not replica.says(AppendEntries)
 
 
-def test_what_does_not_fit_into_one_datagram_goes_through_the_replicators() -> None:
+def test_entries_too_large_for_one_datagram_are_left_to_the_replicators() -> None:
     """They cut it into batches."""
     replica = leader(3)
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
@@ -149,7 +148,7 @@ def test_what_does_not_fit_into_one_datagram_goes_through_the_replicators() -> N
 
 
 def thrifty(size: int = 5) -> Replica:
-    """A leads, and an entry of its term is committed: it knows who answers."""
+    """Return A as a leader that has committed an entry of its term, and so knows which followers reply."""
     replica = leader(size)
     replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in replica.peers))
     forget(replica)
@@ -157,17 +156,17 @@ def thrifty(size: int = 5) -> Replica:
 
 
 def sent_entries(replica: Replica) -> list[str]:
-    """To whom entries were sent at once since the last look."""
+    """Return the followers that were sent entries directly since the last call."""
     return [message.dst for message in replica.says(AppendEntries)]
 
 
 def overdue(replica: Replica, peer: NodeId, *, term: int = 1) -> None:
-    """The replicator of `peer` has waited for an answer for too long."""
+    """Report that a reply of `peer` is overdue."""
     replica.passes(50)
     replica.tell(AnswerOverdue(peer=peer, term=Term(term), at=Instant(replica.now)))
 
 
-def test_just_enough_followers_for_a_majority_get_entries_at_once() -> None:
+def test_thrifty_leader_sends_entries_at_once_only_to_a_majority() -> None:
     """Two of four; the others get them with a heartbeat."""
     replica = thrifty()
     replica.asked(put("1"))
@@ -175,14 +174,13 @@ def test_just_enough_followers_for_a_majority_get_entries_at_once() -> None:
 
 
 def test_every_follower_gets_the_first_entry_of_a_term() -> None:
-    """Only by its commit is it known which of them answer."""
+    """Only its commit shows which followers reply."""
     replica = leader(5)
     for peer in replica.peers:
         assert replica.told(peer, Replicate)
 
 
-def test_without_thrift_every_follower_gets_entries_at_once() -> None:
-    """As a setting says."""
+def test_without_thrifty_replication_every_follower_gets_entries_at_once() -> None:
     replica = leader(3, settings=Settings(thrifty=0))
     replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in replica.peers))
     forget(replica)
@@ -190,8 +188,8 @@ def test_without_thrift_every_follower_gets_entries_at_once() -> None:
     assert sent_entries(replica) == [B, C]
 
 
-def test_another_follower_takes_the_place_of_one_whose_answer_is_overdue() -> None:
-    """At once, with what it lacks: a write waits for nobody who is dead."""
+def test_thrifty_leader_replaces_a_follower_whose_reply_is_overdue() -> None:
+    """The replacement gets its missing entries at once, so no write waits for a crashed follower."""
     replica = thrifty()
     replica.asked(put("1"))
     forget(replica)
@@ -203,8 +201,8 @@ def test_another_follower_takes_the_place_of_one_whose_answer_is_overdue() -> No
     assert sent_entries(replica) == [C, D]
 
 
-def test_a_follower_that_answers_again_is_no_longer_avoided_but_comes_behind_those_that_always_did() -> None:
-    """Going back to it would cost messages, and bring nothing."""
+def test_follower_that_replies_again_ranks_after_those_that_always_replied() -> None:
+    """Switching back to it would cost messages without any gain."""
     replica = thrifty()
     overdue(replica, B)
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
@@ -214,7 +212,7 @@ def test_a_follower_that_answers_again_is_no_longer_avoided_but_comes_behind_tho
     assert sent_entries(replica) == [E, B]
 
 
-def test_those_that_answer_first_get_entries_at_once() -> None:
+def test_thrifty_leader_prefers_the_followers_that_reply_first() -> None:
     """They are the fastest."""
     replica = leader(5)
     replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in (E, C, B, D)))
@@ -223,8 +221,8 @@ def test_those_that_answer_first_get_entries_at_once() -> None:
     assert sent_entries(replica) == [E, C]
 
 
-def test_where_nobody_can_take_its_place_a_silent_follower_is_asked_again_each_time() -> None:
-    """It may only have lost a datagram; the other one may be dead."""
+def test_silent_follower_without_a_replacement_is_retried_on_every_timeout() -> None:
+    """It may only have lost a datagram, while the other follower may be down."""
     replica = leader(3)
     replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in replica.peers))
     overdue(replica, B)
@@ -235,18 +233,20 @@ def test_where_nobody_can_take_its_place_a_silent_follower_is_asked_again_each_t
         assert replica.told(C, Heartbeat)
 
 
-def test_where_too_few_answer_and_the_lease_runs_out_all_are_asked() -> None:
-    """Those that have been silent for long may be back, and it would step down before it asked them."""
+def test_thrifty_leader_contacts_all_followers_when_its_lease_is_about_to_expire() -> None:
+    """Followers that were silent for long may be back, and the leader would otherwise step down first."""
     replica = thrifty()
     for peer in (D, E, B):
         overdue(replica, peer)
     replica.passes(replica.settings.election_timeout_min_ms * 0.5)
     forget(replica)
     overdue(replica, C)
-    assert [peer for peer in replica.peers if replica.told(peer, Heartbeat)] == [C, D, E], "B was asked again before"
+    assert [peer for peer in replica.peers if replica.told(peer, Heartbeat)] == [C, D, E], (
+        "B was already retried, so only the others should get a heartbeat"
+    )
 
 
-def test_a_follower_that_answers_again_and_is_needed_gets_at_once_what_it_lacks() -> None:
+def test_returning_follower_that_is_needed_gets_its_missing_entries_at_once() -> None:
     replica = leader(3)
     replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in replica.peers))
     overdue(replica, B)
@@ -257,7 +257,7 @@ def test_a_follower_that_answers_again_and_is_needed_gets_at_once_what_it_lacks(
     assert [beat.quiet for beat in replica.told(B, Heartbeat)] == [False]
 
 
-def test_where_one_is_back_and_the_lease_runs_out_the_other_silent_ones_are_asked_too() -> None:
+def test_leader_near_lease_expiry_contacts_all_silent_followers_when_one_returns() -> None:
     """Else the leader would wait for their next probe, and step down before it."""
     replica = thrifty()
     for peer in (B, C, D, E):
@@ -268,13 +268,13 @@ def test_where_one_is_back_and_the_lease_runs_out_the_other_silent_ones_are_aske
     assert [peer for peer in replica.peers if replica.told(peer, Heartbeat)] == [B, D, E]
 
 
-def test_a_follower_that_lacks_what_a_majority_needs_is_to_answer_however_lately_it_did() -> None:
+def test_follower_that_lacks_an_entry_needed_for_a_majority_must_reply_to_heartbeats() -> None:
     replica = thrifty()
     replica.asked(put("1"))
     assert [heartbeat_is_quiet(replica, peer) for peer in (B, C, D)] == [False, False, True]
 
 
-def test_whoever_takes_the_place_of_one_that_lost_a_heartbeat_is_asked_at_once_where_the_lease_needs_it() -> None:
+def test_replacement_for_a_silent_follower_is_contacted_at_once_if_the_lease_needs_it() -> None:
     replica = thrifty()
     replica.passes(replica.settings.election_timeout_min_ms * 0.6)
     forget(replica)
@@ -282,8 +282,8 @@ def test_whoever_takes_the_place_of_one_that_lost_a_heartbeat_is_asked_at_once_w
     assert [beat.quiet for beat in replica.told(D, Heartbeat)] == [False]
 
 
-def test_a_silent_follower_that_is_not_needed_is_left_to_its_next_heartbeat() -> None:
-    """It is asked again then, for it may only have lost one datagram."""
+def test_silent_follower_that_is_not_needed_is_retried_with_its_next_heartbeat() -> None:
+    """It may only have lost one datagram."""
     replica = thrifty()
     replica.asked(put("1"))
     forget(replica)
@@ -295,41 +295,41 @@ def test_a_silent_follower_that_is_not_needed_is_left_to_its_next_heartbeat() ->
 
 
 def heartbeat_is_quiet(replica: Replica, peer: NodeId) -> bool:
-    """Whether the heartbeat that is due for `peer` need not be answered."""
+    """Return whether the heartbeat that is due for `peer` needs no reply."""
     forget(replica)
     replica.tell(HeartbeatDue(peer=peer, term=Term(1), at=Instant(replica.now)))
     (beat,) = replica.told(peer, Heartbeat)
     return beat.quiet
 
 
-def test_followers_that_no_majority_needs_need_not_answer() -> None:
+def test_followers_outside_the_majority_get_quiet_heartbeats() -> None:
     replica = thrifty()
     replica.passes(replica.settings.election_timeout_min_ms * 0.6)
     assert [heartbeat_is_quiet(replica, peer) for peer in (B, C, D, E)] == [False, False, True, True]
 
 
-def test_nor_need_those_that_have_just_confirmed_this_leader() -> None:
-    """They have answered within half of the least election timeout, so the lease holds until they answer next."""
+def test_followers_that_just_confirmed_the_leader_get_quiet_heartbeats() -> None:
+    """They replied within half the minimum election timeout, so the lease holds until their next reply."""
     replica = thrifty()
     replica.passes(replica.settings.election_timeout_min_ms * 0.4)
     assert [heartbeat_is_quiet(replica, peer) for peer in (B, C)] == [True, True]
 
 
-def test_whoever_takes_the_place_of_a_silent_one_must_answer() -> None:
+def test_replacement_for_a_silent_follower_must_reply_to_heartbeats() -> None:
     replica = thrifty()
     overdue(replica, B)
     replica.passes(replica.settings.election_timeout_min_ms * 0.6)
     assert not heartbeat_is_quiet(replica, D)
 
 
-def test_without_thrift_all_must_answer() -> None:
+def test_without_thrifty_replication_no_heartbeat_is_quiet() -> None:
     replica = leader(5, settings=Settings(thrifty=0))
     replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in replica.peers))
     replica.passes(replica.settings.election_timeout_min_ms * 0.6)
     assert not any(heartbeat_is_quiet(replica, peer) for peer in replica.peers)
 
 
-def test_a_round_that_confirms_a_read_is_to_be_answered_by_all() -> None:
+def test_read_confirmation_round_needs_a_reply_from_every_follower() -> None:
     replica = thrifty()
     replica.passes(replica.settings.election_timeout_min_ms)
     forget(replica)
@@ -338,8 +338,8 @@ def test_a_round_that_confirms_a_read_is_to_be_answered_by_all() -> None:
     assert [beat.quiet for beat in beats] == [False] * 4
 
 
-def test_when_nobody_answers_everybody_is_tried() -> None:
-    """In turn: with each overdue answer one more has been sent the entries."""
+def test_thrifty_leader_tries_every_follower_in_turn_when_none_replies() -> None:
+    """Each overdue reply sends the entries to one more follower."""
     replica = thrifty()
     replica.asked(put("1"))
     forget(replica)
@@ -349,8 +349,7 @@ def test_when_nobody_answers_everybody_is_tried() -> None:
     assert tried == [D, E]
 
 
-def test_an_overdue_answer_of_an_older_term_is_nobodys_fault() -> None:
-    """That term is over."""
+def test_overdue_reply_of_an_older_term_demotes_no_follower() -> None:
     replica = leader(5, behind=entries(1))
     overdue(replica, B, term=1)
     assert not replica.audit.events("follower.demoted")
@@ -360,7 +359,7 @@ def test_an_overdue_answer_of_an_older_term_is_nobodys_fault() -> None:
 
 
 def lossy(size: int = 5) -> Replica:
-    """A leader whose followers answer every other AppendEntries."""
+    """Return a leader whose followers reply to every second AppendEntries."""
     replica = thrifty(size)
     for number in range(2, 62):
         replica.passes(60)
@@ -371,7 +370,7 @@ def lossy(size: int = 5) -> Replica:
     return replica
 
 
-def test_where_much_is_lost_more_followers_get_entries_at_once_and_more_than_one_copy() -> None:
+def test_under_heavy_loss_more_followers_get_entries_at_once_and_in_several_copies() -> None:
     replica = lossy()
     replica.passes(60)
     replica.asked(put("more"))
@@ -381,8 +380,8 @@ def test_where_much_is_lost_more_followers_get_entries_at_once_and_more_than_one
     assert all(message.is_urgent for peer in replica.peers for message in replica.told(peer, Replicate))
 
 
-def test_there_an_overdue_answer_is_asked_for_again_until_a_majority_has_the_entry() -> None:
-    """It is no sign that a follower is gone."""
+def test_under_heavy_loss_entries_are_resent_until_a_majority_has_them() -> None:
+    """An overdue reply then does not mean that the follower is down."""
     replica = lossy()
     replica.asked(put("more"))
     forget(replica)
@@ -395,8 +394,8 @@ def test_there_an_overdue_answer_is_asked_for_again_until_a_majority_has_the_ent
     assert not replica.told(B, Heartbeat)
 
 
-def test_there_somebody_else_is_asked_before_the_lease_runs_out() -> None:
-    """The silent one may be dead; a leader that spared it for longer would step down, and a majority could answer."""
+def test_under_heavy_loss_another_follower_is_contacted_before_the_lease_expires() -> None:
+    """The silent follower may be down, and waiting longer would make the leader step down despite a majority."""
     replica = lossy()
     overdue(replica, B)
     assert not replica.audit.events("follower.demoted")

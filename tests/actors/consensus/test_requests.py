@@ -1,11 +1,10 @@
-"""The fate of client requests: answered once, when it is known (Raft §8)."""
+"""Each client request gets one reply, when its outcome is known (Raft §8)."""
 
 from actors.settings import Settings
 from messages.ids import NodeId
 from messages.state_machine import Apply, Read
 from messages.wire import Fail, LeaderCheck, Redirect
-from tests.actors.consensus.driver import Replica, campaigns, fates, is_elected, leader
-from tests.actors.consensus.sayings import (
+from tests.actors.consensus.builders import (
     B,
     C,
     accepted,
@@ -17,6 +16,7 @@ from tests.actors.consensus.sayings import (
     put,
     vote_reply,
 )
+from tests.actors.consensus.driver import Replica, campaigns, client_replies, is_elected, leader
 
 
 def follower() -> Replica:
@@ -32,7 +32,7 @@ def follower() -> Replica:
 
 
 def test_requests_without_a_leader_are_held() -> None:
-    """Nothing is guessed: not even a redirection to nobody."""
+    """There is no leader to redirect them to."""
     replica = Replica(3)
     replica.asked(put("1"), get("2"))
     replica.times_out()
@@ -41,12 +41,12 @@ def test_requests_without_a_leader_are_held() -> None:
 
 
 def test_held_requests_are_redirected_in_order_when_a_leader_is_heard() -> None:
-    """Raft §8: the leader is who sends AppendEntries."""
+    """Raft §8: the leader is the sender of AppendEntries."""
     replica = Replica(3)
     replica.asked(put("1"), get("2"))
     replica.asked(put("3"))
     replica.hears(append(B, term=1))
-    assert fates(replica) == [("1", B), ("2", B), ("3", B)]
+    assert client_replies(replica) == [("1", B), ("2", B), ("3", B)]
 
 
 def test_held_requests_are_served_in_order_by_a_replica_that_is_elected_itself() -> None:
@@ -56,22 +56,22 @@ def test_held_requests_are_served_in_order_by_a_replica_that_is_elected_itself()
     campaigns(replica)
     is_elected(replica)
     replica.hears(accepted(B, term=1, match=3, at=replica.now))
-    assert fates(replica) == [("1", "ok"), ("3", "ok")]
+    assert client_replies(replica) == [("1", "ok"), ("3", "ok")]
     assert replica.read() == ["2", "4"]
 
 
-def test_clients_of_a_replica_that_only_the_leader_cannot_reach_are_redirected_by_hearsay() -> None:
-    """C refuses its vote and names B: for who has waited longer than C can have been deaf, B lives."""
+def test_replica_cut_off_from_the_leader_redirects_clients_to_the_leader_that_a_peer_names() -> None:
+    """C rejects the pre-vote and names B. For a client that has waited longer than C's timeout, B is alive."""
     replica = follower()
     replica.asked(put("1"))
     replica.times_out()
     replica.asked(put("2"))
     replica.times_out(after_ms=0)
     replica.hears(names_leader(pre_vote_reply(C, proposed=2, granted=False), B))
-    assert fates(replica) == [("1", B)]
+    assert client_replies(replica) == [("1", B)]
 
 
-def test_a_leader_that_is_no_replica_is_not_believed_in() -> None:
+def test_leader_name_that_is_not_a_member_is_ignored() -> None:
     """A forged name must not become a client's next address."""
     replica = follower()
     replica.asked(put("1"))
@@ -84,17 +84,17 @@ def test_a_leader_that_is_no_replica_is_not_believed_in() -> None:
 # --- redirections --------------------------------------------------------------------------------------------------
 
 
-def test_a_request_is_redirected_only_after_the_leaders_next_sign_of_life() -> None:
-    """A leader that is dead would never answer; who asks it would wait for ever."""
+def test_request_is_redirected_only_after_the_next_message_from_the_leader() -> None:
+    """A client that was redirected to a crashed leader would wait forever."""
     replica = follower()
     replica.asked(put("1"))
     assert [(check.dst, check.term) for check in replica.says(LeaderCheck)] == [(B, 1)]
     replica.hears(append(B, term=1))
-    assert fates(replica) == [("1", B)]
+    assert client_replies(replica) == [("1", B)]
 
 
-def test_a_request_that_comes_with_the_leaders_sign_of_life_is_redirected_at_once() -> None:
-    """Without a question."""
+def test_request_that_arrives_with_a_message_from_the_leader_is_redirected_at_once() -> None:
+    """No leader check is needed."""
     replica = follower()
     replica.receives([append(B, term=1)], [put("1")])
     assert [type(message) for message in replica.wire.take() if isinstance(message, Redirect | LeaderCheck)] == [
@@ -102,15 +102,15 @@ def test_a_request_that_comes_with_the_leaders_sign_of_life_is_redirected_at_onc
     ]
 
 
-def test_many_requests_ask_for_one_sign_of_life() -> None:
-    """Messages between replicas are dear."""
+def test_many_held_requests_share_one_leader_check() -> None:
+    """Messages between replicas are expensive."""
     replica = follower()
     for mid in range(20):
         replica.asked(put(str(mid)))
     assert len(replica.says(LeaderCheck)) == 1
 
 
-def test_a_lost_question_is_asked_again_after_a_heartbeat_interval() -> None:
+def test_lost_leader_check_is_resent_after_a_heartbeat_interval() -> None:
     """If the leader lives, its own heartbeat is due by then."""
     replica = follower()
     replica.asked(put("1"))
@@ -119,28 +119,28 @@ def test_a_lost_question_is_asked_again_after_a_heartbeat_interval() -> None:
     assert len(replica.says(LeaderCheck)) == 2
 
 
-def test_a_dead_leaders_requests_go_to_its_successor() -> None:
-    """Not one client is sent to the dead one."""
+def test_requests_held_for_a_crashed_leader_are_redirected_to_its_successor() -> None:
+    """No client is sent to the crashed leader."""
     replica = follower()
     replica.asked(put("1"))
     replica.times_out()
     replica.hears(append(C, term=2))
-    assert fates(replica) == [("1", C)]
+    assert client_replies(replica) == [("1", C)]
 
 
-def test_an_older_leaders_sign_of_life_redirects_nobody() -> None:
+def test_message_from_a_leader_of_an_older_term_redirects_no_request() -> None:
     """Raft §5.1: its term is over."""
     replica = follower()
     replica.hears(vote_reply(C, term=2, granted=False))
     replica.asked(put("1"))
     replica.hears(append(B, term=1))
-    assert fates(replica) == []
+    assert client_replies(replica) == []
 
 
 # --- once, and bounded ---------------------------------------------------------------------------------------------
 
 
-def test_a_request_that_comes_twice_is_taken_once() -> None:
+def test_duplicate_client_request_is_accepted_once() -> None:
     """Scenario 37: the network may duplicate it."""
     replica = leader(3)
     replica.asked(put("1"), put("1"))
@@ -148,23 +148,23 @@ def test_a_request_that_comes_twice_is_taken_once() -> None:
     assert replica.log_terms == [1, 1]
 
 
-def test_requests_of_two_clients_may_have_the_same_mid() -> None:
-    """Whatever the clients do: both are answered."""
+def test_requests_of_two_clients_may_have_the_same_message_id() -> None:
+    """Both get a reply."""
     replica = Replica(3)
     replica.asked(put("1"), put("1", client=type(put("1").src)("0200")))
     replica.hears(append(B, term=1))
-    assert len(fates(replica)) == 2
+    assert len(client_replies(replica)) == 2
 
 
-def test_more_requests_than_the_bound_are_refused() -> None:
+def test_requests_beyond_the_pending_limit_are_refused() -> None:
     """Scenario 34: memory stays bounded, and the client hears `fail` at once."""
     replica = Replica(3, settings=Settings(requests_open_max=3))
     replica.asked(*(put(str(mid)) for mid in range(5)))
     assert [answer.MID for answer in replica.says(Fail)] == ["3", "4"]
 
 
-def test_an_answered_request_makes_room_for_another() -> None:
-    """Scenario 34: the bound is on what is open: held, in the log, or waiting to be read."""
+def test_completed_request_frees_a_slot_for_another() -> None:
+    """Scenario 34: the limit covers pending requests: held, in the log, or waiting to be read."""
     replica = leader(3, settings=Settings(requests_open_max=2))
     replica.asked(put("1"), get("2"))
     replica.asked(put("refused"))
@@ -174,8 +174,8 @@ def test_an_answered_request_makes_room_for_another() -> None:
     assert not replica.says(Fail)
 
 
-def test_every_kind_of_answer_closes_its_request() -> None:
-    """Scenario 34: nothing is kept of a request that was answered."""
+def test_every_kind_of_reply_releases_its_pending_request() -> None:
+    """Scenario 34: nothing is kept of a completed request."""
     replica = leader(3)
     replica.asked(put("1"), get("2"), put("large", "x" * 70_000))
     replica.hears(accepted(B, term=1, match=2, at=replica.now))
@@ -187,11 +187,11 @@ def test_every_kind_of_answer_closes_its_request() -> None:
     assert (requests._open, dict(requests._writes), list(requests._reads), list(requests._held)) == (set(), {}, [], [])
 
 
-def test_a_read_behind_a_confirmed_write_reaches_the_state_machine_behind_it() -> None:
-    """The client that heard `ok` asks again: what it wrote has been told to the state machine by then."""
+def test_read_after_an_acknowledged_write_reaches_the_state_machine_after_it() -> None:
+    """The client reads after its `ok`, and by then its write has been sent to the state machine."""
     replica = leader(3)
     replica.asked(put("1"))
     replica.hears(accepted(B, term=1, match=2, at=replica.now))
-    assert fates(replica) == [("1", "ok")]
+    assert client_replies(replica) == [("1", "ok")]
     replica.asked(get("2"))
     assert [type(told) for told in replica.state_machine.told] == [Apply, Read]

@@ -9,8 +9,8 @@ from actors.settings import Settings
 from messages.ids import Instant, NodeId
 from messages.wire import Fail, GetOk, Outbound, PutOk, Redirect
 from tests.actors.cluster import Cluster, Node
+from tests.actors.consensus.builders import get, put
 from tests.actors.consensus.clients import encode_request
-from tests.actors.consensus.sayings import get, put
 from tests.sizes import sized
 
 IMPATIENT: Final = Settings(start_wait_ms=0, start_wait_per_peer_ms=0)

@@ -1,13 +1,13 @@
-"""A snapshot is what its leader sent, or is not taken: the checksum of each part is over all that came by then."""
+"""A snapshot is installed only if it is intact: the checksum of each chunk covers all chunks so far."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
 from messages.wire import InstallSnapshot
-from tests.actors.consensus.sayings import B
-from tests.actors.consensus.snapshot_sayings import sent_again, snapshot, state
-from tests.actors.consensus.test_installing import TERMS, follower, handed_on, is_installed, offsets, refusals
+from tests.actors.consensus.builders import B
+from tests.actors.consensus.snapshot_builders import sent_again, snapshot, state
+from tests.actors.consensus.test_installing import TERMS, delivered_chunks, follower, is_installed, offsets, refusals
 
 
 def damaged(part: InstallSnapshot) -> InstallSnapshot:
@@ -15,14 +15,14 @@ def damaged(part: InstallSnapshot) -> InstallSnapshot:
     return replace(part, records=((name, content + "x"), *others))
 
 
-def test_a_part_whose_checksum_is_wrong_is_refused() -> None:
+def test_snapshot_chunk_with_a_wrong_checksum_is_rejected() -> None:
     replica = follower()
     replica.hears(*(damaged(part) for part in snapshot(B, *TERMS, term=3)))
-    assert (offsets(replica), refusals(replica), handed_on(replica)) == ([0], ["checksum"], [])
+    assert (offsets(replica), refusals(replica), delivered_chunks(replica)) == ([0], ["checksum"], [])
 
 
-def test_after_a_wrong_checksum_all_begins_anew() -> None:
-    """What came before may be what is wrong: the checksum is over all of it."""
+def test_snapshot_transfer_restarts_after_a_wrong_checksum() -> None:
+    """The checksum covers all chunks, so an earlier one may be the damaged one."""
     replica = follower()
     parts = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(parts[0], damaged(parts[1]), sent_again(parts[1], at=5.0))
@@ -31,8 +31,8 @@ def test_after_a_wrong_checksum_all_begins_anew() -> None:
     assert is_installed(replica)
 
 
-def test_a_part_behind_others_than_the_leader_has_sent_is_refused() -> None:
-    """Each part may be right by itself."""
+def test_snapshot_chunk_is_rejected_if_the_earlier_chunks_differ_from_the_leaders() -> None:
+    """Each chunk may be valid on its own."""
     replica = follower()
     others = (*state(*TERMS)[:3], ("v/another", "x"), ("v/one more", "x"))
     first, *_ = snapshot(B, *TERMS, term=3, each=4, records=others)

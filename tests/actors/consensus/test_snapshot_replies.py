@@ -1,4 +1,4 @@
-"""A leader hears how far a follower has come with its snapshot: an answer like any other (Raft §7)."""
+"""A leader handles a follower's snapshot progress like any other reply (Raft §7)."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ import pytest
 from actors.consensus.role import Role
 from messages.replicator import ChunkTaken, Heartbeat, Lead
 from messages.wire import SnapshotReply
+from tests.actors.consensus.builders import B, C, accepted, append, get
 from tests.actors.consensus.driver import Replica, forget, leader
-from tests.actors.consensus.sayings import B, C, accepted, append, get
-from tests.actors.consensus.snapshot_sayings import part_taken
+from tests.actors.consensus.snapshot_builders import chunk_reply
 
 LAST = 1
-"""The leader's no-op is committed, and more than that no snapshot of it can include."""
+"""The index of the leader's committed no-op, beyond which none of its snapshots can go."""
 
 
 def serving(size: int = 3) -> Replica:
@@ -24,78 +24,78 @@ def serving(size: int = 3) -> Replica:
     return replica
 
 
-def test_what_a_follower_has_taken_is_told_to_its_replicator() -> None:
+def test_snapshot_progress_of_a_follower_is_passed_to_its_replicator() -> None:
     replica = serving()
     asked_at = replica.now
-    replica.hears(part_taken(B, term=1, last=LAST, offset=7, at=asked_at))
+    replica.hears(chunk_reply(B, term=1, last=LAST, offset=7, at=asked_at))
     (taken,) = replica.told(B, ChunkTaken)
     assert (taken.last_included_index, taken.offset, taken.sent_at, taken.at) == (LAST, 7, asked_at, replica.now)
     assert replica.told(C, ChunkTaken) == []
 
 
 @pytest.mark.parametrize(("last", "later_s"), [(LAST + 1, 0.0), (LAST, 1.0)])
-def test_what_answers_nothing_that_was_ever_sent_is_impossible(last: int, later_s: float) -> None:
-    """No snapshot goes beyond what is committed; and nobody echoes the future."""
+def test_snapshot_reply_to_a_chunk_that_was_never_sent_is_dropped(last: int, later_s: float) -> None:
+    """No snapshot goes beyond the commit index, and no reply echoes a future time."""
     replica = serving()
-    replica.hears(part_taken(B, term=1, last=last, offset=7, at=replica.now + later_s))
+    replica.hears(chunk_reply(B, term=1, last=last, offset=7, at=replica.now + later_s))
     assert [event["type"] for event in replica.audit.events("message.impossible")] == ["snapshot_reply"]
     assert replica.told(B, ChunkTaken) == []
 
 
-def test_who_leads_no_more_is_not_interested() -> None:
+def test_deposed_leader_ignores_snapshot_replies() -> None:
     replica = serving()
     replica.hears(append(C, term=2, prev=(1, 1)))
-    replica.hears(*(part_taken(B, term=term, last=LAST, offset=7, at=replica.now) for term in (1, 2)))
+    replica.hears(*(chunk_reply(B, term=term, last=LAST, offset=7, at=replica.now) for term in (1, 2)))
     assert [event["type"] for event in replica.audit.events("message.outdated")] == ["snapshot_reply"] * 2
     assert replica.told(B, ChunkTaken) == []
 
 
-def test_a_leader_that_hears_of_a_newer_term_steps_down() -> None:
+def test_leader_steps_down_on_a_snapshot_reply_with_a_newer_term() -> None:
     """Raft §5.1."""
     replica = serving()
-    replica.hears(part_taken(B, term=2, last=LAST, offset=0, at=replica.now))
+    replica.hears(chunk_reply(B, term=2, last=LAST, offset=0, at=replica.now))
     assert (replica.role(), replica.core.term) == (Role.FOLLOWER, 2)
 
 
-def test_an_answer_to_a_part_confirms_the_leader() -> None:
-    """Raft §8: the follower followed it when the part came."""
+def test_snapshot_reply_confirms_the_leadership() -> None:
+    """Raft §8: the follower accepted the leader when the chunk arrived."""
     replica = serving()
     replica.passes(5000)
     replica.asked(get("1"))
     assert replica.read() == []
-    replica.hears(part_taken(B, term=1, last=LAST, offset=7, at=replica.now))
+    replica.hears(chunk_reply(B, term=1, last=LAST, offset=7, at=replica.now))
     assert replica.read() == ["1"]
 
 
-def test_a_stranger_confirms_no_leader_by_it() -> None:
+def test_snapshot_reply_of_an_unregistered_follower_does_not_confirm_the_leadership() -> None:
     replica = serving()
     replica.passes(5000)
     replica.asked(get("1"))
-    replica.hears(replace(part_taken(B, term=1, last=LAST, offset=7, at=replica.now), introduced=False))
+    replica.hears(replace(chunk_reply(B, term=1, last=LAST, offset=7, at=replica.now), introduced=False))
     assert replica.read() == []
-    assert len(replica.told(B, ChunkTaken)) == 1, "but gets the snapshot"
+    assert len(replica.told(B, ChunkTaken)) == 1, "an unregistered follower should still get the snapshot"
 
 
-def test_a_leader_whose_followers_take_its_snapshot_has_not_lost_them() -> None:
-    """Check-quorum (thesis §6.2)."""
+def test_snapshot_replies_count_for_check_quorum() -> None:
+    """Thesis §6.2."""
     replica = serving()
     for _ in range(6):
         replica.passes(300)
-        replica.hears(part_taken(B, term=1, last=LAST, offset=7, at=replica.now))
+        replica.hears(chunk_reply(B, term=1, last=LAST, offset=7, at=replica.now))
     replica.times_out(after_ms=0)
     assert replica.role() is Role.LEADER
 
 
-def test_a_follower_with_another_disk_is_asked_anew_and_its_answer_not_handed_on() -> None:
-    """It is not the one that the transfer was for."""
+def test_snapshot_reply_with_another_disk_id_restarts_replication_and_is_not_passed_on() -> None:
+    """The transfer was for the previous disk."""
     replica = serving()
-    replica.hears(disk_of(part_taken(B, term=1, last=LAST, offset=7, at=replica.now), "old"))
+    replica.hears(disk_of(chunk_reply(B, term=1, last=LAST, offset=7, at=replica.now), "old"))
     replica.replicators[B].take()
-    replica.hears(disk_of(part_taken(B, term=1, last=LAST, offset=0, at=replica.now), "new"))
+    replica.hears(disk_of(chunk_reply(B, term=1, last=LAST, offset=0, at=replica.now), "new"))
     told = replica.replicators[B].take()
     assert [type(message) for message in told] == [Lead, Heartbeat]
     assert len(replica.audit.events("follower.replaced")) >= 1
-    replica.hears(disk_of(part_taken(B, term=1, last=LAST, offset=1, at=replica.now), "new"))
+    replica.hears(disk_of(chunk_reply(B, term=1, last=LAST, offset=1, at=replica.now), "new"))
     assert len(replica.told(B, ChunkTaken)) == 1
 
 
@@ -103,8 +103,8 @@ def disk_of(reply: SnapshotReply, disk: str) -> SnapshotReply:
     return replace(reply, disk=disk)
 
 
-def test_what_a_follower_takes_of_a_snapshot_commits_nothing() -> None:
-    """Only what it acknowledges, when all of it is durable."""
+def test_snapshot_progress_of_a_follower_commits_nothing() -> None:
+    """Only the acknowledgement of the whole, durable snapshot counts."""
     replica = leader(3)
-    replica.hears(part_taken(B, term=1, last=0, offset=7, at=replica.now))
+    replica.hears(chunk_reply(B, term=1, last=0, offset=7, at=replica.now))
     assert replica.commit_index == 0

@@ -5,8 +5,8 @@ from messages.batch import Batch
 from messages.ids import Instant
 from messages.leadership import Propose
 from messages.wire import AppendEntries
+from tests.actors.consensus.builders import B, accepted
 from tests.actors.consensus.driver import Replica, forget, leader
-from tests.actors.consensus.sayings import B, accepted
 
 
 def single_leader() -> Replica:
@@ -45,7 +45,7 @@ def test_the_time_that_a_request_was_queued_does_not_count_against_the_disk() ->
     assert replica.role() is Role.LEADER
 
 
-def test_the_wait_for_a_disk_report_begins_no_earlier_than_the_report_before() -> None:
+def test_disk_stall_timeout_restarts_with_each_disk_report() -> None:
     replica = single_leader()
     propose(replica, at=replica.now)
     replica.disk_writes()

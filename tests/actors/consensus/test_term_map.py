@@ -10,13 +10,13 @@ from actors.consensus.term_map import TermMap
 from messages.ids import LogIndex, Term
 
 Steps: TypeAlias = list[tuple[int, list[int]]]
-"""Truncations, as how many entries to forget, each followed by an append, as how much each term is higher."""
+"""Pairs of a truncation (the number of entries to drop) and an append (the increase of each entry's term)."""
 
 _STEPS = st.lists(st.tuples(st.integers(0, 6), st.lists(st.sampled_from([0, 0, 0, 1, 2]), max_size=6)), max_size=12)
 
 
 def grown(steps: Steps) -> tuple[TermMap, list[int]]:
-    """A term map and the list that it must be equal to; position 0 stands before the first entry."""
+    """Return a term map and the list that it must equal. Position 0 precedes the first entry."""
     terms, model = TermMap(), [0]
     for forget, rises in steps:
         keep = max(1, len(model) - forget)
@@ -29,7 +29,7 @@ def grown(steps: Steps) -> tuple[TermMap, list[int]]:
 
 
 @given(_STEPS)
-def test_every_index_has_the_term_that_was_appended_there(steps: Steps) -> None:
+def test_term_map_returns_the_term_appended_at_each_index(steps: Steps) -> None:
     """Raft §5.3: what log matching compares."""
     terms, model = grown(steps)
     assert (terms.last_index, terms.last_term) == (len(model) - 1, model[-1])
@@ -37,14 +37,14 @@ def test_every_index_has_the_term_that_was_appended_there(steps: Steps) -> None:
 
 
 @given(_STEPS, st.integers(0, 40), st.integers(0, 40))
-def test_it_has_an_entry_only_where_index_and_term_agree(steps: Steps, index: int, term: int) -> None:
+def test_term_map_matches_an_entry_only_if_index_and_term_agree(steps: Steps, index: int, term: int) -> None:
     """Raft §5.3: the consistency check, also beyond the end of the log."""
     terms, model = grown(steps)
     assert terms.has(LogIndex(index), Term(term)) == (index < len(model) and model[index] == term)
 
 
 @given(_STEPS)
-def test_a_run_begins_where_its_term_first_stands(steps: Steps) -> None:
+def test_term_map_finds_the_first_index_of_a_term(steps: Steps) -> None:
     """Raft §5.3, end: the first index of the conflicting term."""
     terms, model = grown(steps)
     for index, term in enumerate(model):
@@ -52,7 +52,7 @@ def test_a_run_begins_where_its_term_first_stands(steps: Steps) -> None:
 
 
 @given(_STEPS, st.integers(0, 40), st.data())
-def test_the_last_index_up_to_a_term_is_found(steps: Steps, term: int, data: st.DataObject) -> None:
+def test_term_map_finds_the_last_index_up_to_a_term(steps: Steps, term: int, data: st.DataObject) -> None:
     """Raft §5.3, end: where a leader's log may agree with one that has `term` there."""
     terms, model = grown(steps)
     index = data.draw(st.integers(0, len(model) - 1))
@@ -69,15 +69,15 @@ def test_a_log_is_up_to_date_by_its_last_term_and_then_by_its_length(steps: Step
     assert terms.is_behind(LogIndex(index), Term(term)) == (later_term or as_long)
 
 
-def test_a_falling_term_is_refused() -> None:
-    """Terms never fall along a log: what asked for it was a defect."""
+def test_term_map_refuses_a_decreasing_term() -> None:
+    """Terms never decrease along a log, so such an append is a bug."""
     terms = TermMap()
     terms.append([Term(2)])
     with pytest.raises(AssertionError, match="never fall"):
         terms.append([Term(1)])
 
 
-def test_a_long_term_takes_one_run() -> None:
+def test_term_map_stores_a_long_term_as_one_run() -> None:
     """The map is bounded by elections, not by entries."""
     terms = TermMap()
     terms.append([Term(1)] * 10_000)
@@ -89,8 +89,8 @@ def test_a_long_term_takes_one_run() -> None:
 
 
 @given(_STEPS, _STEPS)
-def test_runs_say_as_much_as_the_entries_did(before: Steps, after: Steps) -> None:
-    """Raft §7: log matching works for entries that nobody keeps any more, and goes on behind them."""
+def test_term_map_rebuilt_from_its_runs_is_equivalent(before: Steps, after: Steps) -> None:
+    """Raft §7: log matching works for compacted entries, and continues after them."""
     original, model = grown(before)
     runs = [
         (LogIndex(index), Term(term)) for index, term in enumerate(model) if index > 0 and model.index(term) == index
@@ -109,7 +109,7 @@ def test_runs_say_as_much_as_the_entries_did(before: Steps, after: Steps) -> Non
 @pytest.mark.parametrize(
     "runs", [[(0, 1)], [(1, 0)], [(1, 1), (1, 2)], [(2, 1), (1, 2)], [(1, 2), (2, 1)], [(1, 1), (2, 1)], [(6, 1)]]
 )
-def test_runs_that_no_log_has_are_refused(runs: list[tuple[int, int]]) -> None:
-    """What asked for it was a defect: another replica's have been looked at before."""
+def test_term_map_refuses_invalid_runs(runs: list[tuple[int, int]]) -> None:
+    """This is a bug in the caller, because the runs from a peer are validated earlier."""
     with pytest.raises(AssertionError, match=r"runs follow one another|never fall"):
         TermMap().install(LogIndex(5), [(LogIndex(index), Term(term)) for index, term in runs])

@@ -9,8 +9,8 @@ from messages.election_timer import Reset
 from messages.ids import NodeId
 from messages.wire import PreVoteReply, VoteReply
 from tests.actors.consensus import driver
+from tests.actors.consensus.builders import A, B, C, append, entries, pre_vote, pre_vote_reply, request_vote
 from tests.actors.consensus.driver import SETTINGS, Replica
-from tests.actors.consensus.sayings import A, B, C, append, entries, pre_vote, pre_vote_reply, request_vote
 
 EQUAL = (2, 1)
 
@@ -29,7 +29,7 @@ def pre_votes_cross(replica: Replica, rival: NodeId, last: tuple[int, int] = EQU
 
 
 @pytest.mark.parametrize(("tie_break", "is_elected"), [(0, False), (1, True)])
-def test_the_lower_id_votes_for_the_higher_instead_of_splitting_the_vote(tie_break: int, is_elected: bool) -> None:
+def test_tied_pre_candidate_with_the_lower_id_votes_for_the_higher(tie_break: int, is_elected: bool) -> None:
     replica = pre_candidate(tie_break=tie_break)
     pre_votes_cross(replica, C)
     assert [reply.granted for reply in replica.says(PreVoteReply)] == [True]
@@ -37,7 +37,7 @@ def test_the_lower_id_votes_for_the_higher_instead_of_splitting_the_vote(tie_bre
     assert [reply.granted for reply in replica.says(VoteReply)] == [is_elected]
 
 
-def test_the_higher_id_campaigns(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_tied_pre_candidate_with_the_higher_id_campaigns(monkeypatch: pytest.MonkeyPatch) -> None:
     lower = NodeId("0009")
     monkeypatch.setattr(driver, "EVERYBODY", (lower, A, B))
     replica = pre_candidate()
@@ -46,13 +46,13 @@ def test_the_higher_id_campaigns(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("last", [(1, 1), (3, 1)])
-def test_different_logs_are_no_tie(last: tuple[int, int]) -> None:
+def test_pre_candidates_with_different_logs_do_not_use_the_tie_break(last: tuple[int, int]) -> None:
     replica = pre_candidate()
     replica.hears(pre_vote(C, term=2, last=last))
     assert replica.role() is Role.PRE_CANDIDATE
 
 
-def test_a_rival_that_cannot_win_delays_the_election_only_once() -> None:
+def test_tie_break_yields_only_once_to_a_rival_that_cannot_win() -> None:
     replica = pre_candidate()
     pre_votes_cross(replica, C)
     assert replica.role() is Role.FOLLOWER
@@ -62,7 +62,7 @@ def test_a_rival_that_cannot_win_delays_the_election_only_once() -> None:
     assert replica.role() is Role.CANDIDATE
 
 
-def test_a_follower_keeps_its_election_timer() -> None:
+def test_tie_break_does_not_reset_the_election_timer_of_a_follower() -> None:
     replica = Replica(3, settings=replace(SETTINGS, tie_break=1))
     replica.hears(append(B, term=1, entries=entries(1, 1)))
     replica.passes(SETTINGS.election_timeout_min_ms)

@@ -1,4 +1,4 @@
-"""The version of the data: raised by an entry of the log, once all members know it, and never lowered."""
+"""The data version is raised by a log entry once all members support it, and is never lowered."""
 
 from dataclasses import replace
 
@@ -12,8 +12,8 @@ from messages.entry import Entry
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Leadership, Propose, Usable
 from messages.members import Configuration, Founded, Join, Known, Member, Promote, Remove, Ruled, Upgrade, version_of
+from tests.actors.consensus.builders import A, B, C, D, accepted, append
 from tests.actors.consensus.driver import Replica, campaigns, is_elected
-from tests.actors.consensus.sayings import A, B, C, D, accepted, append
 from tests.actors.probes import Probe
 
 OLD, NEW = 9, 10
@@ -53,7 +53,7 @@ def know(replica: Replica, **versions: int) -> None:
 
 
 def upgraded(replica: Replica) -> tuple[str, str]:
-    """What becomes of the wish to use all that is new."""
+    """Request the newest data version, and return the result."""
     replica.tell(Upgrade(number=1, at=Instant(replica.now)))
     (ruled,) = replica.superior.only(Ruled)
     replica.superior.take()
@@ -65,7 +65,7 @@ def version(replica: Replica) -> int:
     return version_of(replica.core.configuration)
 
 
-def test_it_is_raised_when_all_members_know_it() -> None:
+def test_data_version_is_raised_when_all_members_support_it() -> None:
     replica = leading()
     know(replica, **{B: NEW, C: NEW})
     assert upgraded(replica)[0] == "waits"
@@ -80,7 +80,7 @@ def test_it_is_raised_when_all_members_know_it() -> None:
         ({B: NEW}, f"node {C} at {C}:7001 cannot be asked which version of the data it knows: start or remove it"),
     ],
 )
-def test_one_that_does_not_know_it_or_has_not_said_so_is_waited_for_and_named(
+def test_upgrade_waits_for_and_names_members_that_have_not_confirmed_support(
     others: dict[str, int], reason: str
 ) -> None:
     replica = leading()
@@ -88,13 +88,13 @@ def test_one_that_does_not_know_it_or_has_not_said_so_is_waited_for_and_named(
     assert (upgraded(replica), version(replica)) == (("refused", reason), OLD)
 
 
-def test_a_learner_is_asked_too() -> None:
+def test_data_version_upgrade_also_needs_the_support_of_learners() -> None:
     replica = leading(replace(THREE, members=(*VOTERS, LEARNER)))
     know(replica, **{B: NEW, C: NEW, D: OLD})
     assert upgraded(replica)[0] == "refused"
 
 
-def test_later_changes_of_members_keep_it_and_an_older_newcomer_is_refused() -> None:
+def test_membership_changes_keep_the_data_version_and_refuse_an_older_node() -> None:
     replica = leading(replace(THREE, members=(*VOTERS, LEARNER), version=NEW))
     join = Join(number=1, disk="new", address="new:7001", votes=True, replaces=None, at=Instant(replica.now), knows=OLD)
     replica.tell(join)
@@ -112,7 +112,7 @@ def test_later_changes_of_members_keep_it_and_an_older_newcomer_is_refused() -> 
         assert (replica.core.log.last_index > last, version(replica)) == (True, NEW)
 
 
-def test_who_does_not_know_it_takes_neither_the_entry_that_raises_it_nor_a_snapshot_with_it() -> None:
+def test_older_node_accepts_neither_an_entry_nor_a_snapshot_with_a_newer_data_version() -> None:
     replica = founded(knows=OLD)
     raised = Entry(term=Term(1), configuration=replace(THREE, version=NEW))
     replica.hears(append(B, term=1, prev=(0, 0), entries=(raised,)))
@@ -121,9 +121,9 @@ def test_who_does_not_know_it_takes_neither_the_entry_that_raises_it_nor_a_snaps
     assert said["reason"] == "it needs version 10 of the data, and 9 is known"
 
 
-def test_a_record_with_a_version_cannot_be_read_by_those_that_know_none() -> None:
+def test_configuration_record_with_a_data_version_is_unreadable_for_releases_without_versions() -> None:
     name, content = configuration_record(replace(THREE, version=NEW))
-    assert content.endswith("}!"), "that is no JSON"
+    assert content.endswith("}!"), "the record must be invalid JSON for older releases"
     assert configuration_in(((name, content),)) == replace(THREE, version=NEW)
     assert configuration_record(THREE)[1].endswith("}")
 
@@ -133,7 +133,7 @@ def test_a_record_with_a_version_cannot_be_read_by_those_that_know_none() -> Non
 BATCH = Batch(changes=(("k/0.0/a", "new"),), answers=())
 
 
-def test_the_store_hears_what_it_may_use_before_it_hears_who_leads() -> None:
+def test_store_learns_the_usable_data_version_before_it_learns_the_leader() -> None:
     store = Probe[ToStore]()
     replica = leading(replace(THREE, version=NEW), store)
     assert [each for each in store.take() if not isinstance(each, Leadership) or each.leader == A] == [
@@ -141,10 +141,10 @@ def test_the_store_hears_what_it_may_use_before_it_hears_who_leads() -> None:
         Leadership(term=Term(1), leader=A),
     ]
     know(replica, **{B: NEW})
-    assert store.take() == [], "that is no news"
+    assert store.take() == [], "an unchanged version must not be reported again"
 
 
-def test_what_needs_more_raises_it_first_in_its_place() -> None:
+def test_proposal_that_needs_a_newer_data_version_is_displaced_by_the_upgrade_entry() -> None:
     store = Probe[ToStore]()
     replica = leading(store=store)
     know(replica, **{B: NEW, C: NEW})
@@ -157,7 +157,7 @@ def test_what_needs_more_raises_it_first_in_its_place() -> None:
     assert replica.storage.read(LogIndex(3), 1) == (Entry(term=Term(1), batch=BATCH),)
 
 
-def test_it_is_not_raised_for_a_store_that_has_not_heard_yet_that_a_member_does_not_know_it() -> None:
+def test_proposal_does_not_raise_the_data_version_if_a_member_no_longer_supports_it() -> None:
     store = Probe[ToStore]()
     replica = leading(store=store)
     know(replica, **{B: NEW, C: NEW})
@@ -166,4 +166,4 @@ def test_it_is_not_raised_for_a_store_that_has_not_heard_yet_that_a_member_does_
     replica.tell(Propose(term=Term(1), after=LogIndex(1), batch=BATCH, needs=NEW))
     assert version(replica) == OLD
     (entry,) = replica.storage.read(LogIndex(2), 1)
-    assert entry.configuration == THREE, "in the place of the batch, so that it is worked out anew"
+    assert entry.configuration == THREE, "a configuration entry should displace the batch, so that it is executed again"

@@ -1,4 +1,4 @@
-"""Giving votes: once per term, to logs that lack nothing, durably, and never while a leader lives."""
+"""Granting votes: once per term, only to up-to-date logs, durably, and never while a leader is alive."""
 
 import pytest
 
@@ -7,8 +7,7 @@ from messages.election_timer import Reset
 from messages.ids import Term
 from messages.log_store import SaveHardState
 from messages.wire import PreVoteReply, VoteReply
-from tests.actors.consensus.driver import Replica, candidate, voter
-from tests.actors.consensus.sayings import (
+from tests.actors.consensus.builders import (
     NOWHERE,
     B,
     C,
@@ -17,6 +16,7 @@ from tests.actors.consensus.sayings import (
     request_vote,
     vote_reply,
 )
+from tests.actors.consensus.driver import Replica, candidate, voter
 
 
 def answer(replica: Replica) -> VoteReply:
@@ -28,7 +28,7 @@ def answer(replica: Replica) -> VoteReply:
 # --- once per term ---------------------------------------------------------------------------------------------
 
 
-def test_the_first_who_asks_gets_the_vote() -> None:
+def test_first_candidate_to_request_a_vote_gets_it() -> None:
     """Raft §5.2: first come, first served."""
     replica = voter()
     replica.hears(request_vote(B, term=1), request_vote(C, term=1))
@@ -36,8 +36,8 @@ def test_the_first_who_asks_gets_the_vote() -> None:
     assert replica.core.voted_for == B
 
 
-def test_who_has_the_vote_is_told_so_again() -> None:
-    """Scenario 37: its request, or the answer, may have been lost or duplicated."""
+def test_repeated_vote_request_of_the_same_candidate_is_granted_again() -> None:
+    """Scenario 37: the request or the reply may have been lost or duplicated."""
     replica = voter()
     replica.hears(request_vote(B, term=1))
     replica.wire.take()
@@ -46,7 +46,7 @@ def test_who_has_the_vote_is_told_so_again() -> None:
     assert replica.core.voted_for == B
 
 
-def test_a_new_term_has_a_new_vote() -> None:
+def test_replica_can_vote_again_in_a_new_term() -> None:
     """Raft §5.2."""
     replica = voter()
     replica.hears(request_vote(B, term=1))
@@ -55,7 +55,7 @@ def test_a_new_term_has_a_new_vote() -> None:
     assert (answer(replica).granted, replica.core.voted_for) == (True, C)
 
 
-def test_a_candidate_of_an_older_term_is_refused_and_told_the_term() -> None:
+def test_vote_request_with_a_stale_term_is_rejected_with_the_current_term() -> None:
     """Raft Figure 2, RequestVote 1."""
     replica = voter(4)
     replica.hears(request_vote(B, term=3))
@@ -63,7 +63,7 @@ def test_a_candidate_of_an_older_term_is_refused_and_told_the_term() -> None:
     assert (reply.granted, reply.term) == (False, 4)
 
 
-def test_a_candidate_gives_its_vote_to_nobody_else() -> None:
+def test_candidate_rejects_other_candidates_of_its_term() -> None:
     """Raft §5.2: it has voted for itself."""
     replica = candidate(3)
     replica.wire.take()
@@ -71,7 +71,7 @@ def test_a_candidate_gives_its_vote_to_nobody_else() -> None:
     assert not answer(replica).granted
 
 
-def test_a_candidate_of_a_newer_term_gets_a_candidates_vote() -> None:
+def test_candidate_votes_for_a_candidate_of_a_newer_term() -> None:
     """Raft §5.1: the older candidacy is over."""
     replica = candidate(3)
     replica.wire.take()
@@ -79,7 +79,7 @@ def test_a_candidate_of_a_newer_term_gets_a_candidates_vote() -> None:
     assert (answer(replica).granted, replica.role()) == (True, Role.FOLLOWER)
 
 
-def test_a_granted_vote_resets_the_timer() -> None:
+def test_granted_vote_resets_the_election_timer() -> None:
     """Scenario 10, Raft §5.2."""
     replica = voter()
     replica.timer.take()
@@ -87,7 +87,7 @@ def test_a_granted_vote_resets_the_timer() -> None:
     assert [asked for asked in replica.timer.told if isinstance(asked, Reset)][-1].since == replica.now
 
 
-def test_a_refused_vote_does_not_reset_the_timer() -> None:
+def test_rejected_vote_request_does_not_reset_the_election_timer() -> None:
     """Scenario 10: or a replica with a short log could put off every election."""
     replica = voter(1, 1)
     replica.timer.take()
@@ -110,7 +110,7 @@ def test_a_refused_vote_does_not_reset_the_timer() -> None:
         (NOWHERE, False),
     ],
 )
-def test_only_a_log_that_is_up_to_date_gets_the_vote(last: Place, granted: bool) -> None:
+def test_vote_is_granted_only_to_a_candidate_with_an_up_to_date_log(last: Place, granted: bool) -> None:
     """Raft §5.4.1: the later last term, or with the same the longer log; the pre-vote follows the same rule."""
     replica = voter(1, 2, 2)
     replica.hears(pre_vote(C, term=4, last=last))
@@ -120,7 +120,7 @@ def test_only_a_log_that_is_up_to_date_gets_the_vote(last: Place, granted: bool)
     assert replica.core.voted_for == (C if granted else None)
 
 
-def test_the_term_of_a_candidate_is_entered_even_when_it_is_refused() -> None:
+def test_replica_adopts_the_newer_term_of_a_candidate_that_it_rejects() -> None:
     """Raft §5.1: so that this replica's next campaign is for a later one (scenario 12)."""
     replica = voter(1, 1)
     replica.hears(request_vote(B, term=6))
@@ -130,7 +130,7 @@ def test_the_term_of_a_candidate_is_entered_even_when_it_is_refused() -> None:
 # --- durably -----------------------------------------------------------------------------------------------------
 
 
-def test_a_vote_is_not_given_before_it_is_durable() -> None:
+def test_vote_is_not_sent_before_it_is_durable() -> None:
     """Scenario 1, Raft Figure 2: or it could be given again after a crash, to another candidate of the same term."""
     replica = voter(prompt_disk=False)
     replica.hears(request_vote(B, term=1))
@@ -144,7 +144,7 @@ def test_a_vote_is_not_given_before_it_is_durable() -> None:
     assert answer(replica).granted
 
 
-def test_a_term_that_is_durable_without_the_vote_is_not_enough() -> None:
+def test_vote_is_not_sent_when_only_its_term_is_durable() -> None:
     """Scenario 1: two writes, and only the second one holds the vote."""
     replica = voter(prompt_disk=False)
     replica.hears(vote_reply(C, term=1, granted=False))
@@ -156,8 +156,8 @@ def test_a_term_that_is_durable_without_the_vote_is_not_enough() -> None:
     assert answer(replica).granted
 
 
-def test_votes_of_two_terms_leave_in_the_order_in_which_they_were_given() -> None:
-    """Scenario 1, Raft Figure 2: each behind its own write, never the older one behind the newer one."""
+def test_votes_of_two_terms_are_sent_in_the_order_in_which_they_were_granted() -> None:
+    """Scenario 1, Raft Figure 2: each follows its own write, and the older never follows the newer."""
     replica = voter(prompt_disk=False)
     replica.hears(request_vote(B, term=1))
     replica.hears(request_vote(C, term=2))
@@ -165,7 +165,7 @@ def test_votes_of_two_terms_leave_in_the_order_in_which_they_were_given() -> Non
     assert [(reply.dst, reply.term, reply.granted) for reply in replica.says(VoteReply)] == [(B, 1, True), (C, 2, True)]
 
 
-def test_while_a_vote_is_on_its_way_to_the_disk_nobody_else_gets_it() -> None:
+def test_second_candidate_is_rejected_while_the_vote_for_the_first_is_being_saved() -> None:
     """Scenario 1: it counts from the moment of the decision."""
     replica = voter(prompt_disk=False)
     replica.hears(request_vote(B, term=1))

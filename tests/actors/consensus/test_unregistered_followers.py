@@ -1,6 +1,6 @@
-"""A follower that was not introduced has a log, and no say: in commits, in leases, or in whom to send to first.
+"""A follower whose disk ID is not registered gets the log, but counts for no commit, lease or thrifty choice.
 
-Found in a review: what such a follower acknowledged could be lost with a disk that nobody knew of.
+Its acknowledged entries could be lost with a disk that no peer knows.
 """
 
 from __future__ import annotations
@@ -12,57 +12,59 @@ from messages.consensus import Restored
 from messages.ids import DiskId, LogIndex, NodeId, Term
 from messages.replicator import Acknowledged, Heartbeat, Lead, Rejected
 from messages.wire import AppendAccepted, AppendRejected
+from tests.actors.consensus.builders import A, B, C, D, E, accepted, append, entries, get, introduced, put, rejected
 from tests.actors.consensus.driver import Replica, leader
-from tests.actors.consensus.sayings import A, B, C, D, E, accepted, append, entries, get, introduced, put, rejected
 
 
-def stranger(answer: AppendAccepted, disk: str = "new") -> AppendAccepted:
+def unregistered(answer: AppendAccepted, disk: str = "new") -> AppendAccepted:
     return replace(answer, disk=disk, introduced=False)
 
 
-def test_what_a_stranger_stores_commits_nothing() -> None:
+def test_entries_stored_by_an_unregistered_follower_do_not_count_for_commits() -> None:
     replica = leader(5)
-    replica.hears(accepted(B, term=1, match=1, at=replica.now), stranger(accepted(C, term=1, match=1, at=replica.now)))
+    replica.hears(
+        accepted(B, term=1, match=1, at=replica.now), unregistered(accepted(C, term=1, match=1, at=replica.now))
+    )
     assert replica.commit_index == 0
     replica.hears(accepted(D, term=1, match=1, at=replica.now))
     assert replica.commit_index == 1
 
 
-def test_a_stranger_is_replicated_to_all_the_same() -> None:
+def test_unregistered_follower_still_receives_entries() -> None:
     replica = leader()
-    replica.hears(stranger(accepted(B, term=1, match=1, at=replica.now)))
+    replica.hears(unregistered(accepted(B, term=1, match=1, at=replica.now)))
     assert [message.match_index for message in replica.told(B, Acknowledged)] == [1]
 
 
-def test_a_stranger_confirms_no_leader() -> None:
-    """Else one that hears only strangers would lead for ever, and commit nothing."""
+def test_unregistered_follower_does_not_count_for_check_quorum() -> None:
+    """Otherwise a leader with only such followers would lead forever, and commit nothing."""
     replica = leader()
     for _ in range(6):
         replica.passes(300)
-        replica.hears(stranger(accepted(B, term=1, match=1, at=replica.now)))
+        replica.hears(unregistered(accepted(B, term=1, match=1, at=replica.now)))
     replica.times_out(after_ms=0)
     assert replica.role() is Role.FOLLOWER
 
 
-def test_reads_are_not_confirmed_by_a_stranger() -> None:
+def test_unregistered_follower_does_not_confirm_reads() -> None:
     replica = leader()
     replica.hears(accepted(C, term=1, match=1, at=replica.now))
     replica.passes(replica.settings.lease_ms)
     replica.asked(get("r"))
-    replica.hears(stranger(accepted(B, term=1, match=1, at=replica.now)))
+    replica.hears(unregistered(accepted(B, term=1, match=1, at=replica.now)))
     assert replica.read() == []
 
 
-def test_once_it_was_introduced_it_counts() -> None:
+def test_follower_counts_for_commits_once_its_disk_id_is_registered() -> None:
     replica = leader()
-    replica.hears(stranger(accepted(B, term=1, match=1, at=replica.now)))
+    replica.hears(unregistered(accepted(B, term=1, match=1, at=replica.now)))
     assert replica.commit_index == 0
     replica.hears(replace(accepted(B, term=1, match=1, at=replica.now), disk="new"))
     assert replica.commit_index == 1
 
 
-def test_of_a_follower_with_another_disk_nothing_is_known() -> None:
-    """It has lost what it had acknowledged: the leader finds out anew where the logs agree, in the same term."""
+def test_leader_resets_the_progress_of_a_follower_with_a_new_disk_id() -> None:
+    """It has lost its acknowledged entries, so the leader searches for the matching index again, in the same term."""
     replica = leader()
     replica.hears(replace(accepted(B, term=1, match=1, at=replica.now), disk="old"))
     replica.told(B, Lead)
@@ -74,7 +76,7 @@ def test_of_a_follower_with_another_disk_nothing_is_known() -> None:
     assert [message.next_prev_index for message in replica.told(B, Rejected)] == [0]
 
 
-def test_what_another_disk_held_is_not_counted_any_more() -> None:
+def test_entries_acknowledged_from_a_replaced_disk_no_longer_count() -> None:
     replica = leader(5)
     replica.hears(replace(accepted(B, term=1, match=1, at=replica.now), disk="old"))
     replica.hears(replace(accepted(B, term=1, match=0, at=replica.now), disk="new"))
@@ -82,16 +84,16 @@ def test_what_another_disk_held_is_not_counted_any_more() -> None:
     assert replica.commit_index == 0
 
 
-def test_thriftily_a_stranger_is_not_among_those_that_get_entries_first() -> None:
+def test_thrifty_leader_does_not_prefer_an_unregistered_follower() -> None:
     replica = leader(5)
     replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in (C, D)))
-    replica.hears(stranger(accepted(B, term=1, match=1, at=replica.now)))
+    replica.hears(unregistered(accepted(B, term=1, match=1, at=replica.now)))
     replica.wire.take()
     replica.asked(put("1"))
     assert B not in {message.dst for message in replica.wire.take()}
 
 
-def test_a_follower_says_which_disk_it_has_and_whether_it_was_introduced() -> None:
+def test_follower_reports_its_disk_id_and_whether_it_is_registered() -> None:
     restored = Restored(term=Term(0), voted_for=None, first=LogIndex(1), entries=(), disk=DiskId("mine"))
     replica = Replica(3, restored=(restored,))
     replica.hears(append(B, term=1, entries=entries(1)))
@@ -105,7 +107,7 @@ def test_a_follower_says_which_disk_it_has_and_whether_it_was_introduced() -> No
     assert [answer.introduced for answer in replica.says(AppendAccepted)] == [True]
 
 
-def test_groups_that_introduce_share_more_than_the_disks_that_may_be_lost() -> None:
+def test_disk_registration_quorums_overlap_in_more_replicas_than_may_lose_their_disks() -> None:
     for size in (3, 5):
         others: tuple[NodeId, ...] = tuple(node for node in (A, B, C, D, E)[:size] if node != A)
         replica = Replica(

@@ -1,6 +1,6 @@
-"""Short ways to say what replicas and clients say, so that a test reads like a dialogue.
+"""Builders of the messages that peers and clients send.
 
-The replica under test is A; its peers are B, C, D and E. A place in a log is a pair, `(index, term)`.
+The replica under test is A; its peers are B, C, D and E. A position in a log is a pair, `(index, term)`.
 """
 
 from dataclasses import replace
@@ -39,7 +39,7 @@ NOWHERE: Final[Place] = (0, 0)
 
 
 def pre_vote(src: NodeId, *, term: int, last: Place = NOWHERE) -> PreVote:
-    """'Would you vote for me in `term`? My log ends at `last`.'"""
+    """A pre-vote request for `term`, from a log that ends at `last`."""
     return PreVote(
         src=src,
         dst=A,
@@ -51,18 +51,18 @@ def pre_vote(src: NodeId, *, term: int, last: Place = NOWHERE) -> PreVote:
 
 
 def pre_vote_reply(src: NodeId, *, proposed: int, granted: bool = True, term: int | None = None) -> PreVoteReply:
-    """'I would (not) vote for you in `proposed`; my own term is `term`', the one before unless said."""
+    """A reply to the pre-vote for `proposed`. The sender's own `term` defaults to the one before."""
     own = proposed - 1 if term is None else term
     return PreVoteReply(src=src, dst=A, leader=NOBODY, term=Term(own), proposed=Term(proposed), granted=granted)
 
 
 def names_leader(reply: PreVoteReply, leader: NodeId) -> PreVoteReply:
-    """The same, of a voter that follows `leader`."""
+    """The same reply, from a voter that follows `leader`."""
     return replace(reply, leader=leader)
 
 
 def request_vote(src: NodeId, *, term: int, last: Place = NOWHERE, transfer: bool = False) -> RequestVote:
-    """'Vote for me in `term`; my log ends at `last`', and perhaps 'the leader itself wants it'."""
+    """A vote request for `term`, from a log that ends at `last`; `transfer` marks a leadership transfer."""
     return RequestVote(
         src=src,
         dst=A,
@@ -75,12 +75,12 @@ def request_vote(src: NodeId, *, term: int, last: Place = NOWHERE, transfer: boo
 
 
 def timeout_now(src: NodeId, *, term: int) -> TimeoutNow:
-    """'I lead `term`: campaign at once.'"""
+    """The request of the leader of `term` to campaign at once."""
     return TimeoutNow(src=src, dst=A, leader=src, term=Term(term))
 
 
 def vote_reply(src: NodeId, *, term: int, granted: bool = True) -> VoteReply:
-    """'You (do not) have my vote in `term`.'"""
+    """A granted or rejected vote in `term`."""
     return VoteReply(src=src, dst=A, leader=NOBODY, term=Term(term), granted=granted)
 
 
@@ -93,7 +93,7 @@ def append(
     commit: int = 0,
     at: float = 1.0,
 ) -> AppendEntries:
-    """'I lead `term`; `entries` come behind `prev`; `commit` is committed; my clock says `at`.'"""
+    """An AppendEntries of the leader of `term`, sent at `at` by its clock."""
     return AppendEntries(
         src=src,
         dst=A,
@@ -109,7 +109,7 @@ def append(
 
 
 def accepted(src: NodeId, *, term: int, match: int, at: float) -> AppendAccepted:
-    """'My log is as yours up to `match`; your clock said `at`.'"""
+    """An acknowledgement up to `match`, which echoes the leader's time `at`."""
     return AppendAccepted(
         src=src,
         dst=A,
@@ -122,7 +122,7 @@ def accepted(src: NodeId, *, term: int, match: int, at: float) -> AppendAccepted
 
 
 def rejected(src: NodeId, *, term: int, prev: int, conflict: Place, at: float) -> AppendRejected:
-    """'I do not have your entry at `prev`; see my `conflict`; your clock said `at`.'"""
+    """A rejection of the previous index `prev`, with a `conflict` hint, which echoes the leader's time `at`."""
     return AppendRejected(
         src=src,
         dst=A,
@@ -136,19 +136,19 @@ def rejected(src: NodeId, *, term: int, prev: int, conflict: Place, at: float) -
 
 
 def leader_check(src: NodeId, *, term: int) -> LeaderCheck:
-    """'You lead `term`, do you?'"""
+    """A follower's request that the leader of `term` confirm that it is alive."""
     return LeaderCheck(src=src, dst=A, leader=A, term=Term(term))
 
 
 def put(mid: str, value: str = "value", *, client: ClientId = CLIENT, dst: NodeId = A, since: int | None = None) -> Put:
-    """A client writes; it may have heard of the index `since` before."""
+    """A client's write; `since` is the last index that the client had seen."""
     return Put(
         src=client, dst=dst, leader=NOBODY, MID=RequestId(mid), key="key", value=value, since=_index_or_none(since)
     )
 
 
 def get(mid: str, *, client: ClientId = CLIENT, dst: NodeId = A, since: int | None = None) -> Get:
-    """A client reads; likewise."""
+    """A client's read; `since` is the last index that the client had seen."""
     return Get(src=client, dst=dst, leader=NOBODY, MID=RequestId(mid), key="key", since=_index_or_none(since))
 
 
@@ -169,10 +169,10 @@ def entries(*terms: int) -> tuple[Entry, ...]:
 
 
 def introduce(src: NodeId, *, disk: str) -> Introduce:
-    """'I keep what I promise on this disk.'"""
+    """A request to register the sender's disk ID."""
     return Introduce(src=src, dst=A, leader=NOBODY, disk=DiskId(disk))
 
 
 def introduced(src: NodeId, *, disk: str, known: bool = True) -> Introduced:
-    """'That is (not) the disk that I know you by.'"""
+    """A reply that says whether `disk` is the registered disk ID of A."""
     return Introduced(src=src, dst=A, leader=NOBODY, disk=DiskId(disk), known=known)

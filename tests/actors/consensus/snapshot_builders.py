@@ -1,4 +1,4 @@
-"""Short ways to say what replicas say about snapshots (Raft §7); a log is given by the terms of its entries."""
+"""Builders of snapshot messages (Raft §7). A log is given by the terms of its entries."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from messages.entry import Entry
 from messages.ids import NOBODY, Instant, LogIndex, NodeId, Term
 from messages.snapshot import Chunk, Record
 from messages.wire import InstallSnapshot, SnapshotReply
-from tests.actors.consensus.sayings import A
+from tests.actors.consensus.builders import A
 
 ALL: Final = 1000
 """More records than any snapshot has here."""
 
 
 def state(*terms: int, values: int = 2) -> tuple[Record, ...]:
-    """The records of a snapshot that includes an entry of each of `terms`, which left so many values."""
+    """The records of a snapshot that covers an entry of each of `terms`, with the given number of values."""
     begins = [index for index, term in enumerate(terms, start=1) if index == 1 or term > terms[index - 2]]
     runs = (term_record(LogIndex(index), Term(terms[index - 1])) for index in begins)
     return (*runs, *((value_name(f"key {number}"), "value") for number in range(values)))
@@ -33,9 +33,9 @@ def snapshot(
     each: int = ALL,
     at: float = 1.0,
 ) -> tuple[InstallSnapshot, ...]:
-    """'I lead `term`; this is my snapshot, up to an entry of each of `terms`', in parts of so many records each.
+    """The chunks of a snapshot that covers an entry of each of `terms`, from the leader of `term`.
 
-    The first part is sent `at`, and each other one a second later.
+    The first chunk is sent at `at`, and each further one a second later.
     """
     records = state(*terms) if records is None else records
     parts: list[InstallSnapshot] = []
@@ -61,12 +61,12 @@ def snapshot(
 
 
 def sent_again(part: InstallSnapshot, *, at: float) -> InstallSnapshot:
-    """The same part at another time."""
+    """The same chunk, sent at another time."""
     return replace(part, at=Instant(at))
 
 
-def part_taken(src: NodeId, *, term: int, last: int, offset: int, at: float) -> SnapshotReply:
-    """'I have so many records of your snapshot up to `last`; your clock said `at`.'"""
+def chunk_reply(src: NodeId, *, term: int, last: int, offset: int, at: float) -> SnapshotReply:
+    """A follower's reply that it has `offset` records of the snapshot up to `last`."""
     return SnapshotReply(
         src=src,
         dst=A,
@@ -78,8 +78,8 @@ def part_taken(src: NodeId, *, term: int, last: int, offset: int, at: float) -> 
     )
 
 
-def restored_parts(*terms: int, each: int = ALL, records: tuple[Record, ...] | None = None) -> list[RestoredChunk]:
-    """What the disk gives back of a snapshot that includes an entry of each of `terms`."""
+def restored_chunks(*terms: int, each: int = ALL, records: tuple[Record, ...] | None = None) -> list[RestoredChunk]:
+    """The restored chunks of a snapshot that covers an entry of each of `terms`."""
     records = state(*terms) if records is None else records
     return [
         RestoredChunk(
@@ -96,11 +96,11 @@ def restored_parts(*terms: int, each: int = ALL, records: tuple[Record, ...] | N
 
 
 def restored_entries(term: int, first: int, entries: tuple[Entry, ...] = ()) -> Restored:
-    """What the disk gives back of the log, from `first` on, and that its last term was `term`."""
+    """The restored log from index `first` on, with the stored `term`."""
     return Restored(term=Term(term), voted_for=None, first=LogIndex(first), entries=entries)
 
 
 def wants(reply: SnapshotReply) -> tuple[NodeId, int, int]:
-    """Of an answer: to whom it is, about which snapshot, and what is wanted next."""
-    assert reply.leader != NOBODY or reply.term > 0, "who answers a leader follows it, or knows a newer term"
+    """Return a reply's receiver, its snapshot, and the offset that it requests next."""
+    assert reply.leader != NOBODY or reply.term > 0, "a snapshot reply must name its leader or a newer term"
     return reply.dst, reply.last_included_index, reply.offset
