@@ -1,4 +1,4 @@
-"""Bugs of scripts: what is left of one that fails, who knows it, and what it is told."""
+"""Bugs in scripts: rollback, the script cache, and the values that a script gets."""
 
 from typing import Final
 
@@ -14,19 +14,19 @@ SCRIPTS: Final = (
         file=_SCRIPTS,
         right='        succeeded = reply[0] != "-"\n',
         wrong="        succeeded = True\n",
-        bug="What a script has written before it failed stays, as in Redis.",
-        shows="A client reads a text that was written in vain.",
+        bug="The writes of a failed script are kept, as in Redis.",
+        shows="A client reads a value that a failed script wrote.",
     ),
     Mutant(
-        name="only-the-last-write-is-taken-back",
+        name="only-the-last-script-write-rolled-back",
         file=_STATE,
         right="        while len(self._undo_log) > count:\n",
         wrong="        if len(self._undo_log) > count:\n",
-        bug="Of what a failed script has written, only the last change is taken back.",
-        shows="Two keys were written in vain, and one of them still says so.",
+        bug="Only the last write of a failed script is rolled back.",
+        shows="A failed script wrote two keys, and one of them keeps the value.",
     ),
     Mutant(
-        name="script-is-many-requests",
+        name="script-commands-are-separate-requests",
         file="kvstore/executor.py",
         right="""\
         if call.db != context.db or call.protocol != context.protocol:
@@ -41,8 +41,8 @@ SCRIPTS: Final = (
         try:
             command = find(call.arguments)
 """,
-        bug="Each command that a script calls begins a request of its own, so nothing before it can be taken back.",
-        shows="A script fails, and all that it has written but for the last stays.",
+        bug="Each command of a script starts a new request, so earlier ones cannot be rolled back.",
+        shows="A script fails, and all its writes except the last are kept.",
     ),
     Mutant(
         name="script-is-run-twice",
@@ -52,26 +52,26 @@ SCRIPTS: Final = (
             context.overlay.rollback_to(before)
 """,
         wrong="        if True:\n",
-        bug="A script runs again though it had all the memory that it needs, on top of what it has done.",
+        bug="A script runs again on top of its own writes, although it had enough memory.",
         shows="A counter goes up by two.",
         situation="lossy_replies",
     ),
     Mutant(
-        name="scripts-are-not-known",
+        name="eval-does-not-cache-the-script",
         file=_KNOWN,
         right="    return [] if evictions is None else "
         '[*evictions, (SCRIPT + digest, f"{_RUN}{context.index}:{text}")]\n',
         wrong="    return []\n",
-        bug="EVAL does not make a script known.",
-        shows="A client runs it by its digest, and hears that there is none.",
+        bug="EVAL does not add its script to the cache.",
+        shows="A client runs it with EVALSHA, and gets NOSCRIPT.",
     ),
     Mutant(
-        name="room-for-one-script",
+        name="script-cache-holds-one-script",
         file=_KNOWN,
         right="SCRIPTS_MAX: Final = 1000\n",
         wrong="SCRIPTS_MAX: Final = 1\n",
-        bug="A script is forgotten as soon as another one is run.",
-        shows="Clients use two, and one of them is unknown.",
+        bug="A script is evicted as soon as another one is run.",
+        shows="Clients use two scripts, and get NOSCRIPT for one.",
     ),
     Mutant(
         name="snapshot-without-scripts",
@@ -79,39 +79,39 @@ SCRIPTS: Final = (
         right="            return self.scripts.get(name) or self.settings.get(name)\n",
         wrong="            return self.settings.get(name)\n",
         bug="Scripts are left out of snapshots.",
-        shows="A node that comes back does not know them, and may lead.",
+        shows="A restarted node lacks them, and may become leader.",
     ),
     Mutant(
-        name="script-known-by-its-beginning",
+        name="script-digest-of-a-prefix",
         file="kvstore/lua/engine.py",
         right='hashlib.sha1(text.encode("latin-1"), usedforsecurity=False)',
         wrong='hashlib.sha1(text[:40].encode("latin-1"), usedforsecurity=False)',
         bug="A script's digest depends on its first characters alone.",
-        shows="No client can find its script, and two that begin alike are taken for one.",
+        shows="No client can find its script, and two scripts with the same prefix are confused.",
     ),
     Mutant(
-        name="lost-script-passes-for-a-read",
+        name="lost-script-treated-as-a-read",
         file="kvstore/commands/table.py",
         right='    return command.may_write or "write" in command.flags\n',
         wrong='    return "write" in command.flags\n',
-        bug="A script has no flag `write`, and so it is taken for a read.",
-        shows="The leader is lost, its client hears that nothing was changed, and it was.",
+        bug="A script has no `write` flag, so it is treated as a read.",
+        shows="The leader is lost, and the client is told that nothing changed although the script wrote.",
         situation="hidden_writes",
     ),
     Mutant(
-        name="nothing-ends-a-list",
+        name="missing-key-is-nil-in-lua",
         file="kvstore/lua/replies.lua",
         right="    return false, after\n",
         wrong="    return nil, after\n",
-        bug="A key that is not there is nil for a script, as in Lua, and not false, as in Redis.",
-        shows="A script returns a list of answers, and those behind the first missing one are lost.",
+        bug="A missing key is `nil` in a script, instead of `false` as in Redis.",
+        shows="A script returns a list of replies, and those after the first missing key are lost.",
     ),
     Mutant(
-        name="keys-of-the-first-script",
+        name="script-reuses-earlier-keys",
         file="kvstore/lua/sandbox.lua",
         right="    globals.KEYS, globals.ARGV = keys, arguments\n",
         wrong="    internal.old = internal.old or keys\n    globals.KEYS, globals.ARGV = internal.old, arguments\n",
-        bug="KEYS are those of the first script that was run.",
-        shows="A client changes a key if another one is as it was.",
+        bug="KEYS keeps the values from the first script that ran.",
+        shows="A script that updates one key depending on another uses the wrong keys.",
     ),
 )

@@ -22,6 +22,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from tests.mutants.blocking import BLOCKING
 from tests.mutants.campaigns import CAMPAIGNS
 from tests.mutants.client_replies import CLIENT_REPLIES
 from tests.mutants.clients import CLIENTS
@@ -30,12 +31,13 @@ from tests.mutants.configurations import CONFIGURATIONS
 from tests.mutants.datagrams import DATAGRAMS
 from tests.mutants.disks import DISKS
 from tests.mutants.elections import ELECTIONS
+from tests.mutants.execution import EXECUTION
+from tests.mutants.expiry import EXPIRY
 from tests.mutants.following import FOLLOWING
 from tests.mutants.forwarding import FORWARDING
 from tests.mutants.hashes_and_sets import HASHES_AND_SETS
 from tests.mutants.hedging import HEDGING
 from tests.mutants.leadership_transfers import LEADERSHIP_TRANSFERS
-from tests.mutants.lifetimes import LIFETIMES
 from tests.mutants.logins import LOGINS
 from tests.mutants.majorities import MAJORITIES
 from tests.mutants.mutant import Mutant
@@ -53,9 +55,7 @@ from tests.mutants.thrift import THRIFT
 from tests.mutants.timers import TIMERS
 from tests.mutants.transactions import TRANSACTIONS
 from tests.mutants.transport import TRANSPORT
-from tests.mutants.waiting import WAITING
 from tests.mutants.work import WORK
-from tests.mutants.working_out import WORKING_OUT
 
 MUTANTS: Final[tuple[Mutant, ...]] = (
     *ELECTIONS,
@@ -81,14 +81,14 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *TRANSPORT,
     *DATAGRAMS,
     *FORWARDING,
-    *WORKING_OUT,
+    *EXECUTION,
     *SESSIONS,
     *TRANSACTIONS,
     *SCRIPTS,
-    *LIFETIMES,
+    *EXPIRY,
     *HASHES_AND_SETS,
     *SORTED_SETS_AND_LISTS,
-    *WAITING,
+    *BLOCKING,
     *STREAMS,
     *LOGINS,
     *WORK,

@@ -1,4 +1,4 @@
-"""Bugs of keys that end: whose clock counts, what a deadline survives, and what is removed in its name."""
+"""Bugs in key expiry: which clock counts, which commands keep a TTL, and which keys are deleted."""
 
 from typing import Final
 
@@ -10,7 +10,7 @@ _OPTIONS: Final = "kvstore/commands/expire.py"
 _SETTING: Final = "kvstore/commands/strings.py"
 _STORE: Final = "kvstore/store/actor.py"
 
-LIFETIMES: Final = (
+EXPIRY: Final = (
     Mutant(
         name="expiry-by-the-local-clock",
         file=_STORE,
@@ -20,36 +20,36 @@ LIFETIMES: Final = (
             late = records.keyspace.expired(self._time.unix_ms, 100)
             records.keyspace.apply([(name, None) for name in late])
 """,
-        bug="Each node removes keys by its own clock, and no entry says so.",
-        shows="Clocks differ, and so do the nodes.",
+        bug="Each node deletes expired keys by its own clock, without a log entry.",
+        shows="The clocks differ, so the nodes' states diverge.",
     ),
     Mutant(
-        name="deadline-survives-set",
+        name="set-keeps-the-ttl",
         file=_SETTING,
         right="        return OK, (context.put(arguments[1], arguments[2]),)\n",
         wrong="""\
         before = context.value(arguments[1])
         return OK, (context.put(arguments[1], arguments[2], expires_at_ms=before and before.expires_at_ms),)
 """,
-        bug="A text that is written anew ends when the old one would have.",
-        shows="A key is set for good, and is gone a little later.",
+        bug="SET keeps the TTL of the old value.",
+        shows="A key that was set without a TTL expires.",
     ),
     Mutant(
-        name="keepttl-forgets-the-deadline",
+        name="keepttl-drops-the-ttl",
         file=_SETTING,
         right='    if "keepttl" in options.words and old is not None:\n',
         wrong="    if False:\n",
-        bug="SET KEEPTTL keeps no deadline.",
-        shows="A key stays for good that was to end.",
+        bug="SET KEEPTTL removes the TTL.",
+        shows="A key that should expire stays forever.",
         situation="expiry",
     ),
     Mutant(
-        name="append-forgets-the-deadline",
+        name="append-drops-the-ttl",
         file="kvstore/commands/strings.py",
         right="context.put(key, whole_text, expires_at_ms=value and value.expires_at_ms)",
         wrong="context.put(key, whole_text)",
-        bug="Whoever adds to a text takes away its deadline.",
-        shows="A key stays for good that was to end.",
+        bug="APPEND removes the TTL of its key.",
+        shows="A key that should expire stays forever.",
         situation="expiry",
     ),
     Mutant(
@@ -80,21 +80,21 @@ LIFETIMES: Final = (
         situation="large_strings",
     ),
     Mutant(
-        name="persist-says-so-only",
+        name="persist-has-no-effect",
         file=_LIFETIMES,
         right='    return ":1\\r\\n", (context.put_value(arguments[1], value, expires_at_ms=None),)\n',
         wrong='    return ":1\\r\\n", UNCHANGED\n',
-        bug="PERSIST answers that a key stays, and changes nothing.",
-        shows="The key is gone when its time is over.",
+        bug="PERSIST replies with success, but changes nothing.",
+        shows="The key still expires.",
         situation="expiry",
     ),
     Mutant(
-        name="expire-says-so-only",
+        name="expire-has-no-effect",
         file=_LIFETIMES,
         right='    return ":1\\r\\n", (context.put_value(key, value, expires_at_ms=end),)\n',
         wrong='    return ":1\\r\\n", UNCHANGED\n',
-        bug="PEXPIRE answers that a key will end, and changes nothing.",
-        shows="The key is still there when its time is over.",
+        bug="PEXPIRE replies with success, but changes nothing.",
+        shows="The key still exists after its expiry time.",
         situation="expiry",
     ),
     Mutant(
@@ -102,43 +102,43 @@ LIFETIMES: Final = (
         file=_OPTIONS,
         right='"px": (1, True)',
         wrong='"px": (1000, True)',
-        bug="Deadlines in milliseconds are taken for seconds.",
-        shows="A key is there long after its time.",
+        bug="TTLs in milliseconds are taken as seconds.",
+        shows="A key exists long after its expiry time.",
     ),
     Mutant(
-        name="overdue-keys-are-read",
+        name="expired-keys-are-read",
         file="kvstore/execution/context.py",
         right='        if content[at] != ":" and int(content[at : content.index(":", at)]) <= self.now_ms:\n',
         wrong="        if False:\n",
-        bug="A key is read until somebody has cleaned up, though its time is over.",
-        shows="A client reads what should have been gone for most of a second.",
+        bug="An expired key stays readable until the leader deletes it.",
+        shows="A client reads a key that expired almost a second ago.",
     ),
     Mutant(
-        name="removed-before-its-time",
+        name="keys-expire-early",
         file="kvstore/keyspace/expiry_index.py",
         right="self._seconds[0] < now_ms // 1000 and",
         wrong="self._seconds[0] <= now_ms // 1000 and",
-        bug="Keys are removed at the beginning of the second in which they end.",
-        shows="A key is gone up to a second too early.",
+        bug="Keys are deleted at the start of the second in which they expire.",
+        shows="A key expires up to a second early.",
     ),
     Mutant(
-        name="cleaning-up-forgets-who-waits",
+        name="expiry-drops-the-batch-in-flight",
         file="kvstore/store/leader.py",
         right="        if self._in_flight is None and (expired := self._expiry.deletions(self._now[1])):\n",
         wrong="        if expired := self._expiry.deletions(self._now[1]):\n",
-        bug="A leader that removes keys forgets the batch that is being committed.",
-        shows="Keys end while clients write, and these are never answered.",
+        bug="A leader that deletes expired keys forgets the batch in flight.",
+        shows="Keys expire while clients write, and those writes never get a reply.",
     ),
     Mutant(
         name="time-runs-backwards",
         file=_STORE,
         right="self._time.unix_ms + int((at - self._time.at) * 1000)",
         wrong="self._time.unix_ms - int((at - self._time.at) * 1000)",
-        bug="Between two looks at the clock, the time of day runs backwards.",
-        shows="Keys end up to two seconds too late.",
+        bug="Between two clock readings, the time of day runs backwards.",
+        shows="Keys expire up to two seconds late.",
     ),
     Mutant(
-        name="deadline-of-another-key",
+        name="expiry-deletes-another-key",
         file="kvstore/store/key_expiry.py",
         right="        return tuple((name, None) for name in names[:fitting] if name not in changed)\n",
         wrong="""\
@@ -146,11 +146,11 @@ LIFETIMES: Final = (
             names = [name for name, _ in self._keyspace.records() if name > min(names)][:1] or names
         return tuple((name, None) for name in names if name not in changed)
 """,
-        bug="When the time of a key is over, its neighbour is removed.",
-        shows="A key that nobody gave a deadline is gone.",
+        bug="When a key expires, a neighbouring key is deleted.",
+        shows="A key without a TTL disappears.",
     ),
     Mutant(
-        name="cleaning-up-takes-what-is-new",
+        name="expiry-deletes-a-rewritten-key",
         file="kvstore/store/leader.py",
         right="""\
 self._expiry.deletions(self._now[1], batch) if batch.bytes < BATCH_BYTES else ()
@@ -162,8 +162,8 @@ self._expiry.deletions(self._now[1]) if batch.bytes < BATCH_BYTES else ()
         self._proposed, needs = batch.for_log()
         self._propose_entry(self._proposed + expired + self._expiry.notifications(expired), done, needs)
 """,
-        bug="What a client sets anew is removed with the key of that name whose time was over.",
-        shows="A key was set, and is gone at once.",
+        bug="The deletion of an expired key also removes a value that a client has just set.",
+        shows="A key disappears right after it was set.",
         situation="latecomers",
     ),
     Mutant(

@@ -1,0 +1,134 @@
+"""Bugs in the leader's execution of requests: on which state, when it replies, and whether it still leads."""
+
+from typing import Final
+
+from tests.mutants.mutant import Mutant
+
+_TERM: Final = "kvstore/store/leader.py"
+_STORE: Final = "kvstore/store/actor.py"
+
+EXECUTION: Final = (
+    Mutant(
+        name="reads-without-confirmation",
+        file=_TERM,
+        right="        self._confirmations += 1\n",
+        wrong="        self._reply(done)\n        return\n        self._confirmations += 1\n",
+        bug="A leader serves reads from its state without confirming its leadership (Raft §8).",
+        shows="It is partitioned, another leader accepts writes, and its clients read stale values.",
+        situation="latecomers",
+    ),
+    Mutant(
+        name="confirmation-covers-later-reads",
+        file=_TERM,
+        right="        while self._unconfirmed and self._unconfirmed[0][0] <= number:\n",
+        wrong="        while self._unconfirmed:\n",
+        bug="A confirmation of leadership also counts for reads that arrived after it was requested (Raft §8).",
+        shows="A leader is partitioned between two reads, and the confirmation of the first is late.",
+        situation="latecomers",
+    ),
+    Mutant(
+        name="replies-before-the-commit",
+        file=_TERM,
+        right="        self._in_flight = (LogIndex(after + 1), done)\n",
+        wrong="        self._in_flight = (LogIndex(after + 1), done)\n        self._reply(done)\n",
+        bug="A leader replies to writes when it has executed them, instead of when they commit.",
+        shows="It is partitioned or crashes, and acknowledged writes are lost.",
+    ),
+    Mutant(
+        name="reads-overtake-writes",
+        file=_TERM,
+        right="if client in busy or ",
+        wrong="if ",
+        bug="Reads are served at once, even after a pending write of the same client.",
+        shows="In a pipeline, a client writes and then reads, and gets the old value.",
+        situation="pipelines",
+    ),
+    Mutant(
+        name="each-command-on-the-old-state",
+        file=_TERM,
+        right="""\
+            reply = execute_request(request, batch, reply_sizes)
+""",
+        wrong="""\
+            reply = execute_request(request, self._batch(), reply_sizes)
+            batch.execute(request.asked.call)
+""",
+        bug="Each command of a batch ignores the changes of the earlier commands in it.",
+        shows="Two clients increment a counter at the same time, and both get the same number.",
+    ),
+    Mutant(
+        name="next-batch-on-the-old-state",
+        file=_TERM,
+        right=" and self._in_flight is None and not self._turns.is_paused:\n            self._execute_batch",
+        wrong=" and not self._turns.is_paused:\n            self._execute_batch",
+        bug="The next batch is executed before the previous one commits, and so on an old state.",
+        shows="The log has advanced, so the batch is rejected, and its clients get no reply.",
+    ),
+    Mutant(
+        name="requests-of-another-term-accepted",
+        file=_TERM,
+        right="            if forward.term != self.term:\n                continue\n",
+        wrong="",
+        bug="A leader accepts requests that were numbered for an earlier term.",
+        shows="A delayed message takes the number of another request, which never executes.",
+        situation="late_requests",
+    ),
+    Mutant(
+        name="leader-serves-before-it-has-caught-up",
+        file=_STORE,
+        right="        if leader is None or term != self._records.last_term:\n",
+        wrong="        if leader is None:\n",
+        bug="A leader serves from its applied state, which may lack entries that older leaders committed (Raft §8).",
+        shows="A leader crashes, and its successor does not yet know that the last entries are committed.",
+    ),
+    Mutant(
+        name="foreign-entry-taken-for-own-batch",
+        file=_STORE,
+        right="        if self._leading is not None and message.entries[-1].term > self._leading.term:\n",
+        wrong="        if False:\n",
+        bug="A leader treats any entry that commits at the index of its batch as that batch.",
+        shows="Another node has led meanwhile, and it sends the replies of a batch that never committed.",
+        situation="overwritten_batches",
+    ),
+    Mutant(
+        name="snapshot-gap-ignored",
+        file=_STORE,
+        right="            self._is_certain = False\n",
+        wrong="",
+        bug="A node that has installed a snapshot assumes that it saw every entry that records its requests.",
+        shows="A request that executed in a skipped entry is forwarded again.",
+        situation="hidden_writes",
+    ),
+    Mutant(
+        name="follower-ignores-logged-replies",
+        file=_STORE,
+        right="            if entry.batch is not UNSET and self._leading is None:\n",
+        wrong="            if False:\n",
+        bug="A node does not check entries for its own executed requests.",
+        shows="Its leader crashes between commit and reply, and executed requests are forwarded to the next one.",
+    ),
+    Mutant(
+        name="entry-omits-executed-requests",
+        file="kvstore/store/reply_sender.py",
+        right="        for request, reply in done\n",
+        wrong="        for request, reply in done[::2]\n",
+        bug="An entry does not record all requests that were executed in it.",
+        shows="Its leader crashes before it replies, and the next one executes some requests again.",
+    ),
+    Mutant(
+        name="replies-sent-to-the-wrong-gateway",
+        file=_TERM,
+        right="            by_gateway[request.gateway].append((request.number, reply))\n",
+        wrong="            by_gateway[done[0][0].gateway].append((request.number, reply))\n",
+        bug="All replies of a batch go to the gateway of its first request.",
+        shows="Two gateways forward at the same time, and clients get each other's replies, or none.",
+    ),
+    Mutant(
+        name="snapshot-without-the-last-change",
+        file="kvstore/store/state.py",
+        right="            for name, exists in self._changed.items()\n",
+        wrong="            for name, exists in list(self._changed.items())[:-1]\n",
+        bug="A snapshot lacks the last change.",
+        shows="A follower that installs it, or a restarted node, lacks a record.",
+    ),
+)
