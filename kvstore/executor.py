@@ -1,6 +1,6 @@
 """Command execution: runs commands in order, also for scripts, and yields replies and changes for the log."""
 
-from collections.abc import Callable, Container, Iterator, Sequence
+from collections.abc import Callable, Collection, Container, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 from weakref import ref
@@ -19,6 +19,7 @@ from kvstore.execution.notifications import events, messages
 from kvstore.execution.spec import Command
 from kvstore.execution.subscriber_counts import NO_SUBSCRIBERS, REPORT, SubscriberCounts
 from kvstore.keyspace.keyspace import Keyspace
+from kvstore.keyspace.memory_limit import hard_limit
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, database_of
 from kvstore.lua.engine import ACL_CHECK
 from kvstore.lua.runner import SIMULATED, ScriptRunner
@@ -52,10 +53,11 @@ class ScriptCalls:
 
     def __init__(
         self,
-        execute: Callable[[Call], str],
+        execute: Callable[[Call, bool], str],
         db: int,
         *,
         only_reads: bool,
+        flags: Collection[str] | None,
         check: Callable[[Command, tuple[str, ...]], None] | None = None,
     ) -> None:
         """Run commands through `execute`; `check` raises `CommandError` if the script's user may not call one."""
@@ -63,6 +65,9 @@ class ScriptCalls:
         self._execute: Final = execute
         self._db = db
         self._only_reads: Final = only_reads
+        self._has_flags: Final = flags is not None
+        self._allows_oom = flags is not None and "allow-oom" in flags
+        """True if the script may add data above the memory limit. As in Redis, one without flags may after a write."""
 
     def __call__(self, protocol: Protocol, arguments: tuple[str, ...]) -> str:
         """Execute a command for the script, and return its reply in RESP."""
@@ -78,7 +83,9 @@ class ScriptCalls:
                 return self._execute_locally(command, arguments)
         except CommandError as error:
             return replies.error(str(error))
-        return self._execute(Call(db=self._db, protocol=protocol, arguments=arguments))
+        if not self._has_flags and "write" in command.flags and "denyoom" not in command.flags:
+            self._allows_oom = True
+        return self._execute(Call(db=self._db, protocol=protocol, arguments=arguments), self._allows_oom)
 
     def _check_acl(self, arguments: tuple[str, ...]) -> str:
         """Reply to `redis.acl_check_cmd`: 1 if the script's user may run the command, otherwise 0."""
@@ -141,8 +148,8 @@ class BatchExecutor:
     extended by `uncertainty_ms`, by which the true time may be later. Random choices are determined by `seed`, `index`
     and `now_ms`.
 
-    Commands that add data are rejected while the records exceed `memory_max` bytes, and so are commands that need a
-    newer data version than `usable`. If the entry does not commit, discard the executor and its replies.
+    Commands that add data are rejected while the records exceed `memory_max` bytes, except in some scripts. So are
+    commands that need a newer data version than `usable`. If the entry does not commit, discard the executor.
     """
 
     def __init__(
@@ -173,7 +180,9 @@ class BatchExecutor:
         """True if the last call may have changed the ACL users."""
         self._permissions: Permissions | None = None
         """The permissions of the current call's user, also inside transactions and scripts; None if unrestricted."""
-        self._is_full = memory_max is not None and keyspace.bytes > memory_max
+        self._is_full = False
+        if memory_max is not None and keyspace.bytes > memory_max:
+            self._is_full, self._context.headroom = True, hard_limit(memory_max) - keyspace.bytes
         self._usable: Final = usable
         self._work = -WORK.units
         """The units of work that the executor counts itself, minus the initial `WORK.units`."""
@@ -268,14 +277,14 @@ class BatchExecutor:
             self.failures.append(Failure(call=call, error=error))
             return replies.error(f"ERR internal error in '{call.arguments[0]}': nothing was changed")
 
-    def _execute(self, call: Call) -> str:
+    def _execute(self, call: Call, allows_oom: bool = False) -> str:
         context = self._context
         if call.db != context.db or call.protocol != context.protocol:
             context.use(call.db, call.protocol)
         try:
             command = find(call.arguments)
             if self._permissions is not None or self._is_full or command.needs > FIRST:
-                self._check(command, call)
+                self._check(command, call, allows_oom=allows_oom)
             assert command.run is not None, f"{command.name} is handled by the client's node"
             reply, changes = command.run(context, call.arguments)
         except CommandError as error:
@@ -294,13 +303,15 @@ class BatchExecutor:
                 context.publish(messages(events(call.arguments, changes), context.overlay.events))
         return reply
 
-    def _check(self, command: Command, call: Call) -> None:
+    def _check(self, command: Command, call: Call, *, allows_oom: bool) -> None:
         """Reject a command that is forbidden, adds data at the memory limit, or is too new for some node."""
         if self._permissions is not None:
             self._permissions.check(command, call.arguments)
             self._context.may_read_all_keys = self._permissions.may_read_all_keys
         if self._is_full and "denyoom" in command.flags:
-            raise CommandError(OUT_OF_MEMORY)
+            if not allows_oom:
+                raise CommandError(OUT_OF_MEMORY)
+            self._context.uses_headroom = True
         if command.needs > self._usable.version:
             raise CommandError(TOO_NEW.format(command.name, self._usable.obstacle))
 
@@ -328,10 +339,10 @@ class BatchExecutor:
 def _script_calls_factory(batch: "ref[BatchExecutor]") -> ScriptCallsFactory:
     """Return the factory of `ScriptCalls` for a batch. A strong reference would delay freeing the batch."""
 
-    def calls(db: int, /, *, only_reads: bool) -> ScriptCalls:
+    def calls(db: int, /, *, only_reads: bool, flags: Collection[str] | None) -> ScriptCalls:
         executor = batch()
         assert executor is not None, "the batch is alive while it runs the script"
         check = None if executor._permissions is None else executor._permissions.check
-        return ScriptCalls(executor._execute, db, only_reads=only_reads, check=check)
+        return ScriptCalls(executor._execute, db, only_reads=only_reads, flags=flags, check=check)
 
     return calls

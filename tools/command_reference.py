@@ -109,7 +109,10 @@ DIFFERENCES: Final = {
         "`INFO`, `COMMAND`, `READONLY` and `READWRITE` are not allowed, because they concern one node.",
         "A vararg function with more than 3 named parameters is [rewritten](../SECURITY.md), which uses one of Lua's "
         "200 locals and one of its 60 upvalues.",
-        "`redis.log` and the flag `allow-oom` have no effect.",
+        "`redis.log` has no effect.",
+        "Above the memory limit, scripts may add data as in Redis, but only up to a "
+        "[hard limit](operations.md#how-much-memory-do-i-need). A function or `#!lua` script without `allow-oom` may "
+        "still read and delete.",
         "The settings of `cjson` last for one script. `server` is an alias of `redis`, as in Valkey.",
         "Functions have the limits and rollback of scripts. `FUNCTION KILL` always replies `NOTBUSY`.",
         "Each `FCALL` runs the library's top-level code again, so its variables keep no state. Keep that code short.",

@@ -1,6 +1,6 @@
 """The execution context of command handlers: typed access to the keys, with lazy expiry, during one batch."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from random import Random
 from typing import Final, Protocol
 
@@ -36,8 +36,8 @@ from messages.snapshot import Change
 class ScriptCallsFactory(Protocol):
     """A factory for the callback by which a script calls commands. The executor provides it, as it knows the table."""
 
-    def __call__(self, db: int, /, *, only_reads: bool) -> CommandCallback:
-        """Create the callback for one run of a script that starts in database `db`."""
+    def __call__(self, db: int, /, *, only_reads: bool, flags: Collection[str] | None) -> CommandCallback:
+        """Create the callback for one run of a script that starts in database `db` and declares `flags`."""
 
 
 class ExecutionContext:
@@ -68,6 +68,10 @@ class ExecutionContext:
         self.script_runner: ScriptRunner
         self.is_retry = False
         """True if an earlier leader may have begun the current request."""
+        self.headroom: int | None = None
+        """None below the memory limit; above it, the bytes that scripts may still add, which may be negative."""
+        self.uses_headroom = False
+        """True if the current script has run a command that is refused to clients above the memory limit."""
         self.may_read_all_keys = True
         """False if the ACL rules of the current request's user limit the keys that it may read."""
         self._request_scripts: RequestScripts | None = None

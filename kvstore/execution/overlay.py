@@ -1,5 +1,6 @@
 """The uncommitted writes of one batch on top of the committed keyspace, with the undo log of the current request."""
 
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 from typing import Final, TypeAlias
 
@@ -9,7 +10,9 @@ from kvstore.execution.errors import WRITE_TOO_LARGE
 from kvstore.execution.missing_keys import MissingKeys
 from kvstore.execution.notifications import EVENTS
 from kvstore.keyspace import records
+from kvstore.keyspace.collection import COLLECTION_BYTES
 from kvstore.keyspace.collection_view import CollectionView
+from kvstore.keyspace.database import RECORD_BYTES
 from kvstore.keyspace.edits import EDITED_BYTES_MIN, Range, edit_between
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import (
@@ -210,6 +213,28 @@ class Overlay:
         """Return the current position in the undo log, for `rollback_to`."""
         self._undoable.clear()
         return len(self._undo_log), self.bytes
+
+    def growth_since(self, savepoint: Savepoint) -> int:
+        """Estimate the bytes by which the changes since the savepoint increase the memory use; a flush frees none."""
+        growth, references = 0, Counter[tuple[int, str]]()
+        for name, before in dict(reversed(self._undo_log[savepoint[0] :])).items():
+            if name.startswith((KEY, MEMBER)) and not isinstance(before, dict):
+                for sign, content in (
+                    (-1, self.keyspace.content(name) if before is UNSET else before),
+                    (1, self.record(name)),
+                ):
+                    growth += 0 if content is None else sign * (len(name) + len(content) + RECORD_BYTES)
+                    if content and name[0] == KEY[0] and content[0] != records.STRING:
+                        references[records.database_of(name), records.collection_id_of(content)] += sign
+        for (db, collection_id), difference in references.items():
+            if difference < 0:
+                deleted = self._collections.get(collection_id) or self.keyspace.database(db).collections.of(
+                    collection_id
+                )
+                growth -= 0 if deleted is None else deleted.bytes
+            elif difference:
+                growth += COLLECTION_BYTES
+        return growth
 
     def rollback_to(self, savepoint: Savepoint) -> None:
         """Undo all changes since the savepoint. Collection IDs and message numbers are not reused."""

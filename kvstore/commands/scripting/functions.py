@@ -49,8 +49,9 @@ def fcall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     assert code is not None, "a library and its functions change together"
     _compile(context, function.digest, code)
     keys, rest = arguments[3 : 3 + count], arguments[3 + count :]
+    digest = LIBRARY_PREFIX + function.digest
     return run_code(
-        context, LIBRARY_PREFIX + function.digest, keys, rest, only_reads=only_reads, function=function.name
+        context, digest, keys, rest, only_reads=only_reads, flags=function.flags, function=function.name
     ), ()
 
 

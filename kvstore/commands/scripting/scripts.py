@@ -9,6 +9,7 @@ from typing import Final
 from kvstore.commands.scripting import script_cache
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
+from kvstore.execution.overlay import Savepoint
 from kvstore.execution.spec import REDIS_VERSION, Command, KeySpec, Outcome
 from kvstore.lua.engine import MEMORY_BYTES_MAX, STEPS_MAX, TEXT_BYTES_MAX, ScriptResult, sha1hex
 from kvstore.lua.isolated import InterpreterLostError
@@ -29,6 +30,10 @@ _ABORTED: Final = {
     "memory": "ERR script exceeded its memory limit, was aborted and changed nothing "
     f"(at most {MEMORY_BYTES_MAX:,} bytes)",
 }
+_NO_HEADROOM: Final = (
+    "OOM script changed nothing: it would add data beyond the headroom above 'maxmemory'; "
+    "delete keys, or raise the limit with CONFIG SET maxmemory"
+)
 CRASHED: Final = (
     "ERR script changed nothing: it was retried in a separate process after its leader was lost, and that process "
     "crashed or could not start; do not send it again before you know why"
@@ -146,9 +151,18 @@ def is_read_only(command: str, flags: Collection[str] | None) -> bool:
     return only_reads
 
 
+def _use_headroom(context: ExecutionContext, before: Savepoint) -> bool:
+    """Charge a script's growth to the headroom above the memory limit; return False if it does not fit."""
+    if context.headroom is not None and context.uses_headroom and (growth := context.overlay.growth_since(before)) > 0:
+        if growth > context.headroom:
+            return False
+        context.headroom -= growth
+    return True
+
+
 def _run(context: ExecutionContext, digest: str, text: str, arguments: tuple[str, ...], count: int) -> str:
-    only_reads = is_read_only(arguments[0], _shebang_flags(text))
-    return run_code(context, digest, arguments[3 : 3 + count], arguments[3 + count :], only_reads=only_reads)
+    flags, keys, rest = _shebang_flags(text), arguments[3 : 3 + count], arguments[3 + count :]
+    return run_code(context, digest, keys, rest, only_reads=is_read_only(arguments[0], flags), flags=flags)
 
 
 def run_code(
@@ -158,6 +172,7 @@ def run_code(
     rest: tuple[str, ...],
     *,
     only_reads: bool,
+    flags: Collection[str] | None = None,
     function: str | None = None,
 ) -> str:
     """Run a compiled script, or a library's `function`, and return its reply. An error rolls back its writes."""
@@ -165,7 +180,7 @@ def run_code(
     scripts = context.request_scripts(REDIS_VERSION)
 
     def attempt(*, full_memory: bool) -> ScriptResult:
-        calls = context.calls(db, only_reads=only_reads)
+        calls, context.uses_headroom = context.calls(db, only_reads=only_reads, flags=flags), False
         result = scripts.run(
             digest,
             keys,
@@ -186,6 +201,8 @@ def run_code(
             context.overlay.rollback_to(before)
             found = attempt(full_memory=True)
         reply = found.reply or replies.error(_ABORTED[found.stopped or "steps"].format(scripts.time_limit_ms))
+        if reply[0] != "-" and not _use_headroom(context, before):
+            reply = replies.error(_NO_HEADROOM)
         succeeded = reply[0] != "-"
     except InterpreterLostError:
         raise CommandError(CRASHED) from None
