@@ -1,9 +1,9 @@
 """Recovery of Redis client libraries, set up as in `docs/connecting.md`, when the node that they use is lost.
 
-Three nodes run in network namespaces, with TLS and a password. In each round, all clients connect to db1, which is the
-leader in every other round, and increment 20 times a second. Then db1 suffers a fault, until every client has recovered
-through another node. Recovery is a client's longest wait between two acknowledged increments. Finally Celery runs 1,000
-tasks while each node is killed once.
+Three nodes run in network namespaces, with TLS and a password. In each round, all clients connect to the named master,
+which is the leader in every other round, and increment 20 times a second. Then that node suffers a fault, until every
+client has recovered through another node. Recovery is a client's longest wait between two acknowledged increments.
+Finally Celery runs 1,000 tasks while each node is killed once.
 
 The exit code is 1 if an increment or task is lost, an increment is doubled, or a client does not recover.
 
@@ -25,6 +25,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
+
+import redis
 
 from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.failover_celery import run_celery
@@ -57,9 +59,10 @@ class Trial:
 
     def run_round(self, fault: str, number: int) -> Iterator[str]:
         """Run one round, and yield its failures."""
+        until(self._find_master, "the nodes do not name the same master")
         self._manage("TRANSFER", self._id(of_victim=number % 2 == 0))
         for client in self._clients:
-            client.begin(f"{client.name}:{fault}:{number}")
+            client.begin(f"{client.name}:{fault}:{number}", self._victim.endpoint.host)
         yield from self._wait_for_progress(0.0, "did not start")
         begun = time.monotonic()
         with self._fault(fault):
@@ -82,6 +85,18 @@ class Trial:
                 )
                 self.acknowledged += len(counted.acknowledged)
                 self.errors += len(counted.errors)
+
+    def _find_master(self) -> bool:
+        """Make the named master the next victim; return False if the nodes do not agree on one."""
+        named = set()
+        for node in self._nodes.all:
+            with node.endpoint.connect() as client:
+                try:
+                    named.add(client.execute_command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "typed-raft")[0])
+                except redis.ResponseError:
+                    return False
+        self._victim, self._survivor, _ = sorted(self._nodes.all, key=lambda node: node.endpoint.host not in named)
+        return len(named) == 1
 
     def _wait_for_progress(self, since: float, otherwise: str) -> Iterator[str]:
         def stuck() -> list[CountingClient]:
@@ -114,14 +129,14 @@ class Trial:
 
     @contextmanager
     def _fault(self, fault: str) -> Iterator[None]:
-        """Apply a fault to db1 for the duration of the block."""
+        """Apply a fault to the victim for the duration of the block."""
         victim = self._victim
         if fault == "freeze":
             victim.signal(signal.SIGSTOP)
             yield
             victim.signal(signal.SIGCONT)
         elif fault == "cut-off":
-            for link in (link for link in self._links.all if 0 in link):
+            for link in (link for link in self._links.all if self._nodes.all.index(victim) in link):
                 self._links.set_state(link, "stalled")
             yield
             self._links.open()
@@ -156,9 +171,7 @@ def _run(options: argparse.Namespace, directory: Path) -> Iterator[str]:
             os.environ.update(REDIS_PASSWORD=links.password, REDIS_CA_FILE=str(files / "authority.pem"))
             stack.enter_context(running(("haproxy", "-f", ROOT / "deploy/haproxy.cfg"), files / "proxy.log", files))
         clients = [
-            stack.enter_context(counting(name, endpoints[0].host, files, options.packages))
-            for name in options.clients
-            if name in COUNTING
+            stack.enter_context(counting(name, files, options.packages)) for name in options.clients if name in COUNTING
         ]
         trial = Trial(nodes, links, clients)
         for fault in options.faults if clients else ():

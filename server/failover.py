@@ -1,19 +1,15 @@
-"""The client failover policy: decides which node is reported to Sentinel and Cluster clients as the master, which nodes
-are announced as down or up, and when clients are disconnected so that they move to another node.
+"""The client failover policy: decides whether Sentinel and Cluster clients are told of a master, which nodes are
+announced as down or up, and when clients are disconnected so that they move to another node.
 """
 
-from collections.abc import Collection
-from dataclasses import dataclass, replace
+from dataclasses import replace
+from operator import attrgetter
 from typing import Final
 
 from actors.consensus.quorum import majority
 from messages.ids import Instant, NodeId
 from messages.topology import Dismissal, NodeAddress, Topology, TopologyChanged
-
-DOWN_AFTER_S: Final = 0.5
-"""Seconds for which a peer, or the majority, must stay unreachable before clients are told. A client that switches
-nodes loses its requests in flight, so a brief stall must not cause a switch.
-"""
+from server.failover_master import DOWN_AFTER_S, MasterSelection, Observation
 
 DISMISS_AFTER_S: Final = 2.5
 """Seconds without a majority after which clients are disconnected. It is below the gateway's reply timeout, so a
@@ -21,21 +17,7 @@ waiting client gets one error and then moves.
 """
 
 STOPPING: Final = "this node is shutting down"
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Observation:
-    """This node's view of the cluster at one instant.
-
-    `is_up` of each of the `others` is True if it is reachable. `missing` describes the loss of quorum, and is empty if
-    a majority is reachable.
-    """
-
-    cluster: str
-    me: NodeAddress
-    others: tuple[NodeAddress, ...]
-    voters: Collection[NodeId]
-    missing: str
+NO_MASTER: Final = "this node does not know the master yet"
 
 
 class FailoverPolicy:
@@ -46,6 +28,7 @@ class FailoverPolicy:
     def __init__(self, wait_scale: float = 1.0) -> None:
         self._down_after_s: Final = DOWN_AFTER_S * wait_scale
         self._dismiss_after_s: Final = DISMISS_AFTER_S * wait_scale
+        self.selection: Final = MasterSelection(wait_scale)
         self._topology: Topology | None = None
         self._failing_since: dict[NodeId, Instant] = {}
         """By node, since when it has been unreachable; for this node, since when it has had no majority."""
@@ -63,7 +46,13 @@ class FailoverPolicy:
         self._failing_since = {each.node: self._failing_since.get(each.node, at) for each in nodes if not each.is_up}
         before = {} if self._topology is None else {n.node: n for n in (self._topology.me, *self._topology.others)}
         me, *others = (self._debounced(each, before.get(each.node), at) for each in nodes)
-        topology = self._describe(seen, me, tuple(others))
+        named = self.selection.update(seen, at, is_stopping=self.is_stopping)
+        # The master is up by definition: clients ignore a master that is down.
+        others = sorted(
+            (replace(each, is_up=True) if each.node == named and me.is_up else each for each in others),
+            key=attrgetter("node"),
+        )
+        topology = self._describe(seen, me, tuple(others), named)
         dismissal = "all" if closes_all else self._dismissal(seen, at)
         if topology == self._topology and dismissal == "none":
             return None
@@ -81,11 +70,13 @@ class FailoverPolicy:
             return node
         return replace(node, is_up=at - self._failing_since[node.node] < self._down_after_s)
 
-    def _describe(self, seen: Observation, me: NodeAddress, others: tuple[NodeAddress, ...]) -> Topology:
-        master, trouble = (me, "") if me.is_up else (None, seen.missing)
+    def _describe(
+        self, seen: Observation, me: NodeAddress, others: tuple[NodeAddress, ...], named: NodeId | None
+    ) -> Topology:
+        master = next((each for each in (me, *others) if each.node == named and me.is_up), None)
+        trouble = "" if master is not None else NO_MASTER if me.is_up else seen.missing
         if self.is_stopping:
-            reachable = (each for each in seen.others if each.is_up and each.node in seen.voters)
-            master = None if seen.missing else next(reachable, None)
+            master = None if seen.missing else master
             me, trouble = replace(me, is_up=False), STOPPING
         quorum = majority(len(seen.voters))
         return Topology(cluster=seen.cluster, me=me, others=others, quorum=quorum, master=master, trouble=trouble)

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 
 const PAUSE_MS = 50;
-const [name, snippet, host] = process.argv.slice(2);
+const [name, snippet] = process.argv.slice(2);
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const isIoredis = name.startsWith("ioredis");
 let imports = 0;
@@ -20,7 +20,7 @@ async function close(store) {
   await (isIoredis ? store.disconnect() : store.destroy());
 }
 
-async function connect(key) {
+async function connect(key, host) {
   for (;;) {
     const client = await import(`${pathToFileURL(snippet)}?${imports++}`);
     if ((await hostOf(client.store, key)) === host) return client;
@@ -29,8 +29,9 @@ async function connect(key) {
   }
 }
 
-for (let key; (key = (await lines.next()).value); ) {
-  const client = await connect(key);
+for (let line; (line = (await lines.next()).value); ) {
+  const [key, host] = line.split(" ");
+  const client = await connect(key, host);
   let isOver = false;
   lines.next().then(() => (isOver = true));
   console.log("ready");

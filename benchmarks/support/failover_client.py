@@ -1,7 +1,7 @@
-"""The Python clients of `benchmarks.client_failover`: `python failover_client.py NAME SNIPPET_FILE HOST`.
+"""The Python clients of `benchmarks.client_failover`: `python failover_client.py NAME SNIPPET_FILE`.
 
-Each line on stdin is a key. The client then runs the snippet until it is connected to HOST, prints `ready`, and
-increments a new field of that hash 20 times a second. It prints `ok FIELD REPLY` or `error FIELD TEXT` for each. An
+Each line on stdin is `KEY HOST`. The client runs the snippet until it is connected to HOST, prints `ready`, and
+increments a new field of the hash KEY 20 times a second. It prints `ok FIELD REPLY` or `error FIELD TEXT` for each. An
 empty line ends the round, which it confirms with `done`. This file needs only the packages that the snippet imports.
 """
 
@@ -89,10 +89,11 @@ def _django_store(caches: dict[str, Any]) -> Any:  # noqa: ANN401  # Django is n
     return cache._cache.get_client(write=True)
 
 
-def main(name: str, snippet: str, host: str) -> None:
-    """Run one round per key on stdin."""
+def main(name: str, snippet: str) -> None:
+    """Run one round per line on stdin."""
     client = SnippetClient(name, Path(snippet).read_text("utf-8"))
-    while key := sys.stdin.readline().strip():
+    while line := sys.stdin.readline().strip():
+        key, host = line.split()
         while client.connect(key) != host:
             client.close()
             time.sleep(PAUSE_S)

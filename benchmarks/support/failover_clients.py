@@ -89,10 +89,10 @@ class CountingClient:
                 case _:
                     self.round.errors.append(line)
 
-    def begin(self, key: str) -> None:
-        """Make the client connect anew, and count in the hash `key`."""
+    def begin(self, key: str, host: str) -> None:
+        """Make the client connect anew to the node on `host`, and count in the hash `key`."""
         self.round = Round(key)
-        self._write(key)
+        self._write(f"{key} {host}")
 
     def end(self) -> None:
         """Make the client stop counting."""
@@ -125,13 +125,13 @@ def running(command: Sequence[str | Path], log: Path, cwd: Path) -> Iterator["su
 
 
 @contextmanager
-def counting(name: str, host: str, directory: Path, packages: Path) -> Iterator[CountingClient]:
-    """Run a client that begins each round at the node on `host`. `directory` has the password and CA certificate."""
+def counting(name: str, directory: Path, packages: Path) -> Iterator[CountingClient]:
+    """Run a client. `directory` has the password and CA certificate."""
     suffix = ".mjs" if name in NODE_JS else ".py"
     snippet, log = directory / f"{name}-snippet{suffix}", directory / f"{name}.log"
     snippet.write_text(source_of(name), "utf-8")
     python = packages / "venv/bin/python" if name == "django" else sys.executable
     program = ("node",) if name in NODE_JS else (python, "-P")
     driver = Path(__file__).with_name(f"failover_client{suffix}")
-    with running((*program, driver, name, snippet, host), log, directory) as process:
+    with running((*program, driver, name, snippet), log, directory) as process:
         yield CountingClient(name, process, log)

@@ -1,7 +1,7 @@
 """The Sentinel and Cluster protocols, with which Redis clients find another node when theirs is lost.
 
-Every node takes every command, so a healthy node names itself as the master, whether or not it is the Raft leader. That
-spreads the clients over the nodes, and an election moves none of them.
+All nodes name the same master (`server.failover_master`), as these clients require. The other nodes serve every command
+too, and so reply `master` to ROLE and INFO, which load balancers check.
 """
 
 import hashlib
@@ -36,22 +36,33 @@ class Discovery:
 
     def __init__(self) -> None:
         self._topology: Topology | None = None
+        self._last_master: NodeAddress | None = None
+        """The master that was named last, also while none is named."""
         self._asked: Final[dict[str, None]] = {}
 
     def update(self, message: TopologyChanged) -> Iterator[tuple[str, str]]:
         """Adopt the new topology, and return the Sentinel events to announce, as (channel, text) pairs."""
-        self._topology = message.topology
-        return self._events(message)
+        before, self._topology = self._last_master, message.topology
+        self._last_master = message.topology.master or before
+        return iter(()) if before is None else self._events(message, before)
 
-    def _events(self, message: TopologyChanged) -> Iterator[tuple[str, str]]:
-        master = message.topology.master
+    def _events(self, message: TopologyChanged, before: NodeAddress) -> Iterator[tuple[str, str]]:
+        """Yield the events in Sentinel's format. Clients reconnect at `+switch-master`, so the loss of another node is
+        announced only as that of a sentinel.
+        """
+        master = message.topology.master or before
+        old, new = f"{before.host} {before.port}", f"{master.host} {master.port}"
         for name in (*LISTED_SERVICES, *self._asked):
-            for node in message.lost:
-                yield "+sdown", f"master {name} {node.host} {node.port}"
-                if master is not None:
-                    yield "+switch-master", f"{name} {node.host} {node.port} {master.host} {master.port}"
-            for node in message.returned:
-                yield "-sdown", f"master {name} {node.host} {node.port}"
+            if old != new:
+                yield "+sdown", f"master {name} {old}"
+                yield "+switch-master", f"{name} {old} {new}"
+            for event, nodes in (("+sdown", message.lost), ("-sdown", message.returned)):
+                for node in nodes:
+                    address = f"{node.host} {node.port}"
+                    if address == new:
+                        yield event, f"master {name} {address}"
+                    else:
+                        yield event, f"sentinel {self._id(node)} {address} @ {name} {new}"
 
     def _known(self, code: str = "UNAVAILABLE") -> Topology:
         if self._topology is None:
@@ -83,7 +94,7 @@ class Discovery:
     @property
     def is_master(self) -> bool:
         """True unless this node is known to be unfit for clients: it has no majority, or is stopping."""
-        return self._topology is None or self._topology.master == self._topology.me
+        return self._topology is None or self._topology.me.is_up
 
     def replication(self) -> Mapping[str, object]:
         """Return the fields of INFO replication that differ from a master's. Load balancers check `role`."""
@@ -153,9 +164,10 @@ class Discovery:
     # --- CLUSTER -----------------------------------------------------------------------------------------------
 
     def _shard(self) -> tuple[NodeAddress, ...]:
-        """Return the nodes of the only shard, the master first."""
+        """Return the nodes of the only shard, the master first, in the same order on every node."""
         master, topology = self._master("CLUSTERDOWN"), self._known()
-        return master, *(node for node in (topology.me, *topology.others) if node != master)
+        replicas = (node for node in (topology.me, *topology.others) if node != master)
+        return master, *sorted(replicas, key=lambda node: node.node)
 
     def slots(self, protocol: Protocol) -> str:
         """CLUSTER SLOTS: one range, without the nodes that are down."""

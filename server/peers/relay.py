@@ -32,6 +32,17 @@ because the other nodes notice its silence at different times.
 _Milliseconds: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**53), le=2**53)]
 
 
+class Nomination(msgspec.Struct, frozen=True, kw_only=True):
+    """The choice of `node` as the master that clients are sent to (`server.failover_master`)."""
+
+    epoch: Annotated[int, msgspec.Meta(ge=1)]
+    node: WireNodeId
+
+    def replaces(self, other: "Nomination") -> bool:
+        """Return True if this nomination has the higher epoch, or the same epoch and the lower node id."""
+        return (self.epoch, other.node) > (other.epoch, self.node)
+
+
 class ReachabilityReport(msgspec.Struct, frozen=True, kw_only=True):
     """A node's periodic report to its peers of its connectivity and its clocks.
 
@@ -49,6 +60,10 @@ class ReachabilityReport(msgspec.Struct, frozen=True, kw_only=True):
     """True if the sender is busy and making progress; older releases ignore it."""
     may_pause: bool = False
     """True if the sender is doing an operation large enough to stall its whole process; older releases ignore it."""
+    nomination: Nomination | None = None
+    """The newest nomination that the sender knows; None from older releases."""
+    is_candidate: bool | None = None
+    """True if the sender may be nominated; None from older releases."""
 
 
 _decode: Final = msgspec.json.Decoder(ReachabilityReport).decode
@@ -78,6 +93,11 @@ class RelayRouter:
         """For each item of `via`, the number of consecutive updates that have chosen it."""
         self.unreachable: frozenset[NodeId] = frozenset()
         """Peers from which no node receives reports, as far as this node knows."""
+        self.heard: Mapping[NodeId, ReachabilityReport] = {}
+        """The latest report of each peer that was directly reachable at the latest update."""
+        self.nomination: Nomination | None = None
+        self.is_candidate = False
+        """This and `nomination` are set by the failover service, for this node's next report."""
 
     def replace(self, others: Iterable[NodeId]) -> None:
         """Set the peers after a membership change, keeping the reports of those that remain."""
@@ -94,11 +114,16 @@ class RelayRouter:
         self._reports[NodeId(report.node)] = at, report
         return report
 
+    def is_new(self, report: ReachabilityReport) -> bool:
+        """Return True if the latest update did not know the report's sender, nomination or candidacy."""
+        known = self.heard.get(report.node)
+        return known is None or (known.nomination, known.is_candidate) != (report.nomination, report.is_candidate)
+
     def update(
         self, at: Instant, unix_ms: int = 0, cluster_ms: int = 0, *, is_working: bool = False, may_pause: bool = False
     ) -> bytes:
         """Recompute `via` and `unreachable`, and return this node's own encoded report, which includes its clocks."""
-        heard = {
+        self.heard = heard = {
             node: entry[1]
             for node, entry in self._reports.items()
             if entry is not None and at - entry[0] <= self._timeout_s
@@ -116,6 +141,8 @@ class RelayRouter:
                 cluster_ms=cluster_ms,
                 is_working=is_working,
                 may_pause=may_pause,
+                nomination=self.nomination,
+                is_candidate=self.is_candidate,
             )
         )
 

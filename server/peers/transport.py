@@ -149,7 +149,7 @@ class Network:
         self.on_rerouted: Callable[[NodeId], None] = lambda _: None
         """Called on any thread when messages to or from a peer begin to use a new connection or a relay."""
         self._links: Mapping[Lane, Mapping[NodeId, OutboundLink]] = {lane: {} for lane in LANES}
-        self._router: Final = RelayRouter(identity.node, (), me.wait_scale)
+        self.router: Final = RelayRouter(identity.node, (), me.wait_scale)
         self.clocks: Final = ClockSkewDetector(audit, log)
         self.timekeeper: Final = Timekeeper(identity.node, identity.last_configuration, audit, log)
         self.activity: Final = Activity(identity.node, self.linked)
@@ -158,6 +158,9 @@ class Network:
         """The addresses that nodes have advertised in their hellos since this process started."""
         self._link_to(identity.members)
         self._is_closed: Final = threading.Event()
+        self._report_due: Final = threading.Event()
+        self.on_reported: Callable[[], None] = lambda: None
+        """Called on the reporting thread after each update of `router`."""
         self._reporter: Final = threading.Thread(target=self._send_reports, name="sights", daemon=True)
 
     def _link_to(self, nodes: Iterable[NodeId]) -> None:
@@ -170,7 +173,7 @@ class Network:
         self._links = {
             lane: {node: before[lane].get(node) or self._link(node, lane) for node in others} for lane in LANES
         }
-        self._router.replace(others)
+        self.router.replace(others)
         for lane, links in before.items():
             for link in (link for node, link in links.items() if node not in self._links[lane]):
                 link.stop()
@@ -207,6 +210,7 @@ class Network:
     def _on_up(self, node: NodeId, lane: Lane) -> None:
         self.on_rerouted(node)
         if lane == "urgent":
+            self.report_now()
             self.on_link_up()
 
     def _reconnect_bulk(self, node: NodeId, since: float) -> None:
@@ -228,6 +232,7 @@ class Network:
     def close(self) -> None:
         """Close everything except the listening socket. Only tests need this; a node simply exits."""
         self._is_closed.set()
+        self.report_now()
         if self._reporter.is_alive():
             self._reporter.join()
         for link in self._all_links():
@@ -280,7 +285,7 @@ class Network:
 
     def silent(self) -> Collection[NodeId]:
         """Return the peers that are unreachable, both from this node and from the peers that it reaches."""
-        unreachable = self._router.unreachable
+        unreachable = self.router.unreachable
         return tuple(
             node
             for node, is_up in self.linked().items()
@@ -304,7 +309,7 @@ class Network:
         if not self._fits(payload, message):
             return
         links = self._lane(payload, is_snapshot=isinstance(message, InstallSnapshot))
-        if message.dst == NOBODY or self._router.via:
+        if message.dst == NOBODY or self.router.via:
             for node in links if message.dst == NOBODY else (NodeId(message.dst),):
                 self._send(links, node, payload)
         elif (link := links.get(NodeId(message.dst))) is not None:
@@ -313,7 +318,7 @@ class Network:
     def _send_large(self, message: Outbound, stamp: int, size: int) -> None:
         """Queue a large message to be encoded on the bulk link's thread, so that the caller is not delayed."""
         node = NodeId(message.dst)
-        via = self._router.via.get(node)
+        via = self.router.via.get(node)
 
         def write() -> bytes:
             payload = framed(message, stamp)
@@ -337,7 +342,7 @@ class Network:
 
     def _send(self, links: Mapping[NodeId, OutboundLink], node: NodeId, payload: bytes) -> None:
         """Send `payload` to `node`, directly or through its relay."""
-        via = self._router.via.get(node)
+        via = self.router.via.get(node)
         link = links.get(node if via is None else via)
         if link is not None:
             link.send(frame(payload if via is None else wrap_relayed(node, payload)))
@@ -349,18 +354,27 @@ class Network:
             if self._dialer.understands(node, HEALTH):
                 self._send(links, node, HEALTH_PREFIX + report)
 
+    def report_now(self) -> None:
+        """Update `router` and send the next reachability report without waiting for the interval to end."""
+        self._report_due.set()
+
     def _send_reports(self) -> None:
         """Send this node's reachability report to its peers periodically, until the network is closed."""
-        while not self._is_closed.wait(REPORT_INTERVAL_S):
+        while True:
+            self._report_due.wait(REPORT_INTERVAL_S)
+            self._report_due.clear()
+            if self._is_closed.is_set():
+                return
             is_working, may_pause = self.activity.is_working, self.activity.may_pause
             report = frame(
-                self._router.update(now(), *self.timekeeper.update(), is_working=is_working, may_pause=may_pause)
+                self.router.update(now(), *self.timekeeper.update(), is_working=is_working, may_pause=may_pause)
             )
             for node, link in self._links["urgent"].items():
                 if self._dialer.understands(node, RELAY_FEATURE):
                     link.send(report)
-            for node in self._router.newly_relayed:
+            for node in self.router.newly_relayed:
                 self.on_rerouted(node)
+            self.on_reported()
 
     def look(self) -> bool:
         """Read a bounded amount of input without blocking; returns True if any is ready for `deliver`."""
@@ -388,10 +402,12 @@ class Network:
         """Yield the received messages for this node; forward relayed ones, and process reachability reports."""
         for payload in self._listener.inbound.payloads:
             if payload.startswith(REPORT_PREFIX):
-                if (report := self._router.receive(payload, now())) is not None:
+                if (report := self.router.receive(payload, now())) is not None:
                     self.clocks.sample(report.node, report.unix_ms, wall_ms())
                     self.timekeeper.receive(report.node, report.unix_ms, report.cluster_ms)
                     self.activity.reported(report, now())
+                    if self.router.is_new(report):
+                        self.report_now()
             elif payload.startswith(RELAY_PREFIX):
                 node, message = unwrap_relayed(payload)
                 if (link := self._lane(message).get(node)) is not None:

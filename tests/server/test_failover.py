@@ -2,7 +2,9 @@
 
 from messages.ids import Instant, NodeId
 from messages.topology import NodeAddress, TopologyChanged
-from server.failover import DISMISS_AFTER_S, DOWN_AFTER_S, STOPPING, FailoverPolicy, Observation
+from server.failover import DISMISS_AFTER_S, STOPPING, FailoverPolicy
+from server.failover_master import DOWN_AFTER_S, Observation
+from server.peers.relay import ReachabilityReport
 
 
 def node(number: int, *, is_up: bool = True) -> NodeAddress:
@@ -16,6 +18,11 @@ def seen(*down: int, members: tuple[int, ...] = (2, 3), learner: int = 0) -> Obs
         others=tuple(node(each, is_up=each not in down) for each in members),
         voters=[node(each).node for each in (1, *members) if each != learner],
         missing="no quorum" if len(down) > 1 else "",
+        reports={
+            node(each).node: ReachabilityReport(node=node(each).node, hears={}, is_candidate=each != learner)
+            for each in members
+            if each not in down
+        },
     )
 
 

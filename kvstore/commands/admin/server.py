@@ -113,9 +113,9 @@ _SENTINEL: Final = (
     Command("sentinel|master", 3, _LOCAL, "2.8.4", "Describe the node to use"),
     Command("sentinel|masters", 2, _LOCAL, "2.8.4", "Describe the node to use, for each listed service name"),
     Command("sentinel|myid", 2, _LOCAL, "6.2.0", "Get the ID of this node"),
-    Command("sentinel|replicas", 3, _LOCAL, "5.0.0", "List no replicas: every node is a master"),
+    Command("sentinel|replicas", 3, _LOCAL, "5.0.0", "List no replicas, so that clients read no stale data"),
     Command("sentinel|sentinels", 3, _LOCAL, "2.8.4", "List the other nodes"),
-    Command("sentinel|slaves", 3, _LOCAL, "2.8.0", "List no replicas: every node is a master"),
+    Command("sentinel|slaves", 3, _LOCAL, "2.8.0", "List no replicas, so that clients read no stale data"),
 )
 
 CONNECTION: Final = (

@@ -18,6 +18,7 @@ from tests.server.test_failover import node
 HEALTHY = Topology(
     cluster="c", me=node(1), others=(node(2), node(3, is_up=False)), quorum=2, master=node(1), trouble=""
 )
+REPLICA = replace(HEALTHY, master=node(2))
 CUT_OFF = replace(HEALTHY, me=node(1, is_up=False), master=None, trouble="no quorum")
 STOPPING = replace(CUT_OFF, master=node(2))
 
@@ -56,7 +57,7 @@ def subscribed(*lines: str) -> Node:
     return follower
 
 
-def test_healthy_node_reports_itself_as_sentinel_master_of_any_service() -> None:
+def test_named_master_is_reported_for_any_service_name() -> None:
     ask = Node().ask
     assert ask("SENTINEL GET-MASTER-ADDR-BY-NAME anything") == ["db1", "7001"]
     masters = [parse_sentinel_state(each) for each in ask("SENTINEL MASTERS")]
@@ -121,13 +122,36 @@ def test_sentinel_discovery_needs_a_login_and_the_connection_acl_category(rules:
 
 def test_sentinel_events_reach_only_clients_subscribed_to_them() -> None:
     follower = subscribed("SUBSCRIBE +switch-master", "PSUBSCRIBE [-+]sdown", "PSUBSCRIBE *")
-    follower.change(HEALTHY, lost=(node(3),), returned=(node(2),))
-    assert follower.read(1)[0] == ["message", "+switch-master", "typed-raft db3 7003 db1 7001"]
-    assert [each[2:] for each in follower.read(2)[:2]] == [
-        ["+sdown", "master typed-raft db3 7003"],
-        ["-sdown", "master typed-raft db2 7002"],
-    ]
+    follower.change(REPLICA)
+    assert follower.read(1)[0] == ["message", "+switch-master", "typed-raft db1 7001 db2 7002"]
+    assert follower.read(2)[0][2:] == ["+sdown", "master typed-raft db1 7001"]
     assert follower.read(3) == []
+
+
+def test_loss_of_another_node_than_the_master_moves_no_client() -> None:
+    follower = subscribed("SUBSCRIBE +switch-master", "PSUBSCRIBE [-+]sdown")
+    follower.change(HEALTHY, lost=(node(3),), returned=(node(2),))
+    assert follower.read(1) == []
+    assert [(event, text.split()[0], text.split()[2:]) for _, _, event, text in follower.read(2)[:2]] == [
+        ("+sdown", "sentinel", ["db3", "7003", "@", "typed-raft", "db1", "7001"]),
+        ("-sdown", "sentinel", ["db2", "7002", "@", "typed-raft", "db1", "7001"]),
+    ]
+
+
+def test_master_that_was_cut_off_announces_its_successor_when_it_returns() -> None:
+    follower = subscribed("SUBSCRIBE +switch-master +sdown")
+    follower.change(CUT_OFF, lost=(node(1),))
+    assert follower.read(1)[0] == ["message", "+sdown", "master typed-raft db1 7001"]
+    follower.change(REPLICA, returned=(node(1),))
+    assert ["message", "+switch-master", "typed-raft db1 7001 db2 7002"] in follower.read(1)
+
+
+def test_healthy_node_that_is_not_named_passes_health_checks_and_lists_the_same_shard() -> None:
+    ask = Node(REPLICA).ask
+    assert (ask("ROLE")[0], "role:master" in ask("INFO replication")) == ("master", True)
+    assert ask("SENTINEL GET-MASTER-ADDR-BY-NAME x") == ["db2", "7002"]
+    shards = [replace(REPLICA, me=node(me), others=(node(2), node(4 - me))) for me in (1, 3)]
+    assert Node(shards[0]).ask("CLUSTER SLOTS") == Node(shards[1]).ask("CLUSTER SLOTS")
 
 
 def test_sentinel_events_use_a_bounded_number_of_requested_service_names() -> None:
@@ -135,7 +159,7 @@ def test_sentinel_events_use_a_bounded_number_of_requested_service_names() -> No
     follower.gateway.on_receive(LeaderHeard(leader=None))
     for number in range(100):
         follower.ask(f"SENTINEL MASTER name{number}", client=2)
-    follower.change(HEALTHY, lost=(node(3),))
+    follower.change(REPLICA)
     names = [text.split()[0] for _, _, text in follower.read(1)]
     assert (len(names), names[-1]) == (2 + ASKED_SERVICES_MAX, "name99")
 

@@ -1,16 +1,13 @@
 """Cluster clients send READONLY to the master too, and expect current data from it."""
 
-from dataclasses import replace
-
 import pytest
 
 from messages.topology import TopologyChanged
-from tests.kvstore.gateway.test_failover import CUT_OFF, HEALTHY
-from tests.kvstore.gateway.test_stale_reads import Talker, counting, followers, reading
+from tests.kvstore.gateway.test_failover import CUT_OFF, HEALTHY, REPLICA
+from tests.kvstore.gateway.test_stale_reads import ScriptedClient, counting, followers, reading
 from tests.kvstore.stage import Stage
-from tests.server.test_failover import node
 
-MASTER, REPLICA = HEALTHY, replace(HEALTHY, master=node(2))
+MASTER = HEALTHY
 
 
 class Scene:
@@ -21,8 +18,8 @@ class Scene:
         stage.cluster.run(3.0)
         self.name = followers(stage)[0]
         self.change(topology)
-        self.writer = Talker(stage, stage.leader().name, counting)
-        self.reader = Talker(stage, self.name, reading(stage, writes=writes))
+        self.writer = ScriptedClient(stage, stage.leader().name, counting)
+        self.reader = ScriptedClient(stage, self.name, reading(stage, writes=writes))
         self.writer.begin()
         self.reader.begin()
 

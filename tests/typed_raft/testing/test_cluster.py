@@ -75,12 +75,20 @@ def test_unreachable_leader_is_replaced_and_replies_only_after_the_repair(cluste
 
 @pytest.mark.processes
 def test_a_node_that_is_cut_off_sends_sentinel_clients_to_another_one(cluster):
-    old = cluster.leader()
-    nodes = [(node.host, node.port) for node in (old, *cluster.followers())]
+    def named_by(node: LocalNode) -> int | None:
+        with suppress(redis.ResponseError), client(node) as store:
+            return int(store.execute_command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "typed-raft")[1])
+        return None
+
+    until(lambda: len({named_by(node) or -node.port for node in cluster.nodes}) == 1, "the nodes name several masters")
+    master = named_by(cluster.nodes[0])
+    old, *others = sorted(cluster.nodes, key=lambda node: node.port != master)
+    nodes = [(node.host, node.port) for node in (old, *others)]
     sentinel = redis.Sentinel(nodes, sentinel_kwargs={"password": PASSWORD, "retry": None})
     assert sentinel.discover_master("typed-raft") == (old.host, old.port)
     old.cut_off()
-    until(lambda: sentinel.discover_master("typed-raft") in nodes[1:], "Sentinel still names the node")
+    until(lambda: named_by(old) is None and named_by(others[0]) not in {None, master}, "the node is still named")
+    assert sentinel.discover_master("typed-raft") in nodes[1:]
     with client(old) as store, pytest.raises(redis.RedisError, match=r"UNAVAILABLE|closed"):
         store.get("n")
     old.heal()
