@@ -17,8 +17,11 @@ from kvstore.lua.engine import CommandCallback, Engine, ScriptResult
 from kvstore.resp.replies import Protocol
 from util.installation import child_environment, module_name, python_command
 
-STARTUP_S: Final = 10.0
-"""Maximum time for starting the child and compiling a script, in seconds."""
+COMPILE_S: Final = 10.0
+"""Maximum CPU time for compiling a script, in seconds."""
+
+ELAPSED_MAX_S: Final = 45.0
+"""Maximum seconds of waiting for a child that gets too little CPU. A store counts as stuck after a minute."""
 
 _POLL_S: Final = 0.01
 """Maximum seconds of one wait for the child process: the watchdog regards an actor that sleeps for long as stuck."""
@@ -49,6 +52,8 @@ class _Run(msgspec.Struct, tag=True):
 class _Command(msgspec.Struct, tag=True):
     protocol: Protocol
     arguments: tuple[str, ...]
+    used_s: float
+    """The CPU time that the script has used in the child so far."""
 
 
 class _Text(msgspec.Struct, tag=True):
@@ -59,6 +64,7 @@ class _Text(msgspec.Struct, tag=True):
 
 class _Finished(msgspec.Struct, tag=True):
     result: ScriptResult
+    used_s: float
 
 
 _Message: TypeAlias = _Compile | _Run | _Command | _Text | _Finished
@@ -72,7 +78,7 @@ class _Channel:
         self.stream: Final = stream
 
     def send(self, message: _Message) -> None:
-        self.stream.settimeout(STARTUP_S)
+        self.stream.settimeout(ELAPSED_MAX_S)
         self.stream.sendall(msgspec.json.encode(message) + b"\n")
 
     def receive(self, deadline: float | None = None) -> _Message:
@@ -98,13 +104,18 @@ class IsolatedEngine:
     def __init__(self, version: str) -> None:
         self._version: Final = version
         self._child: tuple[subprocess.Popen[bytes], _Channel] | None = None
+        self._used_s = 0.0
+
+    def cpu_time(self) -> float:
+        """Return the CPU seconds that all scripts have used so far: in the child, and here for their commands."""
+        return self._used_s
 
     def compile(self, digest: str, text: str) -> str | None:
         """Compile a script, as `Engine.compile` does. Raise `InterpreterLostError` if the child fails."""
         try:
             channel = self._channel()
             channel.send(_Compile(digest, text))
-            message = channel.receive(time.monotonic() + STARTUP_S)
+            message = channel.receive(time.monotonic() + ELAPSED_MAX_S)
         except (OSError, msgspec.DecodeError) as error:
             self.close()
             raise InterpreterLostError from error
@@ -124,27 +135,34 @@ class IsolatedEngine:
         seconds_max: float | None,
         function: str | None = None,
     ) -> ScriptResult:
-        """Run the script that was just compiled, as `Engine.run` does; `seconds_max` is elapsed time here.
+        """Run the script that was just compiled, as `Engine.run` does, for `seconds_max` of `cpu_time`.
 
         Raise `InterpreterLostError` if the child fails.
         """
         assert seconds_max is not None, "simulations start no processes"
-        deadline = time.monotonic() + seconds_max
+        deadline, commands_s = time.monotonic() + ELAPSED_MAX_S, 0.0
         message: _Message | None = None
         try:
             channel = self._channel()
             job = _Run(digest, tuple(keys), tuple(arguments), protocol, seed, full_memory, seconds_max, function)
             channel.send(job)
             while isinstance(message := channel.receive(deadline), _Command):
-                channel.send(_Text(execute_command(message.protocol, message.arguments)))
-        except TimeoutError:
-            return ScriptResult(reply=None, stopped="time", steps=0)
+                began = time.thread_time()
+                reply = execute_command(message.protocol, message.arguments)
+                commands_s += time.thread_time() - began
+                if commands_s + message.used_s > seconds_max:
+                    break
+                channel.send(_Text(reply))
         except (OSError, msgspec.DecodeError) as error:
-            raise InterpreterLostError from error
+            if not isinstance(error, TimeoutError) and self.close() != -signal.SIGPROF:
+                raise InterpreterLostError from error
         finally:
             if not isinstance(message, _Finished):
                 self.close()
-        assert isinstance(message, _Finished)
+        if not isinstance(message, _Finished):
+            self._used_s += seconds_max
+            return ScriptResult(reply=None, stopped="time", steps=0)
+        self._used_s += commands_s + message.used_s
         return message.result
 
     def _channel(self) -> _Channel:
@@ -162,32 +180,38 @@ class IsolatedEngine:
                 self._child = process, _Channel(ours.dup())
         return self._child[1]
 
-    def close(self) -> None:
-        """End the child process, if there is one."""
-        if self._child is not None:
-            (process, channel), self._child = self._child, None
-            channel.stream.close()
-            process.kill()
-            process.wait()
+    def close(self) -> int | None:
+        """End the child process, if there is one, and return its exit status."""
+        if self._child is None:
+            return None
+        (process, channel), self._child = self._child, None
+        channel.stream.close()
+        process.kill()
+        return process.wait()
 
 
 def _serve(channel: _Channel, engine: Engine) -> None:
-    """Serve the parent until it closes the socket. An alarm ends a script that hangs after the parent has died."""
+    """Serve the parent until it closes the socket. A timer of CPU time ends the process if a script hangs in C code."""
+
+    def used_s() -> float:
+        return time.process_time() - began
 
     def execute_command(protocol: Protocol, arguments: tuple[str, ...]) -> str:
-        channel.send(_Command(protocol, arguments))
+        channel.send(_Command(protocol, arguments, used_s()))
         reply = channel.receive()
         assert isinstance(reply, _Text)
         return reply.text or ""
 
+    signal.signal(signal.SIGPROF, signal.SIG_DFL)
     while True:
-        job = channel.receive()
-        signal.setitimer(signal.ITIMER_REAL, STARTUP_S + (job.seconds_max if isinstance(job, _Run) else 0))
+        job, began = channel.receive(), time.process_time()
+        signal.setitimer(signal.ITIMER_PROF, job.seconds_max if isinstance(job, _Run) else COMPILE_S)
         if isinstance(job, _Compile):
-            channel.send(_Text(engine.compile(job.digest, job.text)))
-        elif isinstance(job, _Run):
-            channel.send(_Finished(engine.run(**msgspec.structs.asdict(job), execute_command=execute_command)))
-        signal.setitimer(signal.ITIMER_REAL, 0)
+            done: _Message = _Text(engine.compile(job.digest, job.text))
+        else:
+            done = _Finished(engine.run(**msgspec.structs.asdict(job), execute_command=execute_command), used_s())
+        signal.setitimer(signal.ITIMER_PROF, 0)
+        channel.send(done)
 
 
 if __name__ == "__main__":

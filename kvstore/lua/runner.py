@@ -49,7 +49,7 @@ class RequestScripts:
     def __init__(self, version: str, time_limit_ms: int | None, isolated: IsolatedEngine | None) -> None:
         self.time_limit_ms: Final = time_limit_ms
         self._engine: Final = isolated or engine(version)
-        self._clock: Final = time.process_time if isolated is None else time.monotonic
+        self._clock: Final = time.process_time if isolated is None else isolated.cpu_time
         self._used_s = 0.0
 
     def compile(self, digest: str, text: str) -> str | None:

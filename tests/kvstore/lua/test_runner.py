@@ -1,5 +1,7 @@
 """The time limit of a request's scripts, and their isolation after a leader was lost."""
 
+import time
+
 import pytest
 
 from kvstore.commands.scripting.scripts import CRASHED
@@ -100,13 +102,39 @@ def test_a_script_whose_process_dies_changes_nothing_and_the_next_gets_a_new_pro
     batch = batch_of(runner)
     execute = batch._execute
 
-    def dying(command: Call) -> str:
+    def dying(command: Call, *options) -> str:
         if command.arguments == ("get", "now"):
             runner._isolated._child[0].kill()
-        return execute(command)
+        return execute(command, *options)
 
     monkeypatch.setattr(batch, "_execute", dying)
     script = "redis.call('set', 'a', 1) redis.call('get', ARGV[1]) return redis.call('exists', 'a')"
     assert batch.execute(retry("EVAL", script, "0", "now")) == f"-{CRASHED}\r\n"
     assert not batch.changes
     assert batch.execute(retry("EVAL", script, "0", "never")) == ":1\r\n"
+
+
+@pytest.mark.processes
+def test_time_without_cpu_does_not_count_towards_the_limit_of_a_script_in_a_child_process(request, monkeypatch) -> None:
+    runner = ScriptRunner(500)
+    request.addfinalizer(runner.release)
+    batch = batch_of(runner)
+    execute = batch._execute
+
+    def descheduled(command: Call, *options) -> str:
+        if command.arguments == ("get", "a"):
+            time.sleep(0.6)  # stands for a machine that gives the node no CPU
+        return execute(command, *options)
+
+    monkeypatch.setattr(batch, "_execute", descheduled)
+    assert batch.execute(retry("EVAL", "redis.call('get', 'a') return redis.call('incr', 'a')", "0")) == ":1\r\n"
+
+
+@pytest.mark.processes
+def test_cpu_time_of_commands_counts_towards_the_limit_of_a_script_in_a_child_process(request) -> None:
+    runner = ScriptRunner(100)
+    request.addfinalizer(runner.release)
+    batch = batch_of(runner)
+    batch.execute(call("SADD", "set", *map(str, range(20_000))))
+    script = "for _ = 1, 500 do redis.call('sintercard', 2, 'set', 'set') end return 1"
+    assert "exceeded its time limit" in batch.execute(retry("EVAL", script, "0"))
