@@ -17,7 +17,7 @@ from msgspec import UNSET
 
 from actors.snapshots.records import CONFIGURATION, configuration_in, term_record
 from kvstore.keyspace.edits import apply_edit
-from kvstore.keyspace.records import EDIT, KEY
+from kvstore.keyspace.records import EDIT, KEY, MESSAGE
 from messages.entry import Entry
 from messages.ids import LogIndex, NodeId, Term
 from messages.members import Configuration
@@ -189,7 +189,7 @@ def _changes(
             for name, content in entry.batch.changes:
                 if content and content[0] == EDIT and name.startswith(KEY):
                     changes[name] = apply_edit(changes[name] if name in changes else stored(name), content)
-                else:
+                elif not name.startswith(MESSAGE):
                     changes[name] = content
         if isinstance(entry.configuration, Configuration):
             configuration = entry.configuration

@@ -107,3 +107,10 @@ def test_edits_are_applied_to_the_snapshot_and_to_earlier_entries(storage, tmp_p
     storage.sync()
     with pytest.raises(BackupError, match="is damaged: the edit of version 3"):
         seen(tmp_path)
+
+
+def test_image_has_no_records_for_published_messages(storage, tmp_path) -> None:
+    before = seen(tmp_path)
+    storage.append((entry(2, **{"p/0/news": "secret", "p/s1/shard": "secret"}),))
+    storage.sync()
+    assert seen(tmp_path) == before
