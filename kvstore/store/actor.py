@@ -12,6 +12,7 @@ from actors.ports import Datagrams, Timer
 from actors.runtime.alarm import Alarm
 from actors.settings import Settings
 from actors.snapshots.log_compaction import is_snapshot_due
+from kvstore.cluster_clock import ANNOUNCE_STEP_MS, step_ms
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.keyspace.records import MESSAGE, SHARD_MESSAGE
 from kvstore.lua.runner import ScriptRunner
@@ -118,8 +119,8 @@ class Store(Actor):
         self._alarm: Final = Alarm(timer)
         self._expires_at = Instant(0.0)
         """The time of the leader's next check for expired keys."""
-        self._requested_at = Instant(0.0)
-        """The latest request timestamp. A request that was queued after a blocking one has an older timestamp."""
+        self._latest = Instant(0.0), 0
+        """The latest monotonic time and cluster time that the leader was given; see `_leader_time`."""
         self._frees_at = Instant(0.0)
         """The earliest time of the next step of lazy freeing."""
         self._is_freeing_due = False
@@ -335,11 +336,10 @@ class Store(Actor):
             if self._leading is not None:
                 self._leading.skip_blocked_of(message.node)
         elif self._leading is not None:
-            at = self._requested_at = max(self._requested_at, message.at)
             forwards = message.forwards
             if self._report_wait is not None:
                 forwards = self._report_wait.admit(forwards, self._records.keyspace)
-            self._leading.take(forwards, at, self._unix_ms(at), self._time.uncertainty_ms)
+            self._leading.take(forwards, *self._leader_time(message.at))
 
     def _confirmed(self, message: Confirmed | DurableReported) -> None:
         if self._leading is not None and message.term == self._leading.term:
@@ -354,8 +354,7 @@ class Store(Actor):
             return
         if self._leading is not None:
             if self._leading.is_paused:
-                at = self._requested_at = max(self._requested_at, message.at)
-                self._leading.resume(at, self._unix_ms(at), self._time.uncertainty_ms)
+                self._leading.resume(*self._leader_time(message.at))
             self._expire(self._leading, message.at)
             self._end_report_wait(message.at)
         if self._records.keyspace.garbage.bytes >= GARBAGE_BYTES:
@@ -383,13 +382,15 @@ class Store(Actor):
     def _expire(self, leading: LeaderState, at: Instant) -> None:
         """Run the leader's expiry check if it is due, and schedule the next. A key exists until an entry deletes it."""
         if at >= self._expires_at:
-            has_more = leading.expire(at, self._unix_ms(at), self._time.uncertainty_ms)
+            has_more = leading.expire(*self._leader_time(at))
             self._expires_at = Instant(at + (EXPIRY_BACKLOG_INTERVAL_S if has_more else EXPIRY_INTERVAL_S))
         self._alarm.ring_by(self._expires_at)
 
     # --- cluster time ------------------------------------------------------------------------------------------
 
     def _set_time(self, message: TimeOfDay) -> None:
+        if step_ms(self._time, message) <= -ANNOUNCE_STEP_MS:  # the cluster clock has corrected an error
+            self._latest = self._latest[0], 0
         self._time = message
         if self._clocks_due is not None:
             self._serve()
@@ -401,6 +402,15 @@ class Store(Actor):
         if self._clocks_due is None:
             self._clocks_due = Instant(self._time.at + CLOCKS_WAIT_S)
         return self._time.at < self._clocks_due
+
+    def _leader_time(self, at: Instant) -> tuple[Instant, int, int]:
+        """Return the monotonic time, the cluster time and its uncertainty for the leader's next step.
+
+        Neither time steps back, although a message may be older than the one before it, and readings are rounded.
+        """
+        at = max(at, self._latest[0])
+        self._latest = at, max(self._unix_ms(at), self._latest[1])
+        return at, self._latest[1], self._time.uncertainty_ms
 
     def _unix_ms(self, at: Instant) -> int:
         return self._time.unix_ms + int((at - self._time.at) * 1000)
