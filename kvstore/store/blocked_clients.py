@@ -117,12 +117,13 @@ class BlockedClients(Generic[ClientId]):
         while ready:
             db, key = ready.popleft()
             type_ = batch.type_of(db, key)
+            exhausted: set[str | int] = set()  # the consumer groups and XREAD positions that have nothing to read
             for client_id in tuple(self._by_key.get((db, key), ())):
                 call, waits, _ = waiting = self._waiting[client_id]
                 if type_ is None and not self._stream_reads:
                     break
                 is_stream_read = client_id in self._stream_reads
-                is_ready = batch.is_ready(db, key, waits) if is_stream_read else waits.type == type_
+                is_ready = _has_entries(batch, db, key, waits, exhausted) if is_stream_read else waits.type == type_
                 if not is_ready or not is_reachable(client_id):
                     continue
                 # One stream entry can go to any number of readers, so their work is bounded too.
@@ -135,3 +136,11 @@ class BlockedClients(Generic[ClientId]):
                 yield client_id, reply
                 ready.extend(place for place in batch.ready(self._by_key) if place != (db, key))
                 type_ = batch.type_of(db, key)
+
+
+def _has_entries(batch: BatchExecutor, db: int, key: str, waits: BlockedCommand, exhausted: set[str | int]) -> bool:
+    """Return True if a stream read would reply now. One lookup suffices for all idle consumers of a group."""
+    position = waits.after[key] if waits.group is None else waits.group
+    if position not in exhausted and not batch.is_ready(db, key, waits):
+        exhausted.add(position)
+    return position not in exhausted

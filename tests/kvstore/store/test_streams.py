@@ -199,3 +199,12 @@ def test_sorted_index_returns_ranges_that_span_several_chunks() -> None:
         expected = [text for text in texts if low <= text <= high]
         assert [*index.ascending(low, high)] == expected == [*index.descending(low, high)][::-1]
         assert index.count_between(low, high) == len(expected) - (high in texts)
+
+
+@pytest.mark.parametrize("line", [GROUP_READ, "XREAD BLOCK 0 STREAMS s 99999"])
+def test_idle_stream_readers_add_no_lookups_to_a_new_entry(line, monkeypatch) -> None:
+    clients = Clients("XGROUP CREATE s g $ MKSTREAM", GROUP_READ.format("first"), *map(line.format, range(200)))
+    lookups, is_ready = [], BatchExecutor.is_ready
+    monkeypatch.setattr(BatchExecutor, "is_ready", lambda *arguments: lookups.append(1) or is_ready(*arguments))
+    assert clients.send("XADD s 1-1 f v")[2] == _entry("1-1")
+    assert len(lookups) == 2
