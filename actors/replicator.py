@@ -34,9 +34,7 @@ from messages.timer import Rang
 from messages.wire import AppendEntries
 
 QUIET_MAX: Final = 3
-"""Maximum number of consecutive heartbeats that request no reply, so that the leader learns each follower's
-progress.
-"""
+"""Maximum consecutive heartbeats that request no reply, so that the leader learns each follower's progress."""
 
 _UNSCHEDULED: Final = Instant(float("inf"))
 
@@ -44,9 +42,8 @@ _UNSCHEDULED: Final = Instant(float("inf"))
 class Replicator(Actor):
     """Sends entries to one follower, retransmits lost ones and paces heartbeats. It decides no commits.
 
-    `Progress` holds the follower's state. Entries that Consensus does not pass along are read from the log store. If
-    log compaction has discarded them, `SnapshotSender` sends the snapshot instead (Raft §7); meanwhile only heartbeats
-    are sent.
+    `Progress` holds nextIndex, as `prev`: the index and term of the entry before it. If log compaction has discarded
+    the entries from there on, `SnapshotSender` sends the snapshot instead (Raft §7).
     """
 
     def __init__(
@@ -84,7 +81,7 @@ class Replicator(Actor):
             progress=self._progress,
         )
         self._quiet = False
-        """True if the next AppendEntries requests no reply."""
+        """True if the next AppendEntries requests no reply. Only thrifty replication sets this."""
         self._quiet_so_far = 0
         self._heartbeat_at = _UNSCHEDULED
         """The time of the heartbeat that Consensus has scheduled ahead of the regular one, unless it sends earlier."""
@@ -116,12 +113,10 @@ class Replicator(Actor):
             case _:
                 assert_never(message)
 
-    # --- a term begins -----------------------------------------------------------------------------------------
+    # --- Figure 2, "Leaders": sending entries from nextIndex ---------------------------------------------------
 
     def _lead(self, message: Lead) -> None:
-        """Start a term: assume that the follower's log matches the leader's until a reply shows otherwise (Raft
-        §5.3).
-        """
+        """Start a term: nextIndex follows the leader's last entry, until a rejection lowers it (Raft §5.3)."""
         self._note_time(message.at)
         self._term = message.term
         self._commit_index = message.commit_index
@@ -129,44 +124,14 @@ class Replicator(Actor):
         self._snapshot.lead(message.term)
         self._progress.begin(Position(message.last_log_index, message.last_log_term), self._now)
 
-    # --- sending -----------------------------------------------------------------------------------------------
-
-    def _replicate(self, message: Replicate) -> None:
-        """Send new entries at once if all earlier ones were sent. Otherwise they are read from the log store later.
-
-        If the previous request was probably lost, its entries are resent with the new ones, which saves a message.
-        """
-        if self._term is None:
-            return
-        progress = self._progress
-        if message.first <= progress.last_log_index:
-            raise AssertionError("a leader's log only grows")
-        self._note_time(message.at)
-        self._heartbeat_at = _UNSCHEDULED
-        self._quiet = False
-        progress.is_urgent = message.is_urgent is True
-        self._commit_index = message.commit_index
-        progress.last_log_index = LogIndex(message.first + len(message.entries) - 1)
-        is_free = not (message.sent or self._reading or self._snapshot.is_active)
-        if is_free and progress.is_probably_lost(self._now):
-            progress.go_along(self._now)
-            self._audit.info("append.goes_along", peer=self._peer, prev_log_index=progress.prev.index)
-        has_all_before = progress.prev.index + 1 == message.first
-        if has_all_before and message.sent:
-            progress.last_sent_at = message.at
-            progress.sent(message.entries, self._now)
-        elif has_all_before and self._may_send():
-            self._send_entries(fitting(message.entries[: self._settings.batch_entries], self._settings.batch_bytes))
-        self._continue()
-
-    def _may_send(self) -> bool:
-        return not self._reading and not self._snapshot.is_active and self._progress.is_window_open
-
     def _continue(self) -> None:
-        """Request the next entries from the log store if any are unsent and the window is open, and set the timer."""
+        """If the last log index is at least nextIndex, read the entries from there on, and set the timer."""
         if self._progress.is_behind and self._may_send():
             self._read_next()
         self._set_alarm()
+
+    def _may_send(self) -> bool:
+        return not self._reading and not self._snapshot.is_active and self._progress.is_window_open
 
     def _read_next(self) -> None:
         assert self._term is not None, "only a leader reads on"
@@ -187,60 +152,13 @@ class Replicator(Actor):
             return
         self._reading = False
         if message.first == self._progress.prev.index + 1:
-            self._quiet = self._quiet and self._progress.is_the_rest(message.entries)
+            self._quiet = self._quiet and self._progress.reaches_end(message.entries)
             self._send_entries(message.entries)
         self._continue()
-
-    def _chunk_read(self, message: ChunkRead) -> None:
-        """Send a snapshot chunk from the log store, since the entries that the follower needs are discarded
-        (Raft §7).
-        """
-        if message.term != self._term:
-            return
-        if self._snapshot.is_active:
-            self._snapshot.read(message, self._now)
-        elif self._reading and message.chunk.offset == 0:
-            self._reading = self._quiet = False
-            self._snapshot.begin(message, self._now)
-        self._set_alarm()
 
     def _send_entries(self, entries: tuple[Entry, ...]) -> None:
         self._send(self._progress.prev, entries)
         self._progress.sent(entries, self._now, is_answered=not self._quiet)
-
-    def _heartbeat(self, message: Heartbeat) -> None:
-        """Send the entries that the follower lacks, or else an empty AppendEntries.
-
-        While a request is in flight or entries are being read, the empty AppendEntries uses the match index as
-        prevLogIndex, so it is never rejected and does not count as in flight. If the entries being read were to request
-        a reply, they still do, even if this heartbeat needs none.
-        """
-        if self._term is None:
-            return
-        progress = self._progress
-        self._heartbeat_at = _UNSCHEDULED
-        self._note_time(message.at)
-        self._commit_index = message.commit_index
-        progress.last_log_index = max(progress.last_log_index, message.last_log_index)
-        must_be_loud = self._reading and not self._quiet
-        self._quiet = message.quiet and not must_be_loud and self._may_skip_reply()
-        is_busy = self._reading or self._snapshot.is_active or progress.is_under_way
-        if is_busy and not (progress.is_behind and self._may_send()):
-            self._send(progress.match, ())
-        elif not progress.is_behind:
-            self._send_entries(())
-        progress.last_sent_at = self._now
-        self._continue()
-
-    def _may_skip_reply(self) -> bool:
-        """Return True if this heartbeat may go without a reply: never while probing, and `QUIET_MAX` in a row
-        at most.
-        """
-        self._quiet_so_far += 1
-        if self._progress.is_probing or self._quiet_so_far > QUIET_MAX:
-            self._quiet_so_far = 0
-            return False
-        return True
 
     def _send(self, prev: Position, entries: tuple[Entry, ...]) -> None:
         assert self._term is not None, "only a leader sends AppendEntries"
@@ -258,8 +176,6 @@ class Replicator(Actor):
             quiet=self._quiet,
         )
         self._datagrams.send(append)
-
-    # --- replies -----------------------------------------------------------------------------------------------
 
     def _peer_event(self, message: Acknowledged | Rejected | ChunkTaken | Heard) -> None:
         """Handle a reply or other sign of life from the follower, which Consensus has forwarded."""
@@ -282,7 +198,7 @@ class Replicator(Actor):
         self._set_alarm()
 
     def _acknowledged(self, message: Acknowledged) -> None:
-        """Advance the follower's match index and continue sending (Raft §5.3)."""
+        """Advance nextIndex past the acknowledged entries, and continue sending (Raft §5.3)."""
         self._commit_index = message.commit_index
         self._progress.accepted(Position(message.match_index, message.match_term))
         self._snapshot.accepted(message.match_index, self._now)
@@ -305,27 +221,31 @@ class Replicator(Actor):
             self._send_entries(())
         self._continue()
 
-    def _heard(self) -> None:
-        """Resume at once when an unreachable follower is heard from, without waiting for the next probe."""
-        self._progress.heard(self._now)
-        if self._snapshot.is_active:
-            self._snapshot.resume(self._now)
-        elif self._progress.is_overdue(self._now):
-            self._go_back(self._progress.resumption())
+    # --- heartbeats and retransmission -------------------------------------------------------------------------
 
-    # --- time --------------------------------------------------------------------------------------------------
+    def _heartbeat(self, message: Heartbeat) -> None:
+        """Send the entries that the follower lacks, or else an empty AppendEntries.
 
-    def _note_time(self, at: Instant) -> None:
-        """Advance the time to `at`. It never goes back, although messages from different threads may be reordered."""
-        self._now = max(self._now, at)
-
-    def _due(self) -> Instant:
-        """Return the time of the next retransmission timeout or heartbeat."""
-        return min(self._progress.due(self._now), self._heartbeat_at)
-
-    def _set_alarm(self) -> None:
-        due, goes_on_at = self._due(), self._snapshot.goes_on_at
-        self._alarm.ring_by(due if goes_on_at is None else min(due, goes_on_at))
+        While a request is in flight or entries are being read, the empty AppendEntries uses the match index as
+        prevLogIndex, so it is never rejected and does not count as in flight. If the entries being read were to request
+        a reply, they still do, even if this heartbeat needs none.
+        """
+        if self._term is None:
+            return
+        progress = self._progress
+        self._heartbeat_at = _UNSCHEDULED
+        self._note_time(message.at)
+        self._commit_index = message.commit_index
+        progress.last_log_index = max(progress.last_log_index, message.last_log_index)
+        needs_reply = self._reading and not self._quiet
+        self._quiet = message.quiet and not needs_reply and self._may_skip_reply()
+        is_busy = self._reading or self._snapshot.is_active or progress.has_in_flight
+        if is_busy and not (progress.is_behind and self._may_send()):
+            self._send(progress.match, ())
+        elif not progress.is_behind:
+            self._send_entries(())
+        progress.last_sent_at = self._now
+        self._continue()
 
     def _timer_fired(self, message: Rang) -> None:
         """Retransmit if a reply is overdue, or notify Consensus if a heartbeat is due."""
@@ -334,16 +254,16 @@ class Replicator(Actor):
         self._note_time(message.at)
         self._snapshot.go_on(self._now)
         if self._progress.is_overdue(self._now):
-            self._lose(self._term)
+            self._retransmit(self._term)
         elif self._now >= self._due():
             self._heartbeat_at = _UNSCHEDULED
             self._consensus.tell(HeartbeatDue(peer=self._peer, term=self._term, at=self._now))
         else:
             self._set_alarm()
 
-    def _lose(self, term: Term) -> None:
+    def _retransmit(self, term: Term) -> None:
         """Handle a retransmission timeout: resend, or in thrifty mode let Consensus choose the follower to send to."""
-        self._progress.lose()
+        self._progress.note_timeout()
         self._consensus.tell(AnswerOverdue(peer=self._peer, term=term, at=self._now))
         if self._snapshot.is_active:
             self._snapshot.lose(self._now)
@@ -354,3 +274,72 @@ class Replicator(Actor):
             self._set_alarm()
         else:
             self._go_back(self._progress.resumption())
+
+    def _heard(self) -> None:
+        """Resume at once when an unreachable follower is heard from, without waiting for the next probe."""
+        self._progress.heard(self._now)
+        if self._snapshot.is_active:
+            self._snapshot.resume(self._now)
+        elif self._progress.is_overdue(self._now):
+            self._go_back(self._progress.resumption())
+
+    def _due(self) -> Instant:
+        """Return the time of the next retransmission timeout or heartbeat."""
+        return min(self._progress.due(self._now), self._heartbeat_at)
+
+    def _set_alarm(self) -> None:
+        due, goes_on_at = self._due(), self._snapshot.goes_on_at
+        self._alarm.ring_by(due if goes_on_at is None else min(due, goes_on_at))
+
+    def _note_time(self, at: Instant) -> None:
+        """Advance the time to `at`. It never goes back, although messages from different threads may be reordered."""
+        self._now = max(self._now, at)
+
+    # --- beyond Figure 2: shortcuts of the replication policies, and snapshots ---------------------------------
+
+    def _replicate(self, message: Replicate) -> None:
+        """Send new entries at once if all earlier ones were sent. Otherwise they are read from the log store later.
+
+        If the previous request was probably lost, its entries are resent with the new ones, which saves a message.
+        """
+        if self._term is None:
+            return
+        progress = self._progress
+        if message.first <= progress.last_log_index:
+            raise AssertionError("a leader's log only grows")
+        self._note_time(message.at)
+        self._heartbeat_at = _UNSCHEDULED
+        self._quiet = False
+        progress.is_urgent = message.is_urgent is True
+        self._commit_index = message.commit_index
+        progress.last_log_index = LogIndex(message.first + len(message.entries) - 1)
+        is_free = not (message.sent or self._reading or self._snapshot.is_active)
+        if is_free and progress.is_probably_lost(self._now):
+            progress.rewind_to_piggyback(self._now)
+            self._audit.info("append.goes_along", peer=self._peer, prev_log_index=progress.prev.index)
+        has_all_before = progress.prev.index + 1 == message.first
+        if has_all_before and message.sent:
+            progress.last_sent_at = message.at
+            progress.sent(message.entries, self._now)
+        elif has_all_before and self._may_send():
+            self._send_entries(fitting(message.entries[: self._settings.batch_entries], self._settings.batch_bytes))
+        self._continue()
+
+    def _may_skip_reply(self) -> bool:
+        """Return True if this heartbeat needs no reply: never while probing, and at most `QUIET_MAX` in a row."""
+        self._quiet_so_far += 1
+        if self._progress.is_probing or self._quiet_so_far > QUIET_MAX:
+            self._quiet_so_far = 0
+            return False
+        return True
+
+    def _chunk_read(self, message: ChunkRead) -> None:
+        """Send a snapshot chunk, since the entries that the follower needs are discarded (Raft §7)."""
+        if message.term != self._term:
+            return
+        if self._snapshot.is_active:
+            self._snapshot.read(message, self._now)
+        elif self._reading and message.chunk.offset == 0:
+            self._reading = self._quiet = False
+            self._snapshot.begin(message, self._now)
+        self._set_alarm()

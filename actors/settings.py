@@ -79,7 +79,7 @@ class Settings:
 
     hedge_ms: int = 0
     """Without `thrifty`: the minimum interval between AppendEntries to a follower that no majority needs (see
-    `Hedging`). 0: every follower gets each entry at once.
+    `HedgedPolicy`). 0: every follower gets each entry at once.
     """
 
     batch_wait_ms: int = 0

@@ -25,6 +25,9 @@ LogIndex = NewType("LogIndex", int)
 Instant = NewType("Instant", float)
 """Seconds on the monotonic clock of one node; not comparable between nodes."""
 
+NEVER: Final = Instant(-1e18)
+"""The time of an event that has not happened yet; earlier than any reading of a clock."""
+
 NOBODY: Final = NodeId("FFFF")
 """The broadcast address when used as a destination; "unknown" when used as a leader."""
 

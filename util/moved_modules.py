@@ -15,10 +15,12 @@ MOVED: Final[Mapping[str, str]] = {
     "actors.batch": "actors.replication.batch",
     "actors.clock": "actors.runtime.clock",
     "actors.consensus.acquaintances": "actors.consensus.disk_identity Acquaintances=DiskIdentityCheck",
+    "actors.consensus.announcing": "actors.consensus.leader_messages",
     "actors.consensus.changing": "actors.consensus.membership_change Changing=MembershipChange",
     "actors.consensus.credible": "actors.consensus.term_limit TERM_CREDIBLE=TERM_PLAUSIBLE_MAX "
     "is_credible=is_plausible_term",
-    "actors.consensus.reach": "actors.consensus.loss_estimator Effort=FanOut Reach=LossEstimator",
+    "actors.consensus.loss_estimator": "actors.consensus.policies.loss_estimator",
+    "actors.consensus.reach": "actors.consensus.policies.loss_estimator Effort=FanOut Reach=LossEstimator",
     "actors.consensus.standing": "actors.consensus.status Standing=RaftStatus standing_of=raft_status",
     "actors.consensus.transferring": "actors.consensus.leadership_transfer Transferring=LeadershipTransfer",
     "actors.core_inbox": "actors.runtime.core_inbox",

@@ -9,13 +9,15 @@ from structlog.typing import FilteringBoundLogger
 from actors.actor import Actor
 from actors.consensus.core import Core, ToLogStore
 from actors.consensus.disk_identity import DiskIdentityCheck
-from actors.consensus.election import Election
 from actors.consensus.following import Following
 from actors.consensus.installing import SnapshotReceiver
-from actors.consensus.leadership_transfer import LeadershipTransfer
-from actors.consensus.leading import Leading, Reply, ToReplicator
+from actors.consensus.leader_messages import ToReplicator
+from actors.consensus.leadership_transfer import LeadershipTransfer, take_over
+from actors.consensus.leading import Leading, Reply
 from actors.consensus.membership import Membership
 from actors.consensus.membership_change import MembershipChange
+from actors.consensus.policies.hedged import HedgedFollowing, should_campaign_early
+from actors.consensus.pre_vote import PreVoteElection
 from actors.consensus.requests import Requests
 from actors.consensus.role import Role
 from actors.consensus.serving import Serving, ToStore
@@ -42,7 +44,7 @@ from messages.consensus import (
 )
 from messages.election_timer import Reset, ResetShort
 from messages.framing import UDP, Framing
-from messages.ids import NOBODY, Instant, LogIndex, NodeId
+from messages.ids import NEVER, NOBODY, Instant, LogIndex, NodeId
 from messages.leadership import Confirm, ForSuperior, Propose, ReportDurable
 from messages.members import Founded, Join, Known, Move, Promote, Remove, ReplaceMembers, Survey, Upgrade
 from messages.state_machine import Apply, ForgetChunks, Read, TakeChunk
@@ -109,10 +111,12 @@ class Consensus(Actor):
             clients=clients,
             framing=framing,
         )
+        self._leader_commit_index = LogIndex(0)
+        """The highest commit index that a leader has sent, for monitoring."""
         self._requests: Final = Requests(self._core, state_machine, store)
-        self._election: Final = Election(self._core)
+        self._election: Final = PreVoteElection(self._core)
         self._disk_identity: Final = DiskIdentityCheck(self._core)
-        self._following: Final = Following(self._core)
+        self._following: Final = (HedgedFollowing if settings.hedges else Following)(self._core)
         self._installing: Final = SnapshotReceiver(self._core, self._following, state_machine)
         self._leading: Final = Leading(self._core, self._requests, replicators)
         self._terms: Final = Terms(self._core, self._election, self._following, self._installing, self._leading)
@@ -187,7 +191,7 @@ class Consensus(Actor):
         for request in message.requests:
             self._requests.admit(request)
         self._commit_and_serve()
-        self._leading.hand_on()
+        self._leading.policy.notify_replicators()
         self._requests.audit_held()
 
     def _from_peer(self, message: PeerMessage) -> None:
@@ -200,8 +204,9 @@ class Consensus(Actor):
             self._leading.heard(message.src)
         match message:
             case PreVote():
-                self._election.pre_vote_asked(message)
-                self._timeouts.pre_vote_asked(message)
+                self._election.handle_pre_vote(message)
+                if should_campaign_early(core, message) and not self._timeouts.expects_pauses:
+                    self._election.handle_timeout()
             case PreVoteReply():
                 self._pre_vote_reply(message)
             case Introduce():
@@ -221,17 +226,17 @@ class Consensus(Actor):
             case AppendAccepted() | AppendRejected() | SnapshotReply():
                 self._reply(message)
             case RequestVote():
-                self._election.vote_asked(message)
+                self._election.handle_request_vote(message)
             case VoteReply():
-                self._election.vote_replied(message)
-                self._lead_if_elected()
+                self._election.handle_vote_reply(message)
+                self._terms.lead_if_elected()
             case InstallSnapshot():
                 self._install_snapshot(message)
             case LeaderCheck():
                 if self._core.role is Role.LEADER:
-                    self._leading.show(message.src)
+                    self._leading.policy.send_heartbeat(message.src)
             case TimeoutNow():
-                self._election.take_over(message)
+                take_over(self._core, self._election, message)
             case _:
                 assert_never(message)
 
@@ -240,8 +245,8 @@ class Consensus(Actor):
         if message.term > self._core.term:
             self._terms.enter(message.term, message)
         else:
-            self._election.pre_vote_replied(message)
-            self._requests.redirect_by_hearsay(message.leader)
+            self._election.handle_pre_vote_reply(message)
+            self._requests.redirect_to_reported_leader(message.leader)
 
     def _introduced(self, message: Introduced) -> None:
         """Count a peer's reply to this replica's request to register its disk ID.
@@ -255,31 +260,20 @@ class Consensus(Actor):
     # --- following ---------------------------------------------------------------------------------------------
 
     def _append_entries(self, message: AppendEntries) -> None:
-        """Handle AppendEntries: recognize the leader, append its entries, advance the commit index (Raft §5.2,
-        §5.3).
-        """
+        """Recognize the leader, append its entries and advance the commit index (Raft §5.2, §5.3)."""
         if not self._follow(message):
             return
-        committable = self._following.append(message)
+        self._requests.checked_leader_at = NEVER
+        self._leader_commit_index = max(self._leader_commit_index, message.commit_index)
+        committable = self._following.handle_append_entries(message)
         self._membership.adopt()
         if committable is not None:
             self._commit(committable)
 
     def _follow(self, message: AppendEntries | InstallSnapshot) -> bool:
-        """Recognize the sender as leader of this term (Raft §5.2). Return False if the term already has another
-        leader.
-        """
-        core = self._core
-        if core.leader not in {None, message.src}:
-            core.audit.warning("message.impossible", type=message.type, peer=message.src, reason="another one leads")
-            return False
-        self._terms.follow("a leader of this term")
-        if core.leader is None:
-            self._installing.led_by(message.src)
-        core.leader = message.src
-        core.heard_at = core.now
-        self._disk_identity.followed()
-        return True
+        if is_leader := self._terms.recognize_leader(message):
+            self._disk_identity.followed()
+        return is_leader
 
     def _install_snapshot(self, message: InstallSnapshot) -> None:
         """Handle InstallSnapshot: store the chunk, or only advance the commit index if the log covers it (Raft §7)."""
@@ -309,21 +303,16 @@ class Consensus(Actor):
 
     # --- leading -----------------------------------------------------------------------------------------------
 
-    def _lead_if_elected(self) -> None:
-        if self._election.has_won:
-            self._installing.led_by(self._core.me)
-            self._leading.begin()
-
     def _reply(self, message: Reply) -> None:
         core = self._core
         if core.role is not Role.LEADER:
-            core.audit.info("message.outdated", type=message.type, peer=message.src, term=message.term)
+            core.drop_stale(message)
         elif isinstance(message, AppendAccepted):
-            self._leading.accepted(message)
+            self._leading.handle_accepted(message)
         elif isinstance(message, AppendRejected):
-            self._leading.rejected(message)
+            self._leading.handle_rejected(message)
         else:
-            self._leading.part_taken(message)
+            self._leading.handle_snapshot_reply(message)
 
     def _commit_and_serve(self) -> None:
         """Do the work that the last message may have made possible.
@@ -335,35 +324,25 @@ class Consensus(Actor):
             self._commit(self._leading.committable())
             self._transfer.go_on()
             self._leading.serve(self._requests.take_held(reads_only=self._transfer.is_under_way))
+            self._leading.reads.serve()
             self._membership_change.tend()
         elif self._core.leader is not None:
-            self._redirect()
+            self._requests.redirect_held()
             self._transfer.followed()
         elif not self._core.members.is_voter:
             self._transfer.followed()
         self._serving.tell()
 
-    def _redirect(self) -> None:
-        """Redirect waiting clients if the leader has just been heard from; otherwise ask the leader for a heartbeat.
-
-        This way no client is sent to a dead leader.
-        """
-        if self._core.heard_at == self._core.now:
-            self._requests.redirect_held()
-        elif self._requests.has_held():
-            self._following.check_leader()
-
     def _replicator_event(self, message: HeartbeatDue | AnswerOverdue) -> None:
         """Handle a replicator's heartbeat or retransmission timeout. Ignore it if the peer has left the cluster."""
-        self._core.note_time(message.at)
+        core, policy = self._core, self._leading.policy
+        core.note_time(message.at)
         if isinstance(message, HeartbeatDue):
-            self._core.try_disk_again()
-        if message.peer not in self._core.peers:
+            core.disk.retry(core.now)
+        if message.peer not in core.peers:
             return
-        if isinstance(message, HeartbeatDue):
-            self._leading.heartbeat_due(message)
-        else:
-            self._leading.answer_overdue(message)
+        if core.role is Role.LEADER and message.term == core.term:
+            (policy.heartbeat_due if isinstance(message, HeartbeatDue) else policy.reply_overdue)(message.peer)
         if self._transfer.remind(message):
             self._commit_and_serve()
 
@@ -378,14 +357,14 @@ class Consensus(Actor):
             self._transfer.begin(None if message.to is UNSET else message.to)
         else:
             self._membership.replace(message)
-            self._lead_if_elected()
+            self._terms.lead_if_elected()
         self._commit_and_serve()
 
     def _store_request(self, message: Propose | Confirm | ReportDurable) -> None:
         if isinstance(message, ReportDurable):
             self._serving.report_durable(message)
             return
-        self._core.note_earlier_time(message.at)
+        self._core.note_time(message.at, is_current=False)
         if not self._transfer.holds_back(message):
             self._serving.asked(message)
         self._commit_and_serve()
@@ -402,7 +381,7 @@ class Consensus(Actor):
         self._core.note_time(message.at)
         if message.epoch != self._core.timer_epoch:
             return
-        if self._timeouts.rang():
+        if self._timeouts.handle_timeout():
             self._commit_and_serve()
         self._serving.tell()
 
@@ -412,7 +391,7 @@ class Consensus(Actor):
         elif isinstance(message, HardStateSaved):
             self._hard_state_saved(message)
         else:
-            self._core.disk_is_working(message.at)
+            self._core.disk.note_progress(message.at)
 
     def _hard_state_saved(self, message: HardStateSaved) -> None:
         """Handle a durable term and vote: a candidate may now request votes, and a leader learns its durable index."""
@@ -420,12 +399,12 @@ class Consensus(Actor):
         if message.term == self._core.term:
             self._core.log.store_reports(message.last_log_index, message.last_log_term)
         self._election.hard_state_saved()
-        self._lead_if_elected()
+        self._terms.lead_if_elected()
         self._commit_and_serve()
 
     def _appended(self, message: Appended) -> None:
         """Advance the durable index, which is the leader's own match index (thesis §10.2.1). Ignore older terms."""
-        self._core.report_came()
+        self._core.disk.write_confirmed()
         if message.term != self._core.term:
             self._core.audit.info("report.outdated", term=message.term, last=message.last_log_index)
             return

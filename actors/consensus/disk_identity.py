@@ -17,11 +17,9 @@ from typing import Final
 
 from actors.consensus.core import Core
 from messages.consensus import Restored
-from messages.ids import DiskId, Instant, NodeId
+from messages.ids import NEVER, DiskId, NodeId
 from messages.log_store import Acknowledge, SaveDisk
 from messages.wire import Introduce, Introduced
-
-_NEVER: Final = Instant(-1e18)
 
 
 class DiskIdentityCheck:
@@ -34,13 +32,13 @@ class DiskIdentityCheck:
         self._disks: dict[NodeId, DiskId] = {}
         self._confirmed: set[NodeId] = set()
         self._refused: set[NodeId] = set()
-        self._asked_at = _NEVER
+        self._asked_at = NEVER
 
     def restore(self, message: Restored) -> None:
         """Load the known disk ids at startup. The replica may vote at once if its own is registered, or need not be."""
         self._disk = message.disk
         self._disks = dict(message.disks)
-        self._core.disk = message.disk or ""
+        self._core.disk_id = message.disk or ""
         is_named = self._core.configuration is not None and not self._disks
         self._core.is_introduced = message.disk is None or is_named or self._core.me in self._disks
 

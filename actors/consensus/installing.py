@@ -92,7 +92,7 @@ class SnapshotReceiver:
             self._following.acknowledge(index, message.at)
             return index
         if index <= log.commit_index:
-            self._drop_impossible(message, "it replaces what is committed")
+            self._core.drop_impossible(message, "it replaces what is committed")
         elif self._is_next(message):
             return self._take(message)
         return None
@@ -145,7 +145,7 @@ class SnapshotReceiver:
             last_included_index=message.last_included_index,
             offset=LogIndex(offset),
             at=message.at,
-            disk=core.disk,
+            disk=core.disk_id,
             introduced=core.is_introduced,
         )
         core.datagrams.send(reply)
@@ -166,7 +166,7 @@ class SnapshotReceiver:
             return None
         if not self._read(taken, message):
             self._give_up()
-            self._drop_impossible(message, "its records say nothing that could be")
+            self._core.drop_impossible(message, "its records say nothing that could be")
             return None
         self._taken = taken
         return self._forward_chunk(message, taken)
@@ -180,7 +180,7 @@ class SnapshotReceiver:
         if runs is None:
             return False
         taken.configuration = configuration_in(message.records) or taken.configuration
-        if taken.configuration is not None and version_of(taken.configuration) > self._core.knows:
+        if taken.configuration is not None and version_of(taken.configuration) > self._core.data_version_max:
             return False
         taken.runs += runs
         taken.runs.sort()
@@ -210,9 +210,6 @@ class SnapshotReceiver:
         self._taken = None
         self._following.acknowledge(chunk.last_included_index, message.at)
         return chunk.last_included_index
-
-    def _drop_impossible(self, message: InstallSnapshot, reason: str) -> None:
-        self._core.audit.warning("message.impossible", type=message.type, peer=message.src, reason=reason)
 
 
 def _runs(records: tuple[Record, ...]) -> list[Run] | None:

@@ -3,6 +3,7 @@
 from typing import Final
 
 from actors.consensus.core import Core
+from actors.consensus.election import Election
 from actors.consensus.leading import Leading
 from actors.consensus.role import Role
 from actors.consensus.serving import Serving
@@ -68,7 +69,7 @@ class LeadershipTransfer:
         if not core.members.is_voter:
             self._removed_in = core.term  # retries do not restart the timer, so one timeout bounds them all
         for peer in core.peers:
-            self._leading.show(peer)
+            self._leading.policy.send_heartbeat(peer)
 
     def go_on(self) -> None:
         """Advance the transfer on the leader: send TimeoutNow once a follower is ready, or abort if none responds."""
@@ -84,7 +85,7 @@ class LeadershipTransfer:
                 self._hand_over(self._successor)
         elif (self._core.now - self._told_at) * 1000 >= self._core.settings.campaign_retry_ms:
             self._tell(self._successor)
-            self._leading.show(self._successor)
+            self._leading.policy.send_heartbeat(self._successor)
 
     @property
     def _candidates(self) -> tuple[NodeId, ...]:
@@ -94,8 +95,7 @@ class LeadershipTransfer:
 
     def _may_answer(self, peer: NodeId) -> bool:
         """Return True if `peer` was reachable when the transfer began, or since, and has not been given up."""
-        _, lease = self._leading.known()
-        deadline = lease.contact(peer) + self._core.settings.election_timeout_min_ms / 1000
+        deadline = self._leading.lease.contact(peer) + self._core.settings.election_timeout_min_ms / 1000
         return self._since < deadline and peer not in self._gone
 
     def _found(self) -> NodeId | None:
@@ -105,14 +105,16 @@ class LeadershipTransfer:
         log = self._core.log
         if log.commit_index < log.last_index:
             return None
-        followers, lease = self._leading.known()
-        ready = (peer for peer in followers.up_to_date(log.last_index) if lease.confirmed_by(peer) >= self._since)
-        return next((peer for peer in ready if peer not in self._gone and peer in self._candidates), None)
+        leading = self._leading
+        for peer in leading.policy.ranking.responsive:
+            is_ready = leading.followers.match_index(peer) == log.last_index and peer not in self._gone
+            if is_ready and leading.lease.confirmed_by(peer) >= self._since and peer in self._candidates:
+                return peer
+        return None
 
     def _hand_over(self, successor: NodeId) -> None:
         """Give up the lease, since another leader may now be elected at any time, and send TimeoutNow."""
-        _, lease = self._leading.known()
-        lease.give_up()
+        self._leading.lease.give_up()
         self._tell(successor)
 
     def _tell(self, successor: NodeId) -> None:
@@ -134,13 +136,12 @@ class LeadershipTransfer:
 
     def _miss(self, peer: NodeId) -> None:
         """Retry a follower once after an overdue reply, in case a datagram was lost. Then give up on it."""
-        _, lease = self._leading.known()
-        heard_at = lease.confirmed_by(peer)
+        heard_at = self._leading.lease.confirmed_by(peer)
         if self._missed.get(peer) == heard_at:
             self._gone.add(peer)
         else:
             self._missed[peer] = heard_at
-            self._leading.show(peer)
+            self._leading.policy.send_heartbeat(peer)
 
     def holds_back(self, message: Propose | Confirm) -> bool:
         """Return True if `message` is a proposed write batch that must wait for the leadership transfer to end.
@@ -183,3 +184,19 @@ class LeadershipTransfer:
         held, self._held = self._held, None
         if held is not None:
             self._serving.asked(held)
+
+
+def take_over(core: Core, election: Election, message: TimeoutNow) -> None:
+    """Handle TimeoutNow on the target: campaign at once, without a pre-vote, if the sender is the known leader."""
+    refusal = None
+    if core.leader != message.src:
+        refusal = "it was not followed"
+    elif not core.is_introduced:
+        refusal = "not introduced"
+    elif core.is_disk_stalled:
+        refusal = "nothing becomes durable here"
+    elif not core.members.is_voter:
+        refusal = "it has no vote"
+    core.audit.info("takeover.asked", peer=message.src, term=message.term, refusal=refusal)
+    if refusal is None:
+        election.campaign("the leader hands over", is_transfer=True)

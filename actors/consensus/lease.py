@@ -5,9 +5,7 @@ from typing import Final
 
 from actors.consensus.members import Members
 from actors.consensus.quorum import majority_value
-from messages.ids import Instant, NodeId
-
-_NEVER: Final = Instant(-1e18)
+from messages.ids import NEVER, Instant, NodeId
 
 
 class Lease:
@@ -30,7 +28,7 @@ class Lease:
         self._since = since
         self._is_given_up = False
         self._leader_votes = True
-        self._confirmed = dict.fromkeys(peers, _NEVER)
+        self._confirmed = dict.fromkeys(peers, NEVER)
         self._here_since = dict.fromkeys(self._confirmed, since)
         self._learners: dict[NodeId, Instant] = {}
         """The confirmation times of learners. They do not extend the lease, because elections do not need learners."""
@@ -40,8 +38,8 @@ class Lease:
         known = self._learners | self._confirmed
         self._since = now
         self._leader_votes = members.is_voter
-        self._confirmed = {peer: known.get(peer, _NEVER) for peer in members.voting_peers}
-        self._learners = {peer: known.get(peer, _NEVER) for peer in members.peers if peer not in self._confirmed}
+        self._confirmed = {peer: known.get(peer, NEVER) for peer in members.voting_peers}
+        self._learners = {peer: known.get(peer, NEVER) for peer in members.peers if peer not in self._confirmed}
         self._here_since = {peer: self._here_since.get(peer, now) for peer in members.peers}
 
     def confirm(self, peer: NodeId, sent_at: Instant) -> None:

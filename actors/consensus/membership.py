@@ -59,7 +59,7 @@ class Membership:
 
     def begin(self, message: Founded) -> None:
         """Enable log-based membership, with the initial configuration that applies before any configuration entry."""
-        self._core.knows = message.knows
+        self._core.data_version_max = message.knows
         self._core.log.configurations.begin(message.configuration)
         self._committed = message.configuration
         self.adopt()

@@ -69,12 +69,11 @@ class MembershipChange:
         core = self._core
         if self._superior is None or core.role is not Role.LEADER:
             return
-        followers, lease = self._leading.known()
         others = tuple(
             Seen(
                 node=peer,
-                match_index=followers.match_index(peer),
-                silent_ms=round((core.now - lease.contact(peer)) * 1000),
+                match_index=self._leading.followers.match_index(peer),
+                silent_ms=round((core.now - self._leading.lease.contact(peer)) * 1000),
             )
             for peer in core.peers
         )
@@ -107,7 +106,7 @@ class MembershipChange:
 
     def _obstacle(self) -> str | None:
         """Return the reason why a change must wait, or None if one can be made now."""
-        if not self._leading.is_open:
+        if not self._core.has_committed_in_term:
             return "the leader was elected just now"
         if not self._membership.is_settled:
             return "the change before it is not stored by a majority yet"
@@ -128,8 +127,7 @@ class MembershipChange:
         core = self._core
         if peer not in core.peers:
             return False
-        _, lease = self._leading.known()
-        return (core.now - lease.confirmed_by(peer)) * 1000 < core.settings.election_timeout_max_ms
+        return (core.now - self._leading.lease.confirmed_by(peer)) * 1000 < core.settings.election_timeout_max_ms
 
     # --- automatic changes -------------------------------------------------------------------------------------
 
@@ -155,11 +153,10 @@ class MembershipChange:
             self._term, self._last_index = core.term, LogIndex(0)
         elif (core.now - self._round_began_at) * 1000 < _ROUND_HEARTBEATS * core.settings.heartbeat_ms:
             return
-        followers, _ = self._leading.known()
         self._keeps_up_since = {
             peer: self._keeps_up_since.get(peer, core.now)
             for peer in core.members.voteless
-            if self._is_reachable(peer) and followers.match_index(peer) >= self._last_index > 0
+            if self._is_reachable(peer) and self._leading.followers.match_index(peer) >= self._last_index > 0
         }
         self._round_began_at, self._last_index = core.now, core.log.last_index
 

@@ -10,11 +10,11 @@ from actors.snapshots.records import REMEMBERED
 from messages.address import Address
 from messages.codec import entry_bytes, entry_bytes_bound
 from messages.entry import Entry, Write
-from messages.ids import ClientId, Instant, LogIndex, NodeId, RequestId, Term
+from messages.ids import NEVER, ClientId, Instant, LogIndex, NodeId, RequestId, Term
 from messages.leadership import Confirm, Confirmed
 from messages.message import with_dataclass_fields
 from messages.state_machine import Apply, Read
-from messages.wire import ClientRequest, Fail, Get, Put, PutOk, Redirect
+from messages.wire import ClientRequest, Fail, Get, LeaderCheck, Put, PutOk, Redirect
 
 
 @with_dataclass_fields
@@ -73,6 +73,8 @@ class Requests:
         self._committed_term = Term(0)
         """The term of the last committed entry."""
         self._open: set[tuple[ClientId, RequestId]] = set()
+        self.checked_leader_at = NEVER
+        """The time of the last LeaderCheck that no AppendEntries has answered yet."""
 
     def admit(self, request: ClientRequest) -> None:
         """Accept `request` and hold it until a leader is known. Ignore a duplicate; refuse it if too many are
@@ -106,29 +108,29 @@ class Requests:
         return taken
 
     def redirect_held(self) -> None:
-        """Redirect all held requests to the leader, which has been heard from since they arrived."""
-        while self._held:
-            self._redirect(self._held.popleft().request)
+        """Redirect the held requests if the leader was just heard from, so that no client is sent to a dead leader.
 
-    def redirect_by_hearsay(self, leader: NodeId) -> None:
+        Otherwise ask the leader for a heartbeat, at most once per heartbeat interval.
+        """
+        core = self._core
+        assert core.leader is not None, "there is no leader to redirect to"
+        if core.heard_at == core.now:
+            while self._held:
+                self._redirect(self._held.popleft().request)
+        elif self._held and (core.now - self.checked_leader_at) * 1000 >= core.settings.heartbeat_ms:
+            self.checked_leader_at = core.now
+            core.datagrams.send(LeaderCheck(src=core.me, dst=core.leader, leader=core.leader, term=core.term))
+
+    def redirect_to_reported_leader(self, leader: NodeId) -> None:
         """Redirect held requests to the leader named in a pre-vote reply, for a replica cut off only from the leader.
 
         The voter has heard from that leader within the maximum election timeout, so the leader was alive after the
         arrival of any request that has waited longer.
         """
         core = self._core
-        if leader in core.peers:
-            longest_s = core.settings.election_timeout_max_ms / 1000
-            self.redirect_waiting(Instant(core.now - longest_s), leader)
-
-    def redirect_waiting(self, came_by: Instant, leader: NodeId) -> None:
-        """Redirect to `leader` the held requests that arrived at or before `came_by`."""
-        while self._held and self._held[0].came_at <= came_by:
+        came_by = core.now - core.settings.election_timeout_max_ms / 1000
+        while leader in core.peers and self._held and self._held[0].came_at <= came_by:
             self._redirect(self._held.popleft().request, leader)
-
-    def has_held(self) -> bool:
-        """Return True if any request waits for a leader to be elected or heard from."""
-        return bool(self._held)
 
     def audit_held(self) -> None:
         """Write a `request.held` audit event for each request that just arrived and is still held."""
@@ -212,13 +214,7 @@ class Requests:
     # --- reads -------------------------------------------------------------------------------------------------
 
     def await_read(self, request: Get | Confirm) -> None:
-        """Queue a read until leadership is confirmed at or after the current time (Raft §8).
-
-        Followers confirm by echoing the send time of an AppendEntries. Without leases the clock may have stopped, so
-        the read gets a time that no earlier AppendEntries can carry.
-        """
-        if not self._core.settings.lease_reads:
-            self._core.tick()
+        """Queue a read until leadership is confirmed at or after the current time (`read_index`)."""
         self._reads.append(_Read(asked_at=self._core.now, request=request))
 
     def has_reads(self) -> bool:

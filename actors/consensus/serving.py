@@ -26,13 +26,12 @@ class Serving:
         self,
         core: Core,
         leading: Leading,
-        requests: Requests,
+        requests: Requests,  # noqa: ARG002  # released signature
         upgrading: Upgrading,
         store: Address[ToStore] | None,
     ) -> None:
         self._core: Final = core
         self._leading: Final = leading
-        self._requests: Final = requests
         self._upgrading: Final = upgrading
         self._store: Final = store
         self._told: tuple[Term, NodeId | None] = (Term(0), None)
@@ -43,7 +42,7 @@ class Serving:
         if core.role is not Role.LEADER or message.term != core.term:
             core.audit.info("proposal.outdated", term=message.term)
         elif isinstance(message, Confirm):
-            self._requests.await_read(message)
+            self._leading.reads.add(message)
         elif message.after == core.log.last_index and self._upgrading.needs(message.needs):
             self._upgrading.make_way(message.needs)
         elif message.after == core.log.last_index:
@@ -55,8 +54,7 @@ class Serving:
         """Tell the store the durable index of this leader and the match index of each follower."""
         core = self._core
         if self._store is not None and core.role is Role.LEADER and message.term == core.term:
-            followers, _ = self._leading.known()
-            indexes = (core.log.durable_index, *map(followers.match_index, core.peers))
+            indexes = (core.log.durable_index, *map(self._leading.followers.match_index, core.peers))
             self._store.tell(DurableReported(term=core.term, indexes=indexes))
 
     def tell(self) -> None:

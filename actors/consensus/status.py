@@ -32,7 +32,6 @@ def raft_status(consensus: Consensus, at: Instant) -> RaftStatus:
     """Return the Raft status of `consensus` at time `at`. Call it on the actor's thread, between two messages."""
     core, leading = consensus._core, consensus._leading
     leads = core.role is Role.LEADER
-    followers, _ = leading.known()
     last = core.log.last_index
     return RaftStatus(
         role=core.role,
@@ -41,7 +40,7 @@ def raft_status(consensus: Consensus, at: Instant) -> RaftStatus:
         heard_at=at if leads else core.heard_at,
         last_index=last,
         commit_index=core.log.commit_index,
-        lags={peer: last - followers.match_index(peer) for peer in core.peers} if leads else {},
-        disk_stands_still=core.disk_stands_still,
-        leader_commit_index=max(core.log.commit_index, consensus._following.leader_commit_index),
+        lags={peer: last - leading.followers.match_index(peer) for peer in core.peers} if leads else {},
+        disk_stands_still=core.is_disk_stalled,
+        leader_commit_index=max(core.log.commit_index, consensus._leader_commit_index),
     )

@@ -93,7 +93,7 @@ class TermMap:
         shared = self.last_index_up_to(conflict_term, LogIndex(rejected - 1))
         return shared if self.term_at(shared) == conflict_term else min(shared, before)
 
-    def is_behind(self, last_index: LogIndex, last_term: Term) -> bool:
+    def is_not_ahead_of(self, last_index: LogIndex, last_term: Term) -> bool:
         """Return True if a log that ends at `last_index` and `last_term` is at least as up-to-date (Raft §5.4.1)."""
         return (last_term, last_index) >= (self.last_term, self._last_index)
 

@@ -1,4 +1,4 @@
-"""The term check that every peer message passes before its content is handled (Raft §5.1)."""
+"""The term check that every peer message passes first, and the role changes of Raft's Figure 4 (Raft §5.1, §5.2)."""
 
 from typing import Final
 
@@ -14,7 +14,7 @@ from messages.wire import AppendEntries, InstallSnapshot, PeerMessage, RequestVo
 
 
 class Terms:
-    """Steps down on seeing a newer term, and rejects requests from older terms."""
+    """Steps down on seeing a newer term, rejects requests from older terms, and establishes the term's leader."""
 
     def __init__(
         self, core: Core, election: Election, following: Following, installing: SnapshotReceiver, leading: Leading
@@ -45,16 +45,14 @@ class Terms:
         """Become a follower in the newer `term` (Raft §5.1). Return False and ignore it if the term is implausible."""
         core = self._core
         if not is_plausible_term(term, core.term):
-            core.audit.warning("message.impossible", type=message.type, peer=message.src, reason=f"term {term}")
+            core.drop_impossible(message, f"term {term}")
             return False
-        self.follow(f"{message.type} of a newer term")
+        self.become_follower(f"{message.type} of a newer term")
         core.begin_term(term, voted_for=None)
         return True
 
     def _reject_stale(self, message: TermMessage) -> None:
-        """Reject a request of an older term, so that its sender learns the current term. Drop any other stale
-        message.
-        """
+        """Reject a request of an older term, so that its sender learns the current one. Drop other stale messages."""
         match message:
             case AppendEntries():
                 self._following.reject_stale(message)
@@ -63,9 +61,9 @@ class Terms:
             case RequestVote():
                 self._election.refuse_vote(message, "its term is over")
             case _:
-                self._core.audit.info("message.outdated", type=message.type, peer=message.src, term=message.term)
+                self._core.drop_stale(message)
 
-    def follow(self, reason: str) -> None:
+    def become_follower(self, reason: str) -> None:
         """Become a follower, ending any campaign or leadership (Raft §5.1)."""
         core = self._core
         if core.role is Role.LEADER:
@@ -74,3 +72,22 @@ class Terms:
         if core.role is not Role.FOLLOWER:
             core.restart_election_timer(core.now)
         core.become(Role.FOLLOWER, reason=reason)
+
+    def recognize_leader(self, message: AppendEntries | InstallSnapshot) -> bool:
+        """Follow the sender as leader of this term (Raft §5.2). Return False if the term has another leader."""
+        core = self._core
+        if core.leader not in {None, message.src}:
+            core.drop_impossible(message, "another one leads")
+            return False
+        self.become_follower("a leader of this term")
+        if core.leader is None:
+            self._installing.led_by(message.src)
+        core.leader = message.src
+        core.heard_at = core.now
+        return True
+
+    def lead_if_elected(self) -> None:
+        """Become leader if a majority has granted its votes (Raft §5.2)."""
+        if self._election.has_won:
+            self._installing.led_by(self._core.me)
+            self._leading.begin()

@@ -9,12 +9,9 @@ from actors.consensus.leadership_transfer import LeadershipTransfer
 from actors.consensus.leading import Leading
 from actors.consensus.role import Role
 from actors.consensus.terms import Terms
-from messages.wire import PreVote
 
 PAUSE_MAX_S: Final = 2.0
 """Seconds of silence from the leader, or from a majority, that are tolerated while a large request may stall a node."""
-
-_THREE_VOTERS: Final = 3
 
 
 class Timeouts:
@@ -41,15 +38,15 @@ class Timeouts:
         Election timeouts are then extended. That is safe, because leases do not depend on them.
         """
 
-    def rang(self) -> bool:
+    def handle_timeout(self) -> bool:
         """Handle an election timeout. Return True if it aborted a leadership transfer, so that writes resume.
 
         The timer is not reset on every AppendEntries; when it fires, it is restarted from the last leader contact. A
         replica that would refuse to vote, because a leader may hold a lease, does not campaign either.
         """
         core = self._core
-        is_over = self._transfer.time_out()
-        if core.disk_stands_still:
+        is_aborted = self._transfer.time_out()
+        if core.is_disk_stalled:
             self._wait_for_disk()
         elif core.role is Role.FOLLOWER and (core.heard_at > core.timer_since or core.has_live_leader):
             core.restart_election_timer(core.heard_at)
@@ -58,26 +55,24 @@ class Timeouts:
         elif not core.is_introduced:
             self._disk_identity.wait_for_others()
         elif not core.members.is_voter and not self._may_be_needed:
-            self._wait_for_voters(is_over=is_over)
+            self._wait_for_voters(is_aborted=is_aborted)
         elif core.role is not Role.LEADER:
-            self._election.time_out()
-        elif self._leading.has_lost_majority():
-            self._terms.follow("no majority was heard")
-        return is_over
+            self._election.handle_timeout()
+        elif self._has_lost_majority():
+            self._terms.become_follower("no majority was heard")
+        return is_aborted
 
-    def pre_vote_asked(self, message: PreVote) -> None:
-        """Campaign before the election timeout if the other follower of three voters has timed out with a shorter log.
+    def _has_lost_majority(self) -> bool:
+        """Return True if no majority replied within the minimum election timeout (check-quorum, thesis §6.2).
 
-        Hedged replication leaves one follower behind, so that failover would otherwise wait for the other's timer. In a
-        larger cluster, several followers would react at once and split the vote.
+        Otherwise restart the election timer from the last contact with a majority.
         """
         core = self._core
-        if not core.settings.hedges or core.members.size != _THREE_VOTERS or core.role is not Role.FOLLOWER:
-            return
-        may_campaign = core.members.is_voter and core.is_introduced and not core.disk_stands_still
-        is_ahead = not core.log.terms.is_behind(message.last_log_index, message.last_log_term)
-        if may_campaign and is_ahead and not (core.has_live_leader or self.expects_pauses):
-            self._election.time_out()
+        contact = self._leading.lease.last_contact(core.now)
+        if core.now >= contact + core.settings.election_timeout_min_ms / 1000:
+            return True
+        core.restart_election_timer(contact)
+        return False
 
     @property
     def _may_be_a_pause(self) -> bool:
@@ -85,13 +80,12 @@ class Timeouts:
         core = self._core
         if core.leader is None or not core.members.is_voter:
             return False
-        contact = self._leading.known()[1].last_contact(core.now) if core.role is Role.LEADER else core.heard_at
+        contact = self._leading.lease.last_contact(core.now) if core.role is Role.LEADER else core.heard_at
         return core.now < contact + PAUSE_MAX_S * core.settings.wait_scale
 
     @property
     def _may_be_needed(self) -> bool:
-        """True if an uncommitted configuration entry made this replica a non-voter, in which case it must still
-        campaign.
+        """True if an uncommitted entry took this replica's vote, in which case it must still campaign.
 
         It may be the only replica with that entry, and then no other can be elected (thesis §4.2.2).
         """
@@ -103,13 +97,13 @@ class Timeouts:
 
         A leader could continue on its followers' disks, but would have to keep all new entries in memory.
         """
-        self._core.try_disk_again()
-        self._terms.follow("nothing becomes durable here")
+        self._core.disk.retry(self._core.now)
+        self._terms.become_follower("nothing becomes durable here")
         self._core.restart_election_timer(self._core.now)
 
-    def _wait_for_voters(self, *, is_over: bool) -> None:
+    def _wait_for_voters(self, *, is_aborted: bool) -> None:
         """Handle a timeout on a non-voter, which never campaigns. A removed leader without a successor steps down."""
-        if is_over or self._core.role is not Role.LEADER or self._leading.has_lost_majority():
-            self._terms.follow("it has no vote")
+        if is_aborted or self._core.role is not Role.LEADER or self._has_lost_majority():
+            self._terms.become_follower("it has no vote")
             self._core.leader = None
             self._core.restart_election_timer(self._core.now)

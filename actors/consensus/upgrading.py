@@ -43,11 +43,11 @@ class Upgrading:
         if configuration is None:
             return Usable()
         present = version_of(configuration)
-        if present >= core.knows:
+        if present >= core.data_version_max:
             return Usable(version=present)
-        version, obstacle = core.knows, ""
+        version, obstacle = core.data_version_max, ""
         for member in configuration.members:
-            known = core.knows if member.node == core.me else self._known.get(member.node, 0)
+            known = core.data_version_max if member.node == core.me else self._known.get(member.node, 0)
             if known < version:
                 version, obstacle = known, lagging(member.node, member.address, known)
         return Usable(version=max(version, present), obstacle=obstacle)
@@ -72,4 +72,4 @@ class Upgrading:
 
     def raised(self, configuration: Configuration) -> Configuration:
         """Return `configuration` with its data version set to the newest that this replica supports."""
-        return at_version(configuration, self._core.knows)
+        return at_version(configuration, self._core.data_version_max)

@@ -83,11 +83,11 @@ class Progress:
         return len(self._in_flight) < (1 if self.is_probing else self._settings.window)
 
     @property
-    def is_under_way(self) -> bool:
+    def has_in_flight(self) -> bool:
         """True if any request is in flight and awaits a reply."""
         return bool(self._in_flight)
 
-    def is_the_rest(self, entries: tuple[Entry, ...]) -> bool:
+    def reaches_end(self, entries: tuple[Entry, ...]) -> bool:
         """Return True if `entries`, which follow `prev`, reach the end of the leader's log."""
         return self.prev.index + len(entries) >= self.last_log_index
 
@@ -160,7 +160,7 @@ class Progress:
         expected_s = self._round_trip.expected_s
         return self._in_flight[0].at + self._more_s + expected_s < now < self._overdue_at(now) - expected_s
 
-    def go_along(self, now: Instant) -> None:
+    def rewind_to_piggyback(self, now: Instant) -> None:
         """Move the next index back, so that unacknowledged entries are resent together with the next new ones.
 
         The retransmission timeout still runs from the first send. Rejections of earlier requests are ignored from now
@@ -173,7 +173,7 @@ class Progress:
         if self.match.index > 0:
             self._probing_since = now
 
-    def lose(self) -> None:
+    def note_timeout(self) -> None:
         """Record a retransmission timeout, which doubles the next one."""
         self._losses += 1
 

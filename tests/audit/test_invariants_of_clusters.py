@@ -55,12 +55,12 @@ def save_no_vote(patch: pytest.MonkeyPatch) -> None:
 
 def vote_twice(patch: pytest.MonkeyPatch) -> None:
     """Every candidate gets the vote."""
-    patch.setattr(Election, "_vote_refusal", Election._log_refusal)
+    patch.setattr(Election, "_vote_refusal", Election.log_refusal)
 
 
 def vote_for_any_log(patch: pytest.MonkeyPatch) -> None:
     """A candidate's log is not looked at."""
-    patch.setattr(Election, "_log_refusal", lambda election, message: None)
+    patch.setattr(Election, "log_refusal", lambda election, message: None)
 
 
 def count_a_vote_too_many(patch: pytest.MonkeyPatch) -> None:
@@ -70,14 +70,14 @@ def count_a_vote_too_many(patch: pytest.MonkeyPatch) -> None:
 
 def ask_before_saving(patch: pytest.MonkeyPatch) -> None:
     """A candidate does not wait for its storage."""
-    right = Election._campaign
+    right = Election.campaign
 
-    def campaign(election: Election) -> None:
-        right(election)
-        election._ask_again()
+    def campaign(election: Election, reason: str) -> None:
+        right(election, reason)
+        election._request_missing_votes()
 
     patch.setattr(Core, "hard_state_is_durable", property(lambda core: True))
-    patch.setattr(Election, "_campaign", campaign)
+    patch.setattr(Election, "campaign", campaign)
 
 
 def commit_an_older_term(patch: pytest.MonkeyPatch) -> None:
@@ -85,7 +85,7 @@ def commit_an_older_term(patch: pytest.MonkeyPatch) -> None:
 
     def committable(leading: Leading) -> LogIndex:
         log = leading._core.log
-        return max(log.commit_index, leading._followers.stored_by_majority(log.durable_index))
+        return max(log.commit_index, leading.followers.stored_by_majority(log.durable_index))
 
     patch.setattr(Leading, "committable", committable)
 

@@ -12,14 +12,8 @@ CAMPAIGNS: Final = (
     Mutant(
         name="rejection-counted-as-a-vote",
         file=_ELECTION,
-        right="""\
-        self._count(message.src, granted=message.granted)
-
-    def _count(""",
-        wrong="""\
-        self._count(message.src, granted=True)
-
-    def _count(""",
+        right="self._count(message.src, granted=message.granted)",
+        wrong="self._count(message.src, granted=True)",
         bug="A candidate counts every reply as a vote, granted or not (Raft Figure 2, 'voteGranted').",
         shows="A candidate is rejected, because of a rival or of its log, and becomes leader anyway.",
     ),
@@ -43,10 +37,10 @@ CAMPAIGNS: Final = (
     Mutant(
         name="candidate-asks-before-its-vote-is-durable",
         file=_ELECTION,
-        right="        self._core.begin_term(Term(self._core.term + 1), voted_for=self._core.me)\n",
+        right="        core.begin_term(Term(core.term + 1), voted_for=core.me)\n",
         wrong="""\
-        self._core.begin_term(Term(self._core.term + 1), voted_for=self._core.me)
-        self._core._durable = (self._core.term, self._core.me)
+        core.begin_term(Term(core.term + 1), voted_for=core.me)
+        core._durable = (core.term, core.me)
         self.hard_state_saved()
 """,
         bug="A candidate counts its own vote and requests others while its vote is still being written (Raft Figure "
@@ -55,7 +49,7 @@ CAMPAIGNS: Final = (
     ),
     Mutant(
         name="granting-a-pre-vote-enters-the-term",
-        file=_ELECTION,
+        file="actors/consensus/pre_vote.py",
         right="        refusal = self._pre_vote_refusal(message)\n",
         wrong="""\
         refusal = self._pre_vote_refusal(message)
@@ -94,12 +88,12 @@ CAMPAIGNS: Final = (
         if message.term > self._core.term:
             self._terms.enter(message.term, message)
         else:
-            self._election.pre_vote_replied(message)
-            self._requests.redirect_by_hearsay(message.leader)
+            self._election.handle_pre_vote_reply(message)
+            self._requests.redirect_to_reported_leader(message.leader)
 """,
         wrong="""\
-        self._election.pre_vote_replied(message)
-        self._requests.redirect_by_hearsay(message.leader)
+        self._election.handle_pre_vote_reply(message)
+        self._requests.redirect_to_reported_leader(message.leader)
 """,
         bug="A replica whose pre-vote is rejected with a newer term does not enter that term (thesis §9.6).",
         shows="The only survivor with all entries is a term behind, so no candidate can win.",

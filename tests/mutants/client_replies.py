@@ -60,10 +60,10 @@ any(w.term <= term for w in writes)]
     Mutant(
         name="held-requests-proposed-twice",
         file=_LEADING,
-        right="self._propose_for(self._requests.take_held(), opening=(no_op(core.term),))",
+        right="self.serve(self._requests.take_held(), opening=(no_op(core.term),))",
         wrong="""\
 held = tuple(held.request for held in self._requests._held)
-        self._propose_for(held, opening=(no_op(core.term),))""",
+        self.serve(held, opening=(no_op(core.term),))""",
         bug="The requests that a new leader serves on election stay in the queue of those waiting for a leader.",
         shows="A put that waited for the election enters the log twice.",
     ),
@@ -77,7 +77,7 @@ held = tuple(held.request for held in self._requests._held)
     ),
     Mutant(
         name="lease-as-long-as-the-longest-timeout",
-        file=_LEADING,
+        file="actors/consensus/read_index.py",
         right="lease_s=settings.read_lease_ms / 1000",
         wrong="lease_s=settings.election_timeout_max_ms / 1000",
         bug="A lease lasts for the maximum election timeout instead of the minimum (thesis §6.4.1).",
@@ -86,11 +86,11 @@ held = tuple(held.request for held in self._requests._held)
     ),
     Mutant(
         name="read-joins-an-earlier-round",
-        file=_LEADING,
+        file="actors/consensus/read_index.py",
         right="confirmed_at = core.now if self._lease.holds(core.now) else self._lease.confirmed_at(core.now)",
         wrong="""\
 confirmed_at = self._lease.confirmed_at(core.now)
-        is_answered = self._confirming_since is not None and confirmed_at >= self._confirming_since
+        is_answered = self._round_began_at is not None and confirmed_at >= self._round_began_at
         if is_answered or self._lease.holds(core.now):
             confirmed_at = core.now""",
         bug="A round of heartbeats also confirms reads that arrived after it began (Raft §8, thesis §6.4).",

@@ -12,8 +12,8 @@ CLIENTS: Final = (
     Mutant(
         name="held-requests-dropped",
         file="actors/consensus/leading.py",
-        right="self._propose_for(self._requests.take_held(), opening=(no_op(core.term),))",
-        wrong="self._propose_for(self._requests.take_held()[:0], opening=(no_op(core.term),))",
+        right="self.serve(self._requests.take_held(), opening=(no_op(core.term),))",
+        wrong="self.serve(self._requests.take_held()[:0], opening=(no_op(core.term),))",
         bug="Requests that waited for a leader are dropped once there is one.",
         shows="Their clients wait forever.",
     ),

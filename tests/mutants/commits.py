@@ -6,7 +6,6 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_FOLLOWERS: Final = "actors/consensus/followers.py"
 _LEADING: Final = "actors/consensus/leading.py"
 _STATE_MACHINE: Final = "actors/state_machine.py"
 
@@ -30,8 +29,8 @@ COMMITS: Final = (
     Mutant(
         name="own-log-counted-before-it-is-durable",
         file=_LEADING,
-        right="stored = self._followers.stored_by_majority(log.durable_index)",
-        wrong="stored = self._followers.stored_by_majority(log.last_index)",
+        right="stored = self.followers.stored_by_majority(log.durable_index)",
+        wrong="stored = self.followers.stored_by_majority(log.last_index)",
         bug="A leader counts its own log before its log store has reported it (thesis §10.2.1).",
         shows="Its disk is slower than its followers, and an entry commits on too few replicas.",
     ),
@@ -46,21 +45,25 @@ COMMITS: Final = (
     ),
     Mutant(
         name="unresponsive-follower-counted",
-        file=_FOLLOWERS,
-        right="return majority_value((own_index, *self._stored.values()))",
+        file="actors/consensus/leading.py",
+        right="stored = self.followers.stored_by_majority(log.durable_index)",
         wrong="""\
-known = [own_index if peer in self._silent else index for peer, index in self._match.items()]
-        return majority_value((own_index, *known))""",
+from actors.consensus.quorum import majority_value
+        ranking, peers, match = self.policy.ranking, self._core.peers, self.followers.match_index
+        indexes = (log.durable_index if ranking.is_silent(peer) else match(peer) for peer in peers)
+        stored = majority_value((log.durable_index, *indexes))""",
         bug="A follower that does not reply is assumed to have every entry.",
         shows="The committed entries are on too few replicas when the leader crashes.",
     ),
     Mutant(
         name="lazy-follower-counted",
-        file=_FOLLOWERS,
-        right="return majority_value((own_index, *self._stored.values()))",
+        file="actors/consensus/leading.py",
+        right="stored = self.followers.stored_by_majority(log.durable_index)",
         wrong="""\
-known = [index if peer in self.enough() else own_index for peer, index in self._match.items()]
-        return majority_value((own_index, *known))""",
+from actors.consensus.quorum import majority_value
+        ranking, peers, match = self.policy.ranking, self._core.peers, self.followers.match_index
+        indexes = (log.durable_index if peer not in ranking.best(peers) else match(peer) for peer in peers)
+        stored = majority_value((log.durable_index, *indexes))""",
         bug="Followers whose entries are deferred are counted as if they had them.",
         shows="With thrifty replication, an entry commits with one acknowledgement or none.",
     ),

@@ -69,7 +69,7 @@ core = self._core
     _mutant(
         name="change-before-the-first-commit-of-the-term",
         file=_CHANGING,
-        right="        if not self._leading.is_open:\n",
+        right="        if not self._core.has_committed_in_term:\n",
         wrong="        if False:\n",
         bug="A leader changes members before it has committed an entry of its own term (Ongaro's correction of 2015).",
         shows="It does not know of a change that an older leader is about to commit.",
@@ -85,8 +85,8 @@ core = self._core
     _mutant(
         name="removed-follower-counts",
         file=_FOLLOWERS,
-        right="for known in (self._match, self._stored, self._matched_at, self._disks, self._taking):",
-        wrong="for known in (self._match, self._matched_at, self._disks, self._taking):",
+        right="for known in (self._match, self._stored, self._matched_at, self._disks):",
+        wrong="for known in (self._match, self._matched_at, self._disks):",
         bug="The match index of a removed member still counts.",
         shows="The remaining members are no majority of all former ones, and nothing commits any more.",
     ),
@@ -161,7 +161,7 @@ core = self._core
     _mutant(
         name="new-member-promoted-before-catching-up",
         file=_CHANGING,
-        right="if self._is_reachable(peer) and followers.match_index(peer) >= self._last_index > 0",
+        right="if self._is_reachable(peer) and self._leading.followers.match_index(peer) >= self._last_index > 0",
         wrong="if True",
         bug="A new member is promoted after a while, whether it replies or not (thesis §4.2.1).",
         shows="It is unreachable, and the cluster loses its majority.",
@@ -169,11 +169,8 @@ core = self._core
     _mutant(
         name="new-member-is-sent-nothing",
         file=_LEADING,
-        right="""\
-                self._replicators[new].tell(lead(core))
-                self.show(new)
-""",
-        wrong="                pass\n",
+        right="            if peer not in before:\n",
+        wrong="            if False:\n",
         bug="The replicator of a new member is not started.",
         shows="The new member never learns of the leader.",
     ),
@@ -189,10 +186,10 @@ core = self._core
         name="follower-ignores-new-configurations",
         file=_ACTOR,
         right="""\
-        committable = self._following.append(message)
+        committable = self._following.handle_append_entries(message)
         self._membership.adopt()
 """,
-        wrong="        committable = self._following.append(message)\n",
+        wrong="        committable = self._following.handle_append_entries(message)\n",
         bug="Only the leader adopts a new configuration.",
         shows="A follower is elected by a majority of the former members.",
     ),
@@ -282,10 +279,10 @@ core = self._core
     _mutant(
         name="lease-of-former-members",
         file=_LEASE,
-        right="        self._confirmed = {peer: known.get(peer, _NEVER) for peer in members.voting_peers}\n",
+        right="        self._confirmed = {peer: known.get(peer, NEVER) for peer in members.voting_peers}\n",
         wrong="""\
-        kept = {peer: known.get(peer, _NEVER) for peer in members.voting_peers if peer in self._confirmed}
-        self._confirmed = kept or {peer: known.get(peer, _NEVER) for peer in members.voting_peers}
+        kept = {peer: known.get(peer, NEVER) for peer in members.voting_peers if peer in self._confirmed}
+        self._confirmed = kept or {peer: known.get(peer, NEVER) for peer in members.voting_peers}
 """,
         bug="Voters promoted since the election do not count when the leader confirms its leadership (thesis §6.4).",
         shows="In a minority partition, it keeps serving reads.",
@@ -318,7 +315,7 @@ core = self._core
         name="upgrade-ignores-unreachable-members",
         file=_UPGRADING,
         right="self._known.get(member.node, 0)",
-        wrong="self._known.get(member.node, core.knows)",
+        wrong="self._known.get(member.node, core.data_version_max)",
         bug="The data version is raised without the reply of an unreachable member.",
         shows="That member returns with the older release, and cannot read the log.",
     ),

@@ -62,7 +62,7 @@ ELECTIONS: Final = (
     Mutant(
         name="vote-without-the-log-check",
         file=_ELECTION,
-        right="if self._core.log.terms.is_behind(message.last_log_index, message.last_log_term):",
+        right="if self._core.log.terms.is_not_ahead_of(message.last_log_index, message.last_log_term):",
         wrong="if True:",
         bug="A vote is given to a candidate whose log lacks committed entries.",
         shows="A replica that was partitioned is elected, and overwrites committed entries (Raft §5.4.1).",
@@ -111,13 +111,8 @@ ELECTIONS: Final = (
     Mutant(
         name="pre-votes-counted-as-votes",
         file=_ELECTION,
-        right="""\
-        self._core.become(Role.CANDIDATE, reason="pre-vote won")
-        self._begin_ballot()
-""",
-        wrong="""\
-        self._core.become(Role.CANDIDATE, reason="pre-vote won")
-""",
+        right="        self._is_transfer = is_transfer\n        self._new_ballot()\n",
+        wrong="        self._is_transfer = is_transfer\n        if is_transfer:\n            self._new_ballot()\n",
         bug="The pre-votes are not cleared when the election begins (thesis §9.6).",
         shows="The winner of the pre-vote leads as soon as its own vote is saved, without requesting any.",
     ),
@@ -131,7 +126,7 @@ ELECTIONS: Final = (
     ),
     Mutant(
         name="pre-vote-ignores-a-live-leader",
-        file=_ELECTION,
+        file="actors/consensus/pre_vote.py",
         right="""\
         if self._core.has_live_leader:
             return "a leader lives"
@@ -143,7 +138,7 @@ ELECTIONS: Final = (
     ),
     Mutant(
         name="pre-vote-begins-a-term",
-        file=_ELECTION,
+        file="actors/consensus/pre_vote.py",
         right="""\
         self._core.become(Role.PRE_CANDIDATE, reason="election timeout")
 """,
@@ -179,10 +174,10 @@ ELECTIONS: Final = (
     Mutant(
         name="newer-term-does-not-depose",
         file=_TERMS,
-        right="""        self.follow(f"{message.type} of a newer term")\n""",
+        right="""        self.become_follower(f"{message.type} of a newer term")\n""",
         wrong="""\
         if core.role is not Role.LEADER:
-            self.follow(f"{message.type} of a newer term")
+            self.become_follower(f"{message.type} of a newer term")
 """,
         bug="A leader enters a newer term without stepping down.",
         shows="The newer term has two leaders (Raft §5.1).",
@@ -190,7 +185,7 @@ ELECTIONS: Final = (
     Mutant(
         name="no-check-quorum",
         file=_TIMEOUTS,
-        right="elif self._leading.has_lost_majority():",
+        right="elif self._has_lost_majority():",
         wrong="elif False:",
         bug="A leader that no follower replies to keeps its leadership (thesis §6.2).",
         shows="It is partitioned permanently and never steps down, so its clients wait forever.",

@@ -9,16 +9,16 @@ from tests.mutants.mutant import Mutant
 HEDGING: Final = (
     Mutant(
         name="hedged-entries-acknowledged-at-once",
-        file="actors/consensus/following.py",
-        right="if validated == 0 and core.settings.hedges and",
-        wrong="if core.settings.hedges and",
+        file="actors/consensus/policies/hedged.py",
+        right="if reply.match_index == 0 and self._core.hard",
+        wrong="if self._core.hard",
         bug="A follower bypasses the log store for every reply, not only for those that acknowledge no entry.",
         shows="An entry is acknowledged before it is durable.",
         situation="redis",
     ),
     Mutant(
         name="hedged-entries-sent-newest-first",
-        file="actors/consensus/hedging.py",
+        file="actors/consensus/policies/hedged.py",
         right="self._deferred[peer] += entries",
         wrong="self._deferred[peer][:0] = entries",
         bug="Deferred entries are collected in reverse order.",

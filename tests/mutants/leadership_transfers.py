@@ -15,7 +15,7 @@ LEADERSHIP_TRANSFERS: Final = (
     Mutant(
         name="lease-outlives-the-transfer",
         file=_TRANSFERRING,
-        right="        lease.give_up()\n",
+        right="        self._leading.lease.give_up()\n",
         wrong="",
         bug="A leader that has told its successor to campaign keeps serving reads under its lease (thesis §6.4.1).",
         shows="It does not learn that the successor was elected, and returns overwritten values.",
@@ -25,7 +25,7 @@ LEADERSHIP_TRANSFERS: Final = (
         name="lease-resumed-after-a-failed-transfer",
         file=_TRANSFERRING,
         right="        self._report()\n\n    def _report(",
-        wrong="        self._leading.known()[1]._is_given_up = False\n        self._report()\n\n    def _report(",
+        wrong="        self._leading.lease._is_given_up = False\n        self._report()\n\n    def _report(",
         bug="A leader resumes its lease when its successor does not campaign in time.",
         shows="The successor gets the message late and is elected at once, while the old leader serves reads.",
         needs=HandOver,
@@ -43,10 +43,10 @@ LEADERSHIP_TRANSFERS: Final = (
         name="successor-elected-without-the-log-check",
         file=_ELECTION,
         right="""            return "voted for another"
-        return self._log_refusal(message)
+        return self.log_refusal(message)
 """,
         wrong="""            return "voted for another"
-        return None if message.transfer is True else self._log_refusal(message)
+        return None if message.transfer is True else self.log_refusal(message)
 """,
         bug="Voters skip the log check for a successor, because the leader has brought it up to date (Raft §5.4.1).",
         shows="The successor gets the message late, after the leader has committed entries that it lacks.",

@@ -18,9 +18,13 @@ MAJORITIES: Final = (
     ),
     Mutant(
         name="majority-of-responsive-replicas",
-        file=_FOLLOWERS,
-        right="return majority_value((own_index, *self._stored.values()))",
-        wrong="return majority_value((own_index, *(m for peer, m in self._match.items() if peer not in self._silent)))",
+        file="actors/consensus/leading.py",
+        right="stored = self.followers.stored_by_majority(log.durable_index)",
+        wrong="""\
+from actors.consensus.quorum import majority_value
+        ranking, peers, match = self.policy.ranking, self._core.peers, self.followers.match_index
+        indexes = (match(peer) for peer in peers if not ranking.is_silent(peer))
+        stored = majority_value((log.durable_index, *indexes))""",
         bug="The majority is computed over the replicas that reply, instead of all (Raft §5.3).",
         shows="A leader in a minority partition keeps committing.",
     ),

@@ -38,7 +38,7 @@ REPLICATION: Final = (
     ),
     Mutant(
         name="previous-index-off-by-one",
-        file="actors/consensus/announcing.py",
+        file="actors/consensus/leader_messages.py",
         right="        prev_log_index=core.log.last_index,\n",
         wrong="        prev_log_index=max(0, core.log.last_index - 1),\n",
         bug="A leader sends a previous index that is one too low.",
@@ -55,8 +55,8 @@ REPLICATION: Final = (
     Mutant(
         name="match-index-from-the-leaders-log",
         file=_LEADING,
-        right="self._followers.accepted(message.src, message.match_index, core.now)",
-        wrong="self._followers.accepted(message.src, core.log.last_index, core.now)",
+        right="self.followers.accepted(message.src, message.match_index, core.now)",
+        wrong="self.followers.accepted(message.src, core.log.last_index, core.now)",
         bug="A reply counts for the leader's whole log, instead of the index that it acknowledges.",
         shows="An entry that was sent but lost is committed (Raft §5.3).",
     ),
@@ -102,8 +102,10 @@ REPLICATION: Final = (
     Mutant(
         name="no-heartbeats",
         file="actors/consensus/actor.py",
-        right="            self._leading.heartbeat_due(message)\n",
-        wrong="            pass\n",
+        right="        if core.role is Role.LEADER and message.term == core.term:\n",
+        wrong="""\
+        if core.role is Role.LEADER and message.term == core.term and isinstance(message, AnswerOverdue):
+""",
         bug="An idle leader sends no heartbeats (Raft §5.2).",
         shows="Its followers elect another leader whenever no client writes.",
     ),

@@ -132,45 +132,47 @@ RESTARTS: Final = (
     Mutant(
         name="leader-keeps-leading-with-a-stalled-disk",
         file=_CORE,
-        right="return self._owed > 0 and (",
-        wrong="return self.role is not Role.LEADER and self._owed > 0 and (",
+        right="return self.disk.is_stalled(",
+        wrong="return self.role is not Role.LEADER and self.disk.is_stalled(",
         bug="A leader whose disk hangs keeps leading, and holds all new entries in memory.",
         shows="The leader's disk hangs, and no other replica takes over.",
         needs=DiskHang,
     ),
     Mutant(
         name="completed-write-counts-as-stalled",
-        file=_CORE,
-        right="        self._owed -= 1\n",
-        wrong="        self._owed -= self.role is not Role.LEADER\n",
+        file="actors/consensus/actor.py",
+        right="        self._core.disk.write_confirmed()\n",
+        wrong="""\
+        self._core.disk.write_confirmed()
+        self._core.disk._unconfirmed += self._core.role is Role.LEADER
+""",
         bug="A write that the log store has reported still counts as outstanding.",
         shows="Each leader steps down soon after its election.",
     ),
     Mutant(
         name="proposal-does-not-advance-the-clock",
         file=_ACTOR,
-        right="        self._core.note_earlier_time(message.at)\n",
+        right="        self._core.note_time(message.at, is_current=False)\n",
         wrong="        if isinstance(message, Confirm):\n            self._core.note_time(message.at)\n",
         bug="The wait for the disk is measured from the last timestamped message, and a proposal has none.",
         shows="A cluster of one takes only writes; its timer fires during a sync, and the leader steps down.",
         situation="small_clusters",
         also=(
             Edit(
-                file=_CORE,
-                right="self._owed_since, self._is_now_current = None, False",
-                wrong="self._owed_since = self.now",
+                file="actors/consensus/actor.py",
+                right="        self._core.disk.write_confirmed()\n",
+                wrong="""\
+        self._core.disk.write_confirmed()
+        self._core.disk.note_time(self._core.now, is_current=True)
+""",
             ),
         ),
     ),
     Mutant(
         name="unregistered-disk-votes",
         file="actors/consensus/election.py",
-        right="""\
-        if not core.is_introduced:
-            return "not introduced"
-        if core.voted_for""",
-        wrong="""\
-        if core.voted_for""",
+        right="        if not core.is_introduced:\n",
+        wrong="        if False:\n",
         bug="A replica votes although no peer has registered its disk ID.",
         shows="A replica loses its disk, with its votes and acknowledged entries, and votes again.",
         situation="strangers",
@@ -204,7 +206,7 @@ RESTARTS: Final = (
     Mutant(
         name="unregistered-disk-counts-for-commits",
         file="actors/consensus/followers.py",
-        right="        if peer not in self._strangers:\n            self._stored",
+        right="        if peer not in self.uncounted:\n            self._stored",
         wrong="        if True:\n            self._stored",
         bug="A replica's entries count for commits although its disk ID is not registered.",
         shows="Its disk is lost, the next one is registered, and a committed write is gone.",

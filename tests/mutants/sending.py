@@ -37,8 +37,8 @@ SENDING: Final = (
     Mutant(
         name="new-entries-replace-lost-ones",
         file="actors/replicator.py",
-        right="            progress.go_along(self._now)\n",
-        wrong="            progress.go_along(self._now)\n            self._send_entries(message.entries)\n",
+        right="            progress.rewind_to_piggyback(self._now)\n",
+        wrong="            progress.rewind_to_piggyback(self._now)\n            self._send_entries(message.entries)\n",
         bug="New entries are sent directly after the match index, without the probably lost ones before them (Raft "
         "§5.3).",
         shows="A reply is late, a client writes, and a follower stores that write at the index of the lost entry.",
@@ -62,29 +62,29 @@ SENDING: Final = (
     ),
     Mutant(
         name="demoted-follower-forgotten",
-        file=_LEADING,
-        right="        self._followers.fell_silent(message.peer)\n",
+        file="actors/consensus/policies/thrifty.py",
+        right="            self.ranking.mark_silent(peer)\n",
         wrong="""\
-        self._followers.fell_silent(message.peer)
-        self._replicators[message.peer].tell(StepDown())
+            self.ranking.mark_silent(peer)
+        from messages.replicator import StepDown
+        self._replicators[peer].tell(StepDown())
 """,
         bug="A follower that was late once is replaced by another, and gets nothing more in this term.",
         shows="A link fails briefly, and that follower lags for as long as the leader leads.",
     ),
     Mutant(
         name="heartbeats-only-to-a-majority",
-        file=_LEADING,
-        right="        if self._core.role is Role.LEADER and message.term == self._core.term:\n",
+        file="actors/consensus/policies/thrifty.py",
+        right="        self._replicators[peer].tell(heartbeat(self._core, quiet=",
         wrong="""\
-        chosen = message.peer in self._eager()
-        if self._core.role is Role.LEADER and message.term == self._core.term and chosen:
-""",
+        if peer in self._preferred():
+            self._replicators[peer].tell(heartbeat(self._core, quiet=""",
         bug="A thrifty leader sends heartbeats only to as many followers as a majority needs.",
         shows="The others learn of neither the leader nor the commit index, and never catch up.",
     ),
     Mutant(
         name="commit-index-announced-early",
-        file="actors/consensus/announcing.py",
+        file="actors/consensus/leader_messages.py",
         right="        entries=entries,\n        commit_index=core.log.commit_index,\n",
         wrong="        entries=entries,\n        commit_index=core.log.last_index,\n",
         bug="A leader announces all entries before the new ones as committed, which is only likely (Raft §5.3).",

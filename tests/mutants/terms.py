@@ -23,20 +23,15 @@ TERMS: Final = (
         name="stale-leader-is-followed",
         file=_TERMS,
         right="self._following.reject_stale(message)",
-        wrong="self._core.leader = message.src; self._following.append(message)",
+        wrong="self._core.leader = message.src; self._following.handle_append_entries(message)",
         bug="Entries from a leader of an older term are accepted, and acknowledged in the new term (Raft §5.1).",
         shows="A delayed append of a deposed leader makes a voter follow it, and reject the leader that it elected.",
     ),
     Mutant(
         name="match-indexes-of-an-earlier-term",
         file=_LEADING,
-        right="""\
-        self._opened_at = LogIndex(core.log.last_index + 1)
-        self._followers = Followers(core.members)
-""",
-        wrong="""\
-        self._opened_at = LogIndex(core.log.last_index + 1)
-""",
+        right="self.followers = Followers(self._core.members)",
+        wrong='self.followers = getattr(self, "followers", None) or Followers(self._core.members)',
         bug="A re-elected leader keeps the match indexes of its previous term (Raft Figure 2).",
         shows="A follower has truncated those entries since, and entries that it lacks are committed.",
     ),
@@ -52,7 +47,7 @@ TERMS: Final = (
     Mutant(
         name="deposed-leader-keeps-sending",
         file=_LEADING,
-        right="        self._tell_all(StepDown())\n",
+        right="        self._tell_replicators(StepDown())\n",
         wrong="",
         bug="A leader that steps down does not stop its replicators.",
         shows="They keep sending entries of an old term to replicas that reject them.",

@@ -6,8 +6,6 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_FOLLOWERS: Final = "actors/consensus/followers.py"
-_LEADING: Final = "actors/consensus/leading.py"
 _PROGRESS: Final = "actors/replication/progress.py"
 _REPLICATOR: Final = "actors/replicator.py"
 
@@ -22,25 +20,24 @@ THRIFT: Final = (
     ),
     Mutant(
         name="lazy-followers-counted-in-the-majority",
-        file=_FOLLOWERS,
-        right="return majority_value((own_index, *self._stored.values()))",
+        file="actors/consensus/leading.py",
+        right="stored = self.followers.stored_by_majority(log.durable_index)",
         wrong="""\
-eager = self.enough()
-        stored = (self._match[peer] if peer in eager else own_index for peer in self._peers)
-        return majority_value((own_index, *stored))""",
+from actors.consensus.quorum import majority_value
+        ranking, peers, match = self.policy.ranking, self._core.peers, self.followers.match_index
+        indexes = (match(peer) if peer in ranking.best(peers) else log.durable_index for peer in peers)
+        stored = majority_value((log.durable_index, *indexes))""",
         bug="Followers whose entries are deferred are assumed to have them.",
         shows="An entry commits on one replica, or on two of five.",
     ),
     Mutant(
         name="lease-from-quiet-heartbeats",
-        file=_LEADING,
-        right="            self.show(message.peer, quiet=self._may_skip_reply(message.peer))\n",
+        file="actors/consensus/policies/thrifty.py",
+        right="        self._replicators[peer].tell(heartbeat(self._core, quiet=",
         wrong="""\
-            quiet = self._may_skip_reply(message.peer)
-            if quiet:
-                self._lease.confirm(message.peer, self._core.now)
-            self.show(message.peer, quiet=quiet)
-""",
+        if self._may_skip_reply(peer):
+            self._lease.confirm(peer, self._core.now)
+        self._replicators[peer].tell(heartbeat(self._core, quiet=""",
         bug="A heartbeat that needs no reply renews the lease.",
         shows="A partitioned leader keeps leading, and serves stale reads.",
         situation="usurpers",
@@ -61,9 +58,9 @@ eager = self.enough()
     ),
     Mutant(
         name="all-heartbeats-are-quiet",
-        file=_LEADING,
-        right="        if peer not in self._eager():\n            return True\n",
-        wrong="        if True:\n            return True\n",
+        file="actors/consensus/policies/thrifty.py",
+        right="if peer not in self._preferred():",
+        wrong="if True:",
         bug="No heartbeat asks for a reply, even when the leader needs replies from a majority.",
         shows="An idle leader gets no replies, and steps down.",
     ),

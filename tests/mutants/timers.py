@@ -9,7 +9,7 @@ from tests.mutants.mutant import Mutant
 TIMERS: Final = (
     Mutant(
         name="pre-vote-resets-the-timer",
-        file="actors/consensus/election.py",
+        file="actors/consensus/pre_vote.py",
         right="""\
             granted=refusal is None,
         )

@@ -5,7 +5,7 @@ from typing import Final, TypeVar
 
 from actors.consensus import Consensus
 from actors.consensus.core import Core
-from actors.consensus.leading import ToReplicator
+from actors.consensus.leader_messages import ToReplicator
 from actors.consensus.quorum import majority
 from actors.consensus.role import Role
 from actors.consensus.serving import ToStore

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from actors.consensus.loss_estimator import FanOut, LossEstimator
+from actors.consensus.policies.loss_estimator import FanOut, LossEstimator
 from messages.ids import Instant, NodeId
 
 PEERS = [NodeId(name) for name in "BCDE"]
@@ -36,7 +36,7 @@ class Network:
 def test_fan_out_without_loss_is_just_a_majority():
     reach = Network(loss=0.0).carry(puts=100)
     assert not reach.is_lossy
-    assert reach.effort(2, 4) == FanOut(followers=2, copies=1)
+    assert reach.fan_out(2, 4) == FanOut(followers=2, copies=1)
 
 
 def test_crashed_followers_do_not_count_as_message_loss():
@@ -57,7 +57,7 @@ def test_crashed_followers_do_not_count_as_message_loss():
 @pytest.mark.parametrize("copies", [1, 2])
 def test_higher_loss_raises_the_fan_out_and_then_the_number_of_copies(loss, followers, effort, copies):
     """Each copy counts in the estimate, so that sending copies does not distort it."""
-    assert Network(loss).carry(puts=300, copies=copies).effort(2, followers) == effort
+    assert Network(loss).carry(puts=300, copies=copies).fan_out(2, followers) == effort
 
 
 def test_fan_out_returns_to_a_majority_soon_after_the_last_loss():
@@ -78,4 +78,4 @@ def test_late_reply_does_not_count_as_message_loss():
 
 
 def test_too_few_followers_under_loss_each_get_the_maximum_number_of_copies():
-    assert Network(loss=0.3).carry(puts=100).effort(2, 1) == FanOut(2, 3)
+    assert Network(loss=0.3).carry(puts=100).fan_out(2, 1) == FanOut(2, 3)

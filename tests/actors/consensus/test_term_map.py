@@ -66,7 +66,7 @@ def test_a_log_is_up_to_date_by_its_last_term_and_then_by_its_length(steps: Step
     terms, model = grown(steps)
     later_term = term > model[-1]
     as_long = term == model[-1] and index >= len(model) - 1
-    assert terms.is_behind(LogIndex(index), Term(term)) == (later_term or as_long)
+    assert terms.is_not_ahead_of(LogIndex(index), Term(term)) == (later_term or as_long)
 
 
 def test_term_map_refuses_a_decreasing_term() -> None:

@@ -69,7 +69,7 @@ FAULTS: Final = (
         name="a follower acknowledges to a leader whose term is over",
         file="actors/consensus/terms.py",
         right="self._following.reject_stale(message)",
-        wrong="self._core.leader = message.src; self._following.append(message)",
+        wrong="self._core.leader = message.src; self._following.handle_append_entries(message)",
         seed=2,
         trouble_s=1,
         node="0002",
@@ -83,7 +83,7 @@ FAULTS: Final = (
         self._refused: set[NodeId] = set()
 
     def count(self, voter: NodeId, *, granted: bool) -> None:
-        \"\"\"Take note of an answer; the first one of a voter stands.\"\"\"
+        \"\"\"Record a granted or refused vote. Only a voter's first reply counts.\"\"\"
         if not self.has_answered(voter):
             (self._granted if granted else self._refused).add(voter)
 """,
@@ -114,7 +114,7 @@ FAULTS: Final = (
     Fault(
         name="a vote is given to a candidate whose log lacks something",
         file="actors/consensus/election.py",
-        right="if self._core.log.terms.is_behind(message.last_log_index, message.last_log_term):",
+        right="if self._core.log.terms.is_not_ahead_of(message.last_log_index, message.last_log_term):",
         wrong="if True:",
         seed=1,
         trouble_s=5,
@@ -143,7 +143,7 @@ FAULTS: Final = (
     ),
     Fault(
         name="a leader's own previous index is off by one",
-        file="actors/consensus/announcing.py",
+        file="actors/consensus/leader_messages.py",
         right="prev_log_index=core.log.last_index,",
         wrong="prev_log_index=core.log.last_index - 1,",
         seed=1,
@@ -191,10 +191,10 @@ FAULTS: Final = (
     Fault(
         name="whoever asks for a vote resets the election timer",
         file="actors/consensus/election.py",
-        right="        core.datagrams.send(self._reply(message.src, granted=False))\n",
+        right="        self._core.datagrams.send(self._reply(message.src, granted=False))\n",
         wrong="""\
-        core.datagrams.send(self._reply(message.src, granted=False))
-        core.restart_election_timer(core.now)
+        self._core.datagrams.send(self._reply(message.src, granted=False))
+        self._core.restart_election_timer(self._core.now)
 """,
         seed=1,
         node="0002",

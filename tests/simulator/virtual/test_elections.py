@@ -4,6 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from actors.consensus.core import Core
+from actors.consensus.election import Election
 from actors.consensus.role import Role
 from simulator.explore.generation.generator import CORRECTNESS_ONLY
 from simulator.scenarios.config import Config, Redis
@@ -30,7 +31,7 @@ def test_a_small_cluster_keeps_its_leader_under_writes(nodes: int) -> None:
 @pytest.mark.parametrize("config", [of_size(1), of_size(2), replace(THREE, events=(Flood(time=0.1, requests=5),))])
 def test_a_leader_that_steps_down_under_load_is_reported(config: Config, monkeypatch: pytest.MonkeyPatch) -> None:
     gives_up = property(lambda core: core.role is Role.LEADER and core.log.last_index > 20)
-    monkeypatch.setattr(Core, "disk_stands_still", gives_up)
+    monkeypatch.setattr(Core, "is_disk_stalled", gives_up)
     assert [finding.rule for finding in simulate(config, 1).findings] == [NO_ELECTION]
 
 
@@ -38,3 +39,11 @@ def test_an_election_after_a_fault_is_not_reported() -> None:
     played = simulate(replace(THREE, events=(PartLeader(time=1), PartEnd(time=3))), 1)
     assert played.findings == ()
     assert len(played.report.leaders) > 1
+
+
+def test_the_election_of_figure_2_replaces_a_partitioned_leader_without_pre_vote(monkeypatch) -> None:
+    monkeypatch.setattr("actors.consensus.actor.PreVoteElection", Election)
+    played = simulate(replace(THREE, events=(PartLeader(time=1), PartEnd(time=3))), 1)
+    assert played.findings == ()
+    assert len(played.report.leaders) > 1
+    assert not any(event.startswith("pre_vote") for event in played.events)

@@ -3,8 +3,22 @@
 from actors.consensus.core import Core
 from messages.entry import Entry
 from messages.ids import LogIndex, NodeId, Term
-from messages.replicator import Heartbeat, Lead
+from messages.replicator import (
+    Acknowledged,
+    ChunkTaken,
+    Heard,
+    Heartbeat,
+    Lead,
+    Rejected,
+    Replicate,
+    ScheduleHeartbeat,
+    StepDown,
+)
 from messages.wire import AppendEntries
+
+ToReplicator = (
+    Lead | StepDown | Replicate | Heartbeat | ScheduleHeartbeat | Acknowledged | Rejected | Heard | ChunkTaken
+)
 
 
 def lead(core: Core) -> Lead:

@@ -99,7 +99,7 @@ class LossEstimator:
         """
         return self.is_lossy or UNSET
 
-    def effort(self, needed: int, followers: int) -> FanOut:
+    def fan_out(self, needed: int, followers: int) -> FanOut:
         """Return the cheapest fan-out with which `needed` of `followers` followers probably reply at the first
         attempt.
         """
@@ -113,16 +113,16 @@ class LossEstimator:
 @lru_cache(maxsize=1024)
 def _cheapest_fan_out(share: float, needed: int, followers: int) -> FanOut:
     """Return the fan-out with the fewest messages that meets the success target, or the largest if none does."""
-    efforts = (FanOut(asked, copies) for copies in range(1, _COPIES_MAX + 1) for asked in range(needed, followers + 1))
-    enough = (effort for effort in efforts if _success_probability(share, needed, effort) >= _SUCCESS_TARGET)
+    options = (FanOut(asked, copies) for copies in range(1, _COPIES_MAX + 1) for asked in range(needed, followers + 1))
+    enough = (fan_out for fan_out in options if _success_probability(share, needed, fan_out) >= _SUCCESS_TARGET)
     all_allowed = FanOut(max(needed, followers), _COPIES_MAX)
     return min(enough, key=lambda each: each.followers * each.copies, default=all_allowed)
 
 
-def _success_probability(share: float, needed: int, effort: FanOut) -> float:
-    """Return the probability that at least `needed` followers reply when a message is sent with the fan-out `effort`.
+def _success_probability(share: float, needed: int, fan_out: FanOut) -> float:
+    """Return the probability that at least `needed` followers reply when a message is sent with the fan-out `fan_out`.
 
     `share` is the probability that one copy of the message gets a reply.
     """
-    heard, asked = 1 - (1 - share) ** effort.copies, effort.followers
+    heard, asked = 1 - (1 - share) ** fan_out.copies, fan_out.followers
     return sum(comb(asked, count) * heard**count * (1 - heard) ** (asked - count) for count in range(needed, asked + 1))

@@ -1,0 +1,141 @@
+"""Hedged replication: under load, the followers that no majority needs get entries and heartbeats in batches."""
+
+from collections.abc import Collection
+from typing import Final
+
+from actors.consensus.core import Core
+from actors.consensus.followers import Followers
+from actors.consensus.following import Following
+from actors.consensus.leader_messages import confirmation_request
+from actors.consensus.lease import Lease
+from actors.consensus.policies.send_to_all import ReplicationPolicy
+from actors.consensus.role import Role
+from messages.entry import Entry
+from messages.ids import NEVER, Instant, LogIndex, NodeId
+from messages.replicator import Replicate, ScheduleHeartbeat
+from messages.wire import AppendAccepted, PreVote
+
+_THREE_VOTERS: Final = 3
+
+
+class HedgedPolicy(ReplicationPolicy):
+    """Sends each entry and read confirmation at once to the most advanced voters, as many as a majority needs.
+
+    Any other follower is sent one AppendEntries per `hedge_ms`, with all entries since the previous one. So a slow or
+    dead preferred follower delays a request by at most that interval, and is then overtaken. Requests that are more
+    than half an interval apart go to all followers at once.
+    """
+
+    def begin(self, followers: Followers, lease: Lease) -> None:
+        """Start a term of leadership, with nothing deferred."""
+        super().begin(followers, lease)
+        self._voters = list(self._core.members.voting_peers)
+        self._requested_at = NEVER
+        """The time of the latest entry or confirmation round."""
+        self._round_at, self._round_commit_index = NEVER, LogIndex(0)
+        """The time of the latest confirmation round, and the commit index at that time."""
+        self._deferred: dict[NodeId, list[Entry]] = {}
+        """For each follower with a scheduled heartbeat, the entries at the end of the log that its replicator lacks."""
+
+    def _receivers(self, entries: tuple[Entry, ...], /) -> tuple[tuple[NodeId, ...], int]:
+        receivers = tuple(self._preferred()) if self._note_request() else self._core.peers
+        for peer in self._core.peers:
+            if peer in receivers:
+                self._flush(peer)
+            else:
+                self._defer(peer, entries)
+        return receivers, 1
+
+    def _preferred(self) -> list[NodeId]:
+        """Return the followers with the highest match indexes and, among those, the latest confirmations."""
+        self._voters.sort(key=self._progress_of, reverse=True)
+        return self._voters[: self._followers.needed]
+
+    def _progress_of(self, peer: NodeId) -> tuple[LogIndex, Instant]:
+        return self._followers.match_index(peer), self._lease.confirmed_by(peer)
+
+    def _note_request(self) -> bool:
+        """Record an entry or a confirmation round. Return True if they come often enough to share a heartbeat."""
+        before, self._requested_at = self._requested_at, self._core.now
+        return (self._requested_at - before) * 1000 < self._core.settings.hedge_ms / 2
+
+    def _defer(self, peer: NodeId, entries: tuple[Entry, ...] = ()) -> None:
+        """Schedule a heartbeat for `peer`, unless one is scheduled already. It will carry `entries`."""
+        if peer not in self._deferred:
+            self._deferred[peer] = []
+            due = Instant(self._core.now + self._core.settings.hedge_ms / 1000)
+            self._replicators[peer].tell(ScheduleHeartbeat(due=due))
+        self._deferred[peer] += entries
+
+    def _flush(self, peer: NodeId) -> bool:
+        """Pass the deferred entries of `peer` to its replicator, and return True if there were any."""
+        core = self._core
+        entries = self._deferred.pop(peer, None)
+        if not entries:
+            return False
+        first = LogIndex(core.log.last_index + 1 - len(entries))
+        self._replicators[peer].tell(
+            Replicate(first=first, entries=tuple(entries), sent=False, commit_index=core.log.commit_index, at=core.now)
+        )
+        return True
+
+    def send_heartbeat(self, peer: NodeId) -> None:
+        """Send `peer` its deferred entries, which serve as the heartbeat, or else an ordinary one."""
+        if not self._flush(peer):
+            super().send_heartbeat(peer)
+
+    def request_confirmations(self) -> None:
+        """Ask the preferred followers directly to confirm this leader, and the others with a heartbeat.
+
+        The direct request validates no entries, so a new commit index still needs a heartbeat. If the request is lost,
+        the heartbeats complete the round.
+        """
+        core = self._core
+        has_committed = core.log.commit_index > self._round_commit_index
+        self._round_at, self._round_commit_index = core.now, core.log.commit_index
+        preferred = self._preferred()
+        for peer in preferred:
+            core.datagrams.send(confirmation_request(core, peer))
+        send_heartbeat = self._defer if self._note_request() else self.send_heartbeat
+        for peer in core.peers:
+            if has_committed or peer not in preferred:
+                send_heartbeat(peer)
+
+    def _is_for_replicator(self, message: AppendAccepted, /) -> bool:
+        """Return False for the reply to a direct confirmation request, which the replicator did not send."""
+        return message.match_index > 0 or message.at != self._round_at
+
+    def restart(self, peer: NodeId) -> None:
+        """Discard the deferred entries of `peer`, whose replicator restarts at the end of the log."""
+        self._deferred.pop(peer, None)
+        super().restart(peer)
+
+    def members_replaced(self, removed: Collection[NodeId]) -> None:
+        """Rank the new voters, and send the removed members the entry that removes them."""
+        super().members_replaced(removed)
+        self._voters = list(self._core.members.voting_peers)
+        for peer in [peer for peer in self._deferred if peer in removed]:
+            self._flush(peer)
+
+
+class HedgedFollowing(Following):
+    """The follower's side of hedged reads: a reply that acknowledges no entry need not wait for the log store."""
+
+    def _send_when_durable(self, reply: AppendAccepted) -> None:
+        if reply.match_index == 0 and self._core.hard_state_is_durable:
+            self._core.datagrams.send(reply)
+        else:
+            super()._send_when_durable(reply)
+
+
+def should_campaign_early(core: Core, message: PreVote) -> bool:
+    """Return True if the other follower of three voters has timed out with a shorter log, and so cannot win.
+
+    Hedged replication leaves one follower behind, so that failover would otherwise wait for this node's timer. In a
+    larger cluster, several followers would react at once and split the vote.
+    """
+    if not core.settings.hedges or core.members.size != _THREE_VOTERS or core.role is not Role.FOLLOWER:
+        return False
+    may_campaign = core.members.is_voter and core.is_introduced and not core.is_disk_stalled
+    is_ahead = not core.log.terms.is_not_ahead_of(message.last_log_index, message.last_log_term)
+    return may_campaign and is_ahead and not core.has_live_leader
