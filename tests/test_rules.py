@@ -1,4 +1,4 @@
-"""The rules of Raft on their page (`docs/raft.md`) name only functions and tests that exist."""
+"""The rules of Raft on their page (`docs/raft-rules.md`) name only functions and tests that exist."""
 
 import importlib
 import re
@@ -6,9 +6,11 @@ from typing import Final
 
 import pytest
 
+from actors.consensus import actor, election, log
+from actors.consensus.policies import ReplicationPolicy
 from tests.documents import DOCS, NAMED_TEST, complaint_about
 
-PAGE: Final = (DOCS / "raft.md").read_text(encoding="utf-8")
+PAGE: Final = (DOCS / "raft-rules.md").read_text(encoding="utf-8")
 RULES, _, NOT_IMPLEMENTED = PAGE[PAGE.index("## Figure 2") :].partition("## Not implemented")
 ITEMS: Final = [" ".join(item.split()) for item in re.findall(r"^- (.+(?:\n  .+)*)$", RULES, re.MULTILINE)]
 ITEM: Final = re.compile(rf"(?P<rule>.+): `(?P<function>[\w.]+)`, {NAMED_TEST}")
@@ -40,3 +42,20 @@ def test_the_test_that_shows_a_rule_exists(rule: str, file: str, test: str) -> N
     """Named by its file, wherever that is under `tests`; not two of the same name in two such files."""
     complaint = complaint_about(file, test)
     assert complaint is None, f"'{rule}' names {complaint}"
+
+
+GUIDE: Final = (DOCS / "raft.md").read_text(encoding="utf-8")
+
+
+def test_the_guide_and_the_files_of_basic_raft_have_at_most_1500_lines() -> None:
+    stated = {path: int(lines) for path, lines in re.findall(r"^\| `(actors/.+)` \| (\d+) \|", GUIDE, re.MULTILINE)}
+    counted = {path: (DOCS.parent / path).read_text(encoding="utf-8").count("\n") for path in stated}
+    assert len(stated) == 10
+    assert stated == pytest.approx(counted, abs=10)
+    assert sum(counted.values()) + GUIDE.count("\n") <= 1500
+
+
+@pytest.mark.parametrize(("owner", "method"), sorted(set(re.findall(r"`([A-Z]\w+)\.(\w+)`", GUIDE))))
+def test_a_handler_named_in_the_guide_exists(owner: str, method: str) -> None:
+    classes = {**vars(actor), "Election": election.Election, "Log": log.Log, "ReplicationPolicy": ReplicationPolicy}
+    assert callable(getattr(classes[owner], method))

@@ -397,7 +397,7 @@ class Consensus(Actor):
         """Handle a durable term and vote: a candidate may now request votes, and a leader learns its durable index."""
         self._core.hard_state_saved(message)
         if message.term == self._core.term:
-            self._core.log.store_reports(message.last_log_index, message.last_log_term)
+            self._core.log.mark_durable(message.last_log_index, message.last_log_term)
         self._election.hard_state_saved()
         self._terms.lead_if_elected()
         self._commit_and_serve()
@@ -408,5 +408,5 @@ class Consensus(Actor):
         if message.term != self._core.term:
             self._core.audit.info("report.outdated", term=message.term, last=message.last_log_index)
             return
-        self._core.log.store_reports(message.last_log_index, message.last_log_term)
+        self._core.log.mark_durable(message.last_log_index, message.last_log_term)
         self._commit_and_serve()

@@ -72,7 +72,7 @@ class Log:
         del self._uncommitted[after - self.commit_index :]
         self.durable_index = min(self.durable_index, after)
 
-    def store_reports(self, index: LogIndex, term: Term) -> None:
+    def mark_durable(self, index: LogIndex, term: Term) -> None:
         """Advance the durable index to `index`, unless that entry no longer has `term` because it was overwritten."""
         if self.terms.has(index, term):
             self.durable_index = max(self.durable_index, index)

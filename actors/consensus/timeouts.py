@@ -57,10 +57,12 @@ class Timeouts:
         elif not core.members.is_voter and not self._may_be_needed:
             self._wait_for_voters(is_aborted=is_aborted)
         elif core.role is not Role.LEADER:
-            self._election.handle_timeout()
+            self._election.handle_timeout()  # Figure 2: no leader was heard from, so campaign
         elif self._has_lost_majority():
             self._terms.become_follower("no majority was heard")
         return is_aborted
+
+    # --- beyond Figure 2: check-quorum, pauses, non-voters and stalled disks -----------------------------------
 
     def _has_lost_majority(self) -> bool:
         """Return True if no majority replied within the minimum election timeout (check-quorum, thesis §6.2).

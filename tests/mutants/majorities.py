@@ -54,11 +54,11 @@ from actors.consensus.quorum import majority_value
         name="durability-report-covers-the-whole-log",
         file="actors/consensus/actor.py",
         right="""\
-        self._core.log.store_reports(message.last_log_index, message.last_log_term)
+        self._core.log.mark_durable(message.last_log_index, message.last_log_term)
         self._commit_and_serve()
 """,
         wrong="""\
-        self._core.log.store_reports(self._core.log.last_index, self._core.log.last_term)
+        self._core.log.mark_durable(self._core.log.last_index, self._core.log.last_term)
         self._commit_and_serve()
 """,
         bug="The log store's report of an earlier append marks all later appends as durable too.",

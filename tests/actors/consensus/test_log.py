@@ -36,14 +36,14 @@ def test_log_commits_exactly_the_entries_that_were_appended_and_not_truncated(da
 def test_durability_report_makes_the_log_durable_up_to_its_index() -> None:
     """Raft Figure 2: only what is durable is acknowledged."""
     log = log_of(1, 1, 2)
-    log.store_reports(LogIndex(2), Term(1))
+    log.mark_durable(LogIndex(2), Term(1))
     assert log.durable_index == 2
 
 
 def test_truncation_lowers_the_durable_index_at_once() -> None:
     """Scenario 2: entries that replace durable ones are not durable themselves."""
     log = log_of(1, 1, 1)
-    log.store_reports(LogIndex(3), Term(1))
+    log.mark_durable(LogIndex(3), Term(1))
     log.truncate(LogIndex(1))
     log.append(entries(2, 2))
     assert log.durable_index == 1
@@ -54,15 +54,15 @@ def test_log_ignores_the_durability_report_of_a_replaced_entry() -> None:
     log = log_of(1, 1)
     log.truncate(LogIndex(1))
     log.append(entries(2))
-    log.store_reports(LogIndex(2), Term(1))
+    log.mark_durable(LogIndex(2), Term(1))
     assert log.durable_index == 0
 
 
 def test_late_durability_report_does_not_lower_the_durable_index() -> None:
     """Correctness must not depend on the order of the reports."""
     log = log_of(1, 1)
-    log.store_reports(LogIndex(2), Term(1))
-    log.store_reports(LogIndex(1), Term(1))
+    log.mark_durable(LogIndex(2), Term(1))
+    log.mark_durable(LogIndex(1), Term(1))
     assert log.durable_index == 2
 
 
@@ -93,7 +93,7 @@ def test_installed_snapshot_empties_the_log_and_commits_all_that_it_covers() -> 
     """Raft §7."""
     log = log_of(1, 1, 1)
     log.commit(LogIndex(1))
-    log.store_reports(LogIndex(3), Term(1))
+    log.mark_durable(LogIndex(3), Term(1))
     log.install(LogIndex(4), RUNS)
     assert (log.last_index, log.last_term, log.commit_index, log.durable_index) == (4, 2, 4, 0)
     assert [log.terms.term_at(LogIndex(index)) for index in range(1, 5)] == list(TERMS)
@@ -107,10 +107,10 @@ def test_commit_after_a_snapshot_returns_no_entry_from_before_it() -> None:
     assert log.commit(LogIndex(6)) == new
 
 
-def test_installed_snapshot_is_durable_once_the_log_store_reports_it() -> None:
+def test_installed_snapshot_is_durable_once_the_log_mark_durable_it() -> None:
     log = log_of(1)
     log.install(LogIndex(4), RUNS)
-    log.store_reports(LogIndex(4), Term(2))
+    log.mark_durable(LogIndex(4), Term(2))
     assert log.durable_index == 4
 
 

@@ -266,7 +266,7 @@ def test_backup_request_waits_for_its_own_confirmation_round() -> None:
     assert node.gateway.users.confirmed_at == 1.0
 
 
-def test_the_store_reports_new_users_before_later_messages() -> None:
+def test_the_mark_durable_new_users_before_later_messages() -> None:
     store, gateway = store_of(("a/ann", user("old")))
     gateway.take()
     changes = ((("a/ann", None),), (("p/0/a", "1"),))
