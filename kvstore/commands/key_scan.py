@@ -42,7 +42,7 @@ def scan_keys(context: ExecutionContext, start: int, count: int) -> tuple[Iterat
 
 def random_key(context: ExecutionContext) -> str | None:
     """Return a random key, or None if there is none. The scan step doubles while only expired keys are found."""
-    before = context.expired_count
+    before = len(context.expired)
     for first in context.random.randrange(SCAN_POSITIONS), 0:
         start, count = first, 1
         while start or count == 1:
@@ -59,7 +59,7 @@ def _changed_names(overlay: Overlay) -> list[str]:
 
 
 def _live_keys(context: ExecutionContext, names: Iterable[str]) -> Iterator[tuple[str, str]]:
-    before = context.expired_count
+    before = len(context.expired)
     for name in names:
         WORK.units += 1
         content = context.live(name)
@@ -71,5 +71,5 @@ def _live_keys(context: ExecutionContext, names: Iterable[str]) -> Iterator[tupl
 
 def _check_expired_limit(context: ExecutionContext, before: int) -> None:
     size = context.overlay.bytes - context.overlay.bytes_before
-    if context.expired_count - before > _EXPIRED_MAX or size > _EXPIRED_BYTES_MAX:
+    if len(context.expired) - before > _EXPIRED_MAX or size > _EXPIRED_BYTES_MAX:
         raise CommandError("ERR too many keys have expired just now and are still being deleted; try again")

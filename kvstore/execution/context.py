@@ -1,6 +1,6 @@
 """The execution context of command handlers: typed access to the keys, with lazy expiry, during one batch."""
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Sequence
 from random import Random
 from typing import Final, Protocol
 
@@ -86,13 +86,14 @@ class ExecutionContext:
         """The number of collection IDs allocated in this batch."""
         self._seed: Final = seed
         self._random: Random | None = None
-        self.expired_count = 0
-        """The number of expired keys that lookups in this batch have deleted."""
+        self.expired: Final[list[tuple[int, str, Sequence[str]]]] = []
+        """What lookups of the current request found expired: database, key, and the fields unless it was the key."""
         self.use(0, 2)
 
     def begin(self) -> None:
         """Start the next request, with an empty undo log and its own allowance for the size of changes."""
         self.overlay.begin()
+        self.expired.clear()
         self.blocked = self._request_scripts = None
         self.may_read_all_keys = True
 
@@ -223,7 +224,7 @@ class ExecutionContext:
             overlay.change([(name, None)])
             if overlay.events:
                 self.publish(expired((name,), overlay.events))
-            self.expired_count += 1
+            self.expired.append((self.db, name[len(overlay.prefix) :], ()))
             return None
         if overlay.has_field_ttls and content[0] == HASH and self._expire_hash(name, records.collection_id_of(content)):
             return None
@@ -237,7 +238,7 @@ class ExecutionContext:
         self.overlay.change([(name, None)])
         for event in ("h", "hexpired"), ("g", "del"):
             self.notify(name[len(self.overlay.prefix) :], event)
-        self.expired_count += 1
+        self.expired.append((self.db, name[len(self.overlay.prefix) :], ()))
         return True
 
     # --- writing -----------------------------------------------------------------------------------------------

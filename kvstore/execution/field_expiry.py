@@ -87,3 +87,13 @@ def _delete(context: ExecutionContext, key: str, value: Value, fields: list[str]
         changes += (context.member(value.data, field, None) for field in fields)
         context.overlay.change(with_expiries(context, changes, dict.fromkeys(fields)))
         context.notify(key, ("h", "hexpired"))
+        context.expired.append((context.db, key, fields))
+
+
+def expire_again(context: ExecutionContext, start: int) -> None:
+    """Repeat the deletions in `context.expired` from `start` on, after a rollback: the reply may reveal them."""
+    for db, key, fields in context.expired[start:]:
+        context.use(db, context.protocol)
+        value = context.value(key) if context.type_of(key) == "hash" else None  # the lookup deletes an expired key
+        if value is not None and fields:
+            delete_expired(context, key, value, fields)

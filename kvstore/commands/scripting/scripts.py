@@ -7,6 +7,7 @@ from collections.abc import Collection
 from typing import Final
 
 from kvstore.commands.scripting import script_cache
+from kvstore.execution import field_expiry
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.execution.overlay import Savepoint
@@ -177,7 +178,7 @@ def run_code(
 ) -> str:
     """Run a compiled script, or a library's `function`, and return its reply. An error rolls back its writes."""
     db, protocol, before = context.db, context.protocol, context.overlay.savepoint()
-    scripts = context.request_scripts(REDIS_VERSION)
+    scripts, expired_before = context.request_scripts(REDIS_VERSION), len(context.expired)
 
     def attempt(*, full_memory: bool) -> ScriptResult:
         calls, context.uses_headroom = context.calls(db, only_reads=only_reads, flags=flags), False
@@ -209,6 +210,7 @@ def run_code(
     finally:
         if not succeeded:
             context.overlay.rollback_to(before)
+            field_expiry.expire_again(context, expired_before)
         context.use(db, protocol)
     return reply
 

@@ -8,6 +8,8 @@ from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.lua.engine import sha1hex
 from messages.call import Call, Transaction
+from messages.leadership import Usable
+from messages.versions import NEWEST
 
 NOW_MS = 1_000_000
 WRITE = "redis.call('set', KEYS[1], ARGV[1]) "
@@ -169,3 +171,20 @@ def test_a_blocking_command_in_a_script_pops_or_replies_nil_at_once(store, words
     store(("RPUSH", "list", "element"), ("ZADD", "sorted", "1", "element"))
     assert "$7\r\nelement\r\n" in store.ask(*call)
     assert store.ask("EXISTS", "list", "sorted") == ":1\r\n"
+
+
+@pytest.mark.parametrize(
+    ("setup", "read"),
+    [
+        (("SET a 1 PX 1000",), "GET a"),
+        (("HSET a f 1", "HPEXPIRE a 1000 FIELDS 1 f"), "HGET a f"),
+        (("HSET a f 1 kept 2", "HPEXPIRE a 1000 FIELDS 1 f"), "HGET a f"),
+    ],
+)
+def test_data_that_a_failed_script_saw_as_expired_stays_deleted_under_a_slower_clock(store, setup, read) -> None:
+    store(*(tuple(line.split()) for line in setup), usable=Usable(version=NEWEST))
+    script = "redis.call('set', 'b', 1) if not redis.call(unpack(ARGV)) then return redis.error_reply('GONE') end"
+    batch = BatchExecutor(store.keyspace, index=9, now_ms=NOW_MS + 2000)
+    assert "GONE" in batch.execute(Call(db=0, protocol=2, arguments=("EVAL", script, "0", *read.split())))
+    store.keyspace.apply(batch.changes)
+    assert [store.ask(*read.split()), store.ask("GET", "b")] == ["$-1\r\n"] * 2
