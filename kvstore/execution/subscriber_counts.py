@@ -3,7 +3,8 @@
 The counts are not in the log: subscriptions end with their connections, and each node reports to a new leader again.
 """
 
-from collections.abc import Iterable
+import math
+from collections.abc import Container, Iterable
 from dataclasses import dataclass, field
 from typing import Final, Protocol
 
@@ -26,7 +27,10 @@ REPORT_INTERVAL_S: Final = 1.0
 """Maximum interval between the reports of a gateway that has subscribers, in seconds."""
 
 SILENCE_MAX_S: Final = 3.0
-"""Seconds without a report after which a gateway's subscribers no longer count."""
+"""Seconds without a message after which a gateway's subscribers do not count, until its next message."""
+
+RETENTION_S: Final = 300.0
+"""Seconds without a message after which a gateway's counts are discarded, so that it must report them again."""
 
 _STEP_MAX_S: Final = 0.25
 """Maximum seconds that one timer tick counts towards `SILENCE_MAX_S`: a busy leader may have unread reports."""
@@ -88,7 +92,7 @@ def pubsub_reply(counts: Counts, arguments: tuple[str, ...]) -> str:
 
 @dataclass(slots=True)
 class _Gateway:
-    """The counts that one gateway has reported, and the time since its latest report."""
+    """The counts that one gateway has reported, and the time since its latest message."""
 
     counts: dict[str, int] = field(default_factory=dict)
     silent_s: float = 0.0
@@ -114,24 +118,35 @@ class SubscriberCounts:
         gateway = self._gateways.get(name)
         if gateway is None:
             return RESEND
-        gateway.silent_s = 0.0
+        self.note_contact(name)
         for subscribed, count in map(_decode_count, words[::2], words[1::2]):
             self._add(subscribed, count - gateway.counts.pop(subscribed, 0))
             if count:
                 gateway.counts[subscribed] = count
         return replies.OK
 
-    def tick(self, at: float) -> None:
-        """Advance the time, and drop the counts of gateways that have been silent for too long."""
+    def note_contact(self, name: str) -> None:
+        """Note a message from a gateway. Its reports may wait behind its clients' requests, so any message counts."""
+        if (gateway := self._gateways.get(name)) is not None:
+            self._set_silence(gateway, 0.0)
+
+    def tick(self, at: float, local: Container[str] = ()) -> None:
+        """Advance the time. The `local` gateways share the leader's process, so their silence means nothing."""
         step, self._ticked_at = min(at - self._ticked_at, _STEP_MAX_S), at
         for name, gateway in tuple(self._gateways.items()):
-            gateway.silent_s += step
-            if gateway.silent_s > SILENCE_MAX_S:
+            self._set_silence(gateway, 0.0 if name in local else gateway.silent_s + step)
+            if gateway.silent_s > RETENTION_S:
                 self._drop(name)
 
+    def _set_silence(self, gateway: _Gateway, silent_s: float) -> None:
+        """Set the time since a gateway's latest message, and add or subtract its counts if it crosses the limit."""
+        sign = (silent_s <= SILENCE_MAX_S) - (gateway.silent_s <= SILENCE_MAX_S)
+        gateway.silent_s = silent_s
+        for subscribed, count in gateway.counts.items() if sign else ():
+            self._add(subscribed, sign * count)
+
     def _drop(self, name: str) -> None:
-        for subscribed, count in self._gateways.pop(name, _Gateway()).counts.items():
-            self._add(subscribed, -count)
+        self._set_silence(self._gateways.pop(name, _Gateway()), math.inf)
 
     def _add(self, subscribed: str, difference: int) -> None:
         is_pattern, name = subscribed[0] == "p", subscribed[1:]

@@ -65,13 +65,14 @@ class SubscriptionReports:
         """Drop a connection that has closed."""
         self._waiting.pop(connection, None)
 
-    def restart(self) -> None:
-        """Abandon the reports in flight, and report all counts next."""
+    def restart(self, *, is_new_leader: bool = True) -> None:
+        """Abandon the reports in flight, and report all counts next. Only a new leader has no counts to replace."""
+        is_reported = not is_new_leader and (self._is_known or self._is_due)
         for request in self._in_flight:
             request.abandon()
         self._in_flight.clear()
         self._subscriptions.changed.clear()
-        self._is_known, self._is_due = False, bool(self._subscriptions or self._waiting)
+        self._is_known, self._is_due = False, is_reported or bool(self._subscriptions or self._waiting)
         self.is_active = self._is_due and self._subscriptions.are_reported
 
     def enable(self, *, is_enabled: bool) -> list[int]:
@@ -81,14 +82,14 @@ class SubscriptionReports:
         """
         if is_enabled != self._subscriptions.are_reported:
             self._subscriptions.are_reported = is_enabled
-            self.restart()
+            self.restart(is_new_leader=False)
         return [] if is_enabled else self._release(list(self._subscriptions.unconfirmed))
 
     def take(self, now: Instant, *, has_leader: bool) -> list[PendingRequest]:
         """Return the reports to send now, in order."""
         subscriptions = self._subscriptions
         if not has_leader and len(subscriptions.changed) > UNREPORTED_MAX:
-            self.restart()
+            self.restart(is_new_leader=False)
         is_heartbeat_due = not self._in_flight and now >= self._sent_at + REPORT_INTERVAL_S
         if not has_leader or not (self._is_due or subscriptions.changed or is_heartbeat_due):
             return []

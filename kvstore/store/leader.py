@@ -137,6 +137,7 @@ class LeaderState:
 
     def _note_contact(self, gateway: RequestDeduplicator, forward: Forward) -> None:
         """Retry the blocked requests of a gateway that had timed out, and resend the replies that it asks for."""
+        self._subscribers.note_contact(gateway.name)
         if forward.first <= gateway.taken + 1:  # after a gap, a cancellation may still be in transit
             for request in self._blocked.note_contact(gateway, self._now[0]):
                 self._waiting.add(request)
@@ -349,7 +350,7 @@ class LeaderState:
     def expire(self, at: Instant, unix_ms: int, uncertainty_ms: int = 0) -> bool:
         """Delete expired keys, in the next batch or in an entry of their own; return True if more may be left."""
         self._now = (at, unix_ms, uncertainty_ms)
-        self._subscribers.tick(at)
+        self._subscribers.tick(at, [name for name, each in self._gateways.items() if each.node == self._sender.me])
         if self._blocked.replica_waits:
             self._consensus.tell(ReportDurable(term=self.term))
         self._expiry.request_check()

@@ -167,3 +167,37 @@ def test_older_leader_reads_the_subscriber_count_of_a_shard_channel_as_zero() ->
     counts = SubscriberCounts()
     counts.take(arguments)
     assert (arguments[-1], counts.count("c:1", subscriber_counts.SHARD)) == ("0", 2)
+
+
+@pytest.mark.parametrize("is_leader", [True, False])
+def test_subscribers_of_a_node_count_while_its_reports_are_delayed(is_leader, monkeypatch) -> None:
+    """On a busy node, a report may wait for seconds behind the requests of its clients."""
+    stage, on_leader, on_follower, other = cluster()
+    subscriber = on_leader if is_leader else on_follower
+    subscriber.ask("SUBSCRIBE c")
+    monkeypatch.setattr(subscription_reports, "REPORT_INTERVAL_S", 1000.0)
+    stage.cluster.run(2 * subscriber_counts.SILENCE_MAX_S)
+    publisher = other if is_leader else Client(stage, subscriber.node.name)
+    assert publisher.ask("PUBLISH c x") == b":1\r\n"
+
+
+def test_subscribers_that_left_during_a_partition_do_not_count_after_it(monkeypatch) -> None:
+    monkeypatch.setattr(subscription_reports, "UNREPORTED_MAX", 1)
+    stage, asker, subscriber, _ = cluster()
+    subscriber.ask("SUBSCRIBE c d")
+    cut_off(stage, subscriber.node.name)
+    stage.cluster.run(5.0)
+    stage.disconnect(subscriber.connection)
+    stage.cluster.run(1.0)
+    stage.cluster.cut = set()
+    stage.cluster.run(2.0)
+    assert Client(stage, subscriber.node.name).ask("PUBLISH c x") == asker.ask("PUBLISH c x") == b":0\r\n"
+
+
+def test_counts_of_a_gateway_that_stays_silent_are_discarded() -> None:
+    counts = SubscriberCounts()
+    counts.take(report_call("p", [("sc", 1)], is_first=True).arguments)
+    for step in range(int(5 * subscriber_counts.RETENTION_S) + 5):
+        counts.tick(step / 5)
+    assert counts.take(report_call("p", [], is_first=False).arguments) == subscriber_counts.RESEND
+    assert counts.receivers("c") == 0
