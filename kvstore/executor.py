@@ -234,17 +234,17 @@ class BatchExecutor:
         value = self._context.header(key)
         return value and value.type
 
-    def expire_fields(self, names: Sequence[str], fields_max: int, bytes_max: int) -> bool:
-        """Delete expired fields of the hashes with these record names; return True if a limit has ended the work."""
-        context = self._context
+    def expire_fields(self, names: Sequence[str], fields_max: int, bytes_max: int) -> tuple[int, bool]:
+        """Delete expired fields of the hashes with these record names; return their number, and if more may be left."""
+        context, count = self._context, 0
         bytes_max += context.overlay.bytes
         for name in names:
             context.begin()
             context.use(database_of(name), 2)
-            fields_max -= max(field_expiry.delete_oldest(context, name.split("/", 2)[2], fields_max), 1)
-            if fields_max <= 0 or context.overlay.bytes >= bytes_max:
-                return True
-        return False
+            count += max(field_expiry.delete_oldest(context, name.split("/", 2)[2], fields_max - count), 1)
+            if count >= fields_max or context.overlay.bytes >= bytes_max:
+                return count, True
+        return count, False
 
     def execute(self, call: Call) -> str:
         """Execute one call after the earlier ones of the batch, and return its RESP reply as Latin-1 text."""

@@ -10,6 +10,7 @@ from typing import Final
 from kvstore.execution.notifications import EVENTS, expiry_notifications
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
+from kvstore.keyspace.records import FIELD_EXPIRIES, KEY, MEMBER, expiry_of, member_of
 from messages.snapshot import Change
 
 EXPIRY_INTERVAL_S: Final = 0.1
@@ -19,14 +20,24 @@ EXPIRY_BACKLOG_INTERVAL_S: Final = 0.012
 """Interval between checks while more keys have expired than one entry deletes; clients are served in between."""
 
 EXPIRED_MAX: Final = 500
-"""Maximum number of expired keys, and of hash fields, that one entry deletes; client writes wait for that entry."""
+"""Number of expired keys, and of hash fields, that one check deletes; client writes wait for that entry."""
+
+DELETIONS_PER_WRITE: Final = 2
+"""Number of additional deletions for each key or field that is written with a TTL while expired ones are left."""
+
+PACED_MAX: Final = 10_000
+"""Maximum number of such deletions of keys, and of fields, in one entry."""
 
 EXPIRED_CHARACTERS: Final = 1_000_000
 """Maximum total length of the names of the expired keys that one entry deletes."""
 
 
 class KeyExpiry:
-    """The leader's selection of expired keys to delete: one bounded set for each call of `request_check`."""
+    """The leader's selection of expired keys to delete: one bounded set for each call of `request_check`.
+
+    That rate is fixed, and clients may write faster. So while expired keys are left, each write with a TTL makes
+    further deletions due, and the number of stored keys cannot grow by expired ones.
+    """
 
     def __init__(self, keyspace: Keyspace) -> None:
         self._keyspace: Final = keyspace
@@ -34,32 +45,56 @@ class KeyExpiry:
         self._has_backlog = False
         """True if the last check found more expired keys than one entry deletes."""
         self._has_field_backlog = False
+        self._keys_due = self._fields_due = 0
 
     @property
     def has_more(self) -> bool:
         """True if a requested check has not run yet, or the last one has left expired keys."""
         return self._is_requested or self._has_backlog or self._has_field_backlog
 
+    @property
+    def is_behind(self) -> bool:
+        """True if deletions that earlier writes have made due must precede the next batch."""
+        return bool(self._keys_due or self._fields_due)
+
     def request_check(self) -> None:
         """Make the next call of `deletions` look for expired keys."""
-        self._is_requested, self._has_field_backlog = True, False
+        self._is_requested = True
+
+    def note_writes(self, batch: BatchExecutor) -> None:
+        """Make deletions due for the keys and fields that `batch` writes with a TTL, if expired ones may be left."""
+        for name, content in batch.changes if self.has_more else ():
+            if content and name.startswith(KEY) and expiry_of(content) is not None:
+                self._keys_due += DELETIONS_PER_WRITE
+            elif content and name.startswith(MEMBER) and member_of(name)[0].startswith(FIELD_EXPIRIES):
+                self._fields_due += DELETIONS_PER_WRITE
+
+    def _limit(self, due: int) -> int:
+        return EXPIRED_MAX * self._is_requested + min(due, PACED_MAX)
 
     def has_expired_fields(self, now_ms: int) -> bool:
-        """Return True if a check was requested, and `delete_fields` has something to delete."""
-        return self._is_requested and bool(self._keyspace.with_expired_fields(now_ms, 1))
+        """Return True if `delete_fields` has something to delete."""
+        if self._limit(self._fields_due) and not self._keyspace.with_expired_fields(now_ms, 1):
+            self._fields_due, self._has_field_backlog = 0, False
+            return False
+        return self._limit(self._fields_due) > 0
 
     def delete_fields(self, now_ms: int, batch: BatchExecutor) -> None:
-        """Add deletions of expired hash fields to `batch`, if a check was requested. Call this before `deletions`."""
-        if self._is_requested and (names := self._keyspace.with_expired_fields(now_ms, EXPIRED_MAX)):
-            self._has_field_backlog = batch.expire_fields(names, EXPIRED_MAX, EXPIRED_CHARACTERS)
+        """Add the due deletions of expired hash fields to `batch`. Call this before `deletions`."""
+        if limit := self._limit(self._fields_due):
+            names = self._keyspace.with_expired_fields(now_ms, limit)
+            count, self._has_field_backlog = batch.expire_fields(names, limit, EXPIRED_CHARACTERS)
+            self._fields_due = max(self._fields_due - count, 0) if self._has_field_backlog else 0
 
     def deletions(self, now_ms: int, batch: BatchExecutor | None = None) -> tuple[tuple[str, None], ...]:
-        """Return deletions of keys expired at `now_ms`, except those that `batch` changes, if a check was requested."""
-        if not self._is_requested:
+        """Return the due deletions of keys expired at `now_ms`, except of those that `batch` changes."""
+        limit = self._limit(self._keys_due)
+        if not limit:
             return ()
-        names = self._keyspace.expired(now_ms, EXPIRED_MAX)
+        names = self._keyspace.expired(now_ms, limit)
         fitting = sum(1 for characters in accumulate(map(len, names)) if characters <= EXPIRED_CHARACTERS)
-        self._is_requested, self._has_backlog = False, len(names) == EXPIRED_MAX or fitting < len(names)
+        self._is_requested, self._has_backlog = False, len(names) == limit or fitting < len(names)
+        self._keys_due = max(self._keys_due - fitting, 0) if self._has_backlog else 0
         changed = frozenset[str]() if batch is None else frozenset(name for name, _ in batch.changes)
         return tuple((name, None) for name in names[:fitting] if name not in changed)
 

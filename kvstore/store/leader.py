@@ -323,6 +323,7 @@ class LeaderState:
 
     def _propose(self, batch: BatchExecutor, done: list[Executed]) -> None:
         self._audit_failures(batch)
+        self._expiry.note_writes(batch)
         if batch.bytes < BATCH_BYTES:
             self._expiry.delete_fields(self._now[1], batch)
         expired = self._expiry.deletions(self._now[1], batch) if batch.bytes < BATCH_BYTES else ()
@@ -400,6 +401,8 @@ class LeaderState:
             self._reply(done)
             if not self._turns.is_paused:
                 self._batch_wait.begin(answered=busy_before - len(self._waiting.busy), waiting=len(self._waiting.busy))
+            if self._expiry.is_behind:
+                self._expire_some()
             self._execute_waiting()
             if not self._turns.is_paused:
                 self._expire_some()
