@@ -37,7 +37,8 @@ DIFFERENCES: Final = {
         "master too, [while they reach a majority](connecting.md#what-a-node-tells-its-clients).",
         "`SENTINEL`, `CLUSTER` and `ROLE` serve [failover](connecting.md), and are in the ACL category `@connection`.",
         "`READONLY` enables [stale reads](clients.md#stale-reads) without cluster mode; writes still work.",
-        "`CONFIG GET` knows only the few settings that clients ask for.",
+        "`CONFIG GET` knows only the few settings that clients ask for. A user that may run `CLUSTER NODES` may also "
+        "run `CONFIG GET databases`.",
         "`CONFIG SET` changes `notify-keyspace-events`, durably and for all nodes, or else the two `slowlog-*` "
         "settings, on one node until it restarts.",
         "`SYNC` and `REPLCONF` serve only `redis-cli --rdb`, for a user with all permissions.",

@@ -70,6 +70,7 @@ class Permissions:
             command.name not in self._commands
             and "no_auth" not in command.flags
             and (len(arguments) < 2 or f"{command.name}|{ascii_lower(arguments[1])}" not in self._commands)
+            and not self._is_implied(command, arguments)
         ):
             text = f"NOPERM User {self._name} has no permissions to run the '{command.name}' command"
             raise AccessDeniedError(text, "command", command.name)
@@ -83,6 +84,18 @@ class Permissions:
                     raise AccessDeniedError(_NO_KEY, "key", arguments[place])
         if command.name in _CHANNELS and "*" not in self._channels:
             self._check_channels(arguments[_CHANNELS[command.name]], are_patterns=command.name == "psubscribe")
+
+    def _is_implied(self, command: Command, arguments: tuple[str, ...]) -> bool:
+        """Return True for `CONFIG GET databases` by a user that may run CLUSTER NODES.
+
+        StackExchange.Redis takes a server that replies only to the latter for a Redis Cluster, and then refuses other
+        databases and commands across hash slots. The number of databases is a constant, so it reveals nothing.
+        """
+        return (
+            command.name == "config|get"
+            and "cluster|nodes" in self._commands
+            and [ascii_lower(each) for each in arguments[2:]] == ["databases"]
+        )
 
     def _check_channels(self, names: tuple[str, ...], *, are_patterns: bool) -> None:
         """Check channel access. A pattern must equal an allowed pattern, because glob containment is not computed."""

@@ -185,3 +185,15 @@ def test_a_node_is_drained_after_the_last_reply() -> None:
     assert (follower.replies(1), follower.gateway.failover.is_drained) == (["OK", "closed"], False)
     follower.wait(REPLY_TIMEOUT_S)
     assert follower.gateway.failover.is_drained
+
+
+@pytest.mark.parametrize(
+    ("rules", "is_allowed"), [("+@all -@dangerous", True), ("+@connection", True), ("+get", False)]
+)
+def test_a_user_that_sees_the_cluster_also_sees_the_number_of_databases(rules: str, is_allowed: bool) -> None:
+    """Otherwise StackExchange.Redis takes the node for a Redis Cluster."""
+    ask = Node(users={"ann": user("a", rules)}).ask
+    ask("AUTH ann a")
+    assert (ask("config get DATABASES") == ["databases", "16"]) is is_allowed
+    for line in ("CONFIG GET *", "CONFIG GET databases *", "CONFIG GET maxmemory"):
+        assert str(ask(line)).startswith("NOPERM")
