@@ -29,8 +29,8 @@ def _set_socket_options(listener: socket.socket) -> None:
 class Acceptor:
     """Accepts connections and passes each to `on_accept`.
 
-    When the system cannot accept another one, the acceptor pauses until `resume` is called. Meanwhile new connections
-    wait in the listen backlog.
+    When `has_room` is false, or the system cannot accept another one, the acceptor pauses until `resume` is called.
+    Meanwhile new connections wait in the listen backlog.
     """
 
     def __init__(
@@ -39,6 +39,7 @@ class Acceptor:
         poller: Poller,
         on_accept: Callable[[socket.socket, Instant], None],
         audit: FilteringBoundLogger,
+        has_room: Callable[[], bool] = lambda: True,
     ) -> None:
         listener.setblocking(False)
         _set_socket_options(listener)
@@ -47,11 +48,15 @@ class Acceptor:
         self._poller: Final = poller
         self._on_accept: Final = on_accept
         self._audit: Final = audit
+        self._has_room: Final = has_room
         self._is_paused = False
 
     def accept_ready(self, at: Instant) -> None:
         """Accept the waiting connections, at most `ACCEPTS_PER_POLL`."""
         for _ in range(ACCEPTS_PER_POLL):
+            if not self._has_room():
+                self.pause()
+                return
             try:
                 stream, _address = self._listener.accept()
             except BlockingIOError:

@@ -138,9 +138,14 @@ class ClientConnections:
         self._buffer: Final = bytearray(RECEIVE_BYTES)
         self._view: Final = memoryview(self._buffer)
 
+    @property
+    def free_slots(self) -> int:
+        """Number of further connections that fit within the limit, including those reserved for peers."""
+        return self.clients_max + UNIDENTIFIED_MAX - len(self._by_fd)
+
     def add(self, stream: socket.socket, at: Instant) -> None:
         """Register a new connection. At the connection limit, evict the oldest one that has sent nothing, if any."""
-        if len(self._by_fd) >= self.clients_max + UNIDENTIFIED_MAX:
+        if self.free_slots <= 0:
             if not self._unidentified:
                 stream.close()
                 return

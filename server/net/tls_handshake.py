@@ -1,12 +1,18 @@
-"""Server-side TLS handshakes for accepted connections, on their own thread to avoid delaying the core thread."""
+"""Server-side TLS handshakes for accepted connections, on their own thread to avoid delaying the core thread.
+
+When many clients connect at once, their handshakes start in order of arrival, and those in progress go first. So the
+first clients are served while the others wait, and no connection is closed to make room for another.
+"""
 
 import contextlib
 import queue
+import select
 import socket
 import ssl
 import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from itertools import islice
 from typing import Final
 
 from actors.runtime.clock import now
@@ -17,8 +23,16 @@ from server.net.streams import SLICE_BYTES, Waker, remote_address
 from server.net.tls import describe_tls_error
 
 HANDSHAKE_TIMEOUT_S: Final = 10.0
-HANDSHAKES_MAX: Final = 1024
-"""Maximum number of handshakes in progress. A further connection evicts the oldest."""
+"""Seconds that a client has to begin its handshake, and again to finish it. The wait for its turn does not count."""
+
+FULL_TIMEOUT_S: Final = 2.0
+"""The same while the node can accept no more connections, so that stalled ones do not keep peers out for long."""
+
+STARTS_PER_POLL: Final = 8
+"""Maximum number of handshakes that start before those in progress are continued."""
+
+_HANGUP: Final[int] = getattr(select, "EPOLLRDHUP", 0)
+"""The event of a connection that the client has closed; it cannot be polled for without epoll."""
 
 ONLY_TLS: Final = "this node speaks TLS only"
 """The error for a plaintext connection. Nodes and commands of earlier releases match it, so it must not change."""
@@ -55,12 +69,24 @@ class TlsHandshaker:
         self._poller: Final = poller()
         self._poller.register(self._waker.fileno(), READ)
         self._open: Final[dict[int, _PendingHandshake]] = {}
-        """Handshakes in progress by file descriptor, oldest first."""
+        """The handshakes that wait for the client, by file descriptor, oldest first."""
+        self._queued: Final[dict[int, _PendingHandshake]] = {}
+        """The handshakes that the client has begun and that wait for their turn, by file descriptor, oldest first."""
+        self._added = self._collected = self._closed = 0
+        """Numbers of connections so far. The core thread writes the first two, and the handshake thread the last."""
+        self.is_full = False
+        """Set by the core thread while it accepts no connections for lack of file descriptors."""
         self._thread: Final = threading.Thread(target=self._run, name="handshakes", daemon=True)
         self._thread.start()
 
+    @property
+    def pending(self) -> int:
+        """Number of connections that were added, and are neither collected nor closed."""
+        return self._added - self._collected - self._closed
+
     def add(self, stream: socket.socket, at: Instant) -> None:
         """Queue an accepted connection for its handshake."""
+        self._added += 1
         self._incoming.put(_PendingHandshake(stream=stream, origin=remote_address(stream), since=at))
         self._waker.wake()
 
@@ -68,7 +94,9 @@ class TlsHandshaker:
         """Yield a socket for each handshake that has succeeded, and a `FailedHandshake` for each that has failed."""
         with contextlib.suppress(queue.Empty):
             while True:
-                yield self._finished.get_nowait()
+                result = self._finished.get_nowait()
+                self._collected += isinstance(result, socket.socket)
+                yield result
 
     def close(self) -> None:
         """Stop the thread, and close all connections that have not been collected."""
@@ -83,24 +111,48 @@ class TlsHandshaker:
 
     def _run(self) -> None:
         while self._register_new():
-            for fd, _ in self._poller.poll(1.0):
-                if fd == self._waker.fileno():
-                    self._waker.drain()
-                else:
-                    self._advance(fd)
-            self._expire(Instant(now() - HANDSHAKE_TIMEOUT_S))
+            for fd, _ in self._poller.poll(0 if self._queued else 1.0):
+                self._on_ready(fd)
+            self._expire(Instant(now() - (FULL_TIMEOUT_S if self.is_full else HANDSHAKE_TIMEOUT_S)))
+            for fd in tuple(islice(self._queued, STARTS_PER_POLL)):
+                pending = self._open[fd] = self._queued.pop(fd)
+                pending.since = now()
+                self._advance(fd)
+
+    def _on_ready(self, fd: int) -> None:
+        if fd == self._waker.fileno():
+            self._waker.drain()
+        elif fd in self._queued:  # the client has given up
+            self._open[fd] = self._queued.pop(fd)
+            self._close(fd)
+        elif isinstance(self._open[fd].stream, ssl.SSLSocket):
+            self._advance(fd)
+        else:
+            self._classify(fd)
+
+    def _classify(self, fd: int) -> None:
+        """Queue a connection whose first bytes have arrived, or refuse it if they do not begin a TLS handshake."""
+        try:
+            begin = self._open[fd].stream.recv(1, socket.MSG_PEEK)
+            if not begin:
+                self._close(fd)
+            elif begin[0] != TLS_FIRST_BYTE:
+                self._refuse(fd, begin)
+            else:
+                self._poller.modify(fd, _HANGUP)
+                self._queued[fd] = self._open.pop(fd)
+        except OSError:
+            self._close(fd)
 
     def _register_new(self) -> bool:
         """Start polling the queued connections; returns False once `close` has been called."""
         with contextlib.suppress(queue.Empty):
             while (pending := self._incoming.get_nowait()) is not None:
                 fd = pending.stream.fileno()
-                if len(self._open) >= HANDSHAKES_MAX:
-                    self._remove(next(iter(self._open))).stream.close()
                 self._open[fd] = pending
                 self._poller.register(fd, READ)
-            for fd in tuple(self._open):
-                self._remove(fd).stream.close()
+            for each in (*self._open.values(), *self._queued.values()):
+                each.stream.close()
             return False
         return True
 
@@ -109,20 +161,22 @@ class TlsHandshaker:
             self._poller.unregister(fd)
         return self._open.pop(fd)
 
+    def _close(self, fd: int) -> None:
+        self._remove(fd).stream.close()
+        self._closed += 1
+        if self.is_full:
+            self._wake()
+
     def _expire(self, before: Instant) -> None:
-        """Close the connections that were accepted before `before` and have not completed their handshake."""
+        """Close the connections that have been waiting for their clients since before `before`."""
         while self._open and (first := next(iter(self._open.items())))[1].since < before:
-            self._remove(first[0]).stream.close()
+            self._close(first[0])
 
     def _advance(self, fd: int) -> None:
         pending = self._open[fd]
         stream = pending.stream
         try:
             if not isinstance(stream, ssl.SSLSocket):
-                begin = stream.recv(1, socket.MSG_PEEK)
-                if begin and begin[0] != TLS_FIRST_BYTE:
-                    self._refuse(fd, begin)
-                    return
                 stream = pending.stream = self._wrapped(stream)
             stream.do_handshake()
         except ssl.SSLWantReadError:
@@ -132,7 +186,7 @@ class TlsHandshaker:
         except ssl.SSLError as error:
             self._fail(fd, describe_tls_error(error))
         except OSError:
-            self._remove(fd).stream.close()
+            self._close(fd)
         else:
             self._finished.put(self._remove(fd).stream)
             self._wake()
@@ -149,7 +203,6 @@ class TlsHandshaker:
         self._fail(fd, "the peer does not use TLS, but this node requires it")
 
     def _fail(self, fd: int, reason: str) -> None:
-        pending = self._remove(fd)
-        self._finished.put(FailedHandshake(origin=pending.origin, reason=reason))
-        pending.stream.close()
+        self._finished.put(FailedHandshake(origin=self._open[fd].origin, reason=reason))
+        self._close(fd)
         self._wake()

@@ -58,7 +58,8 @@ class Listener:
         self.clients: Final = ClientConnections(limits=limits, hand_over=self.inbound.add, audit=audit)
         self._handshakes: Final = None if tls is None else TlsHandshaker(tls.accepting, self._waker.wake)
         on_accept = self.clients.add if self._handshakes is None else self._handshakes.add
-        self._acceptor: Final = Acceptor(listener, self._poller, on_accept, audit)
+        self._acceptor: Final = Acceptor(listener, self._poller, on_accept, audit, self._has_room)
+        self._audit: Final = audit
         self._waker_fd: Final = self._waker.fileno()
         self._clients_fd: Final = self.clients.poller.fileno()
         self._poller.register(self._waker_fd, READ)
@@ -107,10 +108,22 @@ class Listener:
                 self.inbound.log_refusal(each.origin, each.reason)
             else:
                 self.clients.add(each, at)
+        if self.serves_clients and self._handshakes is not None and self._handshakes.is_full and self._has_room():
+            self._acceptor.resume()
+
+    def _has_room(self) -> bool:
+        """Return False while TLS handshakes occupy the connection slots that the clients have left (backpressure)."""
+        handshakes = self._handshakes
+        if handshakes is None:
+            return True
+        handshakes.is_full = handshakes.pending >= max(1, self.clients.free_slots)
+        return not handshakes.is_full
 
     def _sweep(self, at: Instant) -> None:
         self._sweep_at = Instant(at + SWEEP_S)
         self.inbound.sweep(at)
+        if self._handshakes is not None and self._handshakes.is_full:
+            self._audit.warning("door.shut", error=f"{self._handshakes.pending} TLS handshakes are pending")
         if self.serves_clients:
             self._acceptor.resume()
             self.clients.sweep(at)
