@@ -14,11 +14,14 @@ SOAK_ROUNDS ?= 200
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help demo story check test soak types lint unit pythons explore mutants bench \
+.PHONY: help run demo story check test soak types lint unit pythons explore mutants bench \
 	environment lock clean remake
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## /\1\t/p' Makefile | awk -F '\t' '{ printf "  make %-18s %s\n", $$1, $$2 }'
+
+run: environment ## three nodes that survive a killed leader, and then serve Redis clients until Ctrl-C
+	@exec .venv/bin/typed-raft demo
 
 demo: story ## the same as `make story`
 

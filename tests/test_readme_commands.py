@@ -1,14 +1,16 @@
-"""The README's commands for the Raft replica do what it says."""
+"""The README's commands do what it says."""
 
 import os
 import re
 import shlex
+import signal
 import subprocess
 import sys
 from pathlib import Path
 from typing import Final
 
 import pytest
+import redis
 
 pytestmark = pytest.mark.processes
 
@@ -32,6 +34,23 @@ def run(command: str, directory: Path) -> subprocess.CompletedProcess[str]:
         timeout=600,
         check=False,
     )
+
+
+@pytest.mark.skipif(not (ROOT / ".venv/bin/typed-raft").exists(), reason="needs the environment that make creates")
+def test_the_first_command_ends_with_three_nodes_that_serve_clients() -> None:
+    first_block = (ROOT / "README.md").read_text(encoding="utf-8").split("```")[1]
+    start, test = (line.partition("#")[0].split() for line in first_block.splitlines()[1:])
+    assert (start, test) == (["make", "run"], ["make", "test"])
+    command = [*start, "--assume-old=environment"]  # the running tests use it
+    with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, start_new_session=True) as make:
+        try:
+            port = next(found[1] for line in make.stdout if (found := re.search(r"redis-cli -p (\d+)", line)))
+            with redis.Redis(port=int(port)) as store:
+                assert len(store.execute_command("SENTINEL", "SENTINELS", "typed-raft")) == 2
+                assert store.ping()
+        finally:
+            os.killpg(make.pid, signal.SIGINT)
+            make.stdout.read()
 
 
 def test_real_replicas_run_under_the_simulator_and_are_replayed(tmp_path: Path) -> None:

@@ -23,6 +23,7 @@ from typed_raft.cli.members import members_of, request_change
 from typed_raft.cli.status import status_of
 from typed_raft.testing.ports import HOST, free_ports
 from typed_raft.testing.process import NodeProcess
+from util.program_name import COMMAND, quoted
 
 NODES: Final = 3
 GROWN: Final = 6
@@ -302,9 +303,15 @@ def _counted(clients: list[CounterClient]) -> int:
 def _keep_running(nodes: Nodes) -> None:
     port = nodes.one().port
     _say(f"The nodes stay up until Ctrl-C. Try:  redis-cli -p {port} set greeting hello")
-    _say(f"                             and:  typed-raft status 127.0.0.1:{port}")
+    _say(f"                             and:  {_command()} status 127.0.0.1:{port}")
     _say(failover_hint(nodes.addresses))
     threading.Event().wait()
+
+
+def _command() -> str:
+    """Return the `typed-raft` command with its path if it is not on PATH, as under `make run`."""
+    beside_python = Path(sys.executable).with_name(COMMAND)
+    return quoted(beside_python) if beside_python.exists() and not shutil.which(COMMAND) else COMMAND
 
 
 def _leader(nodes: Nodes, asked: Address, but: Address | None = None) -> Address | None:
