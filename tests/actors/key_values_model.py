@@ -1,4 +1,4 @@
-"""The rules of the state machine's snapshots, as they are written down, on a log of which nothing is forgotten."""
+"""A model of the state machine's snapshots, built directly from their rules, on a log that is never compacted."""
 
 from dataclasses import dataclass, field
 from random import Random
@@ -15,19 +15,19 @@ Image: TypeAlias = dict[str, str]
 """A snapshot, as a storage keeps it."""
 
 Meaning: TypeAlias = tuple[dict[str, str], list[tuple[LogIndex, Term]], list[AppliedWrite]]
-"""What a snapshot says, however its records are cut: the map, the runs of terms, the writes that are remembered."""
+"""The contents of a snapshot, independent of its records: the map, the runs of terms, and the remembered writes."""
 
 
 @dataclass(kw_only=True)
 class Model:
-    """What applying entries one by one must come to; `remembered` is how long a write is known."""
+    """The expected result of applying entries one by one; `remembered` is the deduplication window."""
 
     remembered: int
     last: int = 0
     values: dict[str, str] = field(default_factory=dict)
     runs: list[tuple[LogIndex, Term]] = field(default_factory=list)
     writes: list[AppliedWrite] = field(default_factory=list)
-    """Those that had an effect."""
+    """The writes that had an effect."""
 
     def apply(self, entry: Entry) -> bool:
         """The entry at j repeats the write at i if j - i <= REMEMBERED and client and MID are equal."""
@@ -51,14 +51,14 @@ class Model:
 
 
 def meaning(image: Image, last: int, remembered: int) -> Meaning:
-    """What `image`, a snapshot up to `last`, says; writes that nobody can repeat any more do not count."""
+    """Return the contents of `image`, a snapshot up to `last`, without writes outside the deduplication window."""
     records: Final = tuple(image.items())
     writes = sorted(write for _, some in writes_in(records) for write in some if write[0] + remembered > last)
     return dict(values_in(records)), sorted(terms_in(records)), writes
 
 
 def changed(image: Image, changes: tuple[Change, ...]) -> Image:
-    """`image` with `changes`, as any storage makes them."""
+    """Return `image` with `changes` applied, as a storage would."""
     after = dict(image)
     for name, content in changes:
         if content is None:
@@ -69,7 +69,7 @@ def changed(image: Image, changes: tuple[Change, ...]) -> Image:
 
 
 def restored(image: Image, last: int, random: Random | None = None) -> KeyValues:
-    """What begins with `image`, whose records may come in any order."""
+    """Return a state restored from `image`, whose records may come in any order."""
     records: list[Record] = list(image.items())
     if random is not None:
         random.shuffle(records)

@@ -1,4 +1,4 @@
-"""A log store with probes around it, and the short words in which tests talk to it."""
+"""A log store whose collaborators are probes, and shorthands for its messages."""
 
 from typing import Final, TypeAlias
 
@@ -33,7 +33,7 @@ Said: TypeAlias = Appended | HardStateSaved | Outbound
 
 
 class Disk(MemoryStorage):
-    """A storage that writes down what is done to it, and can break."""
+    """A storage that records its calls, and can fail."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -78,22 +78,22 @@ class Disk(MemoryStorage):
 
 
 class Outlet:
-    """Consensus and the network in one: what the store says to either, in order."""
+    """Records the log store's messages to Consensus and to the network, in one sequence."""
 
     def __init__(self) -> None:
         self.said: list[Said] = []
 
     def tell(self, report: Appended | HardStateSaved, /) -> None:
-        """Keep `report`, as Consensus."""
+        """Record a report to Consensus."""
         self.said.append(report)
 
     def send(self, message: Outbound, /) -> None:
-        """Keep `message`, as the network."""
+        """Record a message to the network."""
         self.said.append(message)
 
 
 class Store:
-    """A log store with probes around it; `flush` delivers the notes that it has left for itself."""
+    """A log store with probes. `flush` delivers the messages that it has sent to itself."""
 
     def __init__(self, settings: Settings = SETTINGS) -> None:
         self.disk = Disk()
@@ -125,13 +125,13 @@ class Store:
         self.actor.on_receive(Truncate(after=index(after)))
 
     def flush(self) -> list[Said]:
-        """What it has said by then, since the last look."""
+        """Deliver the pending flushes, and return the log store's output since the last call."""
         for note in self.notes.take():
             self.actor.on_receive(note)
         return self.said()
 
     def said(self) -> list[Said]:
-        """What it has said since the last look."""
+        """Return the log store's output since the last call."""
         said, self.outlet.said = self.outlet.said, []
         return said
 
@@ -155,18 +155,18 @@ class Store:
         self.actor.on_receive(wanted)
 
     def snapshot(self, last: int, *changes: Change) -> None:
-        """The state machine's, after the entry `last`."""
+        """Save a snapshot of the state machine up to the entry `last`."""
         self.actor.on_receive(SaveSnapshot(last_included_index=index(last), changes=changes))
 
     def store(self, chunk: Chunk) -> None:
         self.actor.on_receive(StoreChunk(chunk=chunk))
 
     def drop(self) -> None:
-        """No more parts of the snapshot will come."""
+        """Report that no more chunks of the leader's snapshot will come."""
         self.actor.on_receive(DropChunks())
 
     def read_on(self, chunk: Chunk, *, bytes_max: int = 1, peer: NodeId = PEER) -> None:
-        """Ask for what follows `chunk`."""
+        """Request the chunk after `chunk`."""
         wanted = ReadChunk(
             peer=peer,
             term=Term(9),
@@ -178,11 +178,11 @@ class Store:
         self.actor.on_receive(wanted)
 
     def given(self, peer: NodeId = PEER) -> list[Chunk]:
-        """The parts that the replicator of `peer` was given since the last look."""
+        """Return the chunks that the replicator of `peer` was given since the last call."""
         return [read.chunk for read in self.replicators[peer].take() if isinstance(read, ChunkRead)]
 
     def ends(self) -> tuple[LogIndex, LogIndex, LogIndex]:
-        """The first index that is kept, the last that the snapshot includes, and the last."""
+        """Return the first retained index, the snapshot's last index, and the log's last index."""
         return self.disk.first_index(), self.disk.snapshot_index(), self.disk.last_index()
 
     def image(self) -> dict[str, str]:
@@ -191,7 +191,7 @@ class Store:
 
 
 def filled_store(settings: Settings = SETTINGS) -> Store:
-    """Its log has 20 entries, all durable; three of those that a snapshot includes are kept."""
+    """Return a store with 20 durable entries, which retains three entries that a snapshot covers."""
     store = Store(settings)
     store.append(0, puts(1, 20))
     store.flush()

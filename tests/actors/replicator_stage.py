@@ -1,4 +1,4 @@
-"""A replicator with probes around it: what tests tell it, in the words of a dialogue, and what it says."""
+"""A replicator whose collaborators are probes, with shorthands for its input and output."""
 
 from actors.replicator import Replicator
 from actors.settings import Settings
@@ -37,7 +37,7 @@ SETTINGS = Settings(
 
 
 class LogStoreProbe:
-    """Keeps what the log store was asked for: entries, and parts of the snapshot."""
+    """Records the requests to the log store, for entries and for snapshot chunks."""
 
     def __init__(self) -> None:
         self.reads: Probe[ReadEntries] = Probe()
@@ -63,7 +63,7 @@ class Stage:
         self.log_store = LogStoreProbe()
         self.reads = self.log_store.reads
         self.parts_sent: list[InstallSnapshot] = []
-        """Of a snapshot, whenever they were."""
+        """All snapshot chunks that were sent."""
         self.timer = FakeTimer()
         self.audit = AuditProbe()
         self.actor = Replicator(
@@ -84,7 +84,7 @@ class Stage:
         return self.lead_with(puts(term - 1, last), term=term)
 
     def lead_with(self, log: tuple[Entry, ...], *, term: int = TERM) -> list[AppendEntries]:
-        """The same with any log."""
+        """The same, with any log."""
         self.log = list(log)
         last = len(log)
         lead = Lead(
@@ -98,7 +98,7 @@ class Stage:
         return self.replicate(1, term=term)
 
     def replicate(self, count: int = 1, *, term: int = TERM, sent: bool = False) -> list[AppendEntries]:
-        """Let the leader's log grow by so many entries, which Consensus may have sent itself."""
+        """Append that many entries to the leader's log. Consensus may have sent them itself."""
         entries = puts(term, count, first=len(self.log) + 1)
         first = index(len(self.log) + 1)
         self.log.extend(entries)
@@ -109,7 +109,7 @@ class Stage:
         return self.tell(Replicate(first=first, entries=entries, sent=sent, commit_index=index(0), at=at(self.now)))
 
     def write_thriftily(self, count: int) -> None:
-        """Let the leader's log grow without this replicator being told: the others are a majority."""
+        """Append entries without telling this replicator, because the other followers form a majority."""
         self.log.extend(puts(TERM, count, first=len(self.log) + 1))
 
     def heartbeat(self, *, commit: int = 0, quiet: bool = False) -> list[AppendEntries]:
@@ -145,7 +145,7 @@ class Stage:
     # --- what the log store and the timer tell it ---
 
     def read(self, *, term: int = TERM) -> list[AppendEntries]:
-        """Answer the reads that it has asked for."""
+        """Reply to the replicator's pending reads."""
         return [sent for wanted in self.reads.take() for sent in self.tell(self.entries_for(wanted, term))]
 
     def entries_for(self, wanted: ReadEntries, term: int = TERM) -> EntriesRead:
@@ -157,12 +157,12 @@ class Stage:
         )
 
     def ring(self) -> list[AppendEntries]:
-        """Let time pass until the alarm rings."""
+        """Advance the time until the timer fires."""
         self.now = max(self.now, float(self.timer.due))
         return self.tell(Rang(epoch=self.timer.epoch, at=at(self.now)))
 
     def alarm(self) -> list[AppendEntries]:
-        """Let alarms ring until one of them has an effect."""
+        """Fire timers until one of them has an effect."""
         self.consensus.take()
         for _ in range(5):
             sent = self.ring()
@@ -171,17 +171,17 @@ class Stage:
         raise AssertionError("nothing will ever happen")
 
     def wait(self) -> list[AppendEntries]:
-        """The same, and answer the reads that follow."""
+        """The same, and reply to the reads that follow."""
         return [*self.alarm(), *self.read()]
 
     def dues(self) -> int:
-        """How often Consensus was asked for a heartbeat since the last alarm."""
+        """Return how often Consensus was asked for a heartbeat since the last timeout."""
         return len(self.consensus.only(HeartbeatDue))
 
     # --- all of it ---
 
     def tell(self, message: ReplicatorMessage) -> list[AppendEntries]:
-        """What is sent in consequence; parts of a snapshot are kept aside."""
+        """Deliver a message, and return the appends that it causes. Snapshot chunks are collected separately."""
         self.actor.on_receive(message)
         self.parts_sent.extend(self.wire.only(InstallSnapshot))
         sent = self.wire.only(AppendEntries)
@@ -192,12 +192,12 @@ class Stage:
         return self.log[number - 1].term if number > 0 else Term(0)
 
     def catch_up(self, *, last: int = 0) -> None:
-        """Lead, and have the peer agree with all there is."""
+        """Become leader, and let the peer acknowledge the whole log."""
         self.lead(last=last)
         self.now += 0.001
         self.acknowledge(last + 1, sent_at=self.now - 0.001)
 
 
 def shape(sent: list[AppendEntries]) -> list[tuple[LogIndex, int]]:
-    """Of each datagram the index before its entries, and how many entries it has."""
+    """Return the previous index and the number of entries of each datagram."""
     return [(append.prev_log_index, len(append.entries)) for append in sent]

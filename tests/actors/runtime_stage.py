@@ -15,11 +15,11 @@ from messages.address import Address
 from messages.timer import Rang
 
 GENEROUS_S = 60.0
-"""Far more than anything here ever takes."""
+"""A timeout that only ends a hang."""
 
 
 class Recorder(Actor):
-    """Hands what it receives to the test."""
+    """An actor that passes its messages to the test."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -30,14 +30,14 @@ class Recorder(Actor):
 
 
 class Breaker(Actor):
-    """Raises what it receives."""
+    """An actor that raises the exceptions that it receives."""
 
     def on_receive(self, message: BaseException) -> None:
         raise message
 
 
 class Stage:
-    """A runtime, what its fail-stop hook was called with, and a way to build recorders."""
+    """A runtime, the errors that reached its fail-stop hook, and a factory of recorders."""
 
     def __init__(self) -> None:
         self.bound: socket.socket = bound_socket()
@@ -57,7 +57,7 @@ class Stage:
 
 
 def staged() -> Iterator[Stage]:
-    """A stage that ends with the test; each module makes its fixture of it."""
+    """Yield a stage that stops with the test. Each module wraps this in a fixture."""
     stage = Stage()
     yield stage
     stage.runtime.stop()
@@ -65,19 +65,19 @@ def staged() -> Iterator[Stage]:
 
 
 def next_of(recorder: Recorder) -> object:
-    """What it receives next."""
+    """Return the next message that the recorder receives."""
     return recorder.received.get(timeout=GENEROUS_S)[0]
 
 
 def next_rang(recorder: Recorder) -> Rang:
-    """The alarm that rings next."""
+    """Return the next timer expiry."""
     rang = next_of(recorder)
     assert isinstance(rang, Rang)
     return rang
 
 
 def threads_that_die(monkeypatch: pytest.MonkeyPatch) -> queue.SimpleQueue[str]:
-    """The names of threads that die of an exception, which is meant to be so here."""
+    """Collect the names of the threads that die of an exception, which these tests expect."""
     died: queue.SimpleQueue[str] = queue.SimpleQueue()
     monkeypatch.setattr(threading, "excepthook", lambda args: died.put(args.thread.name))
     return died

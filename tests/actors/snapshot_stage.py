@@ -1,4 +1,4 @@
-"""A replicator that sends a snapshot: the leader's side of the dialogue with a peer that lags too far (Raft §7)."""
+"""A replicator that sends a snapshot to a peer that lags too far (Raft §7)."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from tests.actors.replicator_stage import SETTINGS, TERM, Stage
 from tests.actors.samples import at, index
 
 RECORDS: Final[tuple[Record, ...]] = tuple((f"v/{number}", str(number)) for number in range(6))
-"""In parts of two."""
+"""The records of the snapshot, which is sent in chunks of two."""
 
 LAST: Final = 20
-"""The leader's log, of which the entries up to 15 are dropped and the snapshot includes all but the last."""
+"""The snapshot's last index. The leader's log has one more entry, and is compacted up to 15."""
 
 
 def chunk(offset: int, *, last: int = LAST, records: tuple[Record, ...] = RECORDS) -> Chunk:
-    """The part that follows so many records."""
+    """Return the chunk that starts at that offset."""
     part = records[offset : offset + 2]
     done = offset + 2 >= len(records)
     return Chunk(
@@ -30,54 +30,54 @@ def chunk(offset: int, *, last: int = LAST, records: tuple[Record, ...] = RECORD
 
 
 class SnapshotStage(Stage):
-    """The stage, and what a log store that has dropped entries says in it."""
+    """A `Stage` whose log store has compacted its log."""
 
     def __init__(self, settings: Settings = SETTINGS) -> None:
         super().__init__(settings)
         self.parts = self.log_store.parts
         self.appends: list[AppendEntries] = []
-        """What else was sent since the last look."""
+        """The appends that were sent since the last call."""
 
     # --- the log store ---
 
     def give(self, part: Chunk, *, term: int = TERM) -> list[InstallSnapshot]:
-        """The log store gives a part of the snapshot; what parts are sent in consequence."""
+        """Deliver a chunk from the log store, and return the chunks that the replicator sends."""
         self.appends += self.tell(ChunkRead(term=Term(term), chunk=part))
         return self.sent()
 
     def gives(self) -> list[InstallSnapshot]:
-        """The log store gives all that it was asked for; what parts are sent in consequence."""
+        """Deliver all requested chunks, and return the chunks that the replicator sends."""
         return [sent for wanted in self.parts.take() for sent in self.give(chunk(wanted.offset))]
 
     def wanted(self) -> list[tuple[int, int, str]]:
-        """Which parts the log store was asked for since the last look: of which snapshot, behind which record."""
+        """Return the chunk requests since the last call: the snapshot, the offset and the previous record of each."""
         return [(part.last_included_index, part.offset, part.after) for part in self.parts.take()]
 
     def sent(self) -> list[InstallSnapshot]:
-        """The parts that were sent since the last look."""
+        """Return the chunks that were sent since the last call."""
         sent, self.parts_sent = self.parts_sent, []
         return sent
 
     # --- the peer, by way of Consensus ---
 
     def takes(self, part: InstallSnapshot) -> list[ReadChunk]:
-        """The peer has that part, and says so; what is read in consequence."""
+        """Let the peer accept that chunk, and return the reads that follow."""
         return self.wants(part.offset + len(part.records), sent_at=float(part.at), last=part.last_included_index)
 
     def wants(self, offset: int, *, sent_at: float, last: int = LAST) -> list[ReadChunk]:
-        """The peer has so many records of the snapshot up to `last`."""
+        """Let the peer report that it has that many records of the snapshot up to `last`."""
         taken = ChunkTaken(last_included_index=index(last), offset=offset, sent_at=at(sent_at), at=at(self.now))
         self.appends += self.tell(taken)
         return self.parts.told
 
     def refuses(self, part: InstallSnapshot) -> list[ReadChunk]:
-        """The peer cannot take that part: it does not follow what it has."""
+        """Let the peer reject that chunk as out of order."""
         return self.wants(0, sent_at=float(part.at), last=part.last_included_index)
 
     # --- all of it ---
 
     def begin(self) -> InstallSnapshot:
-        """The peer's log is empty, and the entries that it lacks are there no more: the first part is sent."""
+        """Start a transfer to a peer with an empty log, and return the first chunk."""
         self.lead(last=LAST)
         self.now += 0.001
         self.reject(LAST, next_prev=0)
@@ -86,14 +86,14 @@ class SnapshotStage(Stage):
         return part
 
     def go_on(self, part: InstallSnapshot) -> InstallSnapshot:
-        """The peer takes `part`, and the next one is sent."""
+        """Let the peer accept `part`, and return the next chunk."""
         self.now += 0.001
         self.takes(part)
         (following,) = self.gives()
         return following
 
     def lead_again(self, *, term: int = TERM) -> None:
-        """Another disk has taken the place of the peer's, or another term has begun."""
+        """Restart the replicator, as when the peer has a new disk or a new term has begun."""
         last = len(self.log)
         again = Lead(
             term=Term(term),

@@ -1,4 +1,4 @@
-"""Snapshots among random readers, beside a model of what must become of it: steps, each followed by a look at all."""
+"""Snapshots with random readers, compared with a model after every step."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from tests.actors.samples import index, puts
 
 PEERS: Final = tuple(NodeId(f"000{number}") for number in (1, 2, 3))
 PATIENCE: Final = {"HELD_BACK_MAX": 6, "HELD_BACK_ENTRIES_MAX": 12, "PATIENCE": 2, "PATIENCE_ENTRIES": 4}
-"""What is patched into `actors.snapshots.readers`."""
+"""The limits that are patched into `actors.snapshots.readers`."""
 
 
-class AsTheyCame(MemoryStorage):
-    """A storage that gives records in another order: which one is its own business."""
+class UnsortedStorage(MemoryStorage):
+    """A storage that returns records in another order, which the port allows."""
 
     def read_snapshot(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
         records = tuple(self._records.items())
@@ -29,14 +29,14 @@ class AsTheyCame(MemoryStorage):
 
 
 class Waited:
-    """Since when somebody has not read: in snapshots, and in entries."""
+    """How long a reader has been idle, in snapshots and in entries."""
 
     def __init__(self, since: int) -> None:
         self.since: Final = since
         self.count = 0
 
     def too_long(self, latest: int, *, whom: str) -> bool:
-        """Both bounds are passed."""
+        """Return whether both limits are exceeded."""
         count, entries = {
             "reader": (PATIENCE["PATIENCE"], PATIENCE["PATIENCE_ENTRIES"]),
             "all": (PATIENCE["HELD_BACK_MAX"], PATIENCE["HELD_BACK_ENTRIES_MAX"]),
@@ -44,8 +44,8 @@ class Waited:
         return self.count > count and latest - self.since > entries
 
 
-class Library:
-    """The snapshots under test, the image after each of them, and how far each reader has come."""
+class SnapshotsModel:
+    """The snapshots under test, the expected image after each, and the progress of each reader."""
 
     def __init__(self, margin: int, storage: MemoryStorage) -> None:
         self.storage: Final = storage
@@ -54,22 +54,22 @@ class Library:
             audit=AuditProbe().log, storage=storage, settings=Settings(snapshot_margin=margin, snapshot_entries=4)
         )
         self.latest = 0
-        """The last snapshot that was told of."""
+        """The index of the latest snapshot that was reported."""
         self.images: Final[dict[int, Image]] = {0: {}}
         self.read: Final[dict[NodeId, tuple[Chunk, list[Record]]]] = {}
-        """Each reader's last part, and all that it has."""
+        """Each reader's last chunk, and all records that it has received."""
         self.finished = 0
         self._waits: Final[dict[NodeId, Waited]] = {}
         self._needs: Final[dict[NodeId, tuple[int, Waited]]] = {}
-        """From where on those who have read it all need entries."""
+        """The first entry that each reader needs after it has finished the snapshot."""
         self._read_at: Final[dict[NodeId, int]] = {}
-        """The latest snapshot that was told of when they had."""
+        """The latest reported snapshot at the time when each reader finished."""
         self._all = Waited(0)
 
     # --- steps -------------------------------------------------------------------------------------------------
 
     def save(self, entries: int, changes: tuple[Change, ...]) -> None:
-        """So many entries were applied, and a snapshot was taken behind them."""
+        """Apply that many entries, and take a snapshot after them."""
         self.storage.append(puts(1, entries, first=self.storage.last_index() + 1))
         changes = (*changes, ("t/0000000000000001", "1"))
         image = changed(self.images[self.latest], changes)
@@ -84,13 +84,13 @@ class Library:
         assert self.storage.snapshot_index() == (before if self._waits else self.latest)
 
     def save_late(self) -> None:
-        """What a leader's snapshot has overtaken, or is there already."""
+        """Save a snapshot that is already stored, or that a leader's snapshot has superseded."""
         stale: Change = ("v/stale", "x")
         last = self.storage.snapshot_index()
         self.snapshots.save(SaveSnapshot(last_included_index=last, changes=(stale,)))
 
     def install(self, beyond: int, records: tuple[Record, ...]) -> None:
-        """A leader's snapshot comes, in two parts."""
+        """Install a leader's snapshot, in two chunks."""
         self.latest = self.storage.last_index() + beyond
         self.images[self.latest] = dict(records)
         for part, done in ((records[:1], False), (records[1:], True)):
@@ -108,11 +108,11 @@ class Library:
         assert self.storage.first_index() == self.latest + 1
 
     def begin(self, peer: NodeId, bytes_max: int) -> None:
-        """`peer` lacks entries that are there no more."""
+        """Start a transfer to `peer`, which lacks compacted entries."""
         self._given(peer, self.snapshots.first_part(peer, bytes_max))
 
     def go_on(self, peer: NodeId, bytes_max: int) -> None:
-        """`peer` wants the next part, if it has not all."""
+        """Read the next chunk for `peer`, unless it has the whole snapshot."""
         if peer not in self.read or self.read[peer][0].done:
             return
         last, records = self.read[peer]
@@ -126,11 +126,13 @@ class Library:
             bytes_max=bytes_max,
         )
         chunk = self.snapshots.part(wanted)
-        assert chunk.offset == len(records) or not is_waited_for, "who is waited for goes on with the same snapshot"
+        assert chunk.offset == len(records) or not is_waited_for, (
+            "a reader that is waited for must continue with the same snapshot"
+        )
         self._given(peer, chunk)
 
     def read_entries(self, peer: NodeId, count: int) -> None:
-        """`peer`, which has a whole snapshot, has gone on by so many entries, and wants more."""
+        """Let `peer`, which has a whole snapshot, advance by that many entries and request more."""
         if peer in self._needs:
             needed = min(self._needs[peer][0] + count, self.storage.last_index() + 1)
             self._needs[peer] = (needed, Waited(self.latest))
@@ -139,7 +141,7 @@ class Library:
     # --- what must be so ---------------------------------------------------------------------------------------
 
     def _settle(self) -> None:
-        """It moves on, step by step, as far as it can; after each of them it is what it was told to be."""
+        """Let the stored snapshot advance as far as it can, and check its contents after each step."""
         while self.snapshots.can_move_on:
             self.snapshots.move_on()
             self._look()
@@ -149,18 +151,20 @@ class Library:
         assert dict(self.storage.read_snapshot(0, "", 1000)) == self.images[self.storage.snapshot_index()]
 
     def _given(self, peer: NodeId, chunk: Chunk) -> None:
-        """Parts follow one another, and come to what the snapshot was, whatever has been held back meanwhile."""
-        assert chunk.records, "a part holds one record at least"
+        """Check that chunks are consecutive and add up to their snapshot, whatever was deferred meanwhile."""
+        assert chunk.records, "a chunk must hold at least one record"
         last, before = self.read.get(peer, (chunk, list[Record]()))
         if chunk.offset > 0:
-            assert chunk.last_included_index == last.last_included_index, "parts are of one snapshot"
-            assert chunk.offset == len(before), "and follow one another"
+            assert chunk.last_included_index == last.last_included_index, (
+                "consecutive chunks must be of the same snapshot"
+            )
+            assert chunk.offset == len(before), "a chunk must start where the previous one ended"
         records = [*before[: chunk.offset], *chunk.records]
         self.read[peer] = (chunk, records)
         image = self.images[chunk.last_included_index]
-        assert dict(records).items() <= image.items(), "a part is of the snapshot that it names"
-        assert len(dict(records)) == len(records), "each record comes once"
-        assert chunk.done == (len(records) == len(image)), "the last part is the one that ends it"
+        assert dict(records).items() <= image.items(), "a chunk has records that its snapshot lacks"
+        assert len(dict(records)) == len(records), "a record was returned twice"
+        assert chunk.done == (len(records) == len(image)), "exactly the last chunk must be marked as done"
         self.finished += chunk.done
         self._settle()
         self._has_read(peer, chunk)
@@ -175,7 +179,9 @@ class Library:
             self._waits[peer] = Waited(self.latest)
         elif not self._waits:
             self._all = Waited(self.latest)
-            assert self.storage.snapshot_index() == self.latest, "nothing is held back for nobody"
+            assert self.storage.snapshot_index() == self.latest, (
+                "snapshot updates must not be deferred without a reader"
+            )
 
     def _grow_impatient(self) -> None:
         for waited in (*self._waits.values(), *(each for _, each in self._needs.values()), self._all):
@@ -193,12 +199,18 @@ class Library:
         self._all = Waited(self.latest)
         assert self.storage.snapshot_index() == self.latest > before
         kept = min([self.latest + 1 - self.margin, *(needed for needed, _ in self._needs.values())])
-        assert self.storage.first_index() == max(first, kept), "dropped to the margin, or to what somebody needs"
+        assert self.storage.first_index() == max(first, kept), (
+            "the log must be compacted to the margin, or to the first entry that a reader needs"
+        )
 
     def check(self) -> None:
-        """What holds after every step."""
+        """Check the invariants that hold after every step."""
         storage = self.storage
         assert dict(storage.read_snapshot(0, "", 1000)) == self.images[storage.snapshot_index()]
-        assert storage.first_index() <= storage.snapshot_index() + 1, "nothing is dropped that is not included"
+        assert storage.first_index() <= storage.snapshot_index() + 1, (
+            "entries were dropped that the snapshot does not cover"
+        )
         assert bool(self._waits) or storage.snapshot_index() == self.latest
-        assert all(needed >= storage.first_index() for needed, _ in self._needs.values()), "all find what they need"
+        assert all(needed >= storage.first_index() for needed, _ in self._needs.values()), (
+            "entries were dropped that a reader needs"
+        )

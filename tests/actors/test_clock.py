@@ -11,8 +11,8 @@ from actors.runtime.clock import now
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="its clocks are told apart here")
-def test_the_time_that_the_machine_slept_has_passed(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A lease that ended meanwhile has ended (thesis §6.4.1)."""
+def test_node_clock_includes_the_time_that_the_machine_was_suspended(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A lease that expired during the suspension must count as expired (thesis §6.4.1)."""
     slept_s = {time.CLOCK_MONOTONIC: 0.0, time.CLOCK_BOOTTIME: 3600.0}
     monkeypatch.setattr("time.monotonic", lambda: 0.0)
     monkeypatch.setattr("time.clock_gettime", slept_s.__getitem__)

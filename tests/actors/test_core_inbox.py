@@ -1,4 +1,4 @@
-"""The core's mailbox: told messages in order, for the core and for those beside it; else the reader, and the socket."""
+"""The core thread's inbox: internal messages in order first, and then the socket's datagrams."""
 
 import socket
 import threading
@@ -19,18 +19,18 @@ from messages.consensus import ElectionTimeout
 from messages.socket_reader import Datagrams
 
 GENEROUS_S = 60.0
-"""Far more than anything here ever takes."""
+"""A timeout that only ends a hang."""
 
 
-class Noting:
-    """A reader that keeps what it is given, and tells the owner that there was something."""
+class RecordingReader:
+    """A reader that records its datagrams, and notifies the owner of each batch."""
 
     def __init__(self, owner: Address[str], clock: LogicalClock) -> None:
         self._owner = owner
         self._clock = clock
         self.batches: list[Datagrams] = []
         self.times: list[int] = []
-        """What the logical clock said when each batch was read."""
+        """The value of the logical clock when each batch was read."""
 
     def on_receive(self, message: Datagrams) -> None:
         self.batches.append(message)
@@ -38,15 +38,15 @@ class Noting:
         self._owner.tell("read")
 
 
-class Post:
-    """A core's inbox without a thread: the test itself is the core."""
+class InboxDriver:
+    """A core inbox without a thread; the test acts as the core."""
 
     def __init__(self) -> None:
         self.bound = bound_socket()
         self.sender = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.clock = LogicalClock()
         self.inbox = CoreInbox(self.bound, self.clock)
-        self.reader = Noting(Mailbox(self.inbox), self.clock)
+        self.reader = RecordingReader(Mailbox(self.inbox), self.clock)
         self.inbox.read = self.reader.on_receive
 
     def send(self, *payloads: bytes) -> None:
@@ -61,7 +61,7 @@ class Post:
         return self.inbox.get().message
 
     def payloads(self) -> list[tuple[bytes, ...]]:
-        """What the reader was given, batch by batch."""
+        """Return the datagrams that the reader received, batch by batch."""
         return [batch.payloads for batch in self.reader.batches]
 
     def close(self) -> None:
@@ -70,13 +70,13 @@ class Post:
 
 
 @pytest.fixture
-def post() -> Iterator[Post]:
-    post = Post()
+def post() -> Iterator[InboxDriver]:
+    post = InboxDriver()
     yield post
     post.close()
 
 
-def test_what_the_socket_holds_is_one_batch_in_order_of_arrival(post: Post) -> None:
+def test_pending_datagrams_are_read_as_one_batch_in_arrival_order(post: InboxDriver) -> None:
     before = now()
     post.send(b"a", b"b", b"c")
     assert post.get() == "read"
@@ -85,15 +85,17 @@ def test_what_the_socket_holds_is_one_batch_in_order_of_arrival(post: Post) -> N
     assert before <= batch.at <= now()
 
 
-def test_a_batch_is_bounded_and_the_rest_is_the_next_one(post: Post, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_datagram_batch_is_bounded_and_the_rest_forms_the_next_one(
+    post: InboxDriver, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(intake, "DATAGRAMS_AT_ONCE", 4)
     post.send(*(str(number).encode() for number in range(6)))
     assert [post.get(), post.get()] == ["read", "read"]
     assert post.payloads() == [(b"0", b"1", b"2", b"3"), (b"4", b"5")]
 
 
-def test_told_messages_come_before_what_the_socket_holds(post: Post) -> None:
-    """What is under way inside the node is not overtaken by a flood from outside."""
+def test_internal_messages_are_handled_before_pending_datagrams(post: InboxDriver) -> None:
+    """A flood from outside must not delay the work that is in progress inside the node."""
     post.send(b"a")
     post.tell("one")
     post.tell("two")
@@ -102,8 +104,8 @@ def test_told_messages_come_before_what_the_socket_holds(post: Post) -> None:
     assert post.get() == "read"
 
 
-def test_what_comes_while_there_is_much_to_do_needs_no_room_in_the_socket(post: Post) -> None:
-    """A system's buffer may hold a few datagrams only."""
+def test_busy_core_drains_its_socket_so_that_a_small_buffer_does_not_overflow(post: InboxDriver) -> None:
+    """The system's buffer may hold only a few datagrams."""
     post.bound.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16_000)
     payloads = tuple(f"{number:04d}".encode() * 250 for number in range(100))
     for _ in range(2 * len(payloads)):
@@ -115,8 +117,8 @@ def test_what_comes_while_there_is_much_to_do_needs_no_room_in_the_socket(post: 
     assert post.payloads() == [payloads]
 
 
-def test_who_has_waited_for_others_first_hears_what_they_said_meanwhile(post: Post) -> None:
-    """A core that was busy for long would else believe that nobody has answered it."""
+def test_election_timeout_is_handled_after_the_datagrams_that_arrived_before_it(post: InboxDriver) -> None:
+    """Otherwise a core that was busy for long would conclude that no peer has replied."""
     timeout = ElectionTimeout(epoch=1, at=now())
     post.send(b"a")
     post.inbox.put(Envelope(timeout))
@@ -124,7 +126,7 @@ def test_who_has_waited_for_others_first_hears_what_they_said_meanwhile(post: Po
     assert [post.get(), post.get(), post.get()] == ["one", "read", timeout]
 
 
-def test_who_has_waited_for_others_is_not_put_off_again_by_what_they_go_on_saying(post: Post) -> None:
+def test_election_timeout_is_not_postponed_again_by_later_datagrams(post: InboxDriver) -> None:
     timeout = ElectionTimeout(epoch=1, at=now())
     post.send(b"a")
     post.inbox.put(Envelope(timeout))
@@ -133,8 +135,8 @@ def test_who_has_waited_for_others_is_not_put_off_again_by_what_they_go_on_sayin
     assert [post.get(), post.get()] == [timeout, "read"]
 
 
-class Patient:
-    """A transport at which things wait for the core, however long that takes; it counts how often it is looked at."""
+class LosslessTransport:
+    """A transport that keeps its input until the core reads it, and counts how often it is polled."""
 
     def __init__(self) -> None:
         self.read: Callable[[Datagrams], object] | None = None
@@ -148,15 +150,15 @@ class Patient:
         return False
 
     def deliver(self) -> None:
-        """There is nothing."""
+        """Deliver nothing."""
 
     def wake(self) -> None:
-        """Nobody waits."""
+        """Do nothing, because no thread waits."""
 
 
-def test_a_transport_that_loses_nothing_is_left_alone_while_there_is_much_to_do(post: Post) -> None:
-    """Else it would fill the memory with what its senders could keep back."""
-    patient = Patient()
+def test_busy_core_does_not_poll_a_lossless_transport(post: InboxDriver) -> None:
+    """Otherwise it would buffer input that backpressure could leave with the senders."""
+    patient = LosslessTransport()
     inbox = CoreInbox(post.bound, post.clock, patient)
     for _ in range(100):
         inbox.put(Envelope("told"))
@@ -164,26 +166,26 @@ def test_a_transport_that_loses_nothing_is_left_alone_while_there_is_much_to_do(
     assert patient.looks == 0
 
 
-def test_an_empty_datagram_is_nobodys_message(post: Post) -> None:
+def test_empty_datagram_is_not_delivered_to_the_reader(post: InboxDriver) -> None:
     post.send(b"", b"a", b"", b"b", b"")
     post.get()
     assert post.payloads() == [(b"a", b"b")]
 
 
-def test_it_is_empty_when_nothing_is_told_whatever_the_socket_holds(post: Post) -> None:
+def test_inbox_counts_as_empty_without_internal_messages_even_if_datagrams_wait(post: InboxDriver) -> None:
     post.send(b"a")
     assert post.inbox.empty()
     post.tell("told")
     assert not post.inbox.empty()
 
 
-def test_the_largest_datagram_is_given_whole(post: Post) -> None:
+def test_largest_datagram_is_delivered_whole(post: InboxDriver) -> None:
     post.send(b"x" * 65_507)
     post.get()
     assert post.payloads() == [(b"x" * 65_507,)]
 
 
-def test_what_is_told_to_the_core_and_to_those_beside_it_is_handled_in_the_order_of_telling(post: Post) -> None:
+def test_messages_to_all_actors_of_the_core_thread_are_handled_in_sending_order(post: InboxDriver) -> None:
     handled: list[str] = []
     post.tell("one")
     post.inbox.queue(lambda: handled.append("beside"))
@@ -196,11 +198,11 @@ def test_what_is_told_to_the_core_and_to_those_beside_it_is_handled_in_the_order
 
 
 def stamped_at(time: int) -> bytes:
-    """A datagram that left when the logical clock of its sender said so."""
+    """Return a datagram with that logical time of its sender."""
     return stamped(b'{"src":"0001"}', time)
 
 
-def test_what_comes_moves_the_logical_clock_before_anybody_sees_it(post: Post) -> None:
+def test_datagram_advances_the_logical_clock_before_the_reader_sees_it(post: InboxDriver) -> None:
     post.send(stamped_at(7), stamped_at(9), stamped_at(8))
     post.get()
     post.send(stamped_at(3))
@@ -208,7 +210,7 @@ def test_what_comes_moves_the_logical_clock_before_anybody_sees_it(post: Post) -
     assert post.reader.times == [10, 11]
 
 
-def test_a_batch_without_stamps_is_one_step_and_a_wake_up_is_none(post: Post) -> None:
+def test_unstamped_batch_advances_the_logical_clock_by_one_and_a_wake_up_not_at_all(post: InboxDriver) -> None:
     post.send(b"a", b"b")
     post.get()
     post.send(b"")
@@ -220,7 +222,7 @@ def test_a_batch_without_stamps_is_one_step_and_a_wake_up_is_none(post: Post) ->
     assert post.clock.value == 1
 
 
-def test_a_forged_stamp_hides_no_honest_one_of_the_same_batch(post: Post) -> None:
+def test_forged_timestamp_does_not_hide_a_valid_one_in_the_same_batch(post: InboxDriver) -> None:
     post.send(stamped_at(10**16 - 1), stamped_at(60), b'{"clock":' + b"9" * 50_000)
     post.get()
     assert post.reader.times == [61]

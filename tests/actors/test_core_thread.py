@@ -1,4 +1,4 @@
-"""The thread of the core: it serves the core, those beside it, and the reader, and whoever fails stops the node."""
+"""The core thread runs the core, the actors that share its thread, and the reader. Any failure stops the node."""
 
 import queue
 import socket
@@ -16,11 +16,11 @@ from messages.socket_reader import Datagrams
 from tests.actors.runtime_stage import threads_that_die
 
 GENEROUS_S = 60.0
-"""Far more than anything here ever takes."""
+"""A timeout that only ends a hang."""
 
 
 class Reader:
-    """Tells its owner what it was given, and on which thread; or fails."""
+    """A reader that reports its datagrams and its thread to the owner, or fails."""
 
     def __init__(self, owner: Address[tuple[tuple[bytes, ...], int]]) -> None:
         self._owner = owner
@@ -32,7 +32,7 @@ class Reader:
 
 
 class Owner(Actor):
-    """Hands what it receives to the test."""
+    """An actor that passes its messages to the test."""
 
     def __init__(self, received: queue.SimpleQueue[tuple[object, int]]) -> None:
         super().__init__()
@@ -43,7 +43,7 @@ class Owner(Actor):
 
 
 class Beside(Actor):
-    """Hands what it receives to the test; or raises it."""
+    """An actor that passes its messages to the test, or raises them."""
 
     def __init__(self, received: queue.SimpleQueue[tuple[object, int]]) -> None:
         super().__init__()
@@ -94,14 +94,14 @@ def test_a_datagram_reaches_the_owner_through_the_reader_on_one_thread(threaded:
     assert owners_thread != threading.get_ident()
 
 
-def test_a_told_message_wakes_an_owner_that_waits_for_the_socket(threaded: Threaded) -> None:
-    """Many times, for the waking is a race that must be won each time."""
+def test_internal_message_wakes_a_core_thread_that_waits_on_the_socket(threaded: Threaded) -> None:
+    """The test repeats, because the wake-up is a race that must be won every time."""
     for number in range(2000):
         threaded.owner.tell(str(number))
         assert threaded.received.get(timeout=GENEROUS_S)[0] == str(number)
 
 
-def test_told_messages_and_datagrams_that_race_are_all_handled(threaded: Threaded) -> None:
+def test_concurrent_internal_messages_and_datagrams_are_all_handled(threaded: Threaded) -> None:
     def tell() -> None:
         for number in range(500):
             threaded.owner.tell(str(number))
@@ -125,7 +125,7 @@ def test_told_messages_and_datagrams_that_race_are_all_handled(threaded: Threade
     assert read == [str(number).encode() for number in range(500)]
 
 
-def test_an_actor_beside_the_core_runs_on_its_thread(threaded: Threaded) -> None:
+def test_actor_spawned_beside_the_core_runs_on_the_core_thread(threaded: Threaded) -> None:
     for number in range(100):
         threaded.beside.tell(number)
         threaded.owner.tell(str(number))
@@ -134,7 +134,7 @@ def test_an_actor_beside_the_core_runs_on_its_thread(threaded: Threaded) -> None
     assert len({thread for _, thread in received}) == 1
 
 
-def test_an_actor_beside_the_core_that_fails_stops_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failure_of_an_actor_on_the_core_thread_stops_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
     died = threads_that_die(monkeypatch)
     threaded = Threaded()
     threaded.runtime.run()
@@ -145,7 +145,7 @@ def test_an_actor_beside_the_core_that_fails_stops_the_node(monkeypatch: pytest.
     threaded.close()
 
 
-def test_a_reader_that_fails_stops_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failure_of_the_socket_reader_stops_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
     died = threads_that_die(monkeypatch)
     threaded = Threaded()
     threaded.runtime.run()
@@ -155,8 +155,8 @@ def test_a_reader_that_fails_stops_the_node(monkeypatch: pytest.MonkeyPatch) -> 
     threaded.close()
 
 
-def test_a_socket_that_fails_stops_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A deaf node is as bad as a dead one, and harder to notice."""
+def test_socket_error_stops_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A node that cannot receive is as useless as a crashed one, and harder to notice."""
     died = threads_that_die(monkeypatch)
     threaded = Threaded()
     threaded.close()

@@ -1,4 +1,4 @@
-"""The election timer says once when the deadline is over, and moves its alarm as rarely as it can."""
+"""The election timer reports each deadline once, and sets the underlying timer as rarely as it can."""
 
 from random import Random
 
@@ -17,7 +17,7 @@ SETTINGS = Settings(election_timeout_min_ms=1000, election_timeout_max_ms=2000, 
 
 
 class Clock:
-    """An election timer with probes around it; `ring` lets the latest alarm ring, now or late."""
+    """An election timer with probes. `ring` fires the latest timer, on time or late."""
 
     def __init__(self, seed: str = "seed") -> None:
         self.consensus: Probe[ElectionTimeout] = Probe()
@@ -31,7 +31,7 @@ class Clock:
         self.actor.on_receive(ResetShort(epoch=epoch, since=at(since)))
 
     def ring(self, late_s: float = 0.0) -> Instant:
-        """When it rang."""
+        """Fire the timer, and return the time at which it fired."""
         rang_at = at(self.timer.due + late_s)
         self.actor.on_receive(Rang(epoch=self.timer.epoch, at=rang_at))
         return rang_at
@@ -42,13 +42,13 @@ def clock() -> Clock:
     return Clock()
 
 
-def test_the_timeout_is_told_with_the_epoch_that_asked_for_it(clock: Clock) -> None:
+def test_election_timeout_carries_the_epoch_of_its_reset(clock: Clock) -> None:
     clock.reset(7, 10.0)
     rang_at = clock.ring(late_s=0.25)
     assert clock.consensus.told == [ElectionTimeout(epoch=7, at=rang_at)]
 
 
-def test_every_timeout_is_a_random_one_within_the_bounds(clock: Clock) -> None:
+def test_election_timeouts_are_random_within_their_bounds(clock: Clock) -> None:
     timeouts = []
     for epoch in range(200):
         clock.reset(epoch, 10.0)
@@ -61,7 +61,7 @@ def test_every_timeout_is_a_random_one_within_the_bounds(clock: Clock) -> None:
 
 
 @pytest.mark.parametrize(("other_seed", "same"), [("seed", True), ("another", False)])
-def test_the_seed_decides_all_timeouts(other_seed: str, same: bool) -> None:
+def test_election_timeouts_are_determined_by_the_seed(other_seed: str, same: bool) -> None:
     one, other = Clock(), Clock(other_seed)
     for clock in (one, other):
         for epoch in range(5):
@@ -70,20 +70,20 @@ def test_the_seed_decides_all_timeouts(other_seed: str, same: bool) -> None:
     assert (one.timer.alarms == other.timer.alarms) is same
 
 
-def test_a_campaign_is_given_exactly_its_retry_interval(clock: Clock) -> None:
+def test_campaign_timeout_is_exactly_the_retry_interval(clock: Clock) -> None:
     clock.reset_short(1, 10.0)
     assert clock.timer.due == at(10.1)
     clock.ring()
     assert clock.consensus.told == [ElectionTimeout(epoch=1, at=at(10.1))]
 
 
-def test_hearing_a_leader_moves_the_deadline_and_not_the_alarm(clock: Clock) -> None:
+def test_election_timer_reset_moves_the_deadline_without_setting_the_timer_again(clock: Clock) -> None:
     for epoch, since in enumerate((10.0, 10.9, 11.0)):
         clock.reset(epoch, since)
     assert len(clock.timer.alarms) == 1
 
 
-def test_an_alarm_before_the_deadline_is_set_again_for_the_rest(clock: Clock) -> None:
+def test_timer_that_fires_before_the_election_deadline_is_set_again_for_the_rest(clock: Clock) -> None:
     clock.reset(1, 10.0)
     clock.reset(2, 11.5)
     early = clock.ring()
@@ -94,7 +94,7 @@ def test_an_alarm_before_the_deadline_is_set_again_for_the_rest(clock: Clock) ->
     assert [timeout.epoch for timeout in clock.consensus.told] == [2]
 
 
-def test_an_earlier_deadline_replaces_the_alarm(clock: Clock) -> None:
+def test_earlier_election_deadline_replaces_the_pending_timer(clock: Clock) -> None:
     clock.reset(1, 10.0)
     clock.reset_short(2, 10.0)
     assert clock.timer.due == at(10.1)
@@ -102,7 +102,7 @@ def test_an_earlier_deadline_replaces_the_alarm(clock: Clock) -> None:
     assert [timeout.epoch for timeout in clock.consensus.told] == [2]
 
 
-def test_an_alarm_that_was_replaced_is_stale_even_when_it_rings_after_all(clock: Clock) -> None:
+def test_election_timer_ignores_the_expiry_of_a_replaced_timer(clock: Clock) -> None:
     clock.reset(1, 10.0)
     replaced = clock.timer.epoch
     clock.reset_short(2, 10.0)
@@ -112,14 +112,14 @@ def test_an_alarm_that_was_replaced_is_stale_even_when_it_rings_after_all(clock:
     assert [timeout.epoch for timeout in clock.consensus.told] == [2]
 
 
-def test_a_deadline_is_told_of_once(clock: Clock) -> None:
+def test_election_deadline_is_reported_only_once(clock: Clock) -> None:
     clock.reset(1, 10.0)
     clock.ring()
     clock.ring()
     assert len(clock.consensus.told) == 1
 
 
-def test_after_a_timeout_the_next_reset_sets_an_alarm_again(clock: Clock) -> None:
+def test_reset_after_an_election_timeout_sets_the_timer_again(clock: Clock) -> None:
     clock.reset(1, 10.0)
     rang_at = clock.ring()
     clock.reset(2, rang_at)
@@ -127,7 +127,7 @@ def test_after_a_timeout_the_next_reset_sets_an_alarm_again(clock: Clock) -> Non
     assert [timeout.epoch for timeout in clock.consensus.told] == [1, 2]
 
 
-def test_a_leader_heard_just_before_a_late_alarm_is_not_overlooked(clock: Clock) -> None:
+def test_reset_just_before_a_late_timer_expiry_prevents_the_election_timeout(clock: Clock) -> None:
     clock.reset(1, 10.0)
     due = clock.timer.due
     clock.reset(2, due)
@@ -137,8 +137,8 @@ def test_a_leader_heard_just_before_a_late_alarm_is_not_overlooked(clock: Clock)
     assert [timeout.epoch for timeout in clock.consensus.told] == [2]
 
 
-def test_the_deadline_may_be_in_the_past_already(clock: Clock) -> None:
-    """A paused replica: what it was told long ago is handled only now."""
+def test_election_deadline_in_the_past_times_out_at_once(clock: Clock) -> None:
+    """A paused replica handles the reset long after it was sent."""
     clock.reset(1, 10.0)
     clock.ring(late_s=1000.0)
     clock.reset_short(2, 10.0)

@@ -1,4 +1,4 @@
-"""The map, and what is remembered of the log: each write once, and what a snapshot lacks of it (Raft §7, §8)."""
+"""The key-value state: deduplication of writes, and the changes for the next snapshot (Raft §7, §8)."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from messages.snapshot import Change
 from tests.actors.samples import put, puts
 
 SHORT: Final = 5
-"""So long writes are remembered here, in indexes, unless a test says otherwise."""
+"""The deduplication window in log indexes, unless a test sets another."""
 
 
 @pytest.fixture(autouse=True, scope="module")
-def _remembered_shortly() -> Iterator[None]:
+def _short_deduplication_window() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("actors.key_values.REMEMBERED", SHORT)
         patch.setattr("actors.key_values.WRITES_TOGETHER", 3)
@@ -40,25 +40,25 @@ def said(changes: tuple[Change, ...], kind: str) -> list[Change]:
 # --- each write once ---------------------------------------------------------------------------------------------
 
 
-def test_a_write_that_is_repeated_changes_nothing() -> None:
-    """Raft §8: the client did not know what had become of it, and somebody else has written meanwhile."""
+def test_repeated_write_changes_nothing() -> None:
+    """Raft §8: the client did not know the outcome, and another client has written meanwhile."""
     state = applied(put(1, "a", value="first"), put(1, "b", value="second"))
     assert not state.apply(put(1, "a", value="first"))
     assert (state.values, state.last_applied) == ({"k": "second"}, 3)
 
 
-def test_a_repeated_write_changes_nothing_even_if_it_says_something_else() -> None:
+def test_repeated_write_changes_nothing_even_with_a_different_value() -> None:
     state = applied(put(1, "a", value="first"))
     assert not state.apply(put(1, "a", key="other", value="x"))
     assert state.values == {"k": "first"}
 
 
-def test_the_same_mid_of_another_client_is_another_write() -> None:
+def test_same_message_id_from_another_client_is_a_different_write() -> None:
     state = applied(put(1, "a", value="first"))
     assert state.apply(Entry(term=Term(1), write=Write(client=ClientId("0016"), MID=RequestId("a"), key="k", value="")))
 
 
-def test_a_write_is_remembered_for_so_many_indexes_and_then_forgotten() -> None:
+def test_write_is_deduplicated_only_within_the_window_of_indexes() -> None:
     """The entry at index j repeats the write at i if j - i is REMEMBERED at most."""
     last_time = applied(put(1, "a"), *puts(1, SHORT - 1, first=2))
     assert not last_time.apply(put(1, "a"))
@@ -66,44 +66,44 @@ def test_a_write_is_remembered_for_so_many_indexes_and_then_forgotten() -> None:
     assert too_late.apply(put(1, "a"))
 
 
-def test_no_ops_and_repeated_writes_count_for_how_long_it_is_remembered() -> None:
+def test_no_ops_and_repeated_writes_advance_the_deduplication_window() -> None:
     state = applied(put(1, "a"), *(put(1, "b") for _ in range(SHORT - 2)), no_op(Term(2)), no_op(Term(3)))
     assert state.apply(put(3, "a"))
 
 
-def test_repeating_a_write_does_not_make_it_remembered_for_longer() -> None:
-    """It is known from where it was applied."""
+def test_repeating_a_write_does_not_extend_its_deduplication_window() -> None:
+    """The window starts at the index where the write was applied."""
     state = applied(put(1, "a"), *puts(1, SHORT - 1, first=2), put(1, "a"))
     assert state.apply(put(1, "a"))
 
 
-def test_a_write_that_had_an_effect_twice_is_remembered_from_the_second_time_on() -> None:
+def test_write_applied_again_after_its_window_is_deduplicated_from_its_second_index() -> None:
     state = applied(put(1, "a"), *puts(1, SHORT, first=2), put(1, "a"))
     for entry in puts(1, SHORT - 1, first=100):
         state.apply(entry)
     assert not state.apply(put(1, "a"))
 
 
-def test_long_mids_are_told_apart_to_their_end() -> None:
+def test_long_message_ids_that_differ_only_at_the_end_are_distinct() -> None:
     state = applied(put(1, "x" * 5000 + "1"))
     assert state.apply(put(1, "x" * 5000 + "2"))
     assert not state.apply(put(1, "x" * 5000 + "1"))
 
 
-def test_what_all_replicas_must_do_alike_is_ten_thousand_indexes() -> None:
-    """A replica that remembered more or less than another would come to another map."""
+def test_deduplication_window_is_ten_thousand_indexes() -> None:
+    """Replicas with different windows would reach different states."""
     assert REMEMBERED == 10_000
 
 
 # --- what a snapshot lacks ---------------------------------------------------------------------------------------
 
 
-def test_a_key_that_was_written_often_is_one_change() -> None:
+def test_key_written_many_times_is_one_snapshot_change() -> None:
     state = applied(*(put(1, str(number), value=str(number)) for number in range(9)))
     assert said(state.take_changes(), "v/") == [("v/k", "8")]
 
 
-def test_what_a_snapshot_has_is_not_told_again() -> None:
+def test_snapshot_changes_omit_records_that_the_previous_snapshot_has() -> None:
     state = applied(*puts(1, 3))
     state.take_changes()
     state.apply(put(1, "x", key="other"))
@@ -111,7 +111,7 @@ def test_what_a_snapshot_has_is_not_told_again() -> None:
     assert state.take_changes() == ()
 
 
-def test_a_term_is_told_where_it_begins_and_once() -> None:
+def test_snapshot_changes_record_each_term_once_at_its_first_index() -> None:
     state = applied(no_op(Term(2)), *puts(2, 3), no_op(Term(7)))
     assert said(state.take_changes(), "t/") == [("t/0000000000000001", "2"), ("t/0000000000000005", "7")]
     state.apply(put(7, "x"))
@@ -125,14 +125,14 @@ def test_a_no_op_and_a_repeated_write_count_as_applied() -> None:
     assert state.changed_entries == 0
 
 
-def test_only_what_had_an_effect_counts_in_bytes() -> None:
+def test_only_effective_writes_count_towards_the_changed_bytes() -> None:
     state = applied(no_op(Term(1)), put(1, "a", key="key", value="value"), put(1, "a", key="key", value="value"))
     assert state.changed_bytes == len("keyvalue")
     state.take_changes()
     assert state.changed_bytes == 0
 
 
-def test_a_record_holds_so_many_writes_at_most(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_snapshot_record_holds_a_bounded_number_of_applied_writes(monkeypatch: pytest.MonkeyPatch) -> None:
     """So that it fits into a datagram."""
     monkeypatch.setattr("actors.key_values.REMEMBERED", REMEMBERED)
     monkeypatch.setattr("actors.key_values.WRITES_TOGETHER", WRITES_TOGETHER)
@@ -141,7 +141,7 @@ def test_a_record_holds_so_many_writes_at_most(monkeypatch: pytest.MonkeyPatch) 
     assert [len(writes) for _, writes in writes_in(records)] == [WRITES_TOGETHER, WRITES_TOGETHER, 1]
 
 
-def test_a_record_is_dropped_when_none_of_its_writes_can_be_repeated() -> None:
+def test_snapshot_record_of_applied_writes_is_dropped_when_all_leave_the_deduplication_window() -> None:
     state = applied(*puts(1, 2))
     state.take_changes()
     for entry in puts(1, SHORT - 1, first=3):

@@ -1,4 +1,4 @@
-"""A snapshot that was made of changes is as good as the whole log: what begins with it behaves alike (Raft §7)."""
+"""A state restored from incremental snapshots behaves like one that applied the whole log (Raft §7)."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ from tests.actors.samples import put, puts
 from tests.sizes import sized
 
 SHORT: Final = 5
-"""So long writes are remembered here, in indexes, unless a test says otherwise."""
+"""The deduplication window in log indexes, unless a test sets another."""
 
 
 @pytest.fixture(autouse=True, scope="module")
-def _remembered_shortly() -> Iterator[None]:
+def _short_deduplication_window() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("actors.key_values.REMEMBERED", SHORT)
         patch.setattr("actors.key_values.WRITES_TOGETHER", 3)
@@ -39,7 +39,9 @@ def applied(*entries: Entry) -> KeyValues:
 
 
 @pytest.mark.parametrize(("entries_between", "has_effect"), [(0, False), (1, True)])
-def test_what_the_next_entry_can_repeat_is_in_the_snapshot_and_no_more(entries_between: int, has_effect: bool) -> None:
+def test_snapshot_keeps_exactly_the_writes_inside_the_deduplication_window(
+    entries_between: int, has_effect: bool
+) -> None:
     """A snapshot after L has all writes at i with i + REMEMBERED > L."""
     state = applied(put(1, "a"), *puts(1, SHORT - 1, first=2))
     copy = restored(changed({}, state.take_changes()), SHORT)
@@ -50,7 +52,7 @@ def test_what_the_next_entry_can_repeat_is_in_the_snapshot_and_no_more(entries_b
 
 
 def _log(steps: list[tuple[int, str, str, str | None]]) -> list[Entry]:
-    """Of each step the rise of the term, the client, the MID, and the key, if it is no no-op."""
+    """Build a log from steps: the increase of the term, the client, the MID, and the key unless it is a no-op."""
     log, term = list[Entry](), 1
     for rise, client, mid, key in steps:
         term += rise
@@ -68,17 +70,17 @@ _STEPS: Final = st.tuples(
     st.sampled_from(["x", "y", "z", None]),
 )
 LOGS: Final = st.lists(_STEPS, max_size=40).map(_log)
-"""Few clients, keys and MIDs, so that much is repeated; terms that never fall."""
+"""Logs with few clients, keys and MIDs, so that many writes repeat. Terms never decrease."""
 CUTS: Final = st.sets(st.integers(1, 40))
-"""Behind which entries snapshots are taken."""
+"""The indexes at which snapshots are taken."""
 
 
 @given(LOGS, CUTS, st.randoms(use_true_random=False))
 @settings(max_examples=sized(150), deadline=None)
-def test_a_snapshot_made_of_changes_behaves_like_the_whole_log_ever_after(
+def test_state_restored_from_incremental_snapshots_behaves_like_the_whole_log(
     log: list[Entry], taken_at: set[int], random: Random
 ) -> None:
-    """Raft §7: whenever snapshots were taken, whatever is repeated behind them, and in whatever order it was sent."""
+    """Raft §7: for any snapshot indexes, any repeated writes after them, and any order of records."""
     live, model, image = KeyValues(), Model(remembered=SHORT), dict[str, str]()
     copies: list[tuple[KeyValues, Image]] = []
     for number, entry in enumerate(log, start=1):
@@ -98,7 +100,7 @@ def test_a_snapshot_made_of_changes_behaves_like_the_whole_log_ever_after(
 
 @given(LOGS, CUTS, st.integers(1, 40))
 @settings(max_examples=sized(100), deadline=None)
-def test_the_snapshot_after_an_entry_says_the_same_whenever_others_were_taken(
+def test_snapshot_at_an_index_is_the_same_whenever_earlier_snapshots_were_taken(
     log: list[Entry], taken_at: set[int], last: int
 ) -> None:
     """It is a function of the log: replicas take theirs at different indexes."""
@@ -116,7 +118,7 @@ def test_the_snapshot_after_an_entry_says_the_same_whenever_others_were_taken(
 
 @given(LOGS, CUTS)
 @settings(max_examples=sized(100), deadline=None)
-def test_a_snapshot_holds_little_more_writes_than_are_remembered(log: list[Entry], taken_at: set[int]) -> None:
+def test_snapshot_holds_few_writes_beyond_the_deduplication_window(log: list[Entry], taken_at: set[int]) -> None:
     """Its size is bounded by the state, not by the history: a record goes when its last write is forgotten."""
     state, image = KeyValues(), dict[str, str]()
     for number, entry in enumerate(log, start=1):
@@ -127,12 +129,12 @@ def test_a_snapshot_holds_little_more_writes_than_are_remembered(log: list[Entry
             assert all(last + SHORT > number for last in last_ones)
 
 
-def test_the_map_can_be_looked_at_but_belongs_to_the_state() -> None:
+def test_restored_state_has_the_values_and_index_of_its_snapshot_and_no_changes() -> None:
     state = restored({"t/0000000000000001": "1", "v/k": "v"}, 3)
     assert (state.values, state.last_applied, state.changed_entries) == ({"k": "v"}, LogIndex(3), 0)
 
 
-def test_writes_are_forgotten_in_log_order_in_whatever_order_their_records_come() -> None:
+def test_restored_writes_leave_the_deduplication_window_in_log_order_whatever_the_record_order() -> None:
     state, image = KeyValues(), dict[str, str]()
     for entry in puts(1, SHORT):
         state.apply(entry)
@@ -143,8 +145,8 @@ def test_writes_are_forgotten_in_log_order_in_whatever_order_their_records_come(
         assert [either.apply(put(1, mid)) for mid in ("1", "2", "4")] == [True, True, False]
 
 
-def test_a_write_that_a_snapshot_tells_twice_is_forgotten_all_the_same() -> None:
-    """No state machine tells it so; bad input is no exception."""
+def test_write_listed_twice_in_a_snapshot_still_leaves_the_deduplication_window() -> None:
+    """No state machine writes such a snapshot, but bad input must not raise an exception."""
     writes = '[[1,"0015","m"],[2,"0015","m"]]'
     state = restored({"t/0000000000000001": "1", "w/0000000000000001": writes}, 2)
     assert not state.apply(put(1, "m"))

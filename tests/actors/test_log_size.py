@@ -1,4 +1,4 @@
-"""What is kept of the log is bounded by what its entries hold."""
+"""The retained log is bounded by the size of its entries."""
 
 import tracemalloc
 
@@ -14,7 +14,7 @@ def entries(*sizes):
     )
 
 
-def test_as_many_of_the_last_entries_are_kept_as_fit() -> None:
+def test_log_retains_as_many_recent_entries_as_fit_its_size_limit() -> None:
     size = LogSize(100)
     for index in range(10):
         size.appended(LogIndex(index), entries(30))
@@ -24,13 +24,13 @@ def test_as_many_of_the_last_entries_are_kept_as_fit() -> None:
     assert size.first_within(LogIndex(11)) == 11
 
 
-def test_small_entries_are_all_kept() -> None:
+def test_log_of_small_entries_is_not_cut_by_the_size_limit() -> None:
     size = LogSize(1000)
     size.appended(LogIndex(0), entries(10, 10, 10))
     assert size.first_within(LogIndex(3)) == 0
 
 
-def test_what_was_truncated_holds_nothing() -> None:
+def test_truncated_entries_do_not_count_towards_the_log_size() -> None:
     size = LogSize(100)
     size.appended(LogIndex(0), entries(50))
     size.appended(LogIndex(1), entries(90))
@@ -38,15 +38,15 @@ def test_what_was_truncated_holds_nothing() -> None:
     assert size.first_within(LogIndex(2)) == 0, "50 and 40"
 
 
-def test_one_entry_that_is_larger_than_all_may_be_is_dropped_with_the_snapshot() -> None:
+def test_entry_larger_than_the_log_size_limit_is_not_retained() -> None:
     size = LogSize(100)
     size.appended(LogIndex(0), entries(500))
     size.appended(LogIndex(1), entries(10))
     assert size.first_within(LogIndex(2)) == 2
 
 
-def test_what_was_found_goes_as_more_is_written() -> None:
-    """Nobody has looked how much it holds; if it stayed, the log would grow with every start."""
+def test_restored_entries_of_unknown_size_are_dropped_as_new_ones_are_written() -> None:
+    """If they stayed, the log would grow with every restart."""
     size = LogSize(100)
     size.appended(LogIndex(29), entries(10), LogIndex(10))
     assert size.first_within(LogIndex(30)) == 12, "a tenth of 20 entries"
@@ -58,8 +58,8 @@ def test_what_was_found_goes_as_more_is_written() -> None:
     assert size.first_within(LogIndex(33)) == 31
 
 
-def test_what_is_known_of_entries_goes_with_them() -> None:
-    """A log of small entries is cut by their number, long before they hold as much as may be kept."""
+def test_log_size_tracking_frees_its_memory_for_compacted_entries() -> None:
+    """A log of small entries is compacted by count, long before it reaches the size limit."""
     size = LogSize(10**9)
     for index in range(1000):
         size.appended(LogIndex(index), entries(10), LogIndex(max(index - 20, 1)))
@@ -68,5 +68,5 @@ def test_what_is_known_of_entries_goes_with_them() -> None:
         size.appended(LogIndex(index), entries(10), LogIndex(index - 20))
     grown, _ = tracemalloc.get_traced_memory()
     tracemalloc.stop()
-    assert grown < 100_000, "without that, 2 MB"
-    assert size.first_within(LogIndex(20_000)) <= 19_980, "the log itself keeps what it keeps"
+    assert grown < 100_000, "the sizes of compacted entries were not freed"
+    assert size.first_within(LogIndex(20_000)) <= 19_980, "the size limit must not cut a log of small entries"

@@ -1,4 +1,4 @@
-"""A full disk: nothing is promised that is not durable, and all is when there is room (scenario 29)."""
+"""With a full disk, nothing is acknowledged before it is durable, and everything once space is free (scenario 29)."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ def full() -> Store:
     return store
 
 
-def test_nothing_is_reported_or_acknowledged_while_there_is_no_room(full: Store) -> None:
+def test_nothing_is_reported_or_acknowledged_while_the_disk_is_full(full: Store) -> None:
     full.save(2, PEER)
     full.acknowledge(accepted(1, 2))
     assert full.flush() == []
 
 
-def test_all_is_reported_in_order_when_there_is_room(full: Store) -> None:
+def test_pending_writes_are_reported_in_order_once_disk_space_is_free(full: Store) -> None:
     full.acknowledge(accepted(1, 2))
     full.save(2, PEER)
     full.flush()
@@ -36,7 +36,7 @@ def test_all_is_reported_in_order_when_there_is_room(full: Store) -> None:
     assert full.flush() == [appended(1, 3, 2), accepted(1, 2), saved(2, PEER, 3, 2), appended(2, 3, 2)]
 
 
-def test_that_it_is_full_is_said_once_and_so_is_that_it_has_room(full: Store) -> None:
+def test_full_disk_and_its_recovery_are_each_audited_once(full: Store) -> None:
     full.save(2, PEER)
     full.flush()
     full.disk.error = None
@@ -45,27 +45,27 @@ def test_that_it_is_full_is_said_once_and_so_is_that_it_has_room(full: Store) ->
     assert len(full.audit.events("storage.full")) == len(full.audit.events("storage.has_room")) == 1
 
 
-def test_whatever_comes_has_it_tried_again(full: Store) -> None:
+def test_any_message_makes_the_log_store_retry_a_full_disk(full: Store) -> None:
     full.acknowledge(accepted(1, 2))
     assert len(full.notes.told) == 1
     full.disk.error = None
     assert full.flush() == [appended(1, 2, 1), accepted(1, 2)]
 
 
-def test_so_many_acknowledgements_wait_and_the_others_are_lost_as_on_any_network(full: Store) -> None:
+def test_acknowledgements_waiting_for_a_full_disk_are_bounded_and_the_rest_dropped(full: Store) -> None:
     for _ in range(UNREPORTED_MAX + 10):
         full.acknowledge(accepted(1, 2))
     full.disk.error = None
     assert len(full.flush()) == UNREPORTED_MAX
 
 
-def test_what_was_written_can_be_read_meanwhile(full: Store) -> None:
+def test_unsynced_entries_are_readable_while_the_disk_is_full(full: Store) -> None:
     full.read(1)
     (read,) = full.replicators[PEER].only(EntriesRead)
     assert read.entries == puts(1, 2)
 
 
-def test_any_other_error_is_not_believed_to_pass() -> None:
+def test_disk_error_other_than_a_full_disk_is_not_retried() -> None:
     """Scenario 27: an fsync that failed once is never tried again; the node stops."""
     store = Store()
     store.disk.error = OSError(5, "Input/output error")

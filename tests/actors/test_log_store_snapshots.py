@@ -1,4 +1,4 @@
-"""The log store's snapshot: it moves on, drops what lies behind, and stays one while it is read (Raft §7)."""
+"""The log store's snapshot: it advances, compacts the log, and stays unchanged while it is read (Raft §7)."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def store() -> Store:
 # --- keeping it up to date ---------------------------------------------------------------------------------------
 
 
-def test_a_snapshot_is_saved_and_entries_are_dropped_to_the_margin(store: Store) -> None:
+def test_saving_a_snapshot_compacts_the_log_down_to_the_margin(store: Store) -> None:
     store.snapshot(10, *RECORDS)
     assert store.ends() == (8, 10, 20)
     assert store.image() == dict(RECORDS)
@@ -30,7 +30,7 @@ def test_a_snapshot_is_saved_and_entries_are_dropped_to_the_margin(store: Store)
     assert (event["last_included"], event["changes"], event["first"]) == (10, 3, 8)
 
 
-def test_a_later_snapshot_is_made_of_what_has_changed(store: Store) -> None:
+def test_later_snapshot_is_built_from_the_changed_records(store: Store) -> None:
     store.snapshot(10, *RECORDS)
     store.snapshot(12, ("v/b", "new"), ("v/c", None), ("v/d", "4"))
     assert store.ends() == (10, 12, 20)
@@ -38,23 +38,23 @@ def test_a_later_snapshot_is_made_of_what_has_changed(store: Store) -> None:
 
 
 @pytest.mark.parametrize(("margin", "first"), [(0, 11), (1, 10), (9, 2), (10, 1), (10_000, 1)])
-def test_so_many_entries_as_the_margin_says_are_kept_of_those_that_are_included(margin: int, first: int) -> None:
+def test_compaction_retains_the_configured_margin_of_entries(margin: int, first: int) -> None:
     store = Store(Settings(snapshot_margin=margin))
     store.append(0, puts(1, 20))
     store.snapshot(10, *RECORDS)
     assert store.ends() == (first, 10, 20)
 
 
-def test_what_was_written_before_a_snapshot_does_not_wait_for_it(store: Store) -> None:
-    """It is a transaction of its own, which may take long."""
+def test_writes_before_a_snapshot_are_synced_without_waiting_for_it(store: Store) -> None:
+    """The snapshot is a separate transaction, which may take long."""
     store.append(20, puts(1, 1, first=21))
     store.snapshot(10, *RECORDS)
     assert store.said() == [appended(1, 21, 1)]
     assert store.disk.done == ["append", "sync", "save_snapshot", "sync"]
 
 
-def test_what_comes_behind_a_snapshot_does_not_wait_for_the_next_step(store: Store) -> None:
-    """Several steps were held back, while a peer read the snapshot."""
+def test_append_is_synced_before_the_next_deferred_snapshot_step(store: Store) -> None:
+    """Several steps were deferred while a peer read the snapshot."""
     store.snapshot(10, *RECORDS)
     store.read(1, bytes_max=1)
     for last in (11, 12, 13):
@@ -67,8 +67,8 @@ def test_what_comes_behind_a_snapshot_does_not_wait_for_the_next_step(store: Sto
     assert store.disk.done == ["save_snapshot", "sync", "append", "sync", "save_snapshot", "sync"]
 
 
-def test_while_there_is_no_room_the_snapshot_moves_on_and_is_durable_when_there_is(store: Store) -> None:
-    """Perhaps nothing more is written, and nobody would tell it to."""
+def test_snapshot_advances_while_the_disk_is_full_and_is_synced_once_space_is_free(store: Store) -> None:
+    """There may be no further write that would trigger it."""
     store.append(20, puts(1, 1, first=21))
     store.disk.error = DiskFullError()
     store.snapshot(10, *RECORDS)
@@ -78,7 +78,7 @@ def test_while_there_is_no_room_the_snapshot_moves_on_and_is_durable_when_there_
     assert store.disk.done[-1] == "sync"
 
 
-def test_a_snapshot_that_waits_delays_no_acknowledgement(store: Store) -> None:
+def test_pending_snapshot_delays_no_acknowledgement(store: Store) -> None:
     """What is acknowledged is durable already, with or without it."""
     store.disk.done.append("sync")
     store.snapshot(10, *RECORDS)
@@ -86,7 +86,7 @@ def test_a_snapshot_that_waits_delays_no_acknowledgement(store: Store) -> None:
     assert store.said() == [accepted(1, 20)]
 
 
-def test_entries_of_the_margin_are_still_read_and_older_ones_give_way_to_the_snapshot(store: Store) -> None:
+def test_read_within_the_margin_returns_entries_and_an_older_one_the_snapshot(store: Store) -> None:
     store.snapshot(10, *RECORDS)
     store.read(8)
     store.read(7, peer=OTHER)
@@ -100,7 +100,7 @@ def test_entries_of_the_margin_are_still_read_and_older_ones_give_way_to_the_sna
 # --- giving it ---------------------------------------------------------------------------------------------------
 
 
-def test_a_snapshot_is_given_in_parts_that_follow_one_another(store: Store) -> None:
+def test_log_store_returns_a_snapshot_in_consecutive_chunks(store: Store) -> None:
     store.snapshot(10, *RECORDS)
     store.read(1, bytes_max=record_bytes(RECORDS[0]) + record_bytes(RECORDS[1]))
     (first,) = store.given()
@@ -112,8 +112,8 @@ def test_a_snapshot_is_given_in_parts_that_follow_one_another(store: Store) -> N
 
 
 @pytest.mark.parametrize("count", [31, 32, 33, 64, 100])
-def test_however_many_records_there_are_the_last_part_is_known_to_be_the_last(count: int) -> None:
-    """Also where the storage's pages end with it."""
+def test_last_snapshot_chunk_is_marked_for_any_number_of_records(count: int) -> None:
+    """This includes a snapshot that ends exactly at a page of the storage."""
     store = Store()
     store.append(0, puts(1, 20))
     records = tuple((f"v/{number:03}", "x") for number in range(count))
@@ -128,20 +128,20 @@ def test_however_many_records_there_are_the_last_part_is_known_to_be_the_last(co
     assert [part.offset for part in parts] == [sum(len(each.records) for each in parts[:n]) for n in range(len(parts))]
 
 
-def test_a_part_holds_one_record_at_least_however_large_it_is(store: Store) -> None:
+def test_snapshot_chunk_holds_at_least_one_record_however_large(store: Store) -> None:
     store.snapshot(10, ("v/0 large", "x" * 50_000), *RECORDS)
     store.read(1, bytes_max=100)
     assert [part.records for part in store.given()] == [(("v/0 large", "x" * 50_000),)]
 
 
 @pytest.mark.parametrize(("spare_bytes", "count"), [(-1, 1), (0, 2), (1, 2)])
-def test_a_part_is_bounded_by_bytes(store: Store, spare_bytes: int, count: int) -> None:
+def test_snapshot_chunk_is_bounded_by_bytes(store: Store, spare_bytes: int, count: int) -> None:
     store.snapshot(10, *RECORDS)
     store.read(1, bytes_max=record_bytes(RECORDS[0]) + record_bytes(RECORDS[1]) + spare_bytes)
     assert [len(part.records) for part in store.given()] == [count]
 
 
-def test_while_a_peer_reads_the_snapshot_it_stays_the_same(store: Store) -> None:
+def test_snapshot_stays_unchanged_while_a_peer_reads_it(store: Store) -> None:
     store.snapshot(10, *RECORDS)
     store.read(1, bytes_max=1)
     (first,) = store.given()
@@ -152,7 +152,7 @@ def test_while_a_peer_reads_the_snapshot_it_stays_the_same(store: Store) -> None
     assert [part.records for part in store.given()] == [(("v/b", "2"),)]
 
 
-def test_much_that_was_held_back_is_taken_in_step_by_step_so_that_no_transaction_takes_long() -> None:
+def test_many_deferred_snapshot_updates_are_saved_in_short_steps() -> None:
     store = filled_store(replace(SETTINGS, snapshot_entries=2))
     store.snapshot(10, *RECORDS)
     store.read(1, bytes_max=1)
@@ -172,7 +172,7 @@ def test_much_that_was_held_back_is_taken_in_step_by_step_so_that_no_transaction
     assert store.notes.told == []
 
 
-def test_no_step_is_large_either() -> None:
+def test_each_step_of_deferred_snapshot_updates_is_bounded_in_size() -> None:
     store = filled_store(replace(SETTINGS, snapshot_entries=10, snapshot_bytes=1000))
     store.snapshot(10, *RECORDS)
     store.read(1, bytes_max=1)
@@ -185,7 +185,7 @@ def test_no_step_is_large_either() -> None:
     assert store.disk.snapshot_index() == 14
 
 
-def test_between_two_steps_another_may_begin_to_read() -> None:
+def test_new_reader_can_start_between_two_steps_of_deferred_snapshot_updates() -> None:
     store = filled_store(replace(SETTINGS, snapshot_entries=1))
     store.snapshot(10, *RECORDS)
     store.read(1, bytes_max=1)
@@ -202,7 +202,7 @@ def test_between_two_steps_another_may_begin_to_read() -> None:
     assert store.disk.snapshot_index() == 15
 
 
-def test_what_was_held_back_is_merged_and_saved_when_the_last_reader_has_the_last_part(store: Store) -> None:
+def test_deferred_snapshot_updates_are_merged_and_saved_when_the_last_reader_finishes(store: Store) -> None:
     store.snapshot(10, *RECORDS)
     for peer in (PEER, OTHER):
         store.read(1, bytes_max=1, peer=peer)
@@ -213,12 +213,12 @@ def test_what_was_held_back_is_merged_and_saved_when_the_last_reader_has_the_las
         store.read_on(first, bytes_max=1000, peer=peer)
         assert [part.done for part in store.given(peer)] == [True]
         assert store.disk.snapshot_index() == (15 if others_are_done else 10)
-    assert store.ends() == (11, 15, 20), "what the readers need next is kept"
+    assert store.ends() == (11, 15, 20), "the entries that the readers need next must be retained"
     assert store.image() == {"v/a": "1", "v/b": "newer", "v/c": "again"}
     assert store.disk.done.count("save_snapshot") == 2
 
 
-def test_the_last_part_is_of_the_snapshot_that_was_read_and_not_of_the_one_that_it_lets_go(store: Store) -> None:
+def test_last_chunk_comes_from_the_snapshot_being_read_and_not_from_the_deferred_update(store: Store) -> None:
     store.snapshot(10, *RECORDS)
     store.read(1, bytes_max=1)
     (first,) = store.given()
@@ -228,7 +228,7 @@ def test_the_last_part_is_of_the_snapshot_that_was_read_and_not_of_the_one_that_
     assert (last.last_included_index, last.records, last.done) == (10, RECORDS[1:], True)
 
 
-def test_who_asks_for_more_of_a_snapshot_that_has_moved_on_gets_the_first_part_of_the_new_one(store: Store) -> None:
+def test_reader_of_a_superseded_snapshot_gets_the_first_chunk_of_the_new_one(store: Store) -> None:
     store.snapshot(10, *RECORDS)
     store.read(1, bytes_max=1)
     (first,) = store.given()
@@ -239,7 +239,7 @@ def test_who_asks_for_more_of_a_snapshot_that_has_moved_on_gets_the_first_part_o
     assert (anew.last_included_index, anew.offset, dict(anew.records)) == (12, 0, {**dict(RECORDS), "v/d": "4"})
 
 
-def test_who_begins_anew_gets_the_first_part_again(store: Store) -> None:
+def test_snapshot_reader_that_restarts_gets_the_first_chunk_again(store: Store) -> None:
     store.snapshot(10, *RECORDS)
     store.read(1, bytes_max=1)
     store.read(1, bytes_max=1)

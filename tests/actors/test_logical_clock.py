@@ -1,4 +1,4 @@
-"""A node's logical clock: it grows with all that is sent and heard, and believes nobody too much."""
+"""A node's logical clock advances with every message sent or received, and ignores implausible timestamps."""
 
 import threading
 from itertools import pairwise
@@ -10,24 +10,24 @@ from hypothesis import strategies as st
 from actors.runtime.logical_clock import CREDIBLE, JUMP_MAX, LogicalClock
 
 LARGEST_STAMP = 10**16 - 1
-"""No stamp that is read at all is larger."""
+"""The largest stamp that the codec accepts."""
 
 
 def clock_at(value: int) -> LogicalClock:
-    """A clock that has come so far."""
+    """Return a clock at that value."""
     clock = LogicalClock()
     clock.value = value
     return clock
 
 
 def heard(value: int, *stamps: int) -> int:
-    """Where a clock at `value` stands after it heard these."""
+    """Return the value of a clock at `value` after it has received these timestamps."""
     clock = clock_at(value)
     clock.heard(stamps)
     return clock.value
 
 
-def test_each_sending_has_a_time_of_its_own_and_the_first_is_1() -> None:
+def test_logical_clock_gives_each_sent_message_its_own_time_starting_at_1() -> None:
     clock = LogicalClock()
     assert [clock.tick() for _ in range(3)] == [1, 2, 3]
 
@@ -49,20 +49,22 @@ def test_each_sending_has_a_time_of_its_own_and_the_first_is_1() -> None:
         (CREDIBLE + 7, [CREDIBLE + 7 + JUMP_MAX + 1], CREDIBLE + 8),
     ],
 )
-def test_what_is_heard_moves_it_beyond_all_that_can_be_believed(value: int, stamps: list[int], then: int) -> None:
+def test_logical_clock_advances_past_every_plausible_received_timestamp(
+    value: int, stamps: list[int], then: int
+) -> None:
     assert heard(value, *stamps) == then
 
 
 @pytest.mark.parametrize("position", [0, 1, 2])
-def test_a_forged_time_does_not_hide_the_honest_ones_that_came_with_it(position: int) -> None:
-    """Else what follows from the honest ones could stand before their sending."""
+def test_logical_clock_ignores_a_forged_timestamp_but_not_the_valid_ones_with_it(position: int) -> None:
+    """Otherwise the effects of the valid messages could be ordered before their sending."""
     stamps = [40, 60]
     stamps.insert(position, LARGEST_STAMP)
     assert heard(5, *stamps) == 61
 
 
 @given(st.lists(st.one_of(st.none(), st.lists(st.integers(0, LARGEST_STAMP))), max_size=50))
-def test_it_only_grows_whatever_is_heard_and_no_flood_of_forged_times_uses_it_up(steps: list[list[int] | None]) -> None:
+def test_logical_clock_only_grows_and_forged_timestamps_cannot_exhaust_it(steps: list[list[int] | None]) -> None:
     clock = LogicalClock()
     values = [clock.value]
     for stamps in steps:
@@ -77,7 +79,7 @@ def test_it_only_grows_whatever_is_heard_and_no_flood_of_forged_times_uses_it_up
     assert clock.value <= CREDIBLE + JUMP_MAX * (heard_of + 1) + len(steps)
 
 
-def test_no_time_is_seen_that_was_not_reserved_before() -> None:
+def test_logical_clock_reserves_each_time_before_using_it() -> None:
     seen: list[tuple[int, int]] = []
 
     def reserve(time: int) -> int:
@@ -93,7 +95,7 @@ def test_no_time_is_seen_that_was_not_reserved_before() -> None:
     assert seen == [(10, 0), (14, 13), (101, 15)]
 
 
-def test_sendings_and_hearings_of_many_threads_all_count() -> None:
+def test_logical_clock_counts_every_send_and_receive_of_concurrent_threads() -> None:
     clock = LogicalClock()
     times: list[list[int]] = [[] for _ in range(4)]
 

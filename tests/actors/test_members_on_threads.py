@@ -1,4 +1,4 @@
-"""Members replaced while a replica runs, on real threads: it begins alone, and then needs the one who joins."""
+"""A membership change in a running replica, on real threads: it starts alone, and then needs the new member."""
 
 import json
 import socket
@@ -31,8 +31,8 @@ SETTINGS = Settings(
 Message = dict[str, object]
 
 
-class Alone:
-    """One replica without peers; the test plays the network, the client and whoever joins."""
+class SingleReplica:
+    """One replica without peers. The test acts as the network, the client and the new member."""
 
     def __init__(self, storage: MemoryStorage | SqliteStorage, *, is_recorded: bool) -> None:
         self.stage = Stage()
@@ -66,13 +66,15 @@ class Alone:
         self.stage.runtime.run()
 
     def asks(self, kind: str, mid: str, **fields: str) -> None:
-        """A client asks."""
+        """Send a client request."""
         request = {"src": CLIENT, "dst": ME, "leader": "FFFF", "type": kind, "MID": mid, "key": "k", **fields}
         self.network.sendto(json.dumps(request).encode(), self.stage.bound.getsockname())
 
     def until(self, mid: str = "", *, entries: int = 0) -> list[Message]:
-        """What the replica says until it answers `mid`, while JOINER agrees to all; or until it sends so many entries,
-        while JOINER votes for it, should it have to ask, and acknowledges nothing."""
+        """Return the replica's messages until it replies to `mid`, while JOINER acknowledges everything.
+
+        With `entries`, stop once it has sent that many, while JOINER grants votes but acknowledges nothing.
+        """
         said: list[Message] = []
         deadline = time.monotonic() + GENEROUS_S
         while time.monotonic() < deadline:
@@ -109,7 +111,7 @@ class Alone:
 
 @pytest.fixture(params=["volatile", "durable"])
 def storage(request, tmp_path) -> Iterator[MemoryStorage | SqliteStorage]:
-    """What is on disk is looked at again when the replica has ended: it knows who belongs to the cluster."""
+    """Yield a storage, and check after the test that it has recorded the members."""
     if request.param == "volatile":
         yield MemoryStorage()
     else:
@@ -120,13 +122,15 @@ def storage(request, tmp_path) -> Iterator[MemoryStorage | SqliteStorage]:
 
 
 @pytest.mark.parametrize("is_recorded", [False, True])
-def test_who_is_alone_leads_and_then_needs_the_one_who_joins(storage, is_recorded) -> None:
-    with closing(Alone(storage, is_recorded=is_recorded)) as replica:
+def test_single_replica_commits_alone_until_a_second_member_joins(storage, is_recorded) -> None:
+    with closing(SingleReplica(storage, is_recorded=is_recorded)) as replica:
         replica.asks("put", "p1", value="1")
         assert replica.until("p1")[-1]["type"] == "ok"
         replica.consensus.tell(ReplaceMembers(members=(ME, JOINER), at=now()))
         replica.asks("put", "p2", value="2")
-        assert all(message["dst"] == JOINER for message in replica.until(entries=1)), "one of two commits nothing"
+        assert all(message["dst"] == JOINER for message in replica.until(entries=1)), (
+            "one of two members must not commit alone"
+        )
         assert replica.until("p2")[-1]["type"] == "ok"
         replica.asks("get", "g1")
         assert replica.until("g1")[-1]["value"] == "2"

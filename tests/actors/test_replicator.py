@@ -1,4 +1,4 @@
-"""The replicator while the network is kind: probing, streaming, windows and batches."""
+"""The replicator on a reliable network: probing, streaming, windows and batches."""
 
 import pytest
 
@@ -19,8 +19,8 @@ def stage() -> Stage:
 # --- probing ---
 
 
-def test_the_first_append_of_a_term_supposes_that_the_logs_are_alike(stage: Stage) -> None:
-    """Raft §5.3: nextIndex begins behind the leader's last entry."""
+def test_first_append_of_a_term_assumes_that_the_logs_match(stage: Stage) -> None:
+    """Raft §5.3: nextIndex starts after the leader's last entry."""
     (sent,) = stage.lead(last=7)
     assert sent == AppendEntries(
         src=ME,
@@ -36,14 +36,14 @@ def test_the_first_append_of_a_term_supposes_that_the_logs_are_alike(stage: Stag
     )
 
 
-def test_while_it_probes_one_append_is_under_way(stage: Stage) -> None:
+def test_probing_replicator_has_one_append_in_flight(stage: Stage) -> None:
     stage.lead(last=7)
     assert stage.replicate() == []
     assert stage.replicate() == []
     assert stage.reads.told == []
 
 
-def test_after_the_first_agreement_it_reads_on_and_streams(stage: Stage) -> None:
+def test_replicator_starts_streaming_after_the_first_acknowledgement(stage: Stage) -> None:
     stage.lead(last=7)
     stage.replicate(3)
     assert stage.acknowledge(8) == []
@@ -60,7 +60,7 @@ def test_after_the_first_agreement_it_reads_on_and_streams(stage: Stage) -> None
     assert shape(stage.read()) == [(8, 3)]
 
 
-def test_a_rejected_probe_goes_back_to_where_the_logs_may_agree(stage: Stage) -> None:
+def test_rejected_probe_moves_back_to_where_the_logs_may_match(stage: Stage) -> None:
     stage.lead(last=20)
     assert stage.reject(20, next_prev=12) == []
     assert shape(stage.read()) == [(12, 4)]
@@ -70,15 +70,17 @@ def test_a_rejected_probe_goes_back_to_where_the_logs_may_agree(stage: Stage) ->
     assert shape(stage.read()) == [(7, 4)]
 
 
-def test_a_rejection_of_the_log_that_ends_there_is_probed_without_entries(stage: Stage) -> None:
+def test_rejection_by_a_shorter_log_is_followed_by_an_empty_probe(stage: Stage) -> None:
     stage.catch_up(last=4)
     stage.replicate()
     stage.now += 0.001
-    assert shape(stage.reject(7, next_prev=6)) == [(6, 0)], "as when the entry behind it was never sent"
+    assert shape(stage.reject(7, next_prev=6)) == [(6, 0)], (
+        "expected an empty probe, as if the next entry had never been sent"
+    )
 
 
-def test_a_rejection_of_what_was_sent_before_going_back_is_ignored(stage: Stage) -> None:
-    """Scenario 8: of two answers to one question the second one is stale."""
+def test_rejection_of_an_append_sent_before_backtracking_is_ignored(stage: Stage) -> None:
+    """Scenario 8: the second of two replies to one probe is stale."""
     stage.lead(last=20)
     sent_at = stage.now
     stage.now += 0.01
@@ -89,7 +91,7 @@ def test_a_rejection_of_what_was_sent_before_going_back_is_ignored(stage: Stage)
     assert [event["prev_log_index"] for event in stage.audit.events("append.rejection_ignored")] == [20]
 
 
-def test_a_rejection_below_what_is_agreed_is_ignored(stage: Stage) -> None:
+def test_rejection_below_the_match_index_is_ignored(stage: Stage) -> None:
     stage.catch_up(last=9)
     stage.now += 0.01
     assert stage.reject(10, next_prev=3) == []
@@ -97,7 +99,7 @@ def test_a_rejection_below_what_is_agreed_is_ignored(stage: Stage) -> None:
     assert shape(stage.replicate()) == [(10, 1)]
 
 
-def test_a_rejection_never_goes_back_behind_what_is_agreed(stage: Stage) -> None:
+def test_rejection_never_moves_the_next_index_below_the_match_index(stage: Stage) -> None:
     stage.catch_up(last=9)
     stage.replicate(2)
     stage.now += 0.01
@@ -108,20 +110,20 @@ def test_a_rejection_never_goes_back_behind_what_is_agreed(stage: Stage) -> None
 # --- streaming ---
 
 
-def test_new_entries_are_sent_at_once_one_datagram_each_time(stage: Stage) -> None:
+def test_replicator_sends_new_entries_at_once_in_one_datagram(stage: Stage) -> None:
     stage.catch_up()
     assert shape(stage.replicate()) == [(1, 1)]
     assert shape(stage.replicate(2)) == [(2, 2)]
     assert stage.reads.told == []
 
 
-def test_no_more_than_the_window_is_under_way(stage: Stage) -> None:
+def test_appends_in_flight_never_exceed_the_window(stage: Stage) -> None:
     stage.catch_up()
     assert [shape(stage.replicate()) for _ in range(5)] == [[(1, 1)], [(2, 1)], [(3, 1)], [], []]
     assert stage.reads.told == []
 
 
-def test_an_acknowledgement_opens_the_window_and_what_waited_is_sent_together(stage: Stage) -> None:
+def test_acknowledgement_opens_the_window_and_waiting_entries_are_sent_together(stage: Stage) -> None:
     stage.catch_up()
     for _ in range(5):
         stage.replicate()
@@ -129,7 +131,7 @@ def test_an_acknowledgement_opens_the_window_and_what_waited_is_sent_together(st
     assert shape(stage.read()) == [(4, 2)]
 
 
-def test_one_acknowledgement_may_answer_the_whole_window(stage: Stage) -> None:
+def test_one_acknowledgement_may_cover_the_whole_window(stage: Stage) -> None:
     stage.catch_up()
     for _ in range(9):
         stage.replicate()
@@ -138,13 +140,13 @@ def test_one_acknowledgement_may_answer_the_whole_window(stage: Stage) -> None:
     assert shape(sent) == [(4, 4), (8, 2)]
 
 
-def test_a_batch_is_bounded_by_count_and_the_rest_is_read(stage: Stage) -> None:
+def test_append_is_bounded_by_entry_count_and_the_rest_is_read_from_the_log(stage: Stage) -> None:
     stage.catch_up()
     assert shape(stage.replicate(6)) == [(1, 4)]
     assert shape(stage.read()) == [(5, 2)]
 
 
-def test_a_batch_is_bounded_by_bytes_and_the_rest_is_read() -> None:
+def test_append_is_bounded_by_bytes_and_the_rest_is_read_from_the_log() -> None:
     stage = Stage(Settings(batch_bytes=2 * entry_bytes(puts(TERM, 1, first=5)[0])))
     stage.catch_up()
     assert shape(stage.replicate(5)) == [(1, 2)]
@@ -152,15 +154,15 @@ def test_a_batch_is_bounded_by_bytes_and_the_rest_is_read() -> None:
     assert wanted.bytes_max == 2 * entry_bytes(puts(TERM, 1, first=5)[0])
 
 
-def test_only_one_read_is_asked_for_at_a_time(stage: Stage) -> None:
+def test_replicator_has_only_one_log_read_pending_at_a_time(stage: Stage) -> None:
     stage.catch_up()
     stage.replicate(6)
     assert stage.replicate(1) == []
     assert len(stage.reads.told) == 1
 
 
-def test_an_acknowledgement_beyond_what_was_sent_saves_the_rest(stage: Stage) -> None:
-    """A peer that has the entries already, of an earlier try, says so."""
+def test_acknowledgement_beyond_the_sent_entries_skips_those_that_the_peer_has(stage: Stage) -> None:
+    """The peer has the entries from an earlier attempt."""
     stage.lead(last=9)
     stage.reject(9, next_prev=2)
     stage.read()
@@ -169,7 +171,7 @@ def test_an_acknowledgement_beyond_what_was_sent_saves_the_rest(stage: Stage) ->
     assert shape(stage.replicate()) == [(10, 1)]
 
 
-def test_an_older_acknowledgement_that_arrives_late_changes_nothing(stage: Stage) -> None:
+def test_late_older_acknowledgement_does_not_affect_the_replicator(stage: Stage) -> None:
     stage.catch_up()
     for _ in range(3):
         stage.replicate()
@@ -181,7 +183,7 @@ def test_an_older_acknowledgement_that_arrives_late_changes_nothing(stage: Stage
 # --- entries that Consensus has sent itself ---
 
 
-def test_what_consensus_has_sent_is_not_sent_again_but_waited_for(stage: Stage) -> None:
+def test_replicator_awaits_entries_sent_by_consensus_without_resending_them(stage: Stage) -> None:
     stage.catch_up()
     assert stage.replicate(sent=True) == []
     assert stage.reads.told == []
@@ -190,19 +192,19 @@ def test_what_consensus_has_sent_is_not_sent_again_but_waited_for(stage: Stage) 
     assert shape(stage.replicate()) == [(3, 1)]
 
 
-def test_what_consensus_has_sent_is_sent_again_when_no_answer_comes(stage: Stage) -> None:
+def test_replicator_resends_entries_sent_by_consensus_if_no_reply_comes(stage: Stage) -> None:
     stage.catch_up()
     stage.replicate(sent=True)
     assert shape(stage.wait()) == [(1, 1)]
 
 
-def test_what_consensus_has_sent_takes_its_place_in_the_window(stage: Stage) -> None:
+def test_entries_sent_by_consensus_count_towards_the_window(stage: Stage) -> None:
     stage.catch_up()
     stage.replicate(sent=True)
     assert [shape(stage.replicate()) for _ in range(3)] == [[(2, 1)], [(3, 1)], []]
 
 
-def test_what_consensus_has_sent_puts_the_next_heartbeat_off(stage: Stage) -> None:
+def test_entries_sent_by_consensus_postpone_the_next_heartbeat(stage: Stage) -> None:
     stage.catch_up()
     stage.now = 100.15
     stage.replicate(sent=True)
@@ -211,7 +213,7 @@ def test_what_consensus_has_sent_puts_the_next_heartbeat_off(stage: Stage) -> No
     assert stage.now == pytest.approx(100.35)
 
 
-def test_what_consensus_has_sent_while_something_before_is_missing_is_sent_in_its_turn(stage: Stage) -> None:
+def test_entries_sent_by_consensus_after_a_gap_are_resent_in_order(stage: Stage) -> None:
     stage.catch_up(last=9)
     stage.replicate(2)
     stage.alarm()
@@ -222,19 +224,19 @@ def test_what_consensus_has_sent_while_something_before_is_missing_is_sent_in_it
 # --- reads of another time ---
 
 
-def test_entries_that_were_read_for_another_term_are_ignored(stage: Stage) -> None:
+def test_replicator_ignores_entries_read_for_another_term(stage: Stage) -> None:
     stage.catch_up()
     stage.replicate(6)
     assert stage.read(term=TERM - 1) == []
 
 
-def test_entries_that_nobody_asked_for_are_ignored(stage: Stage) -> None:
+def test_replicator_ignores_entries_that_it_did_not_request(stage: Stage) -> None:
     stage.catch_up()
     wanted = ReadEntries(peer=PEER, term=Term(TERM), first=index(2), needed=index(1), count_max=1, bytes_max=1)
     assert stage.tell(stage.entries_for(wanted)) == []
 
 
-def test_entries_that_were_overtaken_by_an_acknowledgement_are_read_anew(stage: Stage) -> None:
+def test_log_read_outdated_by_an_acknowledgement_is_repeated_from_the_new_index(stage: Stage) -> None:
     stage.lead(last=19)
     stage.reject(19, next_prev=2)
     (wanted,) = stage.reads.take()

@@ -1,4 +1,4 @@
-"""The replicator when there is nothing to replicate: heartbeats, what they bring along, and sleep."""
+"""The idle replicator: heartbeats, the entries that they carry, and stepping down."""
 
 import pytest
 
@@ -14,22 +14,22 @@ def stage() -> Stage:
     return Stage()
 
 
-def test_after_an_interval_without_anything_to_send_consensus_is_asked_for_a_heartbeat(stage: Stage) -> None:
+def test_idle_replicator_requests_a_heartbeat_after_one_interval(stage: Stage) -> None:
     stage.catch_up()
     assert stage.wait() == []
     assert stage.now == pytest.approx(100.2)
     assert stage.consensus.told == [HeartbeatDue(peer=PEER, term=Term(TERM), at=at(stage.now))]
 
 
-def test_a_heartbeat_is_empty_behind_what_is_agreed_and_tells_the_commit_index(stage: Stage) -> None:
-    """Behind the match index, no follower of this term rejects it."""
+def test_heartbeat_is_an_empty_append_at_the_match_index_with_the_commit_index(stage: Stage) -> None:
+    """No follower of this term rejects an append at its match index."""
     stage.catch_up(last=3)
     stage.replicate()
     (sent,) = stage.heartbeat(commit=4)
     assert (sent.prev_log_index, sent.prev_log_term, sent.entries, sent.commit_index) == (4, TERM, (), 4)
 
 
-def test_a_heartbeat_is_sent_though_the_window_is_full_and_takes_no_room_in_it(stage: Stage) -> None:
+def test_heartbeat_is_sent_although_the_window_is_full_and_does_not_count_towards_it(stage: Stage) -> None:
     stage.catch_up()
     for _ in range(3):
         stage.replicate()
@@ -38,7 +38,7 @@ def test_a_heartbeat_is_sent_though_the_window_is_full_and_takes_no_room_in_it(s
     assert shape(stage.replicate()) == [(4, 1)]
 
 
-def test_each_heartbeat_and_each_append_puts_the_next_heartbeat_off(stage: Stage) -> None:
+def test_each_heartbeat_and_append_postpones_the_next_heartbeat(stage: Stage) -> None:
     stage.catch_up()
     stage.now = 100.15
     stage.replicate()
@@ -52,8 +52,8 @@ def test_each_heartbeat_and_each_append_puts_the_next_heartbeat_off(stage: Stage
     assert stage.now == pytest.approx(100.55)
 
 
-def test_a_heartbeat_brings_what_the_peer_was_spared_so_far(stage: Stage) -> None:
-    """Thrift: a follower that is not needed for a majority gets entries with its next heartbeat."""
+def test_heartbeat_carries_the_entries_that_thrifty_replication_deferred(stage: Stage) -> None:
+    """A follower that is not needed for a majority gets entries with its next heartbeat."""
     stage.catch_up()
     stage.write_thriftily(3)
     assert stage.wait() == []
@@ -63,8 +63,8 @@ def test_a_heartbeat_brings_what_the_peer_was_spared_so_far(stage: Stage) -> Non
     assert shape(stage.replicate()) == [(4, 1)]
 
 
-def test_while_a_heartbeat_waits_for_its_entries_no_other_is_asked_for(stage: Stage) -> None:
-    """One datagram is enough to be heard of."""
+def test_no_second_heartbeat_is_requested_while_the_first_waits_for_its_entries(stage: Stage) -> None:
+    """One datagram is enough to reset the follower's timer."""
     stage.catch_up()
     stage.write_thriftily(3)
     stage.wait()
@@ -75,14 +75,14 @@ def test_while_a_heartbeat_waits_for_its_entries_no_other_is_asked_for(stage: St
     assert stage.dues() == 0
 
 
-def test_after_a_gap_that_it_was_not_told_of_it_reads_from_where_the_peer_is(stage: Stage) -> None:
+def test_replicator_reads_deferred_entries_from_the_log_before_sending_a_new_one(stage: Stage) -> None:
     stage.catch_up()
     stage.write_thriftily(3)
     assert stage.replicate() == []
     assert shape(stage.read()) == [(1, 4)]
 
 
-def test_a_heartbeat_is_empty_while_the_entries_are_under_way(stage: Stage) -> None:
+def test_heartbeat_is_empty_while_entries_are_in_flight(stage: Stage) -> None:
     stage.catch_up()
     for _ in range(3):
         stage.replicate()
@@ -92,18 +92,18 @@ def test_a_heartbeat_is_empty_while_the_entries_are_under_way(stage: Stage) -> N
     assert shape(stage.read()) == [(4, 2)]
 
 
-def test_appends_tell_the_commit_index_that_was_told_last(stage: Stage) -> None:
+def test_appends_carry_the_latest_commit_index(stage: Stage) -> None:
     stage.catch_up()
     stage.acknowledge(1, commit=1)
     stage.replicate(5)
     (sent,) = stage.read()
-    assert sent.commit_index == 0, "of the Replicate, which came later"
+    assert sent.commit_index == 0, "expected the commit index of the later Replicate"
 
 
 # --- sleep ---
 
 
-def test_it_sleeps_unless_its_node_leads(stage: Stage) -> None:
+def test_replicator_sends_nothing_unless_its_node_leads(stage: Stage) -> None:
     stage.heartbeat()
     stage.acknowledge(0)
     stage.reject(1, next_prev=0)
@@ -111,7 +111,7 @@ def test_it_sleeps_unless_its_node_leads(stage: Stage) -> None:
     assert (stage.reads.told, stage.consensus.told, stage.timer.alarms) == ([], [], [])
 
 
-def test_stepping_down_ends_everything(stage: Stage) -> None:
+def test_step_down_stops_all_sending_of_the_replicator(stage: Stage) -> None:
     stage.catch_up()
     stage.replicate(6)
     stage.step_down()
@@ -122,7 +122,7 @@ def test_stepping_down_ends_everything(stage: Stage) -> None:
     assert stage.consensus.told == []
 
 
-def test_a_new_term_begins_anew_whatever_was_under_way(stage: Stage) -> None:
+def test_new_term_resets_the_replicator_whatever_was_in_flight(stage: Stage) -> None:
     stage.catch_up()
     for _ in range(3):
         stage.replicate()
@@ -130,10 +130,10 @@ def test_a_new_term_begins_anew_whatever_was_under_way(stage: Stage) -> None:
     assert shape(stage.lead(last=30, term=TERM + 2)) == [(30, 1)]
     stage.replicate(1, term=TERM + 2)
     stage.reject(30, next_prev=0)
-    assert [wanted.first for wanted in stage.reads.told] == [1], "what was agreed before is forgotten"
+    assert [wanted.first for wanted in stage.reads.told] == [1], "the match index of the earlier term must be reset"
 
 
-def test_a_scheduled_heartbeat_comes_early_and_once(stage: Stage) -> None:
+def test_scheduled_heartbeat_is_sent_early_and_only_once(stage: Stage) -> None:
     stage.catch_up()
     stage.tell(ScheduleHeartbeat(due=at(100.01)))
     stage.wait()

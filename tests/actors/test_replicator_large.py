@@ -1,4 +1,4 @@
-"""The replicator with entries that take long to send and to store: they are not sent again and again."""
+"""Entries that take long to send and to store are not retransmitted repeatedly."""
 
 import pytest
 
@@ -21,7 +21,7 @@ def append_large(stage: Stage, characters: int) -> None:
     assert shape(stage.tell_grown(index(len(stage.log)), (entry,))) == [(1, 1)]
 
 
-def test_a_large_entry_is_given_time_and_heartbeats_go_on_meanwhile(stage: Stage) -> None:
+def test_large_entry_gets_a_longer_timeout_while_heartbeats_continue(stage: Stage) -> None:
     """A peer that takes a second to store it would otherwise be sent it several times, and store nothing else."""
     began = stage.now
     append_large(stage, 8_000_000)
@@ -34,13 +34,13 @@ def test_a_large_entry_is_given_time_and_heartbeats_go_on_meanwhile(stage: Stage
     assert heartbeats == [(1, 0)] * 4
 
 
-def test_a_large_entry_does_not_go_along_with_the_next_one(stage: Stage) -> None:
+def test_large_entry_is_not_piggybacked_on_the_next_append(stage: Stage) -> None:
     append_large(stage, 8_000_000)
     stage.now += 0.1
     assert shape(stage.replicate()) == [(2, 1)]
 
 
-def test_what_fits_into_a_datagram_is_given_no_more_time_than_ever(stage: Stage) -> None:
+def test_entry_that_fits_into_a_datagram_gets_no_longer_timeout(stage: Stage) -> None:
     append_large(stage, 60_000)
     assert shape(stage.wait()) == [(1, 1)]
     assert stage.now == pytest.approx(100.041)

@@ -1,4 +1,4 @@
-"""The replicator while the network is not kind: everything is sent again, ever less often to a peer that is silent."""
+"""The replicator on a lossy network: it retransmits everything, with a backoff for a silent peer."""
 
 from collections.abc import Callable
 
@@ -18,7 +18,7 @@ def stage() -> Stage:
 
 
 def retry_times(stage: Stage, count: int) -> list[float]:
-    """After how many seconds since the last one each of the next retransmissions comes."""
+    """Return the interval before each of the next retransmissions, in seconds."""
     waits = []
     for _ in range(count):
         began = stage.now
@@ -27,7 +27,7 @@ def retry_times(stage: Stage, count: int) -> list[float]:
     return waits
 
 
-def test_an_append_without_an_answer_is_sent_again(stage: Stage) -> None:
+def test_unacknowledged_append_is_resent(stage: Stage) -> None:
     stage.catch_up()
     stage.replicate()
     sent_at = stage.now
@@ -35,28 +35,28 @@ def test_an_append_without_an_answer_is_sent_again(stage: Stage) -> None:
     assert stage.now == pytest.approx(sent_at + 0.04)
 
 
-def test_consensus_is_told_of_each_answer_that_is_overdue(stage: Stage) -> None:
-    """It may turn to another follower."""
+def test_replicator_reports_each_overdue_append_reply_to_consensus(stage: Stage) -> None:
+    """Consensus may switch to another follower."""
     stage.catch_up()
     stage.replicate()
     stage.wait()
     assert stage.consensus.told == [AnswerOverdue(peer=PEER, term=Term(TERM), at=at(stage.now))]
 
 
-def test_a_lost_window_recovers(stage: Stage) -> None:
-    """Scenario 32: all replies to a window of appends are lost."""
+def test_replication_recovers_after_all_replies_to_a_window_are_lost(stage: Stage) -> None:
+    """Scenario 32."""
     stage.catch_up()
     for _ in range(9):
         stage.replicate()
-    assert shape(stage.wait()) == [(1, 4)], "one datagram, as a probe, from what is agreed"
+    assert shape(stage.wait()) == [(1, 4)], "expected one probe from the match index"
     stage.acknowledge(5)
     assert shape([*stage.read(), *stage.read()]) == [(5, 4), (9, 1)]
     stage.acknowledge(10)
     assert shape(stage.replicate()) == [(10, 1)]
 
 
-def test_a_lost_window_that_had_arrived_is_not_sent_a_third_time(stage: Stage) -> None:
-    """Scenario 32, from the other end: the peer has everything, and says so when it is asked again."""
+def test_window_whose_replies_were_lost_is_not_resent_once_the_peer_acknowledges_it(stage: Stage) -> None:
+    """Scenario 32: the peer has all entries, and says so in its reply to the probe."""
     stage.catch_up()
     for _ in range(3):
         stage.replicate()
@@ -66,7 +66,7 @@ def test_a_lost_window_that_had_arrived_is_not_sent_a_third_time(stage: Stage) -
     assert shape(stage.replicate()) == [(4, 1)]
 
 
-def test_after_a_loss_it_probes_and_does_not_flood(stage: Stage) -> None:
+def test_replicator_sends_a_single_probe_after_a_loss(stage: Stage) -> None:
     stage.catch_up()
     for _ in range(3):
         stage.replicate()
@@ -75,7 +75,7 @@ def test_after_a_loss_it_probes_and_does_not_flood(stage: Stage) -> None:
     assert stage.reads.told == []
 
 
-def test_answers_to_part_of_the_window_are_kept_when_the_rest_is_lost(stage: Stage) -> None:
+def test_partial_acknowledgement_of_a_window_is_kept_when_the_rest_is_lost(stage: Stage) -> None:
     stage.catch_up()
     for _ in range(3):
         stage.replicate()
@@ -83,7 +83,7 @@ def test_answers_to_part_of_the_window_are_kept_when_the_rest_is_lost(stage: Sta
     assert shape(stage.wait()) == [(3, 1)]
 
 
-def test_the_first_question_of_a_term_is_repeated_when_it_is_lost(stage: Stage) -> None:
+def test_lost_first_probe_of_a_term_is_resent_unchanged(stage: Stage) -> None:
     """Most peers have all but the last entries: one lost datagram is no reason to send them the whole log."""
     stage.lead(last=500)
     assert shape(stage.wait()) == [(500, 1)]
@@ -92,13 +92,13 @@ def test_the_first_question_of_a_term_is_repeated_when_it_is_lost(stage: Stage) 
     assert shape(stage.wait()) == [(300, 4)]
 
 
-def test_the_wait_is_doubled_at_each_loss_up_to_the_heartbeat_interval(stage: Stage) -> None:
+def test_append_retransmission_timeout_doubles_up_to_the_heartbeat_interval(stage: Stage) -> None:
     stage.catch_up()
     stage.replicate()
     assert retry_times(stage, 5) == pytest.approx([0.04, 0.08, 0.16, 0.2, 0.2])
 
 
-def test_a_peer_that_is_silent_for_an_election_timeout_is_tried_ever_less_often(stage: Stage) -> None:
+def test_peer_that_is_silent_for_an_election_timeout_is_retried_with_a_growing_backoff(stage: Stage) -> None:
     stage.catch_up()
     stage.replicate()
     waits = retry_times(stage, 14)
@@ -106,7 +106,7 @@ def test_a_peer_that_is_silent_for_an_election_timeout_is_tried_ever_less_often(
     assert waits == sorted(waits)
 
 
-def test_an_answer_ends_the_backoff(stage: Stage) -> None:
+def test_acknowledgement_resets_the_retransmission_backoff(stage: Stage) -> None:
     stage.catch_up()
     stage.replicate(8)
     retry_times(stage, 12)
@@ -115,7 +115,7 @@ def test_an_answer_ends_the_backoff(stage: Stage) -> None:
     assert retry_times(stage, 1) == pytest.approx([0.04])
 
 
-def test_a_rejection_is_an_answer_too(stage: Stage) -> None:
+def test_rejection_also_resets_the_retransmission_backoff(stage: Stage) -> None:
     stage.lead(last=50)
     retry_times(stage, 12)
     stage.reject(50, next_prev=20)
@@ -123,7 +123,7 @@ def test_a_rejection_is_an_answer_too(stage: Stage) -> None:
     assert retry_times(stage, 1)[0] < 0.2
 
 
-def test_a_peer_that_is_heard_again_is_tried_at_once(stage: Stage) -> None:
+def test_silent_peer_is_retried_at_once_when_it_sends_any_message(stage: Stage) -> None:
     stage.catch_up()
     stage.replicate()
     retry_times(stage, 12)
@@ -132,7 +132,7 @@ def test_a_peer_that_is_heard_again_is_tried_at_once(stage: Stage) -> None:
     assert shape(stage.read()) == [(1, 1)]
 
 
-def test_a_peer_that_is_heard_again_just_after_a_try_is_not_left_to_the_long_wait(stage: Stage) -> None:
+def test_peer_that_returns_just_after_a_retry_does_not_wait_for_the_long_backoff(stage: Stage) -> None:
     stage.catch_up()
     stage.replicate()
     retry_times(stage, 12)
@@ -141,7 +141,7 @@ def test_a_peer_that_is_heard_again_just_after_a_try_is_not_left_to_the_long_wai
     assert retry_times(stage, 1)[0] < 0.2
 
 
-def test_hearing_a_peer_that_answers_in_time_changes_nothing(stage: Stage) -> None:
+def test_contact_with_a_peer_that_replies_in_time_causes_no_retransmission(stage: Stage) -> None:
     stage.catch_up()
     stage.replicate()
     stage.now += 0.001
@@ -150,7 +150,7 @@ def test_hearing_a_peer_that_answers_in_time_changes_nothing(stage: Stage) -> No
     assert retry_times(stage, 1) == pytest.approx([0.039])
 
 
-def test_slow_answers_make_it_patient(stage: Stage) -> None:
+def test_slow_replies_lengthen_the_retransmission_timeout(stage: Stage) -> None:
     """RFC 6298: a round trip of 60 ms is no loss after 40 ms."""
     stage.catch_up()
     for number in range(2, 20):
@@ -163,8 +163,10 @@ def test_slow_answers_make_it_patient(stage: Stage) -> None:
 
 
 @pytest.mark.parametrize("delay_s", [3.0, 1e9])
-def test_one_very_late_answer_never_leaves_a_peer_without_a_sign_of_life(stage: Stage, delay_s: float) -> None:
-    """A follower that was paused, or an absurd echo: its election timeout is 900 ms at least."""
+def test_one_very_late_reply_does_not_raise_the_timeout_above_the_heartbeat_interval(
+    stage: Stage, delay_s: float
+) -> None:
+    """The follower was paused, or the echoed time is wrong; its election timeout is at least 900 ms."""
     stage.catch_up()
     stage.replicate()
     stage.acknowledge(2, sent_at=stage.now - delay_s)
@@ -172,7 +174,7 @@ def test_one_very_late_answer_never_leaves_a_peer_without_a_sign_of_life(stage: 
     assert max(retry_times(stage, 3)) <= 0.2 + 1e-9
 
 
-def test_an_alarm_that_was_replaced_is_stale(stage: Stage) -> None:
+def test_replicator_ignores_the_expiry_of_a_replaced_timer(stage: Stage) -> None:
     stage.catch_up()
     stale = stage.timer.epoch
     stage.replicate()
@@ -194,7 +196,7 @@ def test_an_alarm_that_was_replaced_is_stale(stage: Stage) -> None:
         lambda stage: stage.ring(),
     ],
 )
-def test_whatever_happens_there_is_an_alarm_that_will_send_again(
+def test_replicator_always_has_a_timer_set_for_the_next_retransmission(
     stage: Stage, disturb: Callable[[Stage], object]
 ) -> None:
     stage.catch_up()
@@ -209,8 +211,8 @@ def test_whatever_happens_there_is_an_alarm_that_will_send_again(
     raise AssertionError("it sleeps for ever with entries to send")
 
 
-def test_time_that_goes_back_a_little_does_not_make_a_rejection_stale(stage: Stage) -> None:
-    """The timer's thread and Consensus stamp their messages by themselves, and these may overtake one another."""
+def test_slightly_earlier_timestamp_does_not_make_a_rejection_stale(stage: Stage) -> None:
+    """The timer's thread and Consensus each stamp their own messages, which may be reordered."""
     stage.lead(last=50)
     stage.alarm()
     stage.now -= 0.0005
@@ -221,7 +223,7 @@ def test_time_that_goes_back_a_little_does_not_make_a_rejection_stale(stage: Sta
     assert [wanted.first for wanted in stage.reads.told] == [21]
 
 
-def test_a_read_from_before_the_loss_is_not_taken_for_the_one_that_was_asked_for_after(stage: Stage) -> None:
+def test_log_read_from_before_a_loss_is_not_mistaken_for_the_one_requested_after_it(stage: Stage) -> None:
     stage.catch_up(last=19)
     stage.replicate(6)
     (early,) = stage.reads.take()
@@ -231,7 +233,7 @@ def test_a_read_from_before_the_loss_is_not_taken_for_the_one_that_was_asked_for
     assert stage.tell(stage.entries_for(early)) == []
     asked_again = of_first(stage.reads.take(), 21)
     assert shape(stage.tell(stage.entries_for(late))) == [(20, 4)]
-    assert stage.tell(stage.entries_for(asked_again)) == [], "and the answer that came twice is sent once"
+    assert stage.tell(stage.entries_for(asked_again)) == [], "a duplicate read result must not be sent again"
 
 
 def of_first(reads: list[ReadEntries], first: int) -> ReadEntries:

@@ -1,4 +1,4 @@
-"""Between the parts of a snapshot a leader pauses, so that clients are served meanwhile."""
+"""A leader pauses between the chunks of a snapshot, so that clients are served meanwhile."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ def stage() -> SnapshotStage:
 
 
 def after_the_pause(stage: SnapshotStage) -> list[tuple[int, int, str]]:
-    """Alarms ring until a part is asked for; what is read then."""
+    """Fire timers until a chunk is requested, and return the requests."""
     for _ in range(3):
         if not stage.parts.told:
             stage.ring()
     return stage.wanted()
 
 
-def test_the_next_part_is_read_when_the_pause_is_over(stage: SnapshotStage) -> None:
+def test_next_snapshot_chunk_is_read_when_the_pause_is_over(stage: SnapshotStage) -> None:
     part = stage.begin()
     stage.now += 0.001
     assert stage.takes(part) == []
@@ -36,8 +36,8 @@ def test_the_next_part_is_read_when_the_pause_is_over(stage: SnapshotStage) -> N
     assert stage.now == pytest.approx(taken_at + PAUSE_S)
 
 
-def test_an_alarm_that_was_set_before_does_not_end_it() -> None:
-    """It rings when the answer would have been overdue, and is set anew."""
+def test_earlier_timer_does_not_end_the_pause_between_snapshot_chunks() -> None:
+    """It fires when the reply would have been overdue, and is set again."""
     stage = SnapshotStage(replace(SETTINGS, snapshot_pause_ms=150))
     stage.takes(stage.begin())
     taken_at = stage.now
@@ -47,7 +47,7 @@ def test_an_alarm_that_was_set_before_does_not_end_it() -> None:
     assert len(stage.wanted()) == 1
 
 
-def test_in_a_pause_neither_an_answer_that_comes_twice_nor_a_refusal_nor_news_of_the_peer_matters(
+def test_no_message_of_the_peer_ends_the_pause_between_snapshot_chunks(
     stage: SnapshotStage,
 ) -> None:
     part = stage.begin()
@@ -62,19 +62,19 @@ def test_in_a_pause_neither_an_answer_that_comes_twice_nor_a_refusal_nor_news_of
     assert after_the_pause(stage) == []
 
 
-def test_heartbeats_go_on_in_long_pauses() -> None:
+def test_heartbeats_continue_during_long_pauses_between_snapshot_chunks() -> None:
     stage = SnapshotStage(replace(SETTINGS, snapshot_pause_ms=10_000))
     stage.takes(stage.begin())
     stage.alarm()
     stage.alarm()
-    assert stage.dues() >= 1, "the leader is reminded of one"
+    assert stage.dues() >= 1, "a heartbeat should be requested during the pause"
     (beat,) = stage.heartbeat()
     assert (beat.prev_log_index, beat.entries) == (0, ())
     assert stage.wanted() == []
 
 
 @pytest.mark.parametrize("way", ["another term", "no leader"])
-def test_a_pause_ends_with_the_reign(stage: SnapshotStage, way: str) -> None:
+def test_no_snapshot_chunk_is_read_after_a_pause_if_the_term_has_ended(stage: SnapshotStage, way: str) -> None:
     stage.takes(stage.begin())
     if way == "another term":
         stage.lead_again(term=6)
@@ -85,8 +85,8 @@ def test_a_pause_ends_with_the_reign(stage: SnapshotStage, way: str) -> None:
     assert stage.wanted() == []
 
 
-def test_whoever_has_it_all_meanwhile_needs_no_more(stage: SnapshotStage) -> None:
-    """Another leader, before this one, had sent it the rest."""
+def test_no_snapshot_chunk_is_read_after_a_pause_if_the_peer_has_caught_up(stage: SnapshotStage) -> None:
+    """A previous leader had sent it the rest."""
     stage.takes(stage.begin())
     stage.acknowledge(20)
     stage.now += 2 * PAUSE_S
@@ -94,7 +94,7 @@ def test_whoever_has_it_all_meanwhile_needs_no_more(stage: SnapshotStage) -> Non
     assert stage.wanted() == []
 
 
-def test_all_parts_come_nevertheless(stage: SnapshotStage) -> None:
+def test_snapshot_transfer_completes_with_one_pause_between_each_two_chunks(stage: SnapshotStage) -> None:
     part = stage.begin()
     began_at = stage.now
     for count in (2, 4):

@@ -1,4 +1,4 @@
-"""The replicator of a peer that lacks what is there no more: it gets the snapshot, part by part (Raft §7)."""
+"""A peer that lacks compacted entries gets the snapshot, chunk by chunk (Raft §7)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def stage() -> SnapshotStage:
     return SnapshotStage()
 
 
-def test_a_peer_that_lacks_dropped_entries_gets_the_first_part_of_the_snapshot(stage: SnapshotStage) -> None:
+def test_peer_that_lacks_compacted_entries_gets_the_first_snapshot_chunk(stage: SnapshotStage) -> None:
     part = stage.begin()
     assert part == InstallSnapshot(
         src=ME,
@@ -36,7 +36,7 @@ def test_a_peer_that_lacks_dropped_entries_gets_the_first_part_of_the_snapshot(s
     assert [(event["peer"], event["last_included"]) for event in stage.audit.events("snapshot.sent")] == [(PEER, LAST)]
 
 
-def test_the_next_part_is_read_when_the_one_before_was_taken(stage: SnapshotStage) -> None:
+def test_next_snapshot_chunk_is_read_when_the_previous_one_is_accepted(stage: SnapshotStage) -> None:
     part = stage.begin()
     assert stage.parts.told == []
     (wanted,) = stage.takes(part)
@@ -50,7 +50,7 @@ def test_the_next_part_is_read_when_the_one_before_was_taken(stage: SnapshotStag
     )
 
 
-def test_parts_follow_one_another_one_under_way(stage: SnapshotStage) -> None:
+def test_snapshot_chunks_are_sent_in_order_with_one_in_flight(stage: SnapshotStage) -> None:
     first = stage.begin()
     second = stage.go_on(first)
     last = stage.go_on(second)
@@ -65,10 +65,10 @@ def test_parts_follow_one_another_one_under_way(stage: SnapshotStage) -> None:
         records_checksum(RECORDS[2:4], first.checksum),
         records_checksum(RECORDS[4:], second.checksum),
     ]
-    assert stage.parts.told == [], "the last part has no next one"
+    assert stage.parts.told == [], "no chunk may be read after the last"
 
 
-def test_while_a_transfer_goes_on_no_entries_are_sent_or_read(stage: SnapshotStage) -> None:
+def test_no_entries_are_sent_or_read_during_a_snapshot_transfer(stage: SnapshotStage) -> None:
     part = stage.begin()
     assert stage.replicate(3) == []
     assert stage.acknowledge(0) == []
@@ -78,7 +78,7 @@ def test_while_a_transfer_goes_on_no_entries_are_sent_or_read(stage: SnapshotSta
     assert (stage.reads.told, stage.appends) == ([], [])
 
 
-def test_when_the_peer_has_it_all_entries_follow_from_where_it_ends(stage: SnapshotStage) -> None:
+def test_entries_follow_from_the_snapshot_index_once_the_peer_has_installed_it(stage: SnapshotStage) -> None:
     stage.go_on(stage.go_on(stage.begin()))
     stage.replicate(2)
     stage.acknowledge(LAST)
@@ -86,15 +86,15 @@ def test_when_the_peer_has_it_all_entries_follow_from_where_it_ends(stage: Snaps
     assert stage.sent() == []
 
 
-def test_what_came_meanwhile_streams_on_behind_it(stage: SnapshotStage) -> None:
+def test_entries_written_during_a_snapshot_transfer_are_streamed_after_it(stage: SnapshotStage) -> None:
     stage.go_on(stage.go_on(stage.begin()))
     stage.acknowledge(LAST)
     stage.read()
-    assert shape(stage.replicate(1)) == [(LAST + 1, 1)], "without waiting for an answer"
+    assert shape(stage.replicate(1)) == [(LAST + 1, 1)], "the entry should be sent without waiting for a reply"
 
 
-def test_a_peer_that_turns_out_to_have_more_is_sent_no_more_of_the_snapshot(stage: SnapshotStage) -> None:
-    """Its log had the last entry that is included: it answered the first part so."""
+def test_snapshot_transfer_ends_if_the_peer_already_has_its_last_entry(stage: SnapshotStage) -> None:
+    """The peer reports this in its reply to the first chunk."""
     part = stage.begin()
     stage.acknowledge(LAST)
     stage.read()
@@ -103,15 +103,15 @@ def test_a_peer_that_turns_out_to_have_more_is_sent_no_more_of_the_snapshot(stag
     assert shape(stage.replicate(1)) == [(LAST + 1, 1)]
 
 
-def test_an_acknowledgement_of_less_does_not_end_the_transfer(stage: SnapshotStage) -> None:
+def test_acknowledgement_below_the_snapshot_index_does_not_end_the_transfer(stage: SnapshotStage) -> None:
     part = stage.begin()
     stage.acknowledge(3)
     assert stage.reads.told == []
     assert len(stage.takes(part)) == 1
 
 
-def test_rejections_during_a_transfer_change_nothing(stage: SnapshotStage) -> None:
-    """They answer what was sent before it."""
+def test_append_rejections_during_a_snapshot_transfer_are_ignored(stage: SnapshotStage) -> None:
+    """They are replies to appends from before the transfer."""
     part = stage.begin()
     assert stage.reject(LAST, next_prev=5) == []
     assert (stage.reads.told, stage.sent()) == ([], [])
@@ -124,8 +124,8 @@ def test_rejections_during_a_transfer_change_nothing(stage: SnapshotStage) -> No
 # --- what does not fit -------------------------------------------------------------------------------------------
 
 
-def test_a_peer_that_cannot_take_a_part_makes_it_begin_anew(stage: SnapshotStage) -> None:
-    """It has restarted, say, and lost what it had."""
+def test_rejected_snapshot_chunk_restarts_the_transfer(stage: SnapshotStage) -> None:
+    """For example, the peer has restarted and lost the earlier chunks."""
     part = stage.go_on(stage.begin())
     stage.refuses(part)
     assert stage.wanted() == [(LAST, 0, "")]
@@ -134,14 +134,14 @@ def test_a_peer_that_cannot_take_a_part_makes_it_begin_anew(stage: SnapshotStage
     assert stage.go_on(again).offset == 2
 
 
-def test_a_refusal_of_an_earlier_part_is_stale(stage: SnapshotStage) -> None:
+def test_rejection_of_an_earlier_snapshot_chunk_is_ignored(stage: SnapshotStage) -> None:
     first = stage.begin()
     stage.go_on(first)
     assert stage.refuses(first) == []
     assert stage.sent() == []
 
 
-def test_an_answer_that_comes_twice_has_the_next_part_read_once(stage: SnapshotStage) -> None:
+def test_duplicate_chunk_reply_reads_the_next_snapshot_chunk_only_once(stage: SnapshotStage) -> None:
     part = stage.begin()
     stage.takes(part)
     stage.takes(part)
@@ -150,20 +150,20 @@ def test_an_answer_that_comes_twice_has_the_next_part_read_once(stage: SnapshotS
     assert stage.takes(part) == []
 
 
-def test_a_part_that_is_given_twice_is_sent_once(stage: SnapshotStage) -> None:
+def test_snapshot_chunk_read_twice_is_sent_once(stage: SnapshotStage) -> None:
     stage.takes(stage.begin())
     assert len(stage.give(chunk(2))) == 1
     assert stage.give(chunk(2)) == []
 
 
-def test_a_part_that_does_not_follow_is_not_sent(stage: SnapshotStage) -> None:
+def test_snapshot_chunk_read_out_of_order_is_not_sent(stage: SnapshotStage) -> None:
     stage.takes(stage.begin())
     assert stage.give(chunk(4)) == []
     assert [part.offset for part in stage.gives()] == [2]
 
 
-def test_behind_the_last_part_nothing_is_read(stage: SnapshotStage) -> None:
-    """The peer says that it has it all by an acknowledgement, when it is durable."""
+def test_nothing_is_read_after_the_last_snapshot_chunk(stage: SnapshotStage) -> None:
+    """The peer acknowledges the whole snapshot once it is durable."""
     last = stage.go_on(stage.go_on(stage.begin()))
     assert stage.takes(last) == []
     assert stage.replicate(1) == []
@@ -171,15 +171,15 @@ def test_behind_the_last_part_nothing_is_read(stage: SnapshotStage) -> None:
     assert shape(stage.read()) == [(LAST, 2)]
 
 
-def test_an_answer_about_another_snapshot_says_nothing(stage: SnapshotStage) -> None:
+def test_chunk_reply_for_another_snapshot_is_ignored(stage: SnapshotStage) -> None:
     part = stage.begin()
     assert stage.wants(2, sent_at=float(part.at), last=LAST - 5) == []
     assert stage.wants(0, sent_at=float(part.at), last=LAST - 5) == []
     assert len(stage.takes(part)) == 1
 
 
-def test_a_snapshot_that_has_moved_on_is_sent_from_its_beginning(stage: SnapshotStage) -> None:
-    """The log store was no longer patient, and gives the first part of the new one instead."""
+def test_superseded_snapshot_is_replaced_by_the_new_one_from_its_first_chunk(stage: SnapshotStage) -> None:
+    """The log store stopped waiting for this reader, and returns the first chunk of the new snapshot."""
     part = stage.go_on(stage.begin())
     stage.takes(part)
     records = tuple((f"v/new {number}", "x") for number in range(6))
@@ -187,27 +187,27 @@ def test_a_snapshot_that_has_moved_on_is_sent_from_its_beginning(stage: Snapshot
     assert (anew.last_included_index, anew.offset, anew.records) == (LAST + 1, 0, records[:2])
     assert anew.checksum == records_checksum(records[:2], 0)
     stage.wanted()
-    assert stage.takes(part) == [], "it is of the old one"
+    assert stage.takes(part) == [], "a reply for the old snapshot must be ignored"
     stage.takes(anew)
     assert stage.wanted() == [(LAST + 1, 2, "v/new 1")]
 
 
-def test_a_part_of_another_term_is_not_sent(stage: SnapshotStage) -> None:
+def test_snapshot_chunk_read_for_another_term_is_not_sent(stage: SnapshotStage) -> None:
     stage.takes(stage.begin())
     assert stage.give(chunk(2), term=TERM - 1) == []
 
 
-def test_a_first_part_that_was_asked_for_as_entries_is_not_sent_when_entries_are_no_more_wanted(
+def test_snapshot_returned_for_an_outdated_log_read_is_not_sent(
     stage: SnapshotStage,
 ) -> None:
-    """The peer had more than it was believed to have, and has said so meanwhile."""
+    """The peer has meanwhile reported a longer log than expected."""
     stage.catch_up(last=LAST)
     assert stage.give(chunk(0)) == []
     assert shape(stage.replicate(1)) == [(LAST + 1, 1)]
 
 
-def test_a_peer_that_falls_behind_while_entries_stream_to_it_gets_the_snapshot(stage: SnapshotStage) -> None:
-    """Whatever entries are under way then, nothing waits for their answers."""
+def test_peer_that_falls_behind_compaction_while_streaming_gets_the_snapshot(stage: SnapshotStage) -> None:
+    """The replicator stops waiting for the entries in flight."""
     stage.catch_up(last=4)
     stage.replicate(20)
     assert len(stage.reads.take()) == 1

@@ -1,4 +1,4 @@
-"""A snapshot on its way through bad times: lost parts, silent peers, and heartbeats all the while (Raft §7)."""
+"""A snapshot transfer with lost chunks and silent peers, during which heartbeats continue (Raft §7)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def stage() -> SnapshotStage:
 
 
 def resent(stage: SnapshotStage) -> tuple[InstallSnapshot, float]:
-    """Let time pass until a part is sent again: which one, and after how many seconds. Heartbeats are said."""
+    """Advance the time until a chunk is resent, sending due heartbeats. Return the chunk and the seconds passed."""
     began = stage.now
     for _ in range(50):
         for _ in range(len(stage.consensus.only(HeartbeatDue))):
@@ -36,7 +36,7 @@ def resent(stage: SnapshotStage) -> tuple[InstallSnapshot, float]:
 
 
 def give_up(stage: SnapshotStage) -> None:
-    """All tries at once are in vain."""
+    """Use up all immediate retries without a reply."""
     for _ in range(RESENT_AT_ONCE_MAX):
         resent(stage)
     stage.alarm()
@@ -46,7 +46,7 @@ def give_up(stage: SnapshotStage) -> None:
 # --- loss --------------------------------------------------------------------------------------------------------
 
 
-def test_a_lost_part_is_sent_again_as_it_was_but_for_its_time(stage: SnapshotStage) -> None:
+def test_lost_snapshot_chunk_is_resent_unchanged_except_for_its_send_time(stage: SnapshotStage) -> None:
     part = stage.go_on(stage.begin())
     again, _ = resent(stage)
     assert again.at > part.at
@@ -54,22 +54,22 @@ def test_a_lost_part_is_sent_again_as_it_was_but_for_its_time(stage: SnapshotSta
     assert [(event["peer"], event["offset"]) for event in stage.audit.events("snapshot.resent")] == [(PEER, 2)]
 
 
-def test_consensus_is_told_of_each_answer_that_is_overdue(stage: SnapshotStage) -> None:
+def test_replicator_reports_each_overdue_chunk_reply_to_consensus(stage: SnapshotStage) -> None:
     stage.begin()
     stage.alarm()
     assert [overdue.peer for overdue in stage.consensus.only(AnswerOverdue)] == [PEER]
 
 
-def test_the_wait_is_doubled_at_each_loss_up_to_the_heartbeat_interval(stage: SnapshotStage) -> None:
+def test_chunk_retransmission_timeout_doubles_up_to_the_heartbeat_interval(stage: SnapshotStage) -> None:
     stage.begin()
     waits = [resent(stage)[1] for _ in range(RESENT_AT_ONCE_MAX)]
     assert waits == pytest.approx([0.04, 0.08, 0.16, 0.2, 0.2])
 
 
-def test_a_peer_that_answers_none_of_so_many_tries_is_sent_the_part_only_when_it_is_heard(
+def test_snapshot_chunk_is_resent_after_the_last_retry_only_when_the_peer_returns(
     stage: SnapshotStage,
 ) -> None:
-    """A part is large; heartbeats are not."""
+    """A chunk is large, and heartbeats are not."""
     stage.begin()
     give_up(stage)
     for _ in range(20):
@@ -88,7 +88,7 @@ def test_a_peer_that_answers_none_of_so_many_tries_is_sent_the_part_only_when_it
     ],
     ids=["anything", "an acknowledgement", "a rejection", "about another snapshot"],
 )
-def test_whatever_a_given_up_peer_says_it_gets_the_part_again_once(
+def test_any_message_of_a_returning_peer_resends_the_snapshot_chunk_once(
     stage: SnapshotStage, say: Callable[[SnapshotStage], object]
 ) -> None:
     part = stage.begin()
@@ -96,21 +96,21 @@ def test_whatever_a_given_up_peer_says_it_gets_the_part_again_once(
     say(stage)
     assert [sent.offset for sent in stage.sent()] == [part.offset]
     say(stage)
-    assert stage.sent() == [], "one part is under way"
+    assert stage.sent() == [], "only one chunk may be in flight"
     stage.alarm()
-    assert stage.sent() == [], "and is lost again"
+    assert stage.sent() == [], "the chunk must be resent only once"
     say(stage)
     assert len(stage.sent()) == 1
 
 
-def test_an_answer_that_was_long_under_way_takes_the_transfer_on(stage: SnapshotStage) -> None:
+def test_very_late_chunk_reply_resumes_the_snapshot_transfer(stage: SnapshotStage) -> None:
     part = stage.begin()
     give_up(stage)
     assert [sent.offset for sent in (stage.go_on(part),)] == [2]
-    assert resent(stage)[0].offset == 2, "with all its tries"
+    assert resent(stage)[0].offset == 2, "the next chunk should have all its retries"
 
 
-def test_a_part_that_was_answered_at_last_is_not_sent_again_while_the_next_one_is_read(stage: SnapshotStage) -> None:
+def test_snapshot_chunk_accepted_late_is_not_resent_while_the_next_one_is_read(stage: SnapshotStage) -> None:
     part = stage.begin()
     give_up(stage)
     stage.takes(part)
@@ -119,14 +119,14 @@ def test_a_part_that_was_answered_at_last_is_not_sent_again_while_the_next_one_i
     assert stage.sent() == []
 
 
-def test_hearing_a_peer_that_answers_in_time_sends_nothing_again(stage: SnapshotStage) -> None:
+def test_contact_with_a_peer_that_replies_in_time_resends_no_snapshot_chunk(stage: SnapshotStage) -> None:
     stage.begin()
     stage.heard()
     stage.acknowledge(0)
     assert stage.sent() == []
 
 
-def test_while_the_next_part_is_read_nothing_is_overdue_and_nothing_sent_again(stage: SnapshotStage) -> None:
+def test_nothing_times_out_while_the_next_snapshot_chunk_is_being_read(stage: SnapshotStage) -> None:
     stage.takes(stage.begin())
     for _ in range(3):
         stage.alarm()
@@ -137,8 +137,8 @@ def test_while_the_next_part_is_read_nothing_is_overdue_and_nothing_sent_again(s
     assert [part.offset for part in stage.gives()] == [2]
 
 
-def test_a_lost_last_answer_is_not_the_end(stage: SnapshotStage) -> None:
-    """The peer has it all, and says so when it is sent the last part again."""
+def test_last_snapshot_chunk_is_resent_if_its_acknowledgement_is_lost(stage: SnapshotStage) -> None:
+    """The peer has the whole snapshot, and acknowledges it again."""
     last = stage.go_on(stage.go_on(stage.begin()))
     again, _ = resent(stage)
     assert (again.offset, again.done) == (last.offset, True)
@@ -147,8 +147,8 @@ def test_a_lost_last_answer_is_not_the_end(stage: SnapshotStage) -> None:
 
 
 @pytest.mark.parametrize("thrifty", [0, 1])
-def test_it_does_not_matter_whether_the_leader_is_thrifty(thrifty: int) -> None:
-    """The snapshot is for who is far behind; another one has taken its place in the majority by then."""
+def test_lost_snapshot_chunk_is_resent_with_or_without_thrifty_replication(thrifty: int) -> None:
+    """The peer is far behind, so another follower has already replaced it in the majority."""
     stage = SnapshotStage(replace(SETTINGS, thrifty=thrifty))
     part = stage.begin()
     assert resent(stage)[0].offset == part.offset
@@ -158,8 +158,8 @@ def test_it_does_not_matter_whether_the_leader_is_thrifty(thrifty: int) -> None:
 # --- heartbeats --------------------------------------------------------------------------------------------------
 
 
-def test_heartbeats_go_on_during_a_transfer_empty_and_behind_what_is_agreed(stage: SnapshotStage) -> None:
-    """The peer must not ask for an election; and behind the match index it rejects nothing."""
+def test_heartbeats_during_a_snapshot_transfer_are_empty_and_at_the_match_index(stage: SnapshotStage) -> None:
+    """The peer must not start an election, and it rejects nothing at the match index."""
     part = stage.begin()
     assert shape(stage.heartbeat()) == [(0, 0)]
     stage.takes(part)
@@ -170,7 +170,7 @@ def test_heartbeats_go_on_during_a_transfer_empty_and_behind_what_is_agreed(stag
     assert stage.reads.told == []
 
 
-def test_each_part_puts_the_next_heartbeat_off(stage: SnapshotStage) -> None:
+def test_each_snapshot_chunk_postpones_the_next_heartbeat(stage: SnapshotStage) -> None:
     part = stage.begin()
     stage.now += 0.03
     following = stage.go_on(part)
@@ -180,8 +180,8 @@ def test_each_part_puts_the_next_heartbeat_off(stage: SnapshotStage) -> None:
     assert stage.now == pytest.approx(float(following.at) + 0.2)
 
 
-def test_heartbeats_during_a_transfer_are_to_be_answered(stage: SnapshotStage) -> None:
-    """A peer whose answers to parts get lost shows that it lives by them."""
+def test_heartbeats_during_a_snapshot_transfer_are_never_quiet(stage: SnapshotStage) -> None:
+    """Their replies show that a peer is alive although its chunk replies are lost."""
     part = stage.begin()
     assert [sent.quiet for _ in range(5) for sent in stage.heartbeat(quiet=True)] == [False] * 5
     stage.takes(part)
@@ -191,7 +191,7 @@ def test_heartbeats_during_a_transfer_are_to_be_answered(stage: SnapshotStage) -
     assert [sent.quiet for _ in range(5) for sent in stage.heartbeat(quiet=True)] == [False] * 5
 
 
-def test_a_silent_transfer_still_asks_for_heartbeats(stage: SnapshotStage) -> None:
+def test_stalled_snapshot_transfer_still_requests_heartbeats(stage: SnapshotStage) -> None:
     stage.begin()
     give_up(stage)
     since = stage.now
@@ -219,7 +219,7 @@ def test_a_silent_transfer_still_asks_for_heartbeats(stage: SnapshotStage) -> No
         lambda stage, part: give_up(stage),
     ],
 )
-def test_whatever_happens_the_part_is_sent_again_when_the_peer_answers_heartbeats(
+def test_snapshot_chunk_is_always_resent_once_the_peer_replies_to_heartbeats(
     stage: SnapshotStage, disturb: Callable[[SnapshotStage, InstallSnapshot], object]
 ) -> None:
     part = stage.begin()

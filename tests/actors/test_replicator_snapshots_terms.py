@@ -1,4 +1,4 @@
-"""A transfer ends with the term, and with the peer that it was for; what was asked for it is ignored then (Raft §7)."""
+"""A snapshot transfer ends with its term or with the peer's disk, and its pending reads are ignored (Raft §7)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ def stage() -> SnapshotStage:
     return SnapshotStage()
 
 
-def test_stepping_down_ends_a_transfer(stage: SnapshotStage) -> None:
+def test_stepping_down_ends_a_snapshot_transfer(stage: SnapshotStage) -> None:
     part = stage.begin()
     stage.step_down()
     assert stage.takes(part) == []
@@ -23,13 +23,13 @@ def test_stepping_down_ends_a_transfer(stage: SnapshotStage) -> None:
     assert (stage.sent(), stage.appends, stage.reads.told) == ([], [], [])
 
 
-def test_a_part_that_is_read_when_this_node_leads_no_more_is_not_sent(stage: SnapshotStage) -> None:
+def test_snapshot_chunk_read_after_a_step_down_is_not_sent(stage: SnapshotStage) -> None:
     stage.takes(stage.begin())
     stage.step_down()
     assert stage.gives() == []
 
 
-def test_a_new_term_begins_with_entries_and_with_another_transfer_if_need_be(stage: SnapshotStage) -> None:
+def test_new_term_starts_with_entries_and_only_then_a_new_snapshot_transfer(stage: SnapshotStage) -> None:
     part = stage.go_on(stage.begin())
     stage.step_down()
     stage.lead_again(term=TERM + 2)
@@ -41,15 +41,15 @@ def test_a_new_term_begins_with_entries_and_with_another_transfer_if_need_be(sta
     assert (anew.term, anew.offset) == (TERM + 2, 0)
 
 
-def test_a_part_for_a_peer_that_was_replaced_meanwhile_is_ignored(stage: SnapshotStage) -> None:
-    """It has another disk, and nothing on it: in the same term, all begins anew."""
+def test_snapshot_chunk_read_for_a_peer_whose_disk_was_replaced_is_ignored(stage: SnapshotStage) -> None:
+    """The peer has a new, empty disk, so replication restarts in the same term."""
     stage.takes(stage.begin())
     stage.lead_again()
     assert stage.gives() == []
     assert shape(stage.heartbeat()) == [(LAST + 1, 0)]
 
 
-def test_a_part_for_the_peer_before_does_not_go_on_with_the_transfer_to_the_one_that_took_its_place(
+def test_chunk_read_for_the_old_disk_of_a_peer_does_not_continue_the_new_transfer(
     stage: SnapshotStage,
 ) -> None:
     first = stage.begin()
@@ -59,14 +59,14 @@ def test_a_part_for_the_peer_before_does_not_go_on_with_the_transfer_to_the_one_
     stage.reject(LAST + 1, next_prev=0)
     stage.reads.take()
     (anew,) = stage.give(chunk(0))
-    assert stage.gives() == [], "what was asked for in the transfer before"
+    assert stage.gives() == [], "a chunk read for the previous transfer must not be sent"
     assert stage.go_on(anew).offset == 2
 
 
-def test_a_part_for_the_peer_before_that_comes_first_does_not_begin_the_transfer_to_the_next_one(
+def test_chunk_read_for_the_old_disk_of_a_peer_does_not_start_the_new_transfer(
     stage: SnapshotStage,
 ) -> None:
-    """The log store answers in the order in which it was asked."""
+    """The log store replies in request order."""
     stage.takes(stage.begin())
     stage.lead_again()
     stage.now += 0.001
@@ -75,10 +75,10 @@ def test_a_part_for_the_peer_before_that_comes_first_does_not_begin_the_transfer
     assert [part.offset for part in stage.give(chunk(0))] == [0]
 
 
-def test_an_answer_of_the_peer_before_does_not_end_the_transfer_to_the_one_that_took_its_place(
+def test_reply_from_the_old_disk_of_a_peer_does_not_end_the_new_snapshot_transfer(
     stage: SnapshotStage,
 ) -> None:
-    """Consensus does not hand it on; what it had handed on before comes before `Lead`."""
+    """Consensus does not pass it on, and anything that it passed on earlier precedes `Lead`."""
     first = stage.begin()
     stage.lead_again()
     stage.now += 0.001

@@ -1,4 +1,4 @@
-"""The replicator of a thrifty leader: answers that nobody needs are not asked for, and a loss is not paid for twice."""
+"""The replicator of a thrifty leader: it requests no unneeded replies, and resends no more than necessary."""
 
 from dataclasses import replace
 
@@ -21,7 +21,7 @@ def stage() -> Stage:
 
 
 def quiet_heartbeat(stage: Stage) -> AppendEntries:
-    """What a quiet heartbeat sends, with the entries that the peer was spared."""
+    """Return what a quiet heartbeat sends, including the deferred entries."""
     (sent,) = (*stage.heartbeat(quiet=True), *stage.read())
     return sent
 
@@ -29,13 +29,13 @@ def quiet_heartbeat(stage: Stage) -> AppendEntries:
 # --- quiet heartbeats --------------------------------------------------------------------------------------------
 
 
-def test_a_quiet_heartbeat_need_not_be_answered_and_any_other_must_be(stage: Stage) -> None:
+def test_only_a_quiet_heartbeat_needs_no_reply(stage: Stage) -> None:
     assert quiet_heartbeat(stage).quiet
     assert [sent.quiet for sent in stage.heartbeat()] == [False]
 
 
-def test_nobody_waits_for_the_answer_to_a_quiet_heartbeat(stage: Stage) -> None:
-    """The next thing that is due is the next heartbeat."""
+def test_quiet_heartbeat_starts_no_retransmission_timeout(stage: Stage) -> None:
+    """The next timer is that of the next heartbeat."""
     quiet_heartbeat(stage)
     since = stage.now
     stage.wait()
@@ -43,14 +43,14 @@ def test_nobody_waits_for_the_answer_to_a_quiet_heartbeat(stage: Stage) -> None:
     assert stage.dues() == 1
 
 
-def test_a_quiet_heartbeat_brings_what_the_peer_was_spared_once(stage: Stage) -> None:
+def test_quiet_heartbeat_carries_deferred_entries_once(stage: Stage) -> None:
     stage.write_thriftily(2)
     sent = quiet_heartbeat(stage)
     assert (sent.quiet, shape([sent])) == (True, [(1, 2)])
     assert shape([quiet_heartbeat(stage)]) == [(3, 0)]
 
 
-def test_what_a_quiet_heartbeat_lost_is_sent_again_when_the_peer_says_that_it_lacks_it(stage: Stage) -> None:
+def test_entries_of_a_lost_quiet_heartbeat_are_resent_when_the_peer_rejects_the_next(stage: Stage) -> None:
     stage.write_thriftily(2)
     quiet_heartbeat(stage)
     stage.now += 0.2
@@ -60,45 +60,47 @@ def test_what_a_quiet_heartbeat_lost_is_sent_again_when_the_peer_says_that_it_la
     assert (sent.quiet, shape([sent])) == (False, [(1, 2)])
 
 
-def test_now_and_then_a_heartbeat_is_to_be_answered_all_the_same(stage: Stage) -> None:
+def test_heartbeat_needs_a_reply_after_the_maximum_number_of_quiet_ones(stage: Stage) -> None:
     loud = [not quiet_heartbeat(stage).quiet for _ in range(QUIET_MAX + 1)]
     assert loud == [False] * QUIET_MAX + [True]
 
 
-def test_the_answer_to_that_tells_how_far_the_peer_is(stage: Stage) -> None:
+def test_heartbeat_after_the_quiet_ones_covers_all_entries_that_they_carried(stage: Stage) -> None:
     stage.write_thriftily(2)
     for _ in range(QUIET_MAX):
         quiet_heartbeat(stage)
-    assert shape([quiet_heartbeat(stage)]) == [(3, 0)], "behind all that was sent, so that it is all acknowledged"
+    assert shape([quiet_heartbeat(stage)]) == [(3, 0)], (
+        "the heartbeat should follow all sent entries, so that its reply acknowledges them"
+    )
 
 
-def test_before_it_is_known_where_the_logs_agree_every_heartbeat_is_to_be_answered() -> None:
+def test_no_heartbeat_is_quiet_before_the_match_index_is_known() -> None:
     stage = Stage(replace(SETTINGS, thrifty=1))
     stage.lead(last=3)
     assert [sent.quiet for sent in stage.heartbeat(quiet=True)] == [False]
 
 
-def test_a_peer_that_lacks_more_than_one_datagram_holds_is_to_answer(stage: Stage) -> None:
-    """Only answers keep a leader from sending faster than the peer can take it."""
+def test_heartbeat_is_not_quiet_if_the_peer_lacks_more_than_one_datagram(stage: Stage) -> None:
+    """Only replies keep a leader from sending faster than the peer can store."""
     stage.write_thriftily(SETTINGS.batch_entries + 1)
     stage.heartbeat(quiet=True)
     (sent,) = stage.read()
     assert (sent.quiet, len(sent.entries)) == (False, SETTINGS.batch_entries)
 
 
-def test_entries_that_a_majority_needs_are_to_be_answered_whatever_was_quiet_before(stage: Stage) -> None:
+def test_entries_that_a_majority_needs_are_never_sent_quietly(stage: Stage) -> None:
     quiet_heartbeat(stage)
     assert [sent.quiet for sent in stage.replicate()] == [False]
 
 
-def test_what_was_to_be_answered_is_so_though_a_quiet_heartbeat_comes_before_it_is_read(stage: Stage) -> None:
+def test_heartbeat_that_needs_a_reply_is_not_made_quiet_by_a_later_one(stage: Stage) -> None:
     stage.write_thriftily(1)
     stage.heartbeat()
     stage.heartbeat(quiet=True)
     assert [sent.quiet for sent in stage.read()] == [False]
 
 
-def test_while_the_log_store_is_slow_heartbeats_are_sent_without_what_is_being_read(stage: Stage) -> None:
+def test_heartbeats_are_sent_without_entries_while_the_log_read_is_slow(stage: Stage) -> None:
     sent = []
     for _ in range(3):
         stage.write_thriftily(1)
@@ -110,20 +112,20 @@ def test_while_the_log_store_is_slow_heartbeats_are_sent_without_what_is_being_r
 # --- losses ------------------------------------------------------------------------------------------------------
 
 
-def test_what_is_overdue_is_told_and_not_sent_again_for_another_follower_may_take_its_place(stage: Stage) -> None:
+def test_thrifty_replicator_reports_an_overdue_append_instead_of_resending_it(stage: Stage) -> None:
     stage.replicate()
     assert stage.wait() == []
     assert stage.consensus.told == [AnswerOverdue(peer=PEER, term=Term(TERM), at=at(stage.now))]
 
 
-def test_it_is_sent_again_as_soon_as_consensus_wants_it(stage: Stage) -> None:
+def test_thrifty_replicator_resends_an_overdue_append_when_consensus_requests_it(stage: Stage) -> None:
     stage.replicate()
     stage.wait()
     stage.heartbeat()
     assert shape(stage.read()) == [(1, 1)]
 
 
-def test_otherwise_the_next_heartbeat_brings_it(stage: Stage) -> None:
+def test_thrifty_replicator_resends_an_overdue_append_with_the_next_heartbeat(stage: Stage) -> None:
     stage.replicate()
     sent_at = stage.now
     stage.wait()
@@ -133,8 +135,8 @@ def test_otherwise_the_next_heartbeat_brings_it(stage: Stage) -> None:
     assert [sent.quiet for sent in (*stage.heartbeat(quiet=True), *stage.read())] == [False]
 
 
-def test_a_heartbeat_that_is_not_answered_is_overdue_as_well(stage: Stage) -> None:
-    """An idle leader learns as soon as any other that a follower is gone."""
+def test_heartbeat_without_a_reply_is_reported_as_overdue(stage: Stage) -> None:
+    """An idle leader learns as quickly as a busy one that a follower is down."""
     stage.now += 0.2
     stage.heartbeat()
     stage.wait()
@@ -142,8 +144,8 @@ def test_a_heartbeat_that_is_not_answered_is_overdue_as_well(stage: Stage) -> No
     assert stage.consensus.told == [AnswerOverdue(peer=PEER, term=Term(TERM), at=at(stage.now))]
 
 
-def test_a_question_that_was_lost_is_asked_again_not_another(stage: Stage) -> None:
-    """Where the logs agree is not known yet, so an empty append behind nothing would only say that they begin alike."""
+def test_thrifty_replicator_repeats_a_lost_probe_with_the_next_heartbeat(stage: Stage) -> None:
+    """The match index is unknown, so an empty append at index 0 would reveal nothing."""
     stage = Stage(replace(SETTINGS, thrifty=1))
     stage.lead(last=3)
     stage.wait()
@@ -155,8 +157,8 @@ def test_a_question_that_was_lost_is_asked_again_not_another(stage: Stage) -> No
 
 
 @pytest.mark.parametrize(("is_urgent", "after_s"), [(False, 0.04), (True, 0.005)])
-def test_what_is_urgent_is_overdue_as_soon_as_answers_usually_take(stage: Stage, is_urgent, after_s) -> None:
-    """And not only after the least time that is given to others."""
+def test_urgent_append_is_overdue_after_the_usual_round_trip_time(stage: Stage, is_urgent, after_s) -> None:
+    """The minimum timeout of other appends does not apply."""
     since = stage.now
     entries = puts(TERM, 1, first=len(stage.log) + 1)
     grown = Replicate(

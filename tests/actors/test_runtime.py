@@ -15,7 +15,7 @@ def stage() -> Iterator[Stage]:
 
 
 def tell_all(address: Address[str], name: str) -> None:
-    """Tell 200 messages that begin with `name`."""
+    """Send 200 messages that begin with `name`."""
     for number in range(200):
         address.tell(f"{name}{number}")
 
@@ -23,7 +23,7 @@ def tell_all(address: Address[str], name: str) -> None:
 # --- delivery ---
 
 
-def test_messages_of_one_sender_are_handled_in_the_order_in_which_they_were_told(stage: Stage) -> None:
+def test_messages_of_one_sender_are_handled_in_sending_order(stage: Stage) -> None:
     address, recorder = stage.record()
     stage.runtime.run()
     for number in range(1000):
@@ -31,7 +31,7 @@ def test_messages_of_one_sender_are_handled_in_the_order_in_which_they_were_told
     assert [next_of(recorder) for _ in range(1000)] == [str(number) for number in range(1000)]
 
 
-def test_messages_of_several_senders_are_all_handled_each_senders_in_order(stage: Stage) -> None:
+def test_messages_of_several_senders_are_all_handled_in_each_senders_order(stage: Stage) -> None:
     address, recorder = stage.record()
     stage.runtime.run()
     senders = [threading.Thread(target=tell_all, args=(address, name)) for name in "abc"]
@@ -44,7 +44,7 @@ def test_messages_of_several_senders_are_all_handled_each_senders_in_order(stage
         sender.join()
 
 
-def test_nothing_is_handled_before_the_runtime_runs(stage: Stage) -> None:
+def test_no_message_is_handled_before_the_runtime_runs(stage: Stage) -> None:
     address, recorder = stage.record()
     address.tell("early")
     assert recorder.received.empty()
@@ -72,7 +72,7 @@ def test_every_actor_has_one_thread_of_its_own(stage: Stage) -> None:
     "error",
     [ValueError("x"), AssertionError("x"), KeyboardInterrupt(), SystemExit(3), GeneratorExit(), OSError(5, "x")],
 )
-def test_whatever_a_handler_raises_stops_the_node_with_exactly_that(stage: Stage, error: BaseException) -> None:
+def test_exception_in_a_handler_stops_the_node_with_that_exception(stage: Stage, error: BaseException) -> None:
     """Scenario 33; fail-stop is what Raft assumes."""
     breaker = stage.runtime.spawn("breaker", Breaker)
     stage.runtime.run()
@@ -80,7 +80,7 @@ def test_whatever_a_handler_raises_stops_the_node_with_exactly_that(stage: Stage
     assert stage.failures.get(timeout=GENEROUS_S) is error
 
 
-def test_after_a_failure_the_actor_handles_nothing_more(stage: Stage) -> None:
+def test_failed_actor_handles_no_more_messages(stage: Stage) -> None:
     breaker = stage.runtime.spawn("breaker", Breaker)
     stage.runtime.run()
     first, second = ValueError("first"), ValueError("second")
@@ -91,7 +91,7 @@ def test_after_a_failure_the_actor_handles_nothing_more(stage: Stage) -> None:
     assert stage.failures.empty()
 
 
-def test_one_who_tells_a_dead_actor_goes_on(stage: Stage) -> None:
+def test_sending_to_a_failed_actor_raises_no_error(stage: Stage) -> None:
     """The node is stopping; another traceback would only hide the first."""
     breaker = stage.runtime.spawn("breaker", Breaker)
     stage.runtime.run()
@@ -103,7 +103,7 @@ def test_one_who_tells_a_dead_actor_goes_on(stage: Stage) -> None:
 # --- the end ---
 
 
-def test_stopping_ends_all_threads() -> None:
+def test_stopping_the_runtime_ends_all_its_threads() -> None:
     before = set(threading.enumerate())
     stage = Stage()
     stage.record()

@@ -1,4 +1,4 @@
-"""Another transport than UDP: queues in memory, whose frames hold entries of more than a megabyte."""
+"""A transport other than UDP: queues in memory, whose frames hold entries of more than a megabyte."""
 
 import queue
 from collections.abc import Iterator
@@ -29,7 +29,7 @@ VALUE: Final = "€" * 400_000
 
 
 class Pipe:
-    """What other replicas, and clients, put into it, the core takes: an Intake without any socket."""
+    """An `Intake` without a socket: the core reads what peers and clients put into it."""
 
     def __init__(self, clock: LogicalClock) -> None:
         self.read = None
@@ -55,7 +55,7 @@ class Pipe:
 
 
 class Node:
-    """One replica; `send` is its way to the others, and `answers` what its clients hear."""
+    """One replica. `send` reaches its peers, and `answers` collects the replies to its clients."""
 
     def __init__(self, name: NodeId, nodes: dict[NodeId, "Node"]) -> None:
         self.clock = LogicalClock()
@@ -105,7 +105,7 @@ def nodes() -> Iterator[dict[NodeId, Node]]:
         node.close()
 
 
-def test_entries_of_a_megabyte_are_replicated_and_read(nodes) -> None:
+def test_megabyte_entries_are_replicated_and_read_over_an_in_memory_transport(nodes) -> None:
     asked = nodes[NAMES[0]]
     for number in range(50):
         put = Put(src=CLIENT, dst=NOBODY, leader=NOBODY, MID=RequestId(f"p{number}"), key="k", value=VALUE)

@@ -1,4 +1,4 @@
-"""What the records of a snapshot mean: each kind has its names, and what is written is read again."""
+"""The encoding of snapshot records: each kind has its own names, and is read back as it was written."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _WRITES = st.lists(
 )
 
 
-def test_records_of_each_kind_are_read_by_those_who_want_that_kind_only() -> None:
+def test_each_snapshot_record_parser_reads_only_its_own_kind() -> None:
     write: AppliedWrite = (index(7), CLIENT, "m")
     records: tuple[Record, ...] = (term_record(index(1), Term(3)), (value_name("k"), "v"), writes_record([write]))
     assert list(terms_in(records)) == [(1, 3)]
@@ -33,15 +33,15 @@ def test_records_of_each_kind_are_read_by_those_who_want_that_kind_only() -> Non
     assert list(writes_in(records)) == [(records[2][0], (write,))]
 
 
-def test_names_sort_as_the_indexes_in_them_do() -> None:
-    """SQLite gives records by name: terms and writes come in log order."""
+def test_snapshot_record_names_sort_in_index_order() -> None:
+    """SQLite returns records by name, so terms and writes come in log order."""
     indexes = [1, 9, 10, 99, 10**9, LARGEST_INTEGER]
     names = [term_record(index(each), Term(1))[0] for each in indexes]
     assert names == sorted(names)
 
 
 @given(st.text(max_size=20), st.text(max_size=20))
-def test_a_key_may_look_like_any_record_and_is_a_key_all_the_same(key: str, value: str) -> None:
+def test_key_that_looks_like_another_snapshot_record_is_still_a_key(key: str, value: str) -> None:
     for looks_like in (key, "t/" + key, "w/" + key, "v/" + key):
         record = (value_name(looks_like), value)
         assert list(values_in([record])) == [(looks_like, value)]
@@ -49,19 +49,19 @@ def test_a_key_may_look_like_any_record_and_is_a_key_all_the_same(key: str, valu
 
 
 @given(_WRITES)
-def test_writes_are_read_as_they_were_written(writes: list[AppliedWrite]) -> None:
+def test_applied_writes_survive_a_round_trip_through_a_snapshot_record(writes: list[AppliedWrite]) -> None:
     ((_, read),) = writes_in([writes_record(writes)])
     assert list(read) == writes
 
 
 @pytest.mark.parametrize("record", [("t/", "1"), ("t/one", "1"), ("t/0000000000000001", ""), ("t/1", "one")])
-def test_a_record_of_terms_that_says_nothing_is_a_value_error(record: Record) -> None:
+def test_malformed_term_record_raises_value_error(record: Record) -> None:
     with pytest.raises(ValueError, match="invalid literal"):
         list(terms_in([record]))
 
 
 @pytest.mark.parametrize("content", ["", "x", "[", "{}", "[1]", "[[1]]", '[["1","0015","m"]]', '[[1,"0015","m",2]]'])
-def test_a_record_of_writes_that_says_nothing_is_a_value_error(content: str) -> None:
+def test_malformed_writes_record_raises_value_error(content: str) -> None:
     with pytest.raises(ValueError, match=r"JSON|Expected|truncated"):
         list(writes_in([("w/0000000000000001", content)]))
 
@@ -70,25 +70,25 @@ def test_a_record_of_writes_that_says_nothing_is_a_value_error(content: str) -> 
 
 
 @given(st.text(max_size=32))
-def test_a_mid_of_usual_length_is_remembered_as_it_is(mid: str) -> None:
+def test_message_id_of_usual_length_is_stored_unchanged(mid: str) -> None:
     assert remembered_mid(mid) == mid
 
 
 @given(st.text(min_size=33, max_size=80))
-def test_a_longer_mid_is_remembered_in_33_characters_that_no_shorter_one_has(mid: str) -> None:
+def test_long_message_id_is_stored_as_a_digest_that_no_short_one_equals(mid: str) -> None:
     assert len(remembered_mid(mid)) == 33
 
 
 @given(st.text(max_size=80), st.text(max_size=80))
-def test_different_mids_are_remembered_as_different_ones(one: str, other: str) -> None:
+def test_different_message_ids_are_stored_as_different_values(one: str, other: str) -> None:
     assert (remembered_mid(one) == remembered_mid(other)) == (one == other)
 
 
-def test_a_mid_that_looks_like_a_digest_is_another_one() -> None:
+def test_message_id_that_looks_like_a_digest_does_not_collide_with_it() -> None:
     digest = remembered_mid("x" * 40)
     assert remembered_mid(digest) != digest
 
 
-def test_the_name_of_writes_is_the_index_of_the_first_of_them() -> None:
+def test_writes_record_is_named_after_the_index_of_its_first_write() -> None:
     name, _ = writes_record([(index(12), ClientId("0015"), "a"), (index(15), ClientId("0015"), "b")])
     assert name == "w/0000000000000012"

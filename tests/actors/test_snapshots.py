@@ -1,4 +1,4 @@
-"""Whoever reads the snapshot, and whatever comes meanwhile: readers see one image, and are waited for within bounds."""
+"""Under any sequence of events, each snapshot reader sees one image, and is waited for within limits."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from hypothesis import strategies as st
 
 from actors.storage import MemoryStorage
 from messages.snapshot import Change, Record
-from tests.actors.snapshots_model import PATIENCE, PEERS, AsTheyCame, Library
+from tests.actors.snapshots_model import PATIENCE, PEERS, SnapshotsModel, UnsortedStorage
 from tests.sizes import sized
 
-Step = Callable[[Library], None]
+Step = Callable[[SnapshotsModel], None]
 
 
 @pytest.fixture(autouse=True, scope="module")
-def _impatient() -> Iterator[None]:
+def _short_limits() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         for name, value in PATIENCE.items():
             patch.setattr(f"actors.snapshots.readers.{name}", value)
@@ -35,7 +35,7 @@ def installing(beyond: int, records: dict[str, str]) -> Step:
 
 
 def reading(peer: int, bytes_max: int, *, anew: bool) -> Step:
-    def read(library: Library) -> None:
+    def read(library: SnapshotsModel) -> None:
         if library.latest == 0:
             return
         (library.begin if anew else library.go_on)(PEERS[peer], bytes_max)
@@ -60,28 +60,28 @@ STEPS: Final = st.lists(
         st.builds(reading, _READER, _BYTES, anew=st.just(False)),
         st.builds(reading, _READER, _BYTES, anew=st.just(False)),
         st.builds(reading_on, _READER, st.integers(0, 6)),
-        st.just(Library.save_late),
+        st.just(SnapshotsModel.save_late),
         st.builds(installing, st.integers(1, 5), st.dictionaries(_NAMES, _CONTENTS, min_size=1)),
     ),
     max_size=60,
 )
 
 
-@given(steps=STEPS, margin=st.sampled_from([0, 1, 4, 1000]), kind=st.sampled_from([MemoryStorage, AsTheyCame]))
+@given(steps=STEPS, margin=st.sampled_from([0, 1, 4, 1000]), kind=st.sampled_from([MemoryStorage, UnsortedStorage]))
 @settings(max_examples=sized(150), deadline=None)
-def test_readers_see_one_image_and_the_snapshot_moves_on_within_bounds(
+def test_snapshot_readers_see_one_consistent_image_and_delay_updates_within_bounds(
     steps: list[Step], margin: int, kind: type[MemoryStorage]
 ) -> None:
-    """What was held back is taken in by steps, and the log is dropped to the margin, and never beyond the snapshot."""
-    library = Library(margin, kind())
+    """Deferred updates are saved in steps, and the log is compacted to the margin, never beyond the snapshot."""
+    library = SnapshotsModel(margin, kind())
     for step in steps:
         step(library)
         library.check()
 
 
-def test_a_transfer_ends_while_snapshots_come_and_go() -> None:
-    """The model is not one in which nobody ever gets to the end."""
-    library = Library(4, MemoryStorage())
+def test_snapshot_transfer_completes_while_new_snapshots_are_taken() -> None:
+    """This shows that transfers do complete in the model."""
+    library = SnapshotsModel(4, MemoryStorage())
     records: list[Record] = [(f"v/{number}", "x") for number in range(9)]
     library.save(3, tuple(records))
     for number in range(40):

@@ -1,4 +1,4 @@
-"""The socket reader passes on what is well formed and for this node, and keeps a record of everything else."""
+"""The socket reader passes on well-formed messages for this node, and audits all others."""
 
 import pytest
 
@@ -13,7 +13,7 @@ from tests.actors.samples import ME, PEER, PEERS, at
 
 
 def vote(term: int = 1, *, src: str = PEER, dst: str = ME) -> bytes:
-    """A datagram of another replica; `term` tells it from others."""
+    """Return a peer's datagram, identified by its `term`."""
     reply = VoteReply(src=NodeId(src), dst=NodeId(dst), leader=NOBODY, term=Term(term), granted=True)
     return stamped(encode(reply), 1)
 
@@ -32,7 +32,7 @@ class Reader:
         self.actor = SocketReader(me=ME, peers=PEERS, audit=self.audit.log, consensus=self.consensus)
 
     def receive(self, *payloads: bytes, seconds: float = 1.0) -> list[Inbound]:
-        """What Consensus is told of these datagrams."""
+        """Return the messages that Consensus gets for these datagrams."""
         self.actor.on_receive(Datagrams(payloads=payloads, at=at(seconds)))
         return self.consensus.take()
 
@@ -45,27 +45,27 @@ def reader() -> Reader:
     return Reader()
 
 
-def test_a_batch_of_datagrams_is_told_at_once_in_order_with_its_time(reader: Reader) -> None:
+def test_batch_of_datagrams_reaches_consensus_as_one_message_in_order_with_its_time(reader: Reader) -> None:
     (inbound,) = reader.receive(get("a"), vote(1), get("b"), vote(2), seconds=5.0)
     assert [request.MID for request in inbound.requests] == ["a", "b"]
     assert [message.term for message in inbound.peers if isinstance(message, VoteReply)] == [1, 2]
     assert inbound.at == at(5.0)
 
 
-def test_what_is_for_everybody_is_for_this_node_too(reader: Reader) -> None:
+def test_socket_reader_accepts_a_broadcast_message(reader: Reader) -> None:
     (inbound,) = reader.receive(vote(dst=NOBODY), get(dst=NOBODY))
     assert (len(inbound.peers), len(inbound.requests)) == (1, 1)
 
 
-def test_what_a_replica_says_is_dropped_when_it_is_not_what_was_sent(reader: Reader) -> None:
-    """A byte that changed may leave JSON that says something else: a vote of another term, say."""
+def test_peer_datagram_with_a_wrong_checksum_is_dropped(reader: Reader) -> None:
+    """A changed byte may leave valid JSON with another meaning, such as a vote of another term."""
     changed = vote(1).replace(b'"term":1', b'"term":7')
     unsealed = b"{" + vote(1).partition(b'",')[2]
     assert reader.receive(changed, unsealed) == []
     assert reader.rejections() == [("damaged", "$"), ("damaged", "$")]
 
 
-def test_clients_need_no_checksum_and_may_send_what_looks_like_one(reader: Reader) -> None:
+def test_client_datagrams_need_no_valid_checksum(reader: Reader) -> None:
     (inbound,) = reader.receive(get("a"), b'{"clock":3,"crc":"00000000",' + get("b")[1:])
     assert [request.MID for request in inbound.requests] == ["a", "b"]
 
@@ -81,18 +81,18 @@ def test_clients_need_no_checksum_and_may_send_what_looks_like_one(reader: Reade
         get(src=NOBODY),
     ],
 )
-def test_a_message_from_whom_it_cannot_come_is_dropped_and_audited(reader: Reader, payload: bytes) -> None:
+def test_message_from_an_invalid_sender_is_dropped_and_audited(reader: Reader, payload: bytes) -> None:
     assert reader.receive(payload) == []
     assert reader.rejections() == [("foreign_source", "$.src")]
 
 
 @pytest.mark.parametrize("payload", [vote(dst=PEER), get(dst=PEER), get(dst="0015")])
-def test_a_message_for_somebody_else_is_dropped_and_audited(reader: Reader, payload: bytes) -> None:
+def test_message_for_another_node_is_dropped_and_audited(reader: Reader, payload: bytes) -> None:
     assert reader.receive(payload) == []
     assert reader.rejections() == [("foreign_destination", "$.dst")]
 
 
-def test_a_malformed_datagram_is_audited_with_its_reason_place_and_head_and_costs_only_itself(reader: Reader) -> None:
+def test_malformed_datagram_is_audited_with_its_reason_and_does_not_affect_its_batch(reader: Reader) -> None:
     (inbound,) = reader.receive(b'{"type": "\xff', get("good"))
     assert [request.MID for request in inbound.requests] == ["good"]
     (event,) = reader.audit.events("datagram.rejected")
@@ -100,33 +100,33 @@ def test_a_malformed_datagram_is_audited_with_its_reason_place_and_head_and_cost
     assert event["head"] == repr(b'{"type": "\xff')
 
 
-def test_of_a_large_malformed_datagram_only_the_head_is_audited(reader: Reader) -> None:
+def test_only_the_start_of_a_large_malformed_datagram_is_audited(reader: Reader) -> None:
     reader.receive(b"x" * 60_000)
     (event,) = reader.audit.events("datagram.rejected")
     assert event["head"] == repr(b"x" * 64)
 
 
-def test_a_hello_of_a_sibling_is_heard_and_tells_nothing(reader: Reader) -> None:
+def test_hello_of_a_peer_is_accepted_but_not_passed_to_consensus(reader: Reader) -> None:
     assert reader.receive(stamped(encode(Hello(src=PEER, dst=NOBODY, leader=NOBODY)), 1)) == []
     assert reader.rejections() == []
 
 
-def test_a_batch_that_says_nothing_is_not_told_of(reader: Reader) -> None:
+def test_batch_without_valid_messages_is_not_passed_to_consensus(reader: Reader) -> None:
     assert reader.receive(b"", b"{}", encode(Hello(src=PEER, dst=ME, leader=NOBODY))) == []
 
 
-def test_nothing_waits_for_company(reader: Reader) -> None:
+def test_single_datagram_is_passed_on_without_waiting_for_a_batch(reader: Reader) -> None:
     (inbound,) = reader.receive(vote(1))
     assert (len(inbound.peers), inbound.requests) == (1, ())
 
 
-def test_what_repeats_is_passed_on_each_time(reader: Reader) -> None:
-    """Whether a repetition matters is not for the reader to say."""
+def test_socket_reader_passes_on_duplicate_datagrams(reader: Reader) -> None:
+    """Consensus decides whether a duplicate matters."""
     (inbound,) = reader.receive(vote(1), get("a"), vote(1), get("a"))
     assert (len(inbound.peers), len(inbound.requests)) == (2, 2)
 
 
-def test_what_was_rejected_before_has_no_effect_on_what_comes_later(reader: Reader) -> None:
+def test_rejected_datagram_does_not_affect_later_ones(reader: Reader) -> None:
     reader.receive(vote(src="0009"), get(dst=PEER), b"\xff")
     (inbound,) = reader.receive(get("good"), vote(3), seconds=2.0)
     assert ([request.MID for request in inbound.requests], [peer.src for peer in inbound.peers]) == (["good"], [PEER])

@@ -30,7 +30,7 @@ class Machine:
         self.actor.on_receive(Apply(first=index(first), entries=entries))
 
     def read(self, *keys: str) -> list[str]:
-        """The values that a read of each key is answered with."""
+        """Return the value that a read of each key gets."""
         self.wire.take()
         requests = tuple(Get(src=CLIENT, dst=ME, leader=NOBODY, MID=RequestId(key), key=key) for key in keys)
         self.actor.on_receive(Read(requests=requests, leader=PEER))
@@ -42,7 +42,7 @@ def machine() -> Machine:
     return Machine()
 
 
-def test_a_read_sees_all_that_was_applied_before_it(machine: Machine) -> None:
+def test_state_machine_read_sees_all_entries_applied_before_it(machine: Machine) -> None:
     machine.apply(1, put(1, "a", key="x", value="old"), put(1, "b", key="y", value="other"))
     machine.apply(3, put(1, "c", key="x", value="new"))
     assert machine.read("x", "y") == ["new", "other"]
@@ -52,7 +52,7 @@ def test_a_key_that_was_never_written_reads_as_the_empty_string(machine: Machine
     assert machine.read("x") == [""]
 
 
-def test_a_read_is_answered_to_its_client_under_its_mid(machine: Machine) -> None:
+def test_read_reply_goes_to_its_client_with_its_message_id(machine: Machine) -> None:
     machine.apply(1, put(1, "a", key="x", value="1"))
     machine.read("x")
     assert machine.wire.sent == [GetOk(src=ME, dst=CLIENT, leader=PEER, MID=RequestId("x"), value="1")]
@@ -65,24 +65,24 @@ def test_a_no_op_takes_an_index_and_changes_nothing(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize("first", [2, 4])
-def test_an_index_that_was_applied_or_is_not_next_is_refused(machine: Machine, first: int) -> None:
+def test_state_machine_refuses_an_index_that_is_not_the_next(machine: Machine, first: int) -> None:
     machine.apply(1, put(1, "a"), put(1, "b"))
     with pytest.raises(AssertionError, match="without gaps"):
         machine.apply(first, put(1, "c"))
 
 
-def test_the_first_entry_has_index_1(machine: Machine) -> None:
+def test_state_machine_expects_index_1_first(machine: Machine) -> None:
     with pytest.raises(AssertionError, match="without gaps"):
         machine.apply(0, put(1, "a"))
 
 
-def test_applying_answers_nobody(machine: Machine) -> None:
-    """A put is answered by the one who decided that it is committed."""
+def test_state_machine_sends_no_reply_when_it_applies_a_write(machine: Machine) -> None:
+    """Consensus replies to a put when it commits."""
     machine.apply(1, put(1, "a"), put(1, "b"))
     assert machine.wire.sent == []
 
 
-def test_every_answer_is_audited_with_the_index_that_it_saw(machine: Machine) -> None:
+def test_every_read_reply_is_audited_with_the_applied_index(machine: Machine) -> None:
     machine.apply(1, put(1, "a"), put(1, "b"))
     machine.read("k")
     answered = machine.audit.events("request.answered")
@@ -91,12 +91,12 @@ def test_every_answer_is_audited_with_the_index_that_it_saw(machine: Machine) ->
     ]
 
 
-def test_who_watches_sees_what_is_applied_and_the_map(machine: Machine) -> None:
+def test_state_machine_exposes_its_applied_index_and_values(machine: Machine) -> None:
     assert (machine.actor.last_applied, machine.actor.values) == (0, {})
     machine.apply(1, put(1, "a", key="x", value="1"), no_op(Term(2)))
     assert (machine.actor.last_applied, machine.actor.values) == (2, {"x": "1"})
 
 
-def test_who_watches_sees_no_change_by_a_read(machine: Machine) -> None:
+def test_read_changes_neither_the_applied_index_nor_the_values(machine: Machine) -> None:
     machine.read("x")
     assert (machine.actor.last_applied, machine.actor.values) == (0, {})

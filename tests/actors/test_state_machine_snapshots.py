@@ -1,4 +1,4 @@
-"""The state machine takes snapshots, gives way to a leader's, and applies a repeated write once (Raft §7, §8)."""
+"""The state machine takes snapshots, installs a leader's, and applies a repeated write once (Raft §7, §8)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def machine(*, entries: int = 1000, size: int = 1_000_000) -> Machine:
 
 
 def saved(machine: Machine) -> list[SaveSnapshot]:
-    """The snapshots that the log store was told of since the last look."""
+    """Return the snapshots that were sent to the log store since the last call."""
     return machine.log_store.take()
 
 
@@ -43,7 +43,7 @@ def chunk(*records: Record, last: int = 7, offset: int = 0, done: bool = True) -
 # --- taking them -------------------------------------------------------------------------------------------------
 
 
-def test_a_snapshot_is_taken_after_so_many_entries() -> None:
+def test_snapshot_is_taken_after_the_configured_number_of_entries() -> None:
     store = machine(entries=3)
     store.apply(1, *puts(1, 2))
     assert saved(store) == []
@@ -51,7 +51,7 @@ def test_a_snapshot_is_taken_after_so_many_entries() -> None:
     assert [snapshot.last_included_index for snapshot in saved(store)] == [3]
 
 
-def test_within_many_entries_that_are_applied_at_once_each_snapshot_is_taken_where_it_is_due() -> None:
+def test_snapshots_are_taken_at_their_due_indexes_within_one_large_apply() -> None:
     store = machine(entries=3)
     store.apply(1, *puts(1, 10))
     assert [snapshot.last_included_index for snapshot in saved(store)] == [3, 6, 9]
@@ -59,7 +59,7 @@ def test_within_many_entries_that_are_applied_at_once_each_snapshot_is_taken_whe
     assert [snapshot.last_included_index for snapshot in saved(store)] == [12]
 
 
-def test_a_snapshot_is_taken_after_so_many_bytes_of_keys_and_values() -> None:
+def test_snapshot_is_taken_after_the_configured_number_of_bytes() -> None:
     store = machine(size=10)
     store.apply(1, put(1, "a", key="k", value="12345678"))
     assert saved(store) == []
@@ -67,8 +67,8 @@ def test_a_snapshot_is_taken_after_so_many_bytes_of_keys_and_values() -> None:
     assert [snapshot.last_included_index for snapshot in saved(store)] == [2, 3]
 
 
-def test_no_ops_and_repeated_writes_are_entries_too() -> None:
-    """Or a log of nothing else would never be dropped."""
+def test_no_ops_and_repeated_writes_count_towards_the_snapshot_interval() -> None:
+    """Otherwise a log of only such entries would never be compacted."""
     store = machine(entries=4)
     store.apply(1, no_op(Term(1)), put(1, "a"), put(1, "a"), no_op(Term(2)))
     (snapshot,) = saved(store)
@@ -76,7 +76,7 @@ def test_no_ops_and_repeated_writes_are_entries_too() -> None:
     assert ("t/0000000000000004", "2") in snapshot.changes
 
 
-def test_a_snapshot_is_what_has_changed_since_the_last_one() -> None:
+def test_snapshot_contains_only_the_changes_since_the_previous_one() -> None:
     store = machine(entries=2)
     store.apply(1, put(1, "a", key="x", value="1"), put(1, "b", key="y", value="2"))
     store.apply(3, put(1, "c", key="y", value="3"), put(1, "d", key="z", value="4"))
@@ -88,7 +88,7 @@ def test_a_snapshot_is_what_has_changed_since_the_last_one() -> None:
 # --- giving way to another ---------------------------------------------------------------------------------------
 
 
-def test_a_leaders_snapshot_takes_the_place_of_all_when_its_last_part_has_come() -> None:
+def test_last_chunk_of_a_leaders_snapshot_replaces_the_whole_state() -> None:
     store = machine()
     store.apply(1, put(1, "a", value="mine"), put(1, "b", key="gone", value="x"))
     store.actor.on_receive(chunk(*STATE[:2], done=False))
@@ -98,7 +98,7 @@ def test_a_leaders_snapshot_takes_the_place_of_all_when_its_last_part_has_come()
     assert store.audit.events("state.replaced")[0]["last"] == store.actor.last_applied == 7
 
 
-def test_parts_that_will_not_be_completed_are_forgotten() -> None:
+def test_state_machine_discards_the_chunks_of_an_abandoned_snapshot() -> None:
     store = machine()
     store.actor.on_receive(chunk(("v/half", "x"), done=False))
     store.actor.on_receive(ForgetChunks())
@@ -106,7 +106,7 @@ def test_parts_that_will_not_be_completed_are_forgotten() -> None:
     assert store.read("k", "l", "half") == ["theirs", "too", ""]
 
 
-def test_entries_are_applied_between_the_parts() -> None:
+def test_state_machine_applies_entries_between_snapshot_chunks() -> None:
     """A transfer may take long, and the log may go on meanwhile, up to where the snapshot ends at most."""
     store = machine()
     store.actor.on_receive(chunk(*STATE[:2], done=False))
@@ -116,14 +116,14 @@ def test_entries_are_applied_between_the_parts() -> None:
     assert store.read("k") == ["on top"]
 
 
-def test_a_snapshot_that_begins_anew_leaves_nothing_of_what_had_come() -> None:
+def test_state_machine_keeps_no_chunk_of_a_restarted_snapshot_transfer() -> None:
     store = machine()
     store.actor.on_receive(chunk(("v/half", "x"), STATE[0], done=False))
     store.actor.on_receive(chunk(*STATE))
     assert store.read("half", "k") == ["", "theirs"]
 
 
-def test_what_was_applied_before_is_remembered_by_what_the_snapshot_says() -> None:
+def test_writes_are_deduplicated_by_the_records_of_an_installed_snapshot() -> None:
     store = machine()
     store.actor.on_receive(chunk(*STATE))
     store.apply(8, put(1, "six", value="again"))
@@ -131,7 +131,7 @@ def test_what_was_applied_before_is_remembered_by_what_the_snapshot_says() -> No
     assert [(event["mid"], event["index"]) for event in store.audit.events("write.repeated")] == [("six", 8)]
 
 
-def test_the_next_snapshot_is_due_so_many_entries_behind_the_leaders_and_has_only_what_came_then() -> None:
+def test_snapshot_interval_and_changes_restart_from_an_installed_snapshot() -> None:
     store = machine(entries=3)
     store.apply(1, put(1, "a", key="gone"), put(1, "b", key="gone"))
     store.actor.on_receive(chunk(*STATE))
@@ -144,14 +144,14 @@ def test_the_next_snapshot_is_due_so_many_entries_behind_the_leaders_and_has_onl
 
 
 @pytest.mark.parametrize("last", [1, 2])
-def test_what_was_applied_is_never_taken_back(last: int) -> None:
+def test_state_machine_refuses_a_snapshot_at_or_below_its_applied_index(last: int) -> None:
     store = machine()
     store.apply(1, *puts(1, 2))
     with pytest.raises(AssertionError, match="never taken back"):
         store.actor.on_receive(chunk(*STATE, last=last))
 
 
-def test_parts_that_do_not_follow_one_another_are_a_defect() -> None:
+def test_state_machine_raises_on_snapshot_chunks_that_are_not_consecutive() -> None:
     store = machine()
     store.actor.on_receive(chunk(STATE[0], done=False))
     with pytest.raises(AssertionError, match="come in order"):
@@ -171,7 +171,7 @@ def test_a_repeated_write_takes_an_index_and_is_audited_with_it() -> None:
 
 
 def answer(store: Machine, since: int | None) -> GetOk:
-    """What a read is answered with, by a client that has heard of the index `since`."""
+    """Return the reply to a read from a client that has seen the index `since`."""
     known = None if since is None else LogIndex(since)
     request = Get(src=CLIENT, dst=ME, leader=NOBODY, MID=RequestId("r"), key="k", since=known)
     store.actor.on_receive(Read(requests=(request,), leader=PEER))
@@ -181,14 +181,14 @@ def answer(store: Machine, since: int | None) -> GetOk:
 
 
 @pytest.mark.parametrize("since", [0, 1, 99])
-def test_who_asks_with_an_index_is_told_up_to_which_one_the_value_was_read(since: int) -> None:
+def test_read_with_a_since_index_gets_the_applied_index_in_the_reply(since: int) -> None:
     store = machine()
     store.apply(1, put(1, "a"), no_op(Term(2)))
     assert answer(store, since).index == 2
 
 
-def test_who_asks_without_an_index_is_told_none() -> None:
-    """Other programs' clients may not expect more than the contract says."""
+def test_read_without_a_since_index_gets_no_index_in_the_reply() -> None:
+    """Third-party clients may expect only the fields of the simulator protocol."""
     store = machine()
     store.apply(1, put(1, "a"))
     assert answer(store, None).index is UNSET

@@ -1,4 +1,4 @@
-"""The storage in memory keeps what the port says, and refuses what Raft never does."""
+"""The in-memory storage implements the storage port, and refuses operations that Raft never performs."""
 
 from collections.abc import Callable
 
@@ -25,7 +25,7 @@ def test_an_empty_log_ends_at_index_0_in_term_0() -> None:
     assert storage.read(index(1), 10) == ()
 
 
-def test_entries_are_kept_in_order_from_index_1_on(storage: MemoryStorage) -> None:
+def test_storage_keeps_entries_in_order_from_index_1(storage: MemoryStorage) -> None:
     assert storage.last_index() == 4
     assert [storage.term_at(index(number)) for number in range(5)] == [0, 1, 1, 3, 3]
     assert storage.read(index(1), 10) == LOG
@@ -34,13 +34,13 @@ def test_entries_are_kept_in_order_from_index_1_on(storage: MemoryStorage) -> No
 @pytest.mark.parametrize(
     ("first", "count_max", "expected"), [(1, 1, LOG[:1]), (2, 2, LOG[1:3]), (4, 5, LOG[3:]), (5, 5, ()), (2, 0, ())]
 )
-def test_a_read_gives_a_bounded_run_from_its_first_index_on(
+def test_storage_read_returns_a_bounded_range_from_its_first_index(
     storage: MemoryStorage, first: int, count_max: int, expected: object
 ) -> None:
     assert storage.read(index(first), count_max) == expected
 
 
-def test_truncating_drops_all_behind_an_index_and_others_take_their_place(storage: MemoryStorage) -> None:
+def test_truncation_drops_all_entries_after_an_index_and_new_ones_replace_them(storage: MemoryStorage) -> None:
     storage.truncate(index(1))
     storage.append(puts(5, 1, first=2))
     assert storage.read(index(1), 10) == (LOG[0], *puts(5, 1, first=2))
@@ -48,7 +48,7 @@ def test_truncating_drops_all_behind_an_index_and_others_take_their_place(storag
     assert storage.last_index() == 0
 
 
-def test_a_vote_may_be_given_in_a_term_that_had_none_and_be_saved_twice() -> None:
+def test_storage_accepts_a_first_vote_in_a_term_and_the_same_vote_again() -> None:
     storage = MemoryStorage()
     storage.save_hard_state(Term(1), None)
     storage.save_hard_state(Term(1), PEER)
@@ -57,14 +57,14 @@ def test_a_vote_may_be_given_in_a_term_that_had_none_and_be_saved_twice() -> Non
 
 
 @pytest.mark.parametrize(("term", "vote"), [(1, PEER), (2, OTHER), (2, None)])
-def test_terms_never_go_back_and_votes_never_change(term: int, vote: NodeId | None) -> None:
+def test_storage_refuses_a_lower_term_or_a_changed_vote(term: int, vote: NodeId | None) -> None:
     storage = MemoryStorage()
     storage.save_hard_state(Term(2), PEER)
     with pytest.raises(AssertionError, match="only advances"):
         storage.save_hard_state(Term(term), vote)
 
 
-def test_memory_never_needs_to_be_synced(storage: MemoryStorage) -> None:
+def test_memory_storage_never_needs_a_sync(storage: MemoryStorage) -> None:
     storage.save_hard_state(Term(1), PEER)
     assert not storage.needs_sync()
 
@@ -80,7 +80,7 @@ def synced() -> SyncedMemoryStorage:
     return storage
 
 
-def test_a_storage_to_which_nothing_was_written_need_not_be_synced() -> None:
+def test_storage_without_writes_needs_no_sync() -> None:
     assert not SyncedMemoryStorage().needs_sync()
 
 
@@ -93,7 +93,7 @@ def test_a_storage_to_which_nothing_was_written_need_not_be_synced() -> None:
     ],
     ids=["append", "truncate", "save_hard_state"],
 )
-def test_whatever_is_written_needs_to_be_synced_once(
+def test_every_kind_of_write_needs_one_sync(
     synced: SyncedMemoryStorage, write: Callable[[SyncedMemoryStorage], None]
 ) -> None:
     assert not synced.needs_sync()
@@ -103,20 +103,20 @@ def test_whatever_is_written_needs_to_be_synced_once(
     assert not synced.needs_sync()
 
 
-def test_reading_needs_no_sync(synced: SyncedMemoryStorage) -> None:
+def test_reading_from_the_storage_needs_no_sync(synced: SyncedMemoryStorage) -> None:
     assert synced.read(index(1), 10) == LOG
     assert (synced.last_index(), synced.term_at(index(4))) == (4, 3)
     assert not synced.needs_sync()
 
 
-def test_what_is_not_synced_can_be_read_all_the_same() -> None:
+def test_unsynced_writes_are_readable() -> None:
     storage = SyncedMemoryStorage()
     storage.append(LOG)
     storage.truncate(index(3))
     assert storage.read(index(1), 10) == LOG[:3]
 
 
-def test_a_synced_storage_refuses_what_raft_never_does_too(synced: SyncedMemoryStorage) -> None:
+def test_synced_storage_also_refuses_operations_that_raft_never_performs(synced: SyncedMemoryStorage) -> None:
     synced.save_hard_state(Term(2), PEER)
     with pytest.raises(AssertionError, match="only advances"):
         synced.save_hard_state(Term(2), OTHER)

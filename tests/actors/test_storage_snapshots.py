@@ -1,4 +1,4 @@
-"""The storage in memory: a snapshot that changes in place, drops entries, is replaced, read in parts and restored."""
+"""Snapshots in the in-memory storage: updates in place, compaction, installation, chunked reads and restoring."""
 
 from __future__ import annotations
 
@@ -32,19 +32,19 @@ def ends(storage: MemoryStorage) -> tuple[LogIndex, LogIndex, LogIndex]:
     return storage.first_index(), storage.snapshot_index(), storage.last_index()
 
 
-def test_without_a_snapshot_there_is_none(storage: MemoryStorage) -> None:
+def test_new_storage_has_no_snapshot(storage: MemoryStorage) -> None:
     assert ends(storage) == (1, 0, 6)
     assert storage.read_snapshot(0, "", 10) == ()
 
 
-def test_a_snapshot_drops_the_entries_before_the_first_that_is_kept(storage: MemoryStorage) -> None:
+def test_saving_a_snapshot_drops_the_entries_before_the_first_retained_one(storage: MemoryStorage) -> None:
     storage.save_snapshot(index(4), RECORDS, index(3))
     assert ends(storage) == (3, 4, 6)
     assert storage.read(index(3), 10) == LOG[2:]
     assert [storage.term_at(index(number)) for number in range(3, 7)] == [1, 2, 2, 2]
 
 
-def test_what_was_dropped_is_not_there(storage: MemoryStorage) -> None:
+def test_compacted_entries_cannot_be_read(storage: MemoryStorage) -> None:
     storage.save_snapshot(index(4), RECORDS, index(3))
     with pytest.raises(AssertionError, match="cannot be read"):
         storage.read(index(2), 1)
@@ -52,7 +52,7 @@ def test_what_was_dropped_is_not_there(storage: MemoryStorage) -> None:
         storage.term_at(index(2))
 
 
-def test_all_entries_that_a_snapshot_includes_may_be_dropped(storage: MemoryStorage) -> None:
+def test_compaction_may_drop_all_entries_that_the_snapshot_covers(storage: MemoryStorage) -> None:
     """The term of the last of them stays known."""
     storage.save_snapshot(index(6), RECORDS, index(7))
     assert ends(storage) == (7, 6, 6)
@@ -69,7 +69,7 @@ def test_a_later_snapshot_changes_records_by_their_names(storage: MemoryStorage)
     assert dict(storage.read_snapshot(0, "", 10)) == {"v/a": "new", "v/c": "3", "v/d": "4"}
 
 
-def test_of_two_changes_of_one_record_the_later_one_counts(storage: MemoryStorage) -> None:
+def test_later_of_two_changes_to_a_snapshot_record_wins(storage: MemoryStorage) -> None:
     storage.save_snapshot(index(2), (("w/1", "x"), ("w/1", None), ("w/2", None), ("w/2", "y")), index(1))
     assert storage.read_snapshot(0, "", 10) == (("w/2", "y"),)
 
@@ -77,7 +77,7 @@ def test_of_two_changes_of_one_record_the_later_one_counts(storage: MemoryStorag
 @pytest.mark.parametrize(
     ("last", "first", "why"), [(2, 1, "forward"), (7, 1, "within"), (4, 1, "dropped"), (4, 6, "dropped")]
 )
-def test_snapshots_go_forward_within_the_log_and_nothing_else_is_dropped(
+def test_storage_refuses_a_snapshot_that_goes_back_or_drops_uncovered_entries(
     storage: MemoryStorage, last: int, first: int, why: str
 ) -> None:
     storage.save_snapshot(index(2), RECORDS, index(2))
@@ -85,7 +85,7 @@ def test_snapshots_go_forward_within_the_log_and_nothing_else_is_dropped(
         storage.save_snapshot(index(last), (), index(first))
 
 
-def test_what_the_snapshot_includes_is_never_truncated(storage: MemoryStorage) -> None:
+def test_storage_refuses_to_truncate_entries_covered_by_the_snapshot(storage: MemoryStorage) -> None:
     storage.save_snapshot(index(4), RECORDS, index(2))
     with pytest.raises(AssertionError, match="never truncated"):
         storage.truncate(index(3))
@@ -94,7 +94,7 @@ def test_what_the_snapshot_includes_is_never_truncated(storage: MemoryStorage) -
 
 
 @pytest.mark.parametrize("last", [5, 6, 100])
-def test_a_leaders_snapshot_takes_the_place_of_snapshot_and_log(storage: MemoryStorage, last: int) -> None:
+def test_installed_snapshot_replaces_the_stored_snapshot_and_log(storage: MemoryStorage, last: int) -> None:
     storage.save_snapshot(index(4), (("v/mine", "x"),), index(2))
     storage.install_snapshot(index(last), Term(3), RECORDS)
     assert ends(storage) == (last + 1, last, last)
@@ -104,21 +104,21 @@ def test_a_leaders_snapshot_takes_the_place_of_snapshot_and_log(storage: MemoryS
     assert storage.read(index(last + 1), 10) == puts(3, 1, first=last + 1)
 
 
-def test_an_installed_snapshot_is_later_than_the_one_before(storage: MemoryStorage) -> None:
+def test_storage_refuses_to_install_a_snapshot_that_is_not_newer(storage: MemoryStorage) -> None:
     storage.save_snapshot(index(4), RECORDS, index(2))
     with pytest.raises(AssertionError, match="forward"):
         storage.install_snapshot(index(4), Term(2), RECORDS)
 
 
 @pytest.mark.parametrize(("offset", "after", "count", "expected"), [(0, "", 2, (0, 2)), (2, "v/b", 2, (2, 3))])
-def test_a_snapshot_is_read_in_parts(
+def test_stored_snapshot_is_read_in_chunks(
     storage: MemoryStorage, offset: int, after: str, count: int, expected: tuple[int, int]
 ) -> None:
     storage.save_snapshot(index(4), RECORDS, index(2))
     assert storage.read_snapshot(offset, after, count) == RECORDS[slice(*expected)]
 
 
-def test_the_parts_of_a_later_snapshot_are_its_own(storage: MemoryStorage) -> None:
+def test_chunks_read_after_a_later_snapshot_have_its_records(storage: MemoryStorage) -> None:
     storage.save_snapshot(index(2), RECORDS, index(1))
     storage.read_snapshot(0, "", 10)
     storage.save_snapshot(index(3), (("v/d", "4"),), index(1))
@@ -127,7 +127,7 @@ def test_the_parts_of_a_later_snapshot_are_its_own(storage: MemoryStorage) -> No
     assert storage.read_snapshot(0, "", 10) == RECORDS[:1]
 
 
-def test_records_then_entries_are_restored() -> None:
+def test_storage_restores_snapshot_records_and_then_entries() -> None:
     storage = MemoryStorage()
     for records, offset in ((RECORDS[:2], 0), (RECORDS[2:], 2)):
         chunk = Chunk(
@@ -142,7 +142,7 @@ def test_records_then_entries_are_restored() -> None:
     assert storage.read(index(3), 10) == LOG[2:]
 
 
-def test_a_snapshot_without_entries_behind_it_is_restored() -> None:
+def test_storage_restores_a_snapshot_without_later_entries() -> None:
     storage = MemoryStorage()
     chunk = Chunk(last_included_index=index(4), last_included_term=Term(2), offset=0, records=RECORDS, done=True)
     storage.restore(RestoredChunk(chunk=chunk))
@@ -159,7 +159,7 @@ def test_a_snapshot_without_entries_behind_it_is_restored() -> None:
     ],
     ids=["save_snapshot", "install_snapshot"],
 )
-def test_a_snapshot_needs_to_be_synced_once(write: Callable[[MemoryStorage], None]) -> None:
+def test_saving_a_snapshot_needs_one_sync(write: Callable[[MemoryStorage], None]) -> None:
     storage = storage_of(SyncedMemoryStorage)
     write(storage)
     assert storage.needs_sync()

@@ -1,4 +1,4 @@
-"""Timers on a real thread: in order, never early, replaced without a trace; synchronised by what they tell."""
+"""Timers on a real thread fire in order and never early, and a replaced timer never fires."""
 
 import gc
 from collections.abc import Iterator
@@ -16,7 +16,7 @@ def stage() -> Iterator[Stage]:
     yield from staged()
 
 
-def test_timers_ring_in_the_order_of_their_times_whatever_the_order_of_setting(stage: Stage) -> None:
+def test_timers_fire_in_order_of_their_due_times_whatever_the_order_of_setting(stage: Stage) -> None:
     address, recorder = stage.record()
     began = now()
     for epoch, delay_s in ((3, 0.03), (1, 0.01), (2, 0.02)):
@@ -25,7 +25,7 @@ def test_timers_ring_in_the_order_of_their_times_whatever_the_order_of_setting(s
     assert [next_rang(recorder).epoch for _ in range(3)] == [1, 2, 3]
 
 
-def test_a_timer_never_rings_early_and_says_when_it_was_noticed(stage: Stage) -> None:
+def test_timer_never_fires_early_and_reports_when_it_fired(stage: Stage) -> None:
     address, recorder = stage.record()
     stage.runtime.run()
     due = Instant(now() + 0.02)
@@ -35,7 +35,7 @@ def test_a_timer_never_rings_early_and_says_when_it_was_noticed(stage: Stage) ->
     assert due <= rang.at <= now()
 
 
-def test_a_time_that_is_past_rings_at_once(stage: Stage) -> None:
+def test_timer_set_in_the_past_fires_at_once(stage: Stage) -> None:
     address, recorder = stage.record()
     stage.runtime.run()
     stage.runtime.timer(address).set(Instant(0.0), 1)
@@ -43,7 +43,7 @@ def test_a_time_that_is_past_rings_at_once(stage: Stage) -> None:
 
 
 @pytest.mark.parametrize(("first_s", "second_s"), [(0.01, 0.03), (0.03, 0.01)])
-def test_an_alarm_that_was_replaced_does_not_ring(stage: Stage, first_s: float, second_s: float) -> None:
+def test_replaced_timer_does_not_fire(stage: Stage, first_s: float, second_s: float) -> None:
     address, recorder = stage.record()
     stage.runtime.run()
     began = now()
@@ -63,7 +63,7 @@ def test_one_owners_timer_does_not_replace_anothers(stage: Stage) -> None:
     assert (next_rang(one_recorder).epoch, next_rang(other_recorder).epoch) == (1, 2)
 
 
-def test_an_earlier_alarm_wakes_the_timers_from_a_long_wait(stage: Stage) -> None:
+def test_earlier_timer_wakes_the_timer_thread_from_a_long_wait(stage: Stage) -> None:
     address, recorder = stage.record()
     stage.runtime.run()
     stage.runtime.timer(address).set(Instant(now() + 3600), 1)
@@ -72,8 +72,8 @@ def test_an_earlier_alarm_wakes_the_timers_from_a_long_wait(stage: Stage) -> Non
 
 
 @pytest.mark.parametrize("due", [float("inf"), 1e12])
-def test_an_alarm_that_may_never_ring_holds_up_nobody(stage: Stage, due: float) -> None:
-    """A client may wait for ever, or for longer than any lock would."""
+def test_timer_in_the_far_future_does_not_delay_other_timers(stage: Stage, due: float) -> None:
+    """A client may block forever, or for longer than a lock's maximum timeout."""
     address, recorder = stage.record()
     stage.runtime.run()
     stage.runtime.timer(address).set(Instant(due), 1)
@@ -83,8 +83,8 @@ def test_an_alarm_that_may_never_ring_holds_up_nobody(stage: Stage, due: float) 
     assert stage.failures.empty()
 
 
-def test_alarms_that_were_replaced_take_no_memory(stage: Stage) -> None:
-    """However late they were due: while a client waits for ever, its node sets such an alarm many times a second."""
+def test_replaced_timers_take_no_memory(stage: Stage) -> None:
+    """While a client blocks forever, its node replaces a far timer many times a second."""
     address, recorder = stage.record()
     stage.runtime.run()
     timer = stage.runtime.timer(address)
@@ -96,7 +96,7 @@ def test_alarms_that_were_replaced_take_no_memory(stage: Stage) -> None:
     assert next_rang(recorder).epoch == 3
 
 
-def test_a_timer_may_be_set_again_and_again(stage: Stage) -> None:
+def test_timer_can_be_set_again_after_each_expiry(stage: Stage) -> None:
     address, recorder = stage.record()
     stage.runtime.run()
     timer = stage.runtime.timer(address)
@@ -105,15 +105,15 @@ def test_a_timer_may_be_set_again_and_again(stage: Stage) -> None:
         assert next_rang(recorder).epoch == epoch
 
 
-class Deaf:
-    """An address that takes nothing."""
+class FailingAddress:
+    """An address that raises on every message."""
 
     def tell(self, message: Rang, /) -> None:
         raise RuntimeError("deaf")
 
 
-def test_an_alarm_that_cannot_be_told_stops_the_node(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_timer_expiry_that_cannot_be_delivered_stops_the_node(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     died = threads_that_die(monkeypatch)
-    stage.runtime.timer(Deaf()).set(now(), 1)
+    stage.runtime.timer(FailingAddress()).set(now(), 1)
     assert str(stage.failures.get(timeout=GENEROUS_S)) == "deaf"
     assert died.get(timeout=GENEROUS_S) == "timers"

@@ -1,4 +1,4 @@
-"""The way out: one datagram to the network's port for each message; what the system refuses is lost and audited."""
+"""UDP output: one datagram to the network's port per message. A datagram that the system refuses is audited."""
 
 import socket
 import threading
@@ -47,12 +47,12 @@ def network() -> Iterator[Network]:
     network.close()
 
 
-def test_a_message_is_one_datagram_from_the_replicas_own_port(network: Network) -> None:
+def test_each_message_is_one_datagram_from_the_replicas_own_port(network: Network) -> None:
     network.datagrams.send(HELLO)
     assert network.socket.recvfrom(70_000) == (stamped(encode(HELLO), 1), network.bound.getsockname())
 
 
-def test_two_sockets_are_bound_to_two_free_local_ports(network: Network) -> None:
+def test_two_udp_sockets_bind_to_different_free_local_ports(network: Network) -> None:
     other = bound_socket()
     (host, port), (other_host, other_port) = network.bound.getsockname(), other.getsockname()
     other.close()
@@ -60,7 +60,7 @@ def test_two_sockets_are_bound_to_two_free_local_ports(network: Network) -> None
     assert port != other_port
 
 
-def test_what_the_system_refuses_is_lost_and_audited(network: Network) -> None:
+def test_datagram_that_the_system_refuses_is_dropped_and_audited(network: Network) -> None:
     too_large = GetOk(src=ME, dst=CLIENT, leader=NOBODY, MID=RequestId("m"), value="v" * 66_000)
     network.datagrams.send(too_large)
     network.datagrams.send(HELLO)
@@ -69,7 +69,7 @@ def test_what_the_system_refuses_is_lost_and_audited(network: Network) -> None:
     assert (event["type"], event["dst"], event["error"]) == ("ok", CLIENT, "[Errno 90] Message too long")
 
 
-def test_nobody_there_to_listen_is_no_error(network: Network) -> None:
+def test_sending_to_a_closed_udp_port_is_no_error(network: Network) -> None:
     network.socket.close()
     for _ in range(3):
         network.datagrams.send(HELLO)
@@ -84,14 +84,14 @@ def test_each_datagram_carries_the_next_time_of_the_nodes_logical_clock(network:
     assert [stamp_of(network.socket.recv(70_000)) for _ in range(3)] == [1, 2, 42]
 
 
-def test_what_was_stamped_already_is_sent_with_that_stamp(network: Network) -> None:
-    """Whoever records a sending has to know its time before it leaves."""
+def test_prestamped_datagram_is_sent_with_its_stamp(network: Network) -> None:
+    """The recorder needs the logical time of a message before it is sent."""
     network.datagrams.transmit(HELLO, 17)
     assert network.socket.recv(70_000) == stamped(encode(HELLO), 17)
     assert network.clock.value == 0
 
 
-def test_datagrams_of_several_threads_have_different_times(network: Network) -> None:
+def test_datagrams_of_several_threads_have_different_logical_times(network: Network) -> None:
     def send() -> None:
         for _ in range(50):
             network.datagrams.send(HELLO)
@@ -107,7 +107,7 @@ def test_datagrams_of_several_threads_have_different_times(network: Network) -> 
 # --- other systems ---
 
 
-def test_the_largest_message_leaves_where_no_datagram_may_be_longer_than_the_buffer(
+def test_largest_message_is_sent_on_a_system_that_limits_datagrams_to_the_buffer_size(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     send_no_more_than_the_buffer(monkeypatch)
@@ -119,19 +119,19 @@ def test_the_largest_message_leaves_where_no_datagram_may_be_longer_than_the_buf
     network.close()
 
 
-def test_a_buffer_that_is_refused_is_asked_for_smaller(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_refused_socket_buffer_size_is_retried_with_a_smaller_one(monkeypatch: pytest.MonkeyPatch) -> None:
     refuse_large_buffers(monkeypatch, most=RECEIVE_BUFFER_BYTES // 4)
     with bound_socket() as bound:
         assert bound.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) >= RECEIVE_BUFFER_BYTES // 4
 
 
-def test_a_system_that_refuses_every_buffer_leaves_what_there_is(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_socket_keeps_its_default_buffers_if_every_size_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     refuse_large_buffers(monkeypatch, most=0)
     with bound_socket() as bound:
         assert bound.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) > 0
 
 
-def test_buffers_that_stay_small_are_audited(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_socket_buffers_that_stay_small_are_audited(monkeypatch: pytest.MonkeyPatch) -> None:
     audit = AuditProbe()
     give_small_buffers(monkeypatch, most=32 * 1024)
     with bound_socket() as bound:
@@ -140,7 +140,7 @@ def test_buffers_that_stay_small_are_audited(monkeypatch: pytest.MonkeyPatch) ->
     assert int(str(event["receive_bytes"])) < RECEIVE_BUFFER_BYTES
 
 
-def test_where_localhost_is_not_known_the_loopback_address_is_taken(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_loopback_address_is_used_if_localhost_does_not_resolve(monkeypatch: pytest.MonkeyPatch) -> None:
     know_no_names(monkeypatch)
     network = Network()
     network.datagrams.send(HELLO)

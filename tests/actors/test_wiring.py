@@ -1,4 +1,4 @@
-"""The wiring: one actor of each kind, a replicator per peer, everybody introduced, and `Start` said first."""
+"""The wiring builds one actor of each kind and a replicator per peer, connects them, and sends `Start` first."""
 
 from collections.abc import Callable
 from typing import ParamSpec, TypeVar
@@ -42,7 +42,7 @@ class Direct:
 
 
 class StillRuntime:
-    """Builds actors, and does nothing else before it is told to."""
+    """A runtime that builds actors, and delivers messages only when the test says so."""
 
     def __init__(self) -> None:
         self.names: list[str] = []
@@ -79,11 +79,11 @@ class StillRuntime:
         return self.timers[-1]
 
     def dues(self) -> list[Instant]:
-        """When each alarm that is set will ring."""
+        """Return the due time of each timer that is set."""
         return [timer.due for timer in self.timers if timer.alarms]
 
     def settle(self) -> None:
-        """Let everything be handled that is told, in order."""
+        """Deliver all pending messages, in order."""
         while self.waiting:
             address, message = self.waiting.pop(0)
             address.handle(message)
@@ -113,7 +113,7 @@ def node() -> Node:
     return Node()
 
 
-def test_every_actor_has_a_name_of_its_own(node: Node) -> None:
+def test_wiring_gives_every_actor_a_unique_name(node: Node) -> None:
     others = {"consensus", "election_timer", "log_store", "socket_reader", "state_machine"}
     assert sorted(node.runtime.names) == sorted({*others, *(f"replicator/{peer}" for peer in PEERS)})
 
@@ -122,11 +122,13 @@ def test_every_actor_has_a_name_of_its_own(node: Node) -> None:
     ("kind", "count"),
     [(Consensus, 1), (ElectionTimer, 1), (LogStore, 1), (StateMachine, 1), (SocketReader, 1), (Replicator, 2)],
 )
-def test_there_is_one_actor_of_each_kind_and_a_replicator_for_each_peer(node: Node, kind: type, count: int) -> None:
+def test_wiring_builds_one_actor_of_each_kind_and_a_replicator_for_each_peer(
+    node: Node, kind: type, count: int
+) -> None:
     assert sum(isinstance(actor, kind) for actor in node.runtime.built) == count
 
 
-def test_nothing_happens_before_the_runtime_runs_and_start_is_first(node: Node) -> None:
+def test_nothing_happens_before_the_runtime_runs_and_start_is_the_first_message(node: Node) -> None:
     assert node.wire.sent == []
     assert [message for _, message in node.runtime.waiting] == [Start(at=at(50.0))]
 
@@ -146,15 +148,15 @@ def test_a_started_replica_says_hello_and_waits(node: Node) -> None:
         (Node(me=PEERS[0], peers=(ME, PEERS[1])), False),
     ],
 )
-def test_seed_and_name_decide_the_first_election_timeout(node: Node, other: Node, same: bool) -> None:
-    """Replicas that were given one seed would split the votes for ever if they waited alike."""
+def test_seed_and_node_name_determine_the_first_election_timeout(node: Node, other: Node, same: bool) -> None:
+    """Replicas with the same seed would split the vote forever if their timeouts were equal."""
     node.runtime.settle()
     other.runtime.settle()
     assert (node.runtime.dues() == other.runtime.dues()) is same
 
 
-def test_everybody_knows_everybody_who_must_be_told(node: Node) -> None:
-    """An election, won: timer, consensus, log store, reader, replicators and the network all take part in it."""
+def test_wired_replica_wins_an_election_that_involves_every_actor(node: Node) -> None:
+    """The timer, Consensus, the log store, the reader, the replicators and the network all take part."""
     node.runtime.settle()
     node.wire.take()
     node.consensus.tell(ElectionTimeout(epoch=1, at=at(60.0)))
@@ -172,7 +174,7 @@ def test_everybody_knows_everybody_who_must_be_told(node: Node) -> None:
     assert [event["role"] for event in node.audit.events("role.changed")][-1] == "leader"
 
 
-def test_every_actor_signs_its_records(node: Node) -> None:
+def test_every_actor_names_itself_in_its_audit_records(node: Node) -> None:
     node.runtime.settle()
     node.consensus.tell(ElectionTimeout(epoch=1, at=at(60.0)))
     node.runtime.reader.on_receive(Datagrams(payloads=(b"noise",), at=at(60.0)))
@@ -182,6 +184,6 @@ def test_every_actor_signs_its_records(node: Node) -> None:
     assert (signed, rejected) == ({"role.changed": "consensus"}, {"datagram.rejected": "socket_reader"})
 
 
-def test_a_reset_is_for_the_election_timer(node: Node) -> None:
+def test_start_of_a_wired_replica_sends_a_reset_to_the_election_timer(node: Node) -> None:
     node.runtime.waiting[0][0].handle(node.runtime.waiting[0][1])
     assert [type(message) for _, message in node.runtime.waiting[1:]] == [Reset]

@@ -1,4 +1,4 @@
-"""What is probably lost goes along with the next entries: one datagram for both, before anybody's patience is over."""
+"""Entries that are probably lost are piggybacked on the next append, before the retransmission timeout."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ PATIENCE_S = 0.04
 
 @pytest.fixture(params=[0, 1], ids=["eager", "thrifty"])
 def stage(request: pytest.FixtureRequest) -> Stage:
-    """A peer that has answered a few times, each time after a millisecond."""
+    """A stage whose peer has replied a few times, each after a millisecond."""
     stage = Stage(replace(SETTINGS, thrifty=request.param))
     stage.catch_up()
     for number in range(2, 6):
@@ -26,39 +26,39 @@ def stage(request: pytest.FixtureRequest) -> Stage:
 
 
 def answered(stage: Stage, number: int) -> None:
-    """One more entry, up to this one, is sent and acknowledged."""
+    """Send one more entry, up to this index, and let the peer acknowledge it."""
     stage.replicate()
     stage.now += 0.001
     stage.acknowledge(number, sent_at=stage.now - 0.001)
 
 
 def late(stage: Stage, seconds: float = 0.02) -> None:
-    """An entry is sent, and its answer should have come by now."""
+    """Send an entry, and wait until its reply is late."""
     stage.replicate()
     stage.now += seconds
 
 
-def test_the_next_entry_takes_along_what_is_probably_lost(stage: Stage) -> None:
+def test_probably_lost_entry_is_piggybacked_on_the_next_append(stage: Stage) -> None:
     late(stage)
-    assert stage.replicate() == [], "it is read from the log first"
+    assert stage.replicate() == [], "the entries should first be read from the log"
     assert shape(stage.read()) == [(5, 2)]
     assert [event["prev_log_index"] for event in stage.audit.events("append.goes_along")] == [5]
 
 
-def test_what_may_still_be_answered_is_not_sent_twice(stage: Stage) -> None:
+def test_entry_whose_reply_is_not_yet_late_is_not_piggybacked(stage: Stage) -> None:
     late(stage, seconds=0.0005)
     assert shape(stage.replicate()) == [(6, 1)]
 
 
-def test_of_a_window_nothing_goes_along(stage: Stage) -> None:
-    """Many are under way where there is much to do: then late is not lost."""
+def test_nothing_is_piggybacked_while_several_appends_are_in_flight(stage: Stage) -> None:
+    """Under load, a late reply does not indicate a loss."""
     stage.replicate()
     late(stage)
     assert stage.read() == []
     assert shape(stage.replicate()) == [(7, 1)]
 
 
-def test_what_was_taken_along_and_is_lost_too_is_taken_along_again(stage: Stage) -> None:
+def test_piggybacked_entry_that_is_lost_again_is_piggybacked_again(stage: Stage) -> None:
     late(stage, 0.01)
     stage.replicate()
     stage.read()
@@ -67,15 +67,15 @@ def test_what_was_taken_along_and_is_lost_too_is_taken_along_again(stage: Stage)
     assert shape(stage.read()) == [(5, 3)]
 
 
-def test_behind_both_it_goes_on_without_waiting(stage: Stage) -> None:
-    """It has answered before, so there is no question where the logs agree."""
+def test_replicator_keeps_streaming_after_piggybacking(stage: Stage) -> None:
+    """The peer has replied before, so the match index is known."""
     late(stage)
     stage.replicate()
     stage.read()
     assert shape(stage.replicate()) == [(7, 1)]
 
 
-def test_once_the_first_one_is_answered_patience_is_for_the_other(stage: Stage) -> None:
+def test_acknowledgement_of_the_piggybacked_entry_restarts_the_timeout_for_the_newer_one(stage: Stage) -> None:
     late(stage)
     stage.replicate()
     stage.read()
@@ -85,7 +85,7 @@ def test_once_the_first_one_is_answered_patience_is_for_the_other(stage: Stage) 
     assert stage.now > sent_at + PATIENCE_S - 0.0001
 
 
-def test_once_both_are_answered_it_goes_on_as_before(stage: Stage) -> None:
+def test_replication_continues_normally_once_a_piggybacked_append_is_acknowledged(stage: Stage) -> None:
     late(stage)
     stage.replicate()
     stage.read()
@@ -94,7 +94,7 @@ def test_once_both_are_answered_it_goes_on_as_before(stage: Stage) -> None:
     assert shape([*stage.replicate(), *stage.replicate()]) == [(7, 1), (8, 1)]
 
 
-def test_a_late_answer_to_the_first_one_counts(stage: Stage) -> None:
+def test_late_acknowledgement_of_an_entry_counts_after_it_was_piggybacked(stage: Stage) -> None:
     late(stage)
     stage.replicate()
     stage.read()
@@ -102,8 +102,8 @@ def test_a_late_answer_to_the_first_one_counts(stage: Stage) -> None:
     assert shape(stage.wait()) == ([] if stage.settings.thrifty else [(6, 1)])
 
 
-def test_patience_counts_from_the_first_time_that_it_was_sent(stage: Stage) -> None:
-    """Otherwise a dead follower would never be given up while clients go on writing."""
+def test_retransmission_timeout_of_a_piggybacked_entry_counts_from_its_first_send(stage: Stage) -> None:
+    """Otherwise a crashed follower would never time out while clients keep writing."""
     stage.replicate()
     sent_at = stage.now
     for _ in range(3):
@@ -116,8 +116,8 @@ def test_patience_counts_from_the_first_time_that_it_was_sent(stage: Stage) -> N
     assert stage.consensus.told == [AnswerOverdue(peer=PEER, term=Term(TERM), at=at(stage.now))]
 
 
-def test_to_a_peer_that_is_overdue_nothing_is_sent_with_each_new_entry(stage: Stage) -> None:
-    """It is tried with ever longer waits between, whatever clients do."""
+def test_overdue_peer_is_not_sent_an_append_for_each_new_entry(stage: Stage) -> None:
+    """It is retried with a growing backoff, whatever clients do."""
     stage.replicate()
     stage.wait()
     for _ in range(5):
@@ -128,16 +128,16 @@ def test_to_a_peer_that_is_overdue_nothing_is_sent_with_each_new_entry(stage: St
 
 
 @pytest.mark.parametrize("seconds", [PATIENCE_S - 0.0005, PATIENCE_S + 0.01])
-def test_what_is_overdue_before_it_could_be_answered_does_not_go_along(stage: Stage, seconds: float) -> None:
-    """The alarm may be late; whoever rings decides then where to send it again."""
+def test_entry_at_or_past_its_retransmission_timeout_is_not_piggybacked(stage: Stage, seconds: float) -> None:
+    """The timer may be late, and its handler decides where to resend the entry."""
     late(stage, seconds)
     assert shape(stage.replicate()) == [(6, 1)]
     stage.alarm()
     assert [type(told) for told in stage.consensus.told] == [AnswerOverdue]
 
 
-def test_what_consensus_sends_itself_takes_nothing_along(stage: Stage) -> None:
-    """It sends to a peer that has answered everything; its replicator may hear of that later."""
+def test_append_sent_by_consensus_piggybacks_nothing(stage: Stage) -> None:
+    """Consensus sends to a peer that has acknowledged everything, which its replicator may learn later."""
     stage.replicate(sent=True)
     sent_at = stage.now
     stage.now += 0.02
@@ -146,7 +146,7 @@ def test_what_consensus_sends_itself_takes_nothing_along(stage: Stage) -> None:
     assert (stage.reads.told, stage.audit.events("append.goes_along")) == ([], [])
 
 
-def test_a_heartbeat_without_an_answer_has_nothing_that_could_go_along(stage: Stage) -> None:
+def test_unacknowledged_heartbeat_causes_no_piggybacking(stage: Stage) -> None:
     stage.heartbeat()
     asked_at = stage.now
     stage.now += 0.02
@@ -154,10 +154,10 @@ def test_a_heartbeat_without_an_answer_has_nothing_that_could_go_along(stage: St
     sent_at = stage.now
     stage.acknowledge(5, sent_at=asked_at)
     stage.alarm()
-    assert stage.now > sent_at + PATIENCE_S - 0.0001, "the late answer was to the heartbeat"
+    assert stage.now > sent_at + PATIENCE_S - 0.0001, "the late heartbeat reply must not shorten the timeout"
 
 
-def test_a_late_answer_to_a_heartbeat_changes_nothing_of_patience(stage: Stage) -> None:
+def test_late_heartbeat_reply_does_not_change_the_retransmission_timeout(stage: Stage) -> None:
     stage.replicate()
     sent_at = stage.now
     stage.now += 0.02
@@ -169,8 +169,8 @@ def test_a_late_answer_to_a_heartbeat_changes_nothing_of_patience(stage: Stage) 
     assert stage.now == pytest.approx(sent_at + PATIENCE_S)
 
 
-def test_a_rejection_of_what_was_sent_before_leads_nowhere(stage: Stage) -> None:
-    """What the peer lacked is under way."""
+def test_rejection_of_an_append_sent_before_piggybacking_is_ignored(stage: Stage) -> None:
+    """The entries that the peer lacked are in flight."""
     stage.write_thriftily(2)
     stage.heartbeat(quiet=True)
     stage.read()
@@ -188,7 +188,7 @@ def test_a_rejection_of_what_was_sent_before_leads_nowhere(stage: Stage) -> None
     assert shape(stage.replicate()) == [(9, 1)]
 
 
-def test_the_first_question_of_a_term_may_still_be_rejected_when_it_was_asked_again() -> None:
+def test_first_probe_of_a_term_can_still_be_rejected_after_it_was_piggybacked() -> None:
     stage = Stage()
     stage.catch_up(last=49)
     stage.step_down()
@@ -201,7 +201,7 @@ def test_the_first_question_of_a_term_may_still_be_rejected_when_it_was_asked_ag
     assert shape(stage.read(term=TERM + 1)) == [(20, 4)]
 
 
-def test_in_the_next_term_nobody_waits_since_the_last(stage: Stage) -> None:
+def test_retransmission_timeout_restarts_in_a_new_term(stage: Stage) -> None:
     late(stage)
     stage.replicate()
     stage.read()
@@ -213,7 +213,7 @@ def test_in_the_next_term_nobody_waits_since_the_last(stage: Stage) -> None:
     assert stage.now >= began + PATIENCE_S
 
 
-def test_while_the_next_batch_is_read_nothing_goes_along(stage: Stage) -> None:
+def test_nothing_is_piggybacked_while_the_next_batch_is_being_read(stage: Stage) -> None:
     assert shape(stage.replicate(8)) == [(5, 4)]
     assert len(stage.reads.told) == 1
     stage.now += 0.02
@@ -223,8 +223,8 @@ def test_while_the_next_batch_is_read_nothing_goes_along(stage: Stage) -> None:
     assert stage.audit.events("append.goes_along") == []
 
 
-def test_a_part_of_a_snapshot_takes_nothing_along() -> None:
-    """It is sent again when its time is over, whatever clients write meanwhile."""
+def test_nothing_is_piggybacked_during_a_snapshot_transfer() -> None:
+    """A chunk is resent at its timeout, whatever clients write meanwhile."""
     stage = SnapshotStage()
     stage.go_on(stage.begin())
     sent_at = stage.now

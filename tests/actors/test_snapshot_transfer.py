@@ -1,4 +1,4 @@
-"""A transfer of a snapshot: which part is under way, which one follows, when a lost one is no more sent at once."""
+"""The state of a snapshot transfer: the chunk in flight, the next one, and the limit on immediate retries."""
 
 from __future__ import annotations
 
@@ -30,32 +30,32 @@ def taken(offset: int, *, last: int = 10, sent_at: float = 1.0) -> ChunkTaken:
 
 @pytest.fixture
 def transfer() -> SnapshotTransfer:
-    """Its first part, of two records, was sent at 1.0."""
+    """Return a transfer whose first chunk, of two records, was sent at 1.0."""
     transfer = SnapshotTransfer()
     transfer.go_on(part(0, 2))
     transfer.sent(at(1.0))
     return transfer
 
 
-def test_a_transfer_begins_with_the_first_part() -> None:
+def test_snapshot_transfer_begins_with_the_first_chunk() -> None:
     transfer = SnapshotTransfer()
     assert transfer.fits(part(0, 2))
     assert not transfer.fits(part(2, 4))
 
 
-def test_what_follows_the_part_fits_and_so_does_the_first_part_of_any_snapshot(transfer: SnapshotTransfer) -> None:
+def test_snapshot_transfer_accepts_the_next_chunk_or_the_first_of_any_snapshot(transfer: SnapshotTransfer) -> None:
     assert transfer.fits(part(2, 4))
     assert transfer.fits(part(0, 2))
     assert transfer.fits(part(0, 2, last=12))
 
 
-def test_no_other_part_fits(transfer: SnapshotTransfer) -> None:
+def test_snapshot_transfer_rejects_chunks_that_do_not_continue_it(transfer: SnapshotTransfer) -> None:
     assert not transfer.fits(part(1, 3))
     assert not transfer.fits(part(4, 6))
     assert not transfer.fits(part(2, 4, last=12))
 
 
-def test_the_checksum_is_over_all_records_up_to_the_last_one_of_the_part(transfer: SnapshotTransfer) -> None:
+def test_chunk_checksum_covers_all_records_up_to_the_end_of_the_chunk(transfer: SnapshotTransfer) -> None:
     first = records_checksum(RECORDS[:2], 0)
     assert transfer.checksum == first
     transfer.go_on(part(2, 5))
@@ -64,7 +64,7 @@ def test_the_checksum_is_over_all_records_up_to_the_last_one_of_the_part(transfe
     assert transfer.checksum == first
 
 
-def test_a_part_is_taken_when_the_peer_wants_what_follows_it(transfer: SnapshotTransfer) -> None:
+def test_chunk_counts_as_accepted_when_the_peer_requests_the_next_offset(transfer: SnapshotTransfer) -> None:
     assert transfer.has_taken(taken(2))
     assert not transfer.has_taken(taken(1))
     assert not transfer.has_taken(taken(2, last=12))
@@ -73,18 +73,20 @@ def test_a_part_is_taken_when_the_peer_wants_what_follows_it(transfer: SnapshotT
     assert transfer.has_taken(taken(5))
 
 
-def test_it_must_begin_anew_when_the_peer_wants_the_first_part_in_answer_to_this_one(
+def test_snapshot_transfer_restarts_when_the_peer_replies_to_the_current_chunk_with_offset_zero(
     transfer: SnapshotTransfer,
 ) -> None:
     transfer.go_on(part(2, 5))
     transfer.sent(at(2.0))
     assert transfer.must_begin_anew(taken(0, sent_at=2.0))
-    assert not transfer.must_begin_anew(taken(0, sent_at=1.0)), "that answers an earlier one"
+    assert not transfer.must_begin_anew(taken(0, sent_at=1.0)), "this is a reply to an earlier chunk"
     assert not transfer.must_begin_anew(taken(0, sent_at=2.0, last=12))
     assert not transfer.must_begin_anew(taken(2, sent_at=2.0))
 
 
-def test_a_lost_part_is_sent_again_so_often_and_then_it_waits_for_the_peer(transfer: SnapshotTransfer) -> None:
+def test_lost_chunk_is_retried_a_bounded_number_of_times_and_then_waits_for_the_peer(
+    transfer: SnapshotTransfer,
+) -> None:
     waits = []
     for _ in range(RESENT_AT_ONCE_MAX + 2):
         transfer.lost()
@@ -94,7 +96,7 @@ def test_a_lost_part_is_sent_again_so_often_and_then_it_waits_for_the_peer(trans
     assert waits == [False] * RESENT_AT_ONCE_MAX + [True, True]
 
 
-def test_the_next_part_has_all_its_tries_again(transfer: SnapshotTransfer) -> None:
+def test_retry_count_resets_for_the_next_snapshot_chunk(transfer: SnapshotTransfer) -> None:
     for _ in range(RESENT_AT_ONCE_MAX + 1):
         transfer.lost()
     transfer.go_on(part(2, 5))
@@ -103,6 +105,6 @@ def test_the_next_part_has_all_its_tries_again(transfer: SnapshotTransfer) -> No
     assert not transfer.is_waiting
 
 
-def test_before_the_first_part_there_is_nothing_to_look_at() -> None:
+def test_snapshot_transfer_has_no_current_chunk_before_the_first() -> None:
     with pytest.raises(AssertionError, match="begins with its first part"):
         _ = SnapshotTransfer().chunk
