@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 
 from messages.message import Message, with_dataclass_fields
 from messages.snapshot import Change
@@ -29,3 +29,7 @@ class Batch(Message):
 
     changes: tuple[Change, ...]
     answers: tuple[Answered, ...]
+    unix_ms: int | UnsetType = UNSET
+    """The cluster time at which the commands were executed: after their arrival, and before their replies. Only
+    point-in-time recovery uses it. It is unset before data version 13, and while the voters' clocks disagree.
+    """

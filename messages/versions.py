@@ -16,7 +16,13 @@ EDITS: Final = 11
 STREAMS: Final = 12
 """The data version that adds streams, TTLs of hash fields, functions and messages to shard channels."""
 
-NEWEST: Final = 12
+ENTRY_TIMES: Final = 13
+"""The data version that all members must support before the leader adds the time to its entries (`Batch.unix_ms`).
+
+That does not raise the cluster's version, because older releases ignore the field when they read a stored entry.
+"""
+
+NEWEST: Final = 13
 """The newest data version that this release supports. Version 10 records the cluster's version in the log."""
 
 GUARD: Final = "!"

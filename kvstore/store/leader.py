@@ -30,7 +30,7 @@ from messages.forwarding import WAITS
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirm, Propose, ReportDurable, Usable
 from messages.snapshot import Change
-from messages.versions import FIRST
+from messages.versions import ENTRY_TIMES, FIRST
 from messages.wire import Answers, Forward
 
 BATCH_REQUESTS: Final = 10_000
@@ -334,7 +334,9 @@ class LeaderState:
         after = self._records.last_applied
         self._in_flight = (LogIndex(after + 1), done)
         self._blocked.queues.note_removals(changes)
-        entry = entries.Batch(changes=changes, answers=logged_replies(done))
+        _, unix_ms, uncertainty_ms = self._now
+        has_time = self.usable.version >= ENTRY_TIMES and not uncertainty_ms
+        entry = entries.Batch(changes=changes, answers=logged_replies(done), unix_ms=unix_ms if has_time else UNSET)
         self._consensus.tell(Propose(term=self.term, after=after, batch=entry, needs=needs, at=self._now[0]))
 
     def _confirm(self, done: list[Executed], batch: BatchExecutor) -> None:

@@ -1,0 +1,38 @@
+"""The leader adds the cluster time to its entries, for point-in-time recovery."""
+
+import pytest
+from msgspec import UNSET
+
+from messages.batch import Batch
+from messages.entry import Entry
+from messages.ids import Instant
+from messages.leadership import Usable
+from messages.versions import ENTRY_TIMES
+from storage.rows import entry_from, entry_row
+from tests.kvstore.single_leader import NOW_MS, Leader, call
+
+
+@pytest.mark.parametrize(("version", "expected"), [(ENTRY_TIMES, NOW_MS), (ENTRY_TIMES - 1, UNSET)])
+def test_entry_has_its_time_once_all_members_support_that(version, expected) -> None:
+    leader = Leader()
+    leader.led.usable = Usable(version=version)
+    leader.take(call("SET", "a", "1"))
+    (proposal,) = leader.consensus.take()
+    assert proposal.batch.unix_ms == expected
+    assert proposal.needs < ENTRY_TIMES
+
+
+def test_entry_has_no_time_while_the_clocks_disagree() -> None:
+    leader = Leader()
+    leader.led.usable = Usable(version=ENTRY_TIMES)
+    leader.ask(call("SET", "a", "1", "PX", "1"))
+    leader.led.expire(Instant(9.0), NOW_MS + 9000, uncertainty_ms=2000)
+    leader.commit()
+    assert [entry.batch.unix_ms for entry in leader.entries] == [NOW_MS, UNSET]
+
+
+@pytest.mark.parametrize("value", ["short", "long" * 1000])
+def test_stored_entry_keeps_its_time(value) -> None:
+    entry = Entry(term=1, batch=Batch(changes=(("k/0.0/a", value),), answers=(), unix_ms=NOW_MS))
+    index, term, write, checksum = entry_row(1, entry)
+    assert entry_from((index, term, write.encode() if isinstance(write, str) else write, checksum)) == entry
