@@ -52,6 +52,8 @@ to the channel `news`.
 """
 SHARD_MESSAGE: Final = "p/s"
 """The name prefix of a message to a shard channel, from data version 12 on: `p/s0/news`."""
+SESSION: Final = "s/"
+"""The name prefix of the records of client sessions, from data version 13 on."""
 STRING: Final = "s"
 HASH: Final = "h"
 SET: Final = "u"
@@ -80,6 +82,13 @@ class Value(NamedTuple):
     number: str
     expires_at_ms: int | None
     data: str
+
+
+def is_transient(name: str) -> bool:
+    """Return True for a record that has a meaning only in the cluster that wrote it: a pub/sub message or a client
+    session. Backups, archives and `recover` drop these, so a new cluster never has them.
+    """
+    return name.startswith((MESSAGE, SESSION))
 
 
 def generation_name(db: int) -> str:

@@ -17,7 +17,7 @@ from msgspec import UNSET
 
 from actors.snapshots.records import CONFIGURATION, configuration_in, term_record
 from kvstore.keyspace.edits import apply_edit
-from kvstore.keyspace.records import EDIT, KEY, MESSAGE
+from kvstore.keyspace.records import EDIT, KEY, is_transient
 from messages.entry import Entry
 from messages.ids import LogIndex, NodeId, Term
 from messages.members import Configuration
@@ -53,8 +53,8 @@ class LogPosition:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Image:
-    """A point-in-time view of a replica's data: all records as of the log entry `last`, except the one that stores the
-    cluster membership. `rows` can be iterated only once.
+    """A point-in-time view of a replica's data: all records as of the log entry `last`, except the cluster membership
+    and the transient ones. `rows` can be iterated only once.
     """
 
     identity: Identity
@@ -129,7 +129,7 @@ def _image(
         except ValueError as error:
             raise BackupError(f"{directory} is damaged: {error}.") from None
         configuration = configuration or _configuration(connection, directory)
-        rows = _rows(connection, directory, state, changes)
+        rows = without_transient(_rows(connection, directory, state, changes))
     else:
         version, term, rows = convert_replica(_records(connection, directory), state, entries)
     return Image(
@@ -189,7 +189,7 @@ def _changes(
             for name, content in entry.batch.changes:
                 if content and content[0] == EDIT and name.startswith(KEY):
                     changes[name] = apply_edit(changes[name] if name in changes else stored(name), content)
-                elif not name.startswith(MESSAGE):
+                else:
                     changes[name] = content
         if isinstance(entry.configuration, Configuration):
             configuration = entry.configuration
@@ -217,6 +217,11 @@ def _rows(
     for name, says in changed.items():
         if says is not None:
             yield name, says.encode("latin-1")
+
+
+def without_transient(rows: Iterable[Row]) -> Iterator[Row]:
+    """Yield the rows that a new cluster may start with."""
+    return (row for row in rows if not is_transient(row[0].decode("latin-1")))
 
 
 def _record_rows(connection: sqlite3.Connection, directory: Path) -> Iterator[RecordRow]:

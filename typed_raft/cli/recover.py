@@ -3,15 +3,21 @@
 import argparse
 import secrets
 import sys
+from collections.abc import Iterable, Iterator
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from msgspec import UNSET
+
+from kvstore.keyspace.records import MESSAGE, is_transient
+from messages.batch import Batch
 from messages.consensus import Restored
 from messages.entry import Entry
 from messages.ids import Term
 from messages.members import Configuration, at_version, version_of
+from messages.snapshot import Change
 from server.net.errors import ClusterError
 from server.peers.identity import Identity, IdentityFile
 from storage import SqliteStorage, StorageError
@@ -19,6 +25,8 @@ from storage.schema import VERSION_OF_CLUSTERS, data_files
 from typed_raft.cli.start import check_stopped
 from util.exit_codes import exit_code_of
 from util.program_name import quoted
+
+_DELETIONS_PER_ENTRY: Final = 1000
 
 _WARNING: Final = """\
 {directory} holds the log of node {node} up to entry {last}. Nothing was changed.
@@ -93,9 +101,32 @@ def _single_node_identity(who: Identity, storage: SqliteStorage) -> Identity:
 
 
 def _append_configuration(storage: SqliteStorage, alone: Identity) -> None:
-    """Append the one-node configuration in a new term, so that the node commits its whole log once it elects itself."""
+    """Append the one-node configuration in a new term, so that the node commits its whole log once it elects itself.
+
+    The client sessions are deleted with it, because they lack the requests whose entries were lost.
+    """
     assert alone.configuration is not None
     term = Term(max(part.term for part in storage.restored() if isinstance(part, Restored)) + 1)
+    deletions = tuple((name, None) for name in _transient_records(storage))
+    batches = (
+        Batch(changes=deletions[start : start + _DELETIONS_PER_ENTRY], answers=())
+        for start in range(0, len(deletions), _DELETIONS_PER_ENTRY)
+    )
     storage.save_hard_state(term, alone.node)
-    storage.append((Entry(term=term, configuration=alone.configuration),))
+    storage.append(
+        (Entry(term=term, configuration=alone.configuration), *(Entry(term=term, batch=each) for each in batches))
+    )
     storage.sync()
+
+
+def _transient_records(storage: SqliteStorage) -> Iterator[str]:
+    """Yield the names of the transient records that exist at the end of the log. A message is never stored."""
+    exists: dict[str, bool] = {}
+    for part in storage.restored(whole_log=False):
+        changes: Iterable[Change]
+        if isinstance(part, Restored):
+            changes = (change for each in part.entries if each.batch is not UNSET for change in each.batch.changes)
+        else:
+            changes = part.chunk.records
+        exists.update((name, content is not None) for name, content in changes if is_transient(name))
+    return (name for name, does in exists.items() if does and not name.startswith(MESSAGE))

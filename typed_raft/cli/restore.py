@@ -9,7 +9,7 @@ from typing import Final
 from messages.ids import LogIndex, Term
 from messages.versions import NEWEST
 from server.backup.format import BackupError, BackupReader
-from server.backup.image import LogPosition
+from server.backup.image import LogPosition, without_transient
 from server.backup.key_count import KeyCounter
 from server.backup.restore import RESTORED, restore_into
 from server.backup.salvage import open_newest_image
@@ -100,7 +100,7 @@ def _restore(parsed: argparse.Namespace) -> str:
                     f"{name} was written by release {head.release}; restore it with that release or a newer one."
                 )
             last = LogPosition(index=LogIndex(head.index), term=Term(head.term))
-            restore_into(directory, last, keys.among(reader.rows()), head.version)
+            restore_into(directory, last, keys.among(without_transient(reader.rows())), head.version)
     except OSError as error:
         if isinstance(error, StorageError):
             raise

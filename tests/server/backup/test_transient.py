@@ -1,0 +1,64 @@
+"""Pub/sub messages and client sessions never reach a new cluster."""
+
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from msgspec import UNSET
+
+from messages.batch import Batch
+from messages.consensus import Restored
+from messages.entry import Entry
+from server.backup.format import Head, encode_backup
+from server.backup.image import open_image
+from server.backup.restore import RESTORED
+from server.peers.identity import IdentityFile
+from storage import SqliteStorage
+from storage.connection import connect_read_only, record_rows
+from storage.schema import VERSION_OF_CLUSTERS
+from tests.released.test_released import unpack
+from typed_raft.cli import recover, restore
+
+KEY = ("k/0.0/s/key", "s1::value")
+
+
+def opened(directory: Path) -> closing[SqliteStorage]:
+    node = IdentityFile(directory).identity().node
+    return closing(SqliteStorage.open(directory, me=node, cluster=None, version=VERSION_OF_CLUSTERS))
+
+
+@pytest.fixture
+def directory(tmp_path) -> Path:
+    """A node's directory with sessions in its snapshot and in its log, where one has ended, and with a message."""
+    unpack(Path(__file__).parents[2] / "released" / "cluster_10.tar.xz", tmp_path)
+    with opened(tmp_path / "node") as storage:
+        term = storage.term_at(storage.last_index())
+        storage.save_snapshot(storage.last_index(), (("s/old", "1 1 a "), ("s/ended", "1 1 a ")), storage.first_index())
+        changes = (KEY, ("s/new", "2 1 a "), ("s/ended", None), ("p/0/news", "text"))
+        storage.append((Entry(term=term, batch=Batch(changes=changes, answers=())),))
+        storage.sync()
+    return tmp_path / "node"
+
+
+def test_image_has_no_sessions_and_no_messages(directory) -> None:
+    with open_image(directory / IdentityFile(directory).identity().node) as image:
+        names = [name for name, _ in image.rows]
+    assert KEY[0].encode() in names
+    assert not [name for name in names if name.startswith((b"s/", b"p/"))]
+
+
+def test_recover_deletes_the_sessions(directory) -> None:
+    assert recover.main([str(directory), "--yes"]) == 0
+    with opened(directory) as storage:
+        *_, last = (entry for part in storage.restored() if isinstance(part, Restored) for entry in part.entries)
+    assert last.batch is not UNSET
+    assert sorted(last.batch.changes) == [("s/new", None), ("s/old", None)]
+
+
+def test_restore_drops_the_messages_in_a_backup_of_an_earlier_release(tmp_path) -> None:
+    head = Head(release="0.2.0", version=12, cluster="c", index=5, term=1, taken_at="")
+    rows = [(b"p/0/news", b"text"), (b"s/session", b"1 1 a "), (b"k/0.0/a", b"s1::b")]
+    (tmp_path / "backup").write_bytes(b"".join(encode_backup(head, rows)))
+    assert restore.main([str(tmp_path / "backup"), str(tmp_path / "new")]) == 0
+    with closing(connect_read_only(tmp_path / "new" / RESTORED / "0000")) as connection:
+        assert [name for name, _, _ in record_rows(connection)] == [b"k/0.0/a"]
