@@ -21,7 +21,7 @@ from recording import Recorder, RecordingDatagrams, RecordingRuntime, RecordingS
 from storage import SqliteStorage
 from tests.actors.probes import AuditProbe
 from tests.actors.runtime_stage import GENEROUS_S, Stage
-from tests.recording.stage import Sheet
+from tests.recording.stage import RecordSink
 
 ME, JOINER, CLIENT = NodeId("0001"), NodeId("0002"), "0010"
 SETTINGS = Settings(
@@ -54,7 +54,7 @@ class SingleReplica:
             storage_waits=is_durable,
         )
         if is_recorded:
-            recorder = Recorder(Sheet(), node=ME, clock=now, logical_clock=self.stage.clock)
+            recorder = Recorder(RecordSink(), node=ME, clock=now, logical_clock=self.stage.clock)
             recorded = replace(
                 replica,
                 datagrams=RecordingDatagrams(datagrams, recorder),

@@ -47,7 +47,7 @@ _UNIONS = (
 )
 
 MESSAGE_TYPES: tuple[type, ...] = tuple(dict.fromkeys(kind for union in _UNIONS for kind in get_args(union)))
-"""Every type that any actor, replica or client is told."""
+"""Every type of message that an actor, a replica or a client receives."""
 
 WIRE_TYPES: tuple[type, ...] = tuple(dict.fromkeys((*get_args(wire.Inbound), *get_args(wire.Outbound))))
 INBOUND_TYPES: tuple[type, ...] = get_args(wire.Inbound)
@@ -63,7 +63,7 @@ positions: SearchStrategy[tuple[LogIndex, Term]] = st.one_of(
 
 @st.composite
 def vote_requests(draw: st.DrawFn, kind: type[T]) -> T:
-    """A PreVote or RequestVote: the last term of its log is before the term that it asks for."""
+    """Generate a PreVote or RequestVote whose last log term is below the term that it requests."""
     index, last_term = draw(positions)
     term = st.integers(last_term + 1, LARGEST_INTEGER).map(Term)
     return draw(st.builds(kind, term=term, last_log_index=st.just(index), last_log_term=st.just(last_term)))
@@ -71,7 +71,7 @@ def vote_requests(draw: st.DrawFn, kind: type[T]) -> T:
 
 @st.composite
 def appends(draw: st.DrawFn) -> wire.AppendEntries:
-    """An AppendEntries: terms never fall along a log, and none is beyond the leader's."""
+    """Generate an AppendEntries whose terms never decrease, and never exceed the leader's."""
     index, prev_term = draw(positions)
     along = sorted(draw(st.lists(st.integers(max(prev_term, 1), LARGEST_INTEGER), max_size=5)))
     log = [draw(st.builds(Entry, term=st.just(Term(term)), write=st.none() | writes)) for term in along]
@@ -89,7 +89,7 @@ def appends(draw: st.DrawFn) -> wire.AppendEntries:
 
 @st.composite
 def snapshots(draw: st.DrawFn) -> wire.InstallSnapshot:
-    """A part of a snapshot: its last entry has a term up to the leader's, and records have names."""
+    """Generate a snapshot chunk whose last term is at most the leader's, and whose records have names."""
     last_term = draw(st.integers(1, LARGEST_INTEGER))
     records = st.lists(st.tuples(st.text(min_size=1, max_size=40), st.text(max_size=80)), max_size=5).map(tuple)
     return draw(
@@ -137,4 +137,4 @@ inbounds = st.builds(
     peers=st.lists(st.one_of(*(POSSIBLE[kind] for kind in get_args(wire.PeerMessage))), max_size=4).map(tuple),
     requests=st.lists(st.one_of(*(POSSIBLE[kind] for kind in get_args(wire.ClientRequest))), max_size=4).map(tuple),
 )
-"""What Consensus is told of the network."""
+"""The network input of Consensus."""

@@ -1,4 +1,4 @@
-"""Long texts of any bytes cross a stream as they are, and nothing that is damaged or cut is taken for a message."""
+"""Long strings of any bytes cross a stream unchanged, and no damaged or truncated frame is taken for a message."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ A, B = NodeId("0001"), NodeId("0002")
 STREAM = Framing(frame_bytes_max=64_000_000)
 
 texts = st.tuples(st.text(st.characters(max_codepoint=255), min_size=1), st.sampled_from([1, LONG - 1, LONG, 3 * LONG]))
-"""Of any bytes, short and long."""
+"""Strings of any bytes, short and long."""
 repeated = texts.map(lambda each: each[0] * (each[1] // len(each[0]) + 1))
 
 
@@ -47,7 +47,7 @@ def batch(*contents: str | None) -> Entry:
 
 
 def messages(some: list[str]) -> tuple[Outbound, ...]:
-    """All that may hold long texts."""
+    """Generate every kind of message that may hold long strings."""
     write = Write(client=ClientId("0010"), MID=RequestId("m"), key="k", value=some[0])
     call = Call(db=0, protocol=2, arguments=("SET", *some))
     transaction = Transaction(watched=(), calls=(call, some[0], call))
@@ -86,7 +86,7 @@ def messages(some: list[str]) -> tuple[Outbound, ...]:
 
 @given(st.lists(repeated, min_size=1, max_size=3), st.integers(1, 10**15))
 @settings(deadline=None)
-def test_what_is_framed_is_read_and_bears_its_stamp(some, clock) -> None:
+def test_framed_message_decodes_unchanged_with_its_stamp(some, clock) -> None:
     for message in messages(some):
         frame = framed(message, clock)
         assert stamp_of(frame) == clock
@@ -95,13 +95,13 @@ def test_what_is_framed_is_read_and_bears_its_stamp(some, clock) -> None:
 
 @given(st.text(max_size=LONG - 1))
 @settings(deadline=None)
-def test_what_is_short_is_the_same_json_as_a_datagram(text) -> None:
-    """So the trail of a node reads as that of a replica, and older nodes understand it."""
+def test_frame_without_long_strings_is_the_same_json_as_a_datagram(text) -> None:
+    """So a node's trail reads like a replica's, and older nodes can decode the frame."""
     for message in (*messages([text]), LeaderCheck(src=A, dst=B, leader=B, term=Term(1))):
         assert framed(message, 7) == stamped(encode(message), 7)
 
 
-def test_any_bytes_take_little_more_room_than_they_are() -> None:
+def test_binary_attachment_takes_little_more_space_than_its_bytes() -> None:
     content = Random(1).randbytes(100_000).decode("latin-1")
     entry = batch(content)
     frame = framed(append(entry), 7)
@@ -110,13 +110,13 @@ def test_any_bytes_take_little_more_room_than_they_are() -> None:
     assert len(encode(append(entry))) > 2 * len(content)
 
 
-def test_text_of_other_characters_stays_in_the_json() -> None:
+def test_long_string_beyond_latin_1_stays_in_the_json() -> None:
     message = append(batch("€" * LONG, "b" * LONG))
     assert decode(framed(message, 7), STREAM) == message
 
 
 @pytest.mark.parametrize("damage", ["a byte of the text", "a byte of the size", "less", "more"])
-def test_a_damaged_frame_has_no_stamp_and_raises_nothing(damage) -> None:
+def test_damaged_frame_has_no_valid_stamp_and_raises_nothing(damage) -> None:
     frame = bytearray(framed(append(batch("a" * LONG, "b" * LONG)), 7))
     if damage == "less":
         del frame[-LONG:-9]
@@ -129,14 +129,14 @@ def test_a_damaged_frame_has_no_stamp_and_raises_nothing(damage) -> None:
 
 
 @pytest.mark.parametrize(("size", "says"), [(LONG, LONG + 1), (LONG, LONG - 1), (LONG, -1), (LONG, "x")])
-def test_attachments_that_do_not_fit_are_rejected(size, says) -> None:
+def test_frame_whose_attachments_do_not_match_its_json_is_rejected(size, says) -> None:
     json = encode(append(batch(f"\uffff{says}")))
     found = decode(b"".join((json, b"a" * size, size.to_bytes(8, "big"), b"\xff")), STREAM)
     assert isinstance(found, Rejection)
     assert found.reason == "malformed"
 
 
-def test_a_datagram_has_none() -> None:
+def test_datagram_decoder_rejects_a_frame_with_attachments() -> None:
     found = decode(framed(append(batch("a" * LONG)), 7))
     assert isinstance(found, Rejection)
     assert found.reason == "not_utf8"

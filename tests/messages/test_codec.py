@@ -1,4 +1,4 @@
-"""The codec writes what the contract says, reads back what it wrote, and knows what fits into a datagram."""
+"""The codec writes the simulator protocol, reads back what it wrote, and computes what fits into a datagram."""
 
 import json
 
@@ -35,20 +35,20 @@ from tests.messages.strategies import INBOUND_TYPES, POSSIBLE, WIRE_TYPES, entri
 from tests.sizes import sized
 
 EACH = sized(40)
-"""So many messages of each kind. What is hard in them, texts and numbers, is drawn alike for all kinds."""
+"""The number of messages of each kind. Strings and numbers, the hard part, are generated alike for all kinds."""
 
 REPLICA, CLIENT, MID = NodeId("0001"), ClientId("0015"), RequestId("m1")
 
 
 def written(message: Decoded | Outbound) -> bytes:
-    """The datagram of `message`, whoever sends it: requests are encoded by clients only."""
+    """Return the datagram of `message`, also for requests, which only clients encode."""
     return msgspec.json.encode(message) if isinstance(message, Get | Put) else encode(message)
 
 
 @pytest.mark.parametrize("kind", INBOUND_TYPES)
 @given(data=st.data())
 @settings(max_examples=EACH, deadline=None)
-def test_what_a_replica_receives_decodes_to_what_was_encoded(kind: type, data: st.DataObject) -> None:
+def test_message_to_a_replica_survives_encoding_and_decoding(kind: type, data: st.DataObject) -> None:
     message = data.draw(POSSIBLE[kind])
     assert decode(written(message)) == message
 
@@ -56,7 +56,7 @@ def test_what_a_replica_receives_decodes_to_what_was_encoded(kind: type, data: s
 @pytest.mark.parametrize("kind", [kind for kind in WIRE_TYPES if kind not in INBOUND_TYPES])
 @given(data=st.data())
 @settings(max_examples=EACH, deadline=None)
-def test_what_a_client_receives_decodes_to_what_was_encoded(kind: type, data: st.DataObject) -> None:
+def test_message_to_a_client_survives_encoding_and_decoding(kind: type, data: st.DataObject) -> None:
     message = data.draw(POSSIBLE[kind])
     assert msgspec.json.decode(written(message), type=kind) == message
 
@@ -64,7 +64,9 @@ def test_what_a_client_receives_decodes_to_what_was_encoded(kind: type, data: st
 @pytest.mark.parametrize("kind", WIRE_TYPES)
 @given(data=st.data())
 @settings(max_examples=sized(20), deadline=None)
-def test_every_datagram_has_the_four_fields_of_the_contract(kind: type, data: st.DataObject) -> None:
+def test_every_datagram_has_the_four_mandatory_fields_of_the_simulator_protocol(
+    kind: type, data: st.DataObject
+) -> None:
     fields = json.loads(written(data.draw(POSSIBLE[kind])))
     assert all(isinstance(fields[name], str) for name in ("src", "dst", "leader", "type"))
 
@@ -94,7 +96,9 @@ def test_every_datagram_has_the_four_fields_of_the_contract(kind: type, data: st
         ),
     ],
 )
-def test_the_messages_of_the_contract_have_its_fields_and_no_others(message: Outbound, fields: dict[str, str]) -> None:
+def test_simulator_protocol_messages_have_exactly_their_specified_fields(
+    message: Outbound, fields: dict[str, str]
+) -> None:
     assert json.loads(encode(message)) == fields
 
 
@@ -115,12 +119,12 @@ def test_the_messages_of_the_contract_have_its_fields_and_no_others(message: Out
         ),
     ],
 )
-def test_fields_may_come_in_any_order_and_unknown_ones_are_ignored(datagram: bytes, message: Decoded) -> None:
+def test_decoder_accepts_fields_in_any_order_and_ignores_unknown_ones(datagram: bytes, message: Decoded) -> None:
     assert decode(datagram) == message
 
 
 @given(entry=entries)
-def test_entry_bytes_is_what_an_entry_adds_to_a_datagram(entry: Entry) -> None:
+def test_entry_bytes_equals_the_size_that_an_entry_adds_to_a_datagram(entry: Entry) -> None:
     grown = len(encode(append_of((entry, entry)))) - len(encode(append_of((entry,))))
     assert grown == entry_bytes(entry)
 
@@ -131,11 +135,11 @@ def test_the_largest_entry_and_the_largest_numbers_fit_into_a_datagram() -> None
     assert len(encode(append_of((entry,)))) <= DATAGRAM_BYTES_MAX
 
 
-def test_the_envelope_leaves_room_for_every_field_of_an_append() -> None:
+def test_reserved_envelope_size_covers_every_field_of_an_append() -> None:
     assert len(encode(append_of(()))) <= ENVELOPE_BYTES
 
 
-def test_a_datagram_of_the_largest_size_is_read_and_one_byte_more_is_not() -> None:
+def test_datagram_of_the_maximum_size_is_decoded_and_one_byte_more_is_rejected() -> None:
     empty = b'{"src":"0015","dst":"0001","leader":"FFFF","type":"get","MID":"m","key":""}'
     padding = b"k" * (DATAGRAM_BYTES_MAX - len(empty))
     fits = empty.replace(b'"key":""', b'"key":"%s"' % padding)
@@ -146,13 +150,13 @@ def test_a_datagram_of_the_largest_size_is_read_and_one_byte_more_is_not() -> No
 @pytest.mark.parametrize(
     ("mid", "fits"), [("m" * 256, True), ("m" * 257, False), ("\0" * 42, True), ("\0" * 43, False)]
 )
-def test_a_mid_that_leaves_no_room_for_an_answer_is_refused(mid: str, fits: bool) -> None:
+def test_request_whose_message_id_leaves_no_room_for_a_reply_is_rejected(mid: str, fits: bool) -> None:
     request = Get(src=CLIENT, dst=REPLICA, leader=NOBODY, MID=RequestId(mid), key="k")
     refused = Rejection(reason="malformed", where="$.MID", detail="more than 256 bytes")
     assert decode(msgspec.json.encode(request)) == (request if fits else refused)
 
 
-def test_the_largest_value_can_be_read_under_the_longest_mid() -> None:
+def test_reply_with_the_largest_value_and_the_longest_message_id_fits_into_a_datagram() -> None:
     write = large_entry(ENTRY_BYTES_MAX).write
     assert write is not None
     mid = RequestId("m" * MID_BYTES_MAX)
@@ -161,7 +165,7 @@ def test_the_largest_value_can_be_read_under_the_longest_mid() -> None:
 
 
 def large_entry(size_bytes: int) -> Entry:
-    """An entry that takes so many bytes of a datagram."""
+    """Return an entry that takes that many bytes of a datagram."""
     write = Write(client=CLIENT, MID=MID, key="k", value="")
     term = Term(LARGEST_INTEGER)
     padding = size_bytes - entry_bytes(Entry(term=term, write=write))

@@ -1,4 +1,4 @@
-"""Whatever the bytes are, the decoder gives a message or a reason: it never raises, and never takes long."""
+"""For any bytes, the decoder quickly returns a message or a rejection, and never raises."""
 
 import json
 import time
@@ -37,7 +37,7 @@ from messages.wire import (
     VoteReply,
 )
 from messages.wire import Inbound as Decoded
-from tests.messages.hostility import MUTATIONS
+from tests.messages.corruption import MUTATIONS
 from tests.messages.test_codec import written
 from tests.sizes import sized
 from tests.speed import scaled
@@ -126,12 +126,12 @@ GOOD: Final[tuple[Decoded, ...]] = (
 
 
 def check(datagram: bytes) -> Reason | None:
-    """Decode, and see that the outcome is a whole message, or a rejection that says why and where."""
+    """Decode, and check that the result is a whole message, or a rejection with its reason and position."""
     began = time.thread_time()
     outcome = decode(datagram)
     assert time.thread_time() - began < scaled(CPU_S_MAX)
     if not isinstance(outcome, Rejection):
-        assert decode(written(outcome)) == outcome, "what was taken can be said again"
+        assert decode(written(outcome)) == outcome, "an accepted message must survive encoding and decoding"
         return None
     assert outcome.where.startswith("$")
     assert outcome.detail
@@ -139,7 +139,7 @@ def check(datagram: bytes) -> Reason | None:
 
 
 def mutated(count: int, random: Random) -> Iterator[bytes]:
-    """Good messages, damaged in every way, some of them twice."""
+    """Yield valid messages corrupted in every way, some of them twice."""
     good = [written(message) for message in GOOD]
     for number in range(count):
         mutate = MUTATIONS[number % len(MUTATIONS)]
@@ -147,29 +147,29 @@ def mutated(count: int, random: Random) -> Iterator[bytes]:
         yield MUTATIONS[0](damaged, random) if damaged and random.random() < 0.1 else damaged
 
 
-def test_the_good_messages_are_of_every_type_and_taken() -> None:
+def test_valid_sample_messages_cover_every_type_and_are_accepted() -> None:
     assert {type(message) for message in GOOD} == set(get_args(Decoded))
     assert [decode(written(message)) for message in GOOD] == list(GOOD)
 
 
 @pytest.mark.sweep
-def test_a_hundred_thousand_damaged_datagrams_give_a_message_or_a_reason() -> None:
+def test_damaged_datagrams_decode_to_a_message_or_a_rejection() -> None:
     outcomes = Counter(check(datagram) for datagram in mutated(MUTATED, Random("hostile datagrams")))
     assert outcomes.total() >= 100_000
     assert outcomes.keys() == {*get_args(Reason), None} - {"oversize"}
-    assert min(outcomes.values()) >= 100, "the damage is not all of one kind"
+    assert min(outcomes.values()) >= 100, "each outcome should occur at least 100 times"
 
 
 @pytest.mark.parametrize("piece", [b"[", b'{"a":', b'"', b"\\", b"9", b"-", b"\xf0\x9f\x98\x80", b"\xff", b"\0", b" "])
 @pytest.mark.parametrize("size", [0, 1, DATAGRAM_BYTES_MAX, DATAGRAM_BYTES_MAX + 1])
-def test_as_much_of_one_thing_as_a_datagram_holds_is_rejected(piece: bytes, size: int) -> None:
+def test_decoder_survives_a_datagram_filled_with_one_repeated_token(piece: bytes, size: int) -> None:
     datagram = (piece * size)[:size]
     assert check(datagram) == "oversize" if size > DATAGRAM_BYTES_MAX else check(datagram) is not None
 
 
 @pytest.mark.parametrize("field", ["key", "entries", "unknown"])
 @pytest.mark.parametrize(("opened", "closed"), [("[", "]"), ('{"a":', "}")])
-def test_the_deepest_nesting_that_fits_is_rejected(field: str, opened: str, closed: str) -> None:
+def test_most_deeply_nested_datagram_is_rejected(field: str, opened: str, closed: str) -> None:
     depth = (DATAGRAM_BYTES_MAX - 100) // len(opened + closed)
     assert check(f'{{"type":"append","{field}":{opened * depth}1{closed * depth}}}'.encode()) == "not_json"
 
@@ -177,7 +177,7 @@ def test_the_deepest_nesting_that_fits_is_rejected(field: str, opened: str, clos
 @given(datagram=st.binary(max_size=200))
 @example(datagram=b"")
 @settings(max_examples=sized(300), deadline=None)
-def test_any_bytes_at_all_are_survived(datagram: bytes) -> None:
+def test_decoder_survives_arbitrary_bytes(datagram: bytes) -> None:
     check(datagram)
 
 
@@ -189,5 +189,5 @@ tags = st.sampled_from([message.type for message in GOOD])
 
 @given(fields=st.dictionaries(st.sampled_from(["src", "dst", "leader", "term", "entries", "MID"]), values), tag=tags)
 @settings(max_examples=sized(300), deadline=None)
-def test_any_json_object_at_all_is_survived(fields: dict[str, object], tag: str) -> None:
+def test_decoder_survives_arbitrary_json_objects(fields: dict[str, object], tag: str) -> None:
     check(json.dumps({**fields, "type": tag}).encode())

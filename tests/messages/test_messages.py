@@ -1,4 +1,4 @@
-"""Every message is plain data: it cannot be changed, has no room for more, and survives the way to a file and back."""
+"""Every message is plain data: immutable, slotted, and unchanged by a round trip through JSON."""
 
 import pickle
 from dataclasses import FrozenInstanceError, asdict, fields, is_dataclass, replace
@@ -21,7 +21,7 @@ from tests.sizes import sized
 
 ALL_TYPES = (*MESSAGE_TYPES, Entry, Write)
 CARRIERS = (consensus.Inbound, log_store.Acknowledge)
-"""What carries one of several wire messages: which one it is, says the `type` in it."""
+"""Messages that carry one of several wire messages, identified by its `type`."""
 
 
 class _WrittenInbound(msgspec.Struct):
@@ -39,7 +39,7 @@ class _WrittenAcknowledge(msgspec.Struct):
 
 
 @pytest.mark.parametrize("kind", ALL_TYPES)
-def test_a_message_is_a_dataclass_without_room_for_more(kind: type) -> None:
+def test_every_message_is_a_dataclass_with_slots(kind: type) -> None:
     assert is_dataclass(kind)
     assert kind.__dictoffset__ == 0
 
@@ -47,7 +47,7 @@ def test_a_message_is_a_dataclass_without_room_for_more(kind: type) -> None:
 @pytest.mark.parametrize("kind", ALL_TYPES)
 @given(data=st.data())
 @settings(max_examples=3, deadline=None)
-def test_what_dataclasses_have_is_there_for_messages(kind: type, data: st.DataObject) -> None:
+def test_messages_support_replace_fields_asdict_and_pickle(kind: type, data: st.DataObject) -> None:
     message = data.draw(entries if kind is Entry else st.from_type(kind))
     assert replace(message) == message
     assert [field.name for field in fields(message)] == list(signature(kind).parameters)
@@ -56,14 +56,14 @@ def test_what_dataclasses_have_is_there_for_messages(kind: type, data: st.DataOb
 
 
 @pytest.mark.parametrize("kind", ALL_TYPES)
-def test_the_fields_of_a_message_are_named_when_it_is_made(kind: type) -> None:
+def test_message_fields_are_keyword_only(kind: type) -> None:
     assert all(field.kw_only for field in fields(kind))
 
 
 @pytest.mark.parametrize("kind", ALL_TYPES)
 @given(data=st.data())
 @settings(max_examples=3, deadline=None)
-def test_a_message_never_changes(kind: type, data: st.DataObject) -> None:
+def test_messages_are_immutable(kind: type, data: st.DataObject) -> None:
     message = data.draw(entries if kind is Entry else st.from_type(kind))
     hash(message)  # lists and dicts would refuse
     for field in fields(kind):
@@ -74,14 +74,14 @@ def test_a_message_never_changes(kind: type, data: st.DataObject) -> None:
 @pytest.mark.parametrize("kind", [kind for kind in ALL_TYPES if kind not in CARRIERS])
 @given(data=st.data())
 @settings(max_examples=sized(15), deadline=None, suppress_health_check=[HealthCheck.too_slow])
-def test_a_message_is_written_to_json_and_read_back(kind: type, data: st.DataObject) -> None:
+def test_every_message_survives_a_round_trip_through_json(kind: type, data: st.DataObject) -> None:
     message = data.draw(st.from_type(kind))
     assert msgspec.json.decode(msgspec.json.encode(message), type=kind) == message
 
 
 @given(message=inbounds)
 @settings(max_examples=sized(60), deadline=None, suppress_health_check=[HealthCheck.too_slow])
-def test_what_consensus_is_told_of_the_network_is_read_back_by_the_types_in_it(message: consensus.Inbound) -> None:
+def test_inbound_batch_is_read_back_from_json_by_its_type_tags(message: consensus.Inbound) -> None:
     written = msgspec.json.decode(msgspec.json.encode(message), type=_WrittenInbound)
     assert tuple(decode(bytes(raw)) for raw in written.peers) == message.peers
     assert tuple(decode(bytes(raw)) for raw in written.requests) == message.requests
@@ -90,12 +90,12 @@ def test_what_consensus_is_told_of_the_network_is_read_back_by_the_types_in_it(m
 
 @given(message=st.from_type(log_store.Acknowledge))
 @settings(max_examples=sized(60), deadline=None)
-def test_what_the_log_store_shall_send_is_read_back_by_its_type(message: log_store.Acknowledge) -> None:
+def test_acknowledge_message_is_read_back_from_json_by_its_type_tag(message: log_store.Acknowledge) -> None:
     written = msgspec.json.decode(msgspec.json.encode(message), type=_WrittenAcknowledge)
     assert decode(bytes(written.reply)) == message.reply
 
 
-def test_only_a_type_tag_a_write_what_is_of_disks_and_what_old_requests_need_have_defaults() -> None:
+def test_only_the_listed_message_fields_have_defaults() -> None:
     defaulted = {
         each.name
         for kind in ALL_TYPES

@@ -1,4 +1,4 @@
-"""What is no message: each kind of damage has its reason, and the place where it is."""
+"""Each kind of invalid datagram is rejected with its reason and its position."""
 
 import json
 
@@ -55,7 +55,7 @@ def rejected(datagram: bytes) -> Rejection:
     """The rejection of `datagram`, which must be one."""
     outcome = decode(datagram)
     assert isinstance(outcome, Rejection)
-    assert outcome.detail, "people are told something"
+    assert outcome.detail, "a rejection must have an explanation"
     return outcome
 
 
@@ -89,7 +89,9 @@ def rejected(datagram: bytes) -> Rejection:
         (b'{"type": "ok"}', "unknown_type", "$.type"),
     ],
 )
-def test_what_is_no_object_with_a_known_type_is_rejected_as_such(datagram: bytes, reason: Reason, where: str) -> None:
+def test_datagram_that_is_not_an_object_with_a_known_type_is_rejected(
+    datagram: bytes, reason: Reason, where: str
+) -> None:
     rejection = rejected(datagram)
     assert (rejection.reason, rejection.where) == (reason, where)
 
@@ -134,7 +136,7 @@ def test_what_is_no_object_with_a_known_type_is_rejected_as_such(datagram: bytes
         (PRE_VOTE | {"last_log_term": 2.0}, "$.last_log_term"),
     ],
 )
-def test_a_missing_or_mistyped_field_is_malformed_where_it_is(fields: Fields, where: str) -> None:
+def test_missing_or_mistyped_field_is_rejected_as_malformed_with_its_path(fields: Fields, where: str) -> None:
     rejection = rejected(json.dumps(fields).encode())
     assert (rejection.reason, rejection.where) == ("malformed", where)
 
@@ -156,7 +158,7 @@ def test_a_missing_or_mistyped_field_is_malformed_where_it_is(fields: Fields, wh
         (REJECTED | {"conflict_index": 0}, "$.conflict_index"),
     ],
 )
-def test_what_no_replica_that_follows_the_protocol_sends_is_impossible(fields: Fields, where: str) -> None:
+def test_message_that_no_correct_replica_sends_is_rejected_as_impossible(fields: Fields, where: str) -> None:
     rejection = rejected(json.dumps(fields).encode())
     assert (rejection.reason, rejection.where) == ("impossible", where)
 
@@ -164,22 +166,22 @@ def test_what_no_replica_that_follows_the_protocol_sends_is_impossible(fields: F
 @pytest.mark.parametrize(
     "fields", [GET, APPEND, PRE_VOTE, REJECTED, APPEND | {"entries": [{"term": 2, "write": WRITE}]}]
 )
-def test_the_undamaged_messages_of_these_tables_are_taken(fields: Fields) -> None:
+def test_undamaged_originals_of_the_rejected_messages_are_accepted(fields: Fields) -> None:
     assert not isinstance(decode(json.dumps(fields).encode()), Rejection)
 
 
-def test_an_entry_that_no_leader_could_pass_on_is_impossible() -> None:
+def test_entry_that_no_leader_could_forward_is_rejected_as_impossible() -> None:
     rejection = rejected(encode(append_of((large_entry(ENTRY_BYTES_MAX + 1),))))
     assert (rejection.reason, rejection.where) == ("impossible", "$.entries[0]")
 
 
 @pytest.mark.parametrize("types", ['"type": "put", "type": "get"', '"type": "get", "type": "put"'])
-def test_a_datagram_of_two_types_is_of_none(types: str) -> None:
+def test_datagram_with_two_type_fields_is_rejected(types: str) -> None:
     rejection = rejected(json.dumps(GET).encode().replace(b'"type": "get"', types.encode()))
     assert (rejection.reason, rejection.where) == ("untyped", "$.type")
 
 
-def test_of_another_field_that_stands_twice_the_last_one_counts() -> None:
+def test_last_value_of_a_duplicated_field_other_than_type_is_used() -> None:
     outcome = decode(json.dumps(GET).encode().replace(b'"key": "k"', b'"key": "first", "key": "last"'))
     assert isinstance(outcome, Get)
     assert outcome.key == "last"

@@ -1,4 +1,4 @@
-"""Snapshots in datagrams: impossible ones are rejected, and whatever can be in one fits (Raft §7)."""
+"""Snapshot chunks in datagrams: impossible ones are rejected, and every valid record fits (Raft §7)."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ RECORDS = st.lists(st.tuples(st.text(min_size=1, max_size=20), st.text(max_size=
 
 
 def part_of(records: tuple[Record, ...]) -> InstallSnapshot:
-    """A part with the longest numbers that there can be."""
+    """Return a chunk with the longest possible numbers."""
     most = LARGEST_INTEGER
     return InstallSnapshot(
         src=NodeId("0001"),
@@ -88,7 +88,7 @@ def datagram_bytes(*records: Record) -> int:
 
 
 @pytest.mark.parametrize("fields", [INSTALL, REPLY])
-def test_the_undamaged_messages_of_these_tables_are_taken(fields: Fields) -> None:
+def test_undamaged_originals_of_the_rejected_snapshot_messages_are_accepted(fields: Fields) -> None:
     assert not isinstance(decode(json.dumps(fields).encode()), Rejection)
 
 
@@ -104,7 +104,7 @@ def test_the_undamaged_messages_of_these_tables_are_taken(fields: Fields) -> Non
     ],
     ids=["nothing included", "nothing at all", "no term", "a term beyond its leader's", "nobody leads", "no name"],
 )
-def test_a_snapshot_that_no_leader_can_have_sent_is_impossible(fields: Fields, where: str) -> None:
+def test_snapshot_chunk_that_no_leader_could_send_is_rejected_as_impossible(fields: Fields, where: str) -> None:
     rejection = rejected(json.dumps(fields).encode())
     assert (rejection.reason, rejection.where) == ("impossible", where)
 
@@ -129,7 +129,7 @@ def test_a_snapshot_that_no_leader_can_have_sent_is_impossible(fields: Fields, w
         (without(REPLY, "last_included_index"), "$"),
     ],
 )
-def test_a_missing_or_mistyped_field_is_malformed_where_it_is(fields: Fields, where: str) -> None:
+def test_missing_or_mistyped_snapshot_field_is_rejected_as_malformed_with_its_path(fields: Fields, where: str) -> None:
     rejection = rejected(json.dumps(fields).encode())
     assert (rejection.reason, rejection.where) == ("malformed", where)
 
@@ -138,25 +138,27 @@ def test_a_missing_or_mistyped_field_is_malformed_where_it_is(fields: Fields, wh
 
 
 @given(RECORDS, st.tuples(st.text(min_size=1), st.text()))
-def test_record_bytes_is_what_a_record_adds_to_a_datagram(records: tuple[Record, ...], record: Record) -> None:
+def test_record_bytes_equals_the_size_that_a_record_adds_to_a_datagram(
+    records: tuple[Record, ...], record: Record
+) -> None:
     grown = len(encode(part_of((*records, record)))) - len(encode(part_of(records)))
     assert grown == record_bytes(record) - (not records)
 
 
-def test_the_envelope_leaves_room_for_every_field_of_a_part_and_its_stamp() -> None:
+def test_reserved_envelope_size_covers_every_field_of_a_snapshot_chunk_and_its_stamp() -> None:
     assert datagram_bytes() <= ENVELOPE_BYTES
 
 
 @given(key=st.text(max_size=40), value=st.text(max_size=40))
-def test_a_value_takes_less_in_a_snapshot_than_in_its_entry(key: str, value: str) -> None:
+def test_value_takes_less_space_in_a_snapshot_than_in_its_entry(key: str, value: str) -> None:
     entry = Entry(term=Term(1), write=Write(client=ClientId("0015"), MID=RequestId(""), key=key, value=value))
     assert record_bytes((value_name(key), value)) < entry_bytes(entry)
 
 
 @pytest.mark.parametrize("character", ["x", "é", "\0", '"', "\\", "😀", "\u2028"])
 @pytest.mark.parametrize("in_key", [True, False])
-def test_whatever_fits_into_an_entry_fits_into_a_snapshot(character: str, in_key: bool) -> None:
-    """A key that could be written and not be sent to a follower that lags would keep it out for ever."""
+def test_every_value_that_fits_into_an_entry_fits_into_a_snapshot_chunk(character: str, in_key: bool) -> None:
+    """A key that could be written but not sent in a snapshot would keep a lagging follower out forever."""
     bare = Entry(term=Term(1), write=Write(client=ClientId("0015"), MID=RequestId(""), key="", value=""))
     each = len(msgspec.json.encode(character)) - 2
     text = character * ((ENTRY_BYTES_MAX - entry_bytes(bare)) // each)
@@ -177,19 +179,19 @@ def longest(mid: str) -> Record:
 
 @pytest.mark.parametrize("character", ["x", "é", "\0", "\n", '"', "\\", "😀", "\u2028", "\x7f"])
 @pytest.mark.parametrize("length", [0, 32, 33, 10_000])
-def test_a_record_of_remembered_writes_fits_whatever_their_mids_are(character: str, length: int) -> None:
-    """A MID is the client's choice."""
+def test_record_of_applied_writes_fits_into_a_datagram_for_any_message_ids(character: str, length: int) -> None:
+    """The client chooses the MID."""
     record = longest(character * length)
     assert record_bytes(record) <= DATAGRAM_BYTES_MAX / 2
     assert decode(encode(part_of((record,)))) == part_of((record,))
 
 
 @given(st.text(max_size=40))
-def test_no_mid_takes_more_room_than_control_characters_do(mid: str) -> None:
+def test_no_message_id_takes_more_space_than_one_of_control_characters(mid: str) -> None:
     assert record_bytes(longest(mid)) <= record_bytes(longest("\0" * 32))
 
 
-def test_a_record_of_terms_is_small() -> None:
+def test_snapshot_record_of_a_term_is_small() -> None:
     assert record_bytes(term_record(LogIndex(LARGEST_INTEGER), Term(LARGEST_INTEGER))) <= 64
 
 
@@ -197,10 +199,10 @@ def test_a_record_of_terms_is_small() -> None:
 
 
 @given(RECORDS, RECORDS)
-def test_a_checksum_goes_on_where_the_one_before_ended_and_survives_the_way(
+def test_snapshot_checksum_is_incremental_and_survives_encoding(
     first: tuple[Record, ...], second: tuple[Record, ...]
 ) -> None:
-    """What was decoded is checked as it is, and must encode to the same bytes."""
+    """The receiver checks the decoded records, so they must encode to the same bytes."""
     arrived = decode(encode(part_of(second)))
     assert isinstance(arrived, InstallSnapshot)
     before = records_checksum(first, 0)
@@ -209,7 +211,7 @@ def test_a_checksum_goes_on_where_the_one_before_ended_and_survives_the_way(
         assert records_checksum(first, 0) != records_checksum(second, 0)
 
 
-def test_a_checksum_depends_on_what_came_before() -> None:
+def test_snapshot_checksum_depends_on_the_earlier_chunks() -> None:
     records = (("v/k", "v"),)
     assert records_checksum(records, 0) != records_checksum(records, records_checksum(records, 0))
 
@@ -218,7 +220,7 @@ def test_a_checksum_depends_on_what_came_before() -> None:
 
 
 @pytest.mark.parametrize("since", [None, 0, 7])
-def test_a_request_may_carry_an_index_and_need_not(since: int | None) -> None:
+def test_since_index_of_a_request_is_optional(since: int | None) -> None:
     fields: Fields = {"src": "0015", "dst": "0001", "leader": "FFFF", "MID": "m", "key": "k"}
     with_it = fields if since is None else fields | {"since": since}
     for request, kind in ((with_it | {"type": "get"}, Get), (with_it | {"type": "put", "value": "v"}, Put)):
@@ -229,13 +231,13 @@ def test_a_request_may_carry_an_index_and_need_not(since: int | None) -> None:
 
 
 @pytest.mark.parametrize("since", [-1, 1.5, "1", True, 2**53])
-def test_an_index_that_is_none_is_malformed(since: object) -> None:
+def test_request_with_an_invalid_since_index_is_malformed(since: object) -> None:
     request = {"src": "0015", "dst": "0001", "leader": "FFFF", "type": "get", "MID": "m", "key": "k", "since": since}
     assert rejected(json.dumps(request).encode()).where == "$.since"
 
 
-def test_an_answer_says_an_index_only_when_there_is_one() -> None:
-    """Other programs' clients get the contract's fields, and no others."""
+def test_reply_has_an_index_field_only_when_it_has_an_index() -> None:
+    """Third-party clients get exactly the fields of the simulator protocol."""
     replica, client, mid = NodeId("0001"), ClientId("0015"), RequestId("m")
     put_ok = PutOk(src=replica, dst=client, leader=replica, MID=mid)
     get_ok = GetOk(src=replica, dst=client, leader=replica, MID=mid, value="")
@@ -246,8 +248,8 @@ def test_an_answer_says_an_index_only_when_there_is_one() -> None:
 
 @pytest.mark.parametrize("length", [LONG, 10_000, 200_000])
 @pytest.mark.parametrize("text", ["text", 'é\x00"\\', "€", "\U0001f600é"])
-def test_a_long_record_counts_as_its_json_does_and_keeps_its_size_in_memory(text: str, length: int) -> None:
-    """Python keeps the UTF-8 that it has made of a text that is not ASCII."""
+def test_measuring_a_long_record_gives_its_json_size_without_growing_it_in_memory(text: str, length: int) -> None:
+    """Python caches the UTF-8 form of a string that is not ASCII."""
     content = text * (length // len(text) + 1)
     before = sys.getsizeof(content)
     records = (("a", "short"), ("é", content), ("v", content), ("w", "é"))

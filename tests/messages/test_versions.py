@@ -1,4 +1,4 @@
-"""What says a version of the data cannot be read by releases that know none: they would pass over it."""
+"""Releases without data versions must fail to decode an entry that has one, or they would ignore it."""
 
 from dataclasses import replace
 
@@ -16,14 +16,14 @@ MEMBERS = Configuration(members=(Member(node="0001"),), next=2)
 
 
 @pytest.mark.parametrize("others", [(), (batch("a" * LONG),)])
-def test_an_entry_that_raises_it_arrives_whole_and_is_no_json(others: tuple[Entry, ...]) -> None:
+def test_entry_that_raises_the_data_version_decodes_whole_but_is_not_plain_json(others: tuple[Entry, ...]) -> None:
     raised = append(Entry(term=Term(1), configuration=replace(MEMBERS, version=10)), *others)
     frame = framed(raised, 7)
     assert (decode(frame, STREAM), stamp_of(frame)) == (raised, 7)
     with pytest.raises(msgspec.DecodeError):
         msgspec.json.decode(frame)
-    assert frame.endswith(b"!"), "and so no older release finds what is attached"
+    assert frame.endswith(b"!"), "the suffix must keep older releases from finding the attachments"
 
 
-def test_all_else_is_as_it_was() -> None:
+def test_entry_without_a_data_version_is_still_plain_json() -> None:
     assert msgspec.json.decode(framed(append(Entry(term=Term(1), configuration=MEMBERS)), 7))["type"] == "append"

@@ -1,4 +1,4 @@
-"""A whole replica that is recorded does exactly what one does that is not, and everything it does is on record."""
+"""A recorded replica behaves exactly like an unrecorded one, and all its actions are recorded."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -20,7 +20,7 @@ SETTINGS: Final = Settings(start_wait_ms=0, start_wait_per_peer_ms=0)
 
 
 def said(cluster: Cluster) -> list[tuple[NodeId, bytes]]:
-    """Who said what, in order, in ten seconds with clients, loss and duplicates."""
+    """Return each sent message with its sender, in order, over ten seconds with clients, loss and duplication."""
     heard: list[tuple[NodeId, bytes]] = []
 
     def hear(node: Node, message: Outbound) -> None:
@@ -40,7 +40,7 @@ def said(cluster: Cluster) -> list[tuple[NodeId, bytes]]:
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_recorded_replicas_say_exactly_what_others_say(tmp_path: Path, seed: int) -> None:
+def test_recorded_replicas_send_the_same_messages_as_unrecorded_ones(tmp_path: Path, seed: int) -> None:
     plain, recorded = Cluster(3, seed, SETTINGS), RecordedCluster(tmp_path, 3, seed, SETTINGS)
     said_plainly, said_on_record = said(plain), said(recorded)
     recorded.close()
@@ -50,7 +50,7 @@ def test_recorded_replicas_say_exactly_what_others_say(tmp_path: Path, seed: int
         assert recorded.nodes[name].state_machine.values == node.state_machine.values
 
 
-def test_what_a_replica_says_is_on_record_word_for_word(tmp_path: Path) -> None:
+def test_every_message_that_a_replica_sends_is_recorded_verbatim(tmp_path: Path) -> None:
     cluster = RecordedCluster(tmp_path, 3, 1, SETTINGS)
     heard = said(cluster)
     cluster.close()
@@ -60,7 +60,7 @@ def test_what_a_replica_says_is_on_record_word_for_word(tmp_path: Path) -> None:
         assert [did.clock for did in sent] == sorted({did.clock for did in sent})
 
 
-def test_every_cause_on_record_is_a_delivery_that_was_taken_before(tmp_path: Path) -> None:
+def test_every_recorded_cause_is_an_earlier_delivery(tmp_path: Path) -> None:
     cluster = RecordedCluster(tmp_path, 3, 2, SETTINGS)
     said(cluster)
     cluster.close()

@@ -1,4 +1,4 @@
-"""What every actor takes is recorded before it handles it, with its number and its cause; on one thread."""
+"""Each delivery is recorded, with its number and its cause, before the actor handles it. These tests use one thread."""
 
 from collections.abc import Callable
 
@@ -11,174 +11,174 @@ from recording import RecordingRuntime
 from tests.actors.probes import Probe
 from tests.actors.samples import at
 from tests.actors.test_wiring import StillRuntime
-from tests.recording.stage import NODE, Clerk, Desk, Doing, Reader
+from tests.recording.stage import NODE, CallbackActor, CountdownActor, Reader, Recording
 from trail.records import Payloads, Took
 
 
-class Office:
-    """A recorded runtime on the test's own thread, which goes on when the test says so."""
+class Harness:
+    """A recorded runtime on the test's own thread, which delivers messages when the test says so."""
 
     def __init__(self) -> None:
-        self.desk = Desk()
-        self.sheet = self.desk.sheet
+        self.recording = Recording()
+        self.sink = self.recording.sink
         self.within = StillRuntime()
-        self.runtime = RecordingRuntime(self.within, self.desk.recorder)
+        self.runtime = RecordingRuntime(self.within, self.recording.recorder)
 
     def causes(self, actor: str) -> list[tuple[int, tuple[str, int] | None]]:
         """The number and the cause of each delivery to `actor`."""
-        return [(took.n, took.by) for took in self.sheet.took(actor)]
+        return [(took.n, took.by) for took in self.sink.took(actor)]
 
 
 @pytest.fixture
-def office() -> Office:
-    return Office()
+def harness() -> Harness:
+    return Harness()
 
 
-def test_a_delivery_is_recorded_with_all_that_is_known_of_it(office: Office) -> None:
-    office.desk.clock.value = 9
-    office.runtime.spawn("actor", Doing, lambda message: None).tell("message")
-    office.within.settle()
-    assert office.sheet.records == [Took(1.5, 9, NODE, "actor", 1, None, "str", "message")]
+def test_delivery_is_recorded_with_all_its_fields(harness: Harness) -> None:
+    harness.recording.clock.value = 9
+    harness.runtime.spawn("actor", CallbackActor, lambda message: None).tell("message")
+    harness.within.settle()
+    assert harness.sink.records == [Took(1.5, 9, NODE, "actor", 1, None, "str", "message")]
 
 
-def test_a_delivery_is_recorded_when_it_is_taken_and_not_when_it_is_told(office: Office) -> None:
-    address = office.runtime.spawn("actor", Doing, lambda message: None)
+def test_delivery_is_recorded_when_it_is_dequeued_and_not_when_it_is_sent(harness: Harness) -> None:
+    address = harness.runtime.spawn("actor", CallbackActor, lambda message: None)
     address.tell("message")
-    assert office.sheet.records == []
-    office.desk.now = at(7.0)
-    office.within.settle()
-    (took,) = office.sheet.took()
+    assert harness.sink.records == []
+    harness.recording.now = at(7.0)
+    harness.within.settle()
+    (took,) = harness.sink.took()
     assert took.at == 7.0
 
 
-def spawned_in_each_way(office: Office, do: Callable[[object], object]) -> None:
-    """Spawn actors in all ways that there are, and have each take two messages."""
-    for spawn in (office.runtime.spawn, office.runtime.spawn_beside, office.runtime.spawn_core):
-        address = spawn(spawn.__name__, Doing, do)
+def spawned_in_each_way(harness: Harness, do: Callable[[object], object]) -> None:
+    """Spawn an actor in each possible way, and deliver two messages to each."""
+    for spawn in (harness.runtime.spawn, harness.runtime.spawn_beside, harness.runtime.spawn_core):
+        address = spawn(spawn.__name__, CallbackActor, do)
         address.tell("one")
         address.tell("two")
-    office.within.settle()
-    office.runtime.spawn_reader("spawn_reader", Reader, do)
+    harness.within.settle()
+    harness.runtime.spawn_reader("spawn_reader", Reader, do)
     for payload in (b"one", b"two"):
-        office.within.reader.on_receive(Datagrams(payloads=(payload,), at=at(1.0)))
+        harness.within.reader.on_receive(Datagrams(payloads=(payload,), at=at(1.0)))
 
 
-def test_every_delivery_is_recorded_before_it_is_handled(office: Office) -> None:
+def test_every_delivery_is_recorded_before_it_is_handled(harness: Harness) -> None:
     recorded_then: list[object] = []
-    spawned_in_each_way(office, lambda message: recorded_then.append(office.sheet.took()[-1]))
-    assert recorded_then == office.sheet.took()
+    spawned_in_each_way(harness, lambda message: recorded_then.append(harness.sink.took()[-1]))
+    assert recorded_then == harness.sink.took()
     assert len(recorded_then) == 8
 
 
-def test_deliveries_are_numbered_from_1_without_gaps_for_each_actor_alone(office: Office) -> None:
-    spawned_in_each_way(office, lambda message: None)
-    numbers = {(took.actor, took.n) for took in office.sheet.took()}
+def test_deliveries_are_numbered_from_1_without_gaps_per_actor(harness: Harness) -> None:
+    spawned_in_each_way(harness, lambda message: None)
+    numbers = {(took.actor, took.n) for took in harness.sink.took()}
     actors = ("spawn", "spawn_beside", "spawn_core", "spawn_reader")
     assert numbers == {(actor, n) for actor in actors for n in (1, 2)}
 
 
-def test_an_actor_is_handed_the_very_message_that_it_was_told_and_built_as_it_would_be(office: Office) -> None:
+def test_recording_changes_neither_an_actors_messages_nor_its_arguments(harness: Harness) -> None:
     message, handed = object(), Probe[object]()
-    office.runtime.spawn("actor", Doing, do=handed.tell).tell(message)
-    office.within.settle()
+    harness.runtime.spawn("actor", CallbackActor, do=handed.tell).tell(message)
+    harness.within.settle()
     assert handed.told[0] is message
-    assert type(office.within.built[0]) is Doing
+    assert type(harness.within.built[0]) is CallbackActor
 
 
-def test_the_cause_of_a_message_is_the_delivery_in_whose_handling_it_was_told(office: Office) -> None:
-    """Two clerks pass a number to and fro."""
+def test_cause_of_a_message_is_the_delivery_whose_handler_sent_it(harness: Harness) -> None:
+    """Two actors pass a number back and forth."""
     to_one: Forward[int] = Forward()
-    two = office.runtime.spawn("two", Clerk, to_one)
-    one = office.runtime.spawn("one", Clerk, two)
+    two = harness.runtime.spawn("two", CountdownActor, to_one)
+    one = harness.runtime.spawn("one", CountdownActor, two)
     to_one.bind(one)
     one.tell(4)
-    office.within.settle()
-    assert office.causes("one") == [(1, None), (2, ("two", 1)), (3, ("two", 2))]
-    assert office.causes("two") == [(1, ("one", 1)), (2, ("one", 2))]
+    harness.within.settle()
+    assert harness.causes("one") == [(1, None), (2, ("two", 1)), (3, ("two", 2))]
+    assert harness.causes("two") == [(1, ("one", 1)), (2, ("one", 2))]
 
 
-def test_a_cause_is_that_of_the_telling_whatever_is_handled_until_it_is_taken(office: Office) -> None:
-    last = office.runtime.spawn("last", Doing, lambda message: None)
-    first = office.runtime.spawn("first", Doing, last.tell)
-    second = office.runtime.spawn("second", Doing, last.tell)
+def test_cause_of_a_message_is_fixed_when_it_is_sent_whatever_is_handled_later(harness: Harness) -> None:
+    last = harness.runtime.spawn("last", CallbackActor, lambda message: None)
+    first = harness.runtime.spawn("first", CallbackActor, last.tell)
+    second = harness.runtime.spawn("second", CallbackActor, last.tell)
     for address in (first, second, first):
         address.tell("x")
-    office.within.settle()
-    assert office.causes("last") == [(1, ("first", 1)), (2, ("second", 1)), (3, ("first", 2))]
+    harness.within.settle()
+    assert harness.causes("last") == [(1, ("first", 1)), (2, ("second", 1)), (3, ("first", 2))]
 
 
-def test_what_an_actor_tells_itself_is_its_own_doing(office: Office) -> None:
+def test_message_that_an_actor_sends_to_itself_is_caused_by_its_own_delivery(harness: Harness) -> None:
     myself: Forward[int] = Forward()
-    clerk = office.runtime.spawn("clerk", Clerk, myself)
-    myself.bind(clerk)
-    clerk.tell(2)
-    office.within.settle()
-    assert office.causes("clerk") == [(1, None), (2, ("clerk", 1)), (3, ("clerk", 2))]
+    actor = harness.runtime.spawn("actor", CountdownActor, myself)
+    myself.bind(actor)
+    actor.tell(2)
+    harness.within.settle()
+    assert harness.causes("actor") == [(1, None), (2, ("actor", 1)), (3, ("actor", 2))]
 
 
-def test_what_is_told_from_outside_has_no_cause_also_when_something_was_handled_before(office: Office) -> None:
-    address = office.runtime.spawn("actor", Doing, lambda message: None)
+def test_message_from_outside_the_actors_has_no_cause_even_after_other_deliveries(harness: Harness) -> None:
+    address = harness.runtime.spawn("actor", CallbackActor, lambda message: None)
     for _ in range(2):
         address.tell("from outside")
-        office.within.settle()
-    assert office.causes("actor") == [(1, None), (2, None)]
+        harness.within.settle()
+    assert harness.causes("actor") == [(1, None), (2, None)]
 
 
-def test_what_a_timer_tells_has_no_cause_and_setting_it_is_recorded(office: Office) -> None:
-    """Not that of its setting: an alarm may ring long after it."""
-    clerk = office.runtime.spawn("clerk", Clerk, Probe[int]())
-    timer = office.runtime.timer(clerk)
-    setter = office.runtime.spawn("setter", Doing, lambda message: timer.set(at(5.0), 3))
+def test_timer_expiry_has_no_cause_and_setting_the_timer_is_recorded(harness: Harness) -> None:
+    """A timer may fire long after the delivery that set it."""
+    actor = harness.runtime.spawn("actor", CountdownActor, Probe[int]())
+    timer = harness.runtime.timer(actor)
+    setter = harness.runtime.spawn("setter", CallbackActor, lambda message: timer.set(at(5.0), 3))
     setter.tell("now")
-    office.within.settle()
-    assert office.within.timers[0].alarms == [(5.0, 3)]
-    clerk.tell(Rang(epoch=3, at=at(5.1)))
-    office.within.settle()
-    (did,) = office.sheet.did("timer")
+    harness.within.settle()
+    assert harness.within.timers[0].alarms == [(5.0, 3)]
+    actor.tell(Rang(epoch=3, at=at(5.1)))
+    harness.within.settle()
+    (did,) = harness.sink.did("timer")
     assert (did.actor, did.n, did.call, did.value) == ("setter", 1, "set", {"due": 5.0, "epoch": 3})
-    assert office.causes("clerk") == [(1, None)]
+    assert harness.causes("actor") == [(1, None)]
 
 
-def test_what_the_network_brings_has_no_cause_and_weighs_what_it_holds(office: Office) -> None:
-    owner = office.runtime.spawn("owner", Doing, lambda message: None)
-    office.runtime.spawn_reader("reader", Reader, owner.tell)
-    office.within.reader.on_receive(Datagrams(payloads=(b"abc", b"", b"de"), at=at(1.25)))
-    office.within.settle()
-    took, of_owner = office.sheet.took()
+def test_network_input_has_no_cause_and_is_weighted_by_its_size(harness: Harness) -> None:
+    owner = harness.runtime.spawn("owner", CallbackActor, lambda message: None)
+    harness.runtime.spawn_reader("reader", Reader, owner.tell)
+    harness.within.reader.on_receive(Datagrams(payloads=(b"abc", b"", b"de"), at=at(1.25)))
+    harness.within.settle()
+    took, of_owner = harness.sink.took()
     assert (took.actor, took.n, took.by, took.type) == ("reader", 1, None, "Datagrams")
     assert isinstance(took.message, Payloads)
     assert (took.message.payloads, took.message.at) == ((b"abc", b"", b"de"), 1.25)
     assert of_owner.by == ("reader", 1)
-    assert office.sheet.weights == [5, 0]
+    assert harness.sink.weights == [5, 0]
 
 
-def test_an_actor_that_raises_leaves_the_record_of_what_it_took(office: Office) -> None:
+def test_delivery_stays_recorded_when_its_handler_raises(harness: Harness) -> None:
     def fail(message: object) -> None:
         raise ValueError(message)
 
-    office.runtime.spawn("actor", Doing, fail).tell("poison")
+    harness.runtime.spawn("actor", CallbackActor, fail).tell("poison")
     with pytest.raises(ValueError, match="poison"):
-        office.within.settle()
-    office.runtime.spawn_reader("reader", Reader, fail)
+        harness.within.settle()
+    harness.runtime.spawn_reader("reader", Reader, fail)
     with pytest.raises(ValueError, match="Datagrams"):
-        office.within.reader.on_receive(Datagrams(payloads=(b"x",), at=at(1.0)))
-    assert [(took.actor, took.n, took.type) for took in office.sheet.took()] == [
+        harness.within.reader.on_receive(Datagrams(payloads=(b"x",), at=at(1.0)))
+    assert [(took.actor, took.n, took.type) for took in harness.sink.took()] == [
         ("actor", 1, "str"),
         ("reader", 1, "Datagrams"),
     ]
 
 
-def test_while_a_failure_is_reported_it_is_known_what_was_being_handled(office: Office) -> None:
+def test_current_delivery_is_known_while_a_handler_failure_is_reported(harness: Harness) -> None:
     def fail(message: object) -> None:
         raise ValueError(message)
 
-    office.runtime.spawn("actor", Doing, fail).tell("poison")
+    harness.runtime.spawn("actor", CallbackActor, fail).tell("poison")
     with pytest.raises(ValueError, match="poison"):
-        office.within.settle()
-    assert office.desk.recorder.here.cause == ("actor", 1)
+        harness.within.settle()
+    assert harness.recording.recorder.here.cause == ("actor", 1)
 
 
-def test_what_is_done_outside_of_actors_is_the_nodes(office: Office) -> None:
-    office.desk.recorder.did("timer", "set", {})
-    (did,) = office.sheet.did()
+def test_port_calls_outside_any_actor_are_attributed_to_the_node(harness: Harness) -> None:
+    harness.recording.recorder.did("timer", "set", {})
+    (did,) = harness.sink.did()
     assert (did.actor, did.n) == ("node", 0)

@@ -18,7 +18,9 @@ def copy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def test_it_is_the_same_for_the_same_source_wherever_it_lies(copy: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_source_digest_does_not_depend_on_the_location_of_the_source(
+    copy: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     of_copy = source_digest()
     monkeypatch.undo()
     assert of_copy == source_digest()
@@ -27,14 +29,14 @@ def test_it_is_the_same_for_the_same_source_wherever_it_lies(copy: Path, monkeyp
 
 
 @pytest.mark.parametrize("file", ["actors/log_store.py", "actors/consensus/log.py", "messages/codec.py"])
-def test_it_changes_with_one_byte_of_what_actors_and_messages_are(copy: Path, file: str) -> None:
+def test_source_digest_changes_with_one_byte_in_actors_or_messages(copy: Path, file: str) -> None:
     before = source_digest()
     path = copy / file
     path.write_bytes(path.read_bytes() + b"\n")
     assert source_digest() != before
 
 
-def test_it_changes_with_a_module_more_or_less_or_of_another_name(copy: Path) -> None:
+def test_source_digest_changes_when_a_module_is_added_removed_or_renamed(copy: Path) -> None:
     digests = [source_digest()]
     new = copy / "actors" / "new.py"
     new.write_bytes(b"")
@@ -44,7 +46,7 @@ def test_it_changes_with_a_module_more_or_less_or_of_another_name(copy: Path) ->
     assert len(set(digests)) == 3
 
 
-def test_what_decides_nothing_in_a_replica_does_not_count(copy: Path) -> None:
+def test_source_digest_ignores_bytecode_and_code_that_replicas_do_not_run(copy: Path) -> None:
     before = source_digest()
     (copy / "audit" / "verify.py").write_bytes(b"")
     (copy / "actors" / "__pycache__").mkdir()

@@ -1,4 +1,4 @@
-"""The same on real threads: causes cross them, and whatever the threads do, each actor's deliveries have no gaps."""
+"""Recording on real threads: causes cross threads, and each actor's deliveries are numbered without gaps."""
 
 import queue
 import socket
@@ -17,78 +17,78 @@ from recording import Recorder, RecordingDatagrams, RecordingRuntime
 from tests.actors.probes import AuditProbe
 from tests.actors.runtime_stage import GENEROUS_S, Stage
 from tests.actors.samples import ME
-from tests.recording.stage import NODE, Clerk, Doing, Reader, Sheet
+from tests.recording.stage import NODE, CallbackActor, CountdownActor, Reader, RecordSink
 from trail.records import Payloads
 
 HELLO = Hello(src=ME, dst=NOBODY, leader=NOBODY)
 
 
-class Office(Stage):
+class Harness(Stage):
     """A recorded runtime on threads."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.sheet = Sheet()
-        self.recorder = Recorder(self.sheet, node=NODE, clock=now, logical_clock=self.clock)
+        self.sink = RecordSink()
+        self.recorder = Recorder(self.sink, node=NODE, clock=now, logical_clock=self.clock)
         self.recorded = RecordingRuntime(self.runtime, self.recorder)
         self.done: queue.SimpleQueue[object] = queue.SimpleQueue()
 
     def wait(self, count: int = 1) -> list[object]:
-        """What the actors put there."""
+        """Wait for the next value that the actors report."""
         return [self.done.get(timeout=GENEROUS_S) for _ in range(count)]
 
     def bring(self, datagram: bytes) -> None:
-        """The network brings a datagram."""
+        """Deliver a datagram from the network."""
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as network:
             network.sendto(datagram, self.bound.getsockname())
 
     def causes(self, actor: str) -> list[tuple[int, tuple[str, int] | None]]:
         """The number and the cause of each delivery to `actor`."""
-        return [(took.n, took.by) for took in self.sheet.took(actor)]
+        return [(took.n, took.by) for took in self.sink.took(actor)]
 
 
 @pytest.fixture
-def office() -> Iterator[Office]:
-    office = Office()
-    yield office
-    office.runtime.stop()
-    office.bound.close()
+def harness() -> Iterator[Harness]:
+    harness = Harness()
+    yield harness
+    harness.runtime.stop()
+    harness.bound.close()
 
 
-def test_causes_cross_threads(office: Office) -> None:
-    """Two clerks on two threads pass a number to and fro."""
+def test_recorded_causes_cross_threads(harness: Harness) -> None:
+    """Two actors on two threads pass a number back and forth."""
     to_one: Forward[int] = Forward()
 
     def finish(message: object) -> None:
         two.tell(int(str(message)) - 1)
         if message == 1:
-            office.done.put(message)
+            harness.done.put(message)
 
-    two = office.recorded.spawn("two", Clerk, to_one)
-    one = office.recorded.spawn("one", Doing, finish)
+    two = harness.recorded.spawn("two", CountdownActor, to_one)
+    one = harness.recorded.spawn("one", CallbackActor, finish)
     to_one.bind(one)
-    office.runtime.run()
+    harness.runtime.run()
     one.tell(41)
-    office.wait()
-    assert office.causes("one") == [(1, None), *((n + 1, ("two", n)) for n in range(1, 21))]
-    assert office.causes("two")[:20] == [(n, ("one", n)) for n in range(1, 21)]
+    harness.wait()
+    assert harness.causes("one") == [(1, None), *((n + 1, ("two", n)) for n in range(1, 21))]
+    assert harness.causes("two")[:20] == [(n, ("one", n)) for n in range(1, 21)]
 
 
-def test_many_tellers_on_many_threads_leave_no_gap_and_each_is_named(office: Office) -> None:
-    """Each of four actors is told to tell 200 times; besides, the test itself does."""
-    target = office.recorded.spawn("target", Doing, office.done.put)
+def test_concurrent_senders_leave_no_gap_in_delivery_numbers_and_each_is_the_recorded_cause(harness: Harness) -> None:
+    """Each of four actors sends 200 messages, and so does the test itself."""
+    target = harness.recorded.spawn("target", CallbackActor, harness.done.put)
 
     def tell_often(name: object) -> None:
         for number in range(200):
             target.tell((name, number))
 
-    tellers = [office.recorded.spawn(f"teller{number}", Doing, tell_often) for number in range(4)]
-    office.runtime.run()
+    tellers = [harness.recorded.spawn(f"teller{number}", CallbackActor, tell_often) for number in range(4)]
+    harness.runtime.run()
     for number, teller in enumerate(tellers):
         teller.tell(f"teller{number}")
     tell_often(None)
-    handled = office.wait(1000)
-    took = office.sheet.took("target")
+    handled = harness.wait(1000)
+    took = harness.sink.took("target")
     assert [each.n for each in took] == list(range(1, 1001))
     assert [each.message for each in took] == handled
     assert all(
@@ -96,75 +96,75 @@ def test_many_tellers_on_many_threads_leave_no_gap_and_each_is_named(office: Off
     )
 
 
-def test_the_core_the_reader_and_those_beside_it_share_a_thread_and_no_cause(office: Office) -> None:
-    beside = office.recorded.spawn_beside("beside", Doing, office.done.put)
-    core = office.recorded.spawn_core("core", Doing, beside.tell)
-    office.recorded.spawn_reader("reader", Reader, core.tell)
-    office.runtime.run()
-    office.bring(stamped(b'{"src":"0001"}', 70))
-    office.wait()
+def test_actors_on_the_core_thread_do_not_inherit_each_others_causes(harness: Harness) -> None:
+    beside = harness.recorded.spawn_beside("beside", CallbackActor, harness.done.put)
+    core = harness.recorded.spawn_core("core", CallbackActor, beside.tell)
+    harness.recorded.spawn_reader("reader", Reader, core.tell)
+    harness.runtime.run()
+    harness.bring(stamped(b'{"src":"0001"}', 70))
+    harness.wait()
     beside.tell("from outside")
-    office.wait()
-    office.bring(b"more")
-    office.wait()
-    assert office.causes("reader") == [(1, None), (2, None)]
-    assert office.causes("core") == [(1, ("reader", 1)), (2, ("reader", 2))]
-    assert office.causes("beside") == [(1, ("core", 1)), (2, None), (3, ("core", 2))]
-    first, second = (took.message for took in office.sheet.took("reader"))
+    harness.wait()
+    harness.bring(b"more")
+    harness.wait()
+    assert harness.causes("reader") == [(1, None), (2, None)]
+    assert harness.causes("core") == [(1, ("reader", 1)), (2, ("reader", 2))]
+    assert harness.causes("beside") == [(1, ("core", 1)), (2, None), (3, ("core", 2))]
+    first, second = (took.message for took in harness.sink.took("reader"))
     assert isinstance(first, Payloads)
     assert isinstance(second, Payloads)
     assert (first.payloads, second.payloads) == ((stamped(b'{"src":"0001"}', 70),), (b"more",))
-    assert [took.clock for took in office.sheet.took("reader")] == [71, 72]
+    assert [took.clock for took in harness.sink.took("reader")] == [71, 72]
 
 
-def test_what_the_timers_thread_tells_has_no_cause(office: Office) -> None:
-    clerk: Forward[int | Rang] = Forward()
-    timer = office.recorded.timer(clerk)
+def test_message_from_the_timer_thread_has_no_recorded_cause(harness: Harness) -> None:
+    actor: Forward[int | Rang] = Forward()
+    timer = harness.recorded.timer(actor)
 
     def set_or_finish(message: object) -> None:
         if isinstance(message, Rang):
-            office.done.put(message)
+            harness.done.put(message)
         else:
             timer.set(now(), 7)
 
-    clerk.bind(office.recorded.spawn("clerk", Doing, set_or_finish))
-    office.runtime.run()
-    clerk.tell(0)
-    (rang,) = office.wait()
+    actor.bind(harness.recorded.spawn("actor", CallbackActor, set_or_finish))
+    harness.runtime.run()
+    actor.tell(0)
+    (rang,) = harness.wait()
     assert isinstance(rang, Rang)
     assert rang.epoch == 7
-    assert office.causes("clerk") == [(1, None), (2, None)]
-    assert [(did.actor, did.n) for did in office.sheet.did("timer")] == [("clerk", 1)]
+    assert harness.causes("actor") == [(1, None), (2, None)]
+    assert [(did.actor, did.n) for did in harness.sink.did("timer")] == [("actor", 1)]
 
 
-def test_an_actor_that_raises_stops_the_node_as_ever_and_leaves_the_record(office: Office) -> None:
+def test_failing_recorded_actor_stops_the_node_and_its_delivery_stays_recorded(harness: Harness) -> None:
     def fail(message: object) -> None:
         raise ValueError(message)
 
-    breaker = office.recorded.spawn("breaker", Doing, fail)
-    office.runtime.run()
+    breaker = harness.recorded.spawn("breaker", CallbackActor, fail)
+    harness.runtime.run()
     breaker.tell("poison")
-    assert str(office.failures.get(timeout=GENEROUS_S)) == "poison"
-    assert [took.message for took in office.sheet.took()] == ["poison"]
+    assert str(harness.failures.get(timeout=GENEROUS_S)) == "poison"
+    assert [took.message for took in harness.sink.took()] == ["poison"]
 
 
-def test_threads_that_send_at_the_same_time_are_recorded_in_the_order_of_their_stamps(office: Office) -> None:
-    """Real actors and the real way out: each sending is recorded on behalf of who sent it."""
-    network = UdpDatagrams(office.bound, 9, office.clock, AuditProbe().log)
-    datagrams = RecordingDatagrams(network, office.recorder)
+def test_concurrent_sends_of_real_actors_are_recorded_in_stamp_order(harness: Harness) -> None:
+    """With the real UDP port, each message is attributed to the actor that sent it."""
+    network = UdpDatagrams(harness.bound, 9, harness.clock, AuditProbe().log)
+    datagrams = RecordingDatagrams(network, harness.recorder)
 
     def send_often(message: object) -> None:
         for _ in range(100):
             datagrams.send(HELLO)
-        office.done.put(message)
+        harness.done.put(message)
 
-    senders = [office.recorded.spawn(f"sender{number}", Doing, send_often) for number in range(4)]
-    office.runtime.run()
+    senders = [harness.recorded.spawn(f"sender{number}", CallbackActor, send_often) for number in range(4)]
+    harness.runtime.run()
     for _ in range(5):
         for sender in senders:
             sender.tell("send")
-    office.wait(20)
-    sendings = office.sheet.did("datagrams")
+    harness.wait(20)
+    sendings = harness.sink.did("datagrams")
     assert [did.clock for did in sendings] == list(range(1, 2001))
     for number in range(4):
         mine = [did.n for did in sendings if did.actor == f"sender{number}"]

@@ -1,4 +1,4 @@
-"""Where tests of storage keep their files: in memory where there is such a place, for they wait for many an fsync."""
+"""Fixtures for storage tests. Files go to a memory file system if there is one, because the tests sync often."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def place() -> Iterator[Path]:
 
 @pytest.fixture
 def connected() -> Iterator[Connected]:
-    """Whatever a test lets go of, as a process that ends does, is closed behind it."""
+    """Yield a connection factory, and close the connections that a test abandons, as a crashed process does."""
     made = Connected()
     yield made
     for connection in made.connections:
@@ -30,5 +30,5 @@ def connected() -> Iterator[Connected]:
 
 @pytest.fixture
 def storage(place: Path, connected: Connected) -> SqliteStorage:
-    """A new one, whose connection can be made to fail."""
+    """A new storage, whose connection can be made to fail."""
     return opened(place, connected)

@@ -1,6 +1,6 @@
-"""What every durable storage must do, as a model of it; and who says that it does.
+"""A model of the contract of every durable storage, and the implementations that are tested against it.
 
-Another implementation is one more line in `FACTORIES`.
+A new implementation needs one more line in `FACTORIES`.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ Parts: TypeAlias = tuple[RestoredChunk | Restored, ...]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Kept:
-    """All that a storage holds: what a process is told to begin with, as a whole; the name of the disk aside."""
+    """The whole contents of a storage, as a process restores them, except for the disk ID."""
 
     term: Term = _NO_TERM
     voted_for: NodeId | None = None
@@ -37,9 +37,9 @@ class Kept:
     entries: tuple[Entry, ...] = ()
     disks: tuple[tuple[NodeId, DiskId], ...] = ()
     snapshot: tuple[LogIndex, Term] | None = None
-    """The last entry that is included, and its term."""
+    """The index and term of the last entry that the snapshot covers."""
     records: tuple[Record, ...] = ()
-    """By name."""
+    """Sorted by name."""
 
     @property
     def last(self) -> int:
@@ -48,17 +48,17 @@ class Kept:
 
 
 NOTHING: Final = Kept()
-"""With which a replica begins."""
+"""The contents of a new replica's storage."""
 
 
 class Factory(Protocol):
-    """What one replica keeps: a storage for each of its processes, one after the other."""
+    """The durable state of one replica, which gives a storage to each of its successive processes."""
 
     def start(self) -> tuple[Storage, Parts]:
-        """End the process before, without a word, and begin another: its storage, and what it is told to begin with."""
+        """Crash the previous process and start another. Return its storage and the restored messages."""
 
     def end(self) -> None:
-        """The last process ends."""
+        """End the last process."""
 
 
 class SqliteFactory:
@@ -79,7 +79,7 @@ class SqliteFactory:
 
 
 class SimulatedFactory:
-    """The disk of runs in virtual time."""
+    """The simulator's virtual disk."""
 
     def __init__(self, _: Path) -> None:
         self._disk: Final = Disk()
@@ -88,11 +88,11 @@ class SimulatedFactory:
         return DiskStorage(self._disk), self._disk.restored()
 
     def end(self) -> None:
-        """A disk needs nothing."""
+        """Do nothing."""
 
 
 class Model(SyncedMemoryStorage):
-    """What a storage is expected to say: everything, and what would be left if the process ended."""
+    """The expected contents of a storage: all that was written, and the part that would survive a crash."""
 
     def __init__(self, durable: Kept = NOTHING) -> None:
         super().__init__()
@@ -104,7 +104,7 @@ class Model(SyncedMemoryStorage):
         self._durable = self.kept()
 
     def restart(self) -> Kept:
-        """Begin with what is durable, and say what that is."""
+        """Restart from the durable state, and return it."""
         durable = self._durable
         self._first = durable.first
         self._entries = list(durable.entries)
@@ -131,18 +131,18 @@ class Model(SyncedMemoryStorage):
 
     @property
     def term(self) -> Term:
-        """Of the hard state, of the last entry or of the snapshot, whichever is newest."""
+        """The newest term of the hard state, the last entry and the snapshot."""
         last = self.last_index()
         return max(self._hard_state[0], self.term_at(last) if last else Term(0), self._snapshot_term)
 
     @property
     def names(self) -> tuple[str, ...]:
-        """Those of the records."""
+        """The names of the snapshot's records."""
         return tuple(sorted(self._records))
 
 
 class MemoryFactory:
-    """The model itself: what the contract says holds for the storage in memory, too."""
+    """The model itself, because the contract also holds for the in-memory storage."""
 
     def __init__(self, _: Path) -> None:
         self._model = Model()
@@ -153,7 +153,7 @@ class MemoryFactory:
         return self._model, tuple(parts_of(durable))
 
     def end(self) -> None:
-        """Memory needs nothing."""
+        """Do nothing."""
 
 
 FACTORIES: Final[Mapping[str, Callable[[Path], Factory]]] = {
@@ -164,7 +164,7 @@ FACTORIES: Final[Mapping[str, Callable[[Path], Factory]]] = {
 
 
 def parts_of(kept: Kept) -> Iterator[RestoredChunk | Restored]:
-    """How a process is told, a record or an entry at a time."""
+    """Return the restore messages, with one record or entry in each."""
     if kept.snapshot is not None:
         index, term = kept.snapshot
         for offset in range(max(len(kept.records), 1)):
@@ -188,33 +188,33 @@ def parts_of(kept: Kept) -> Iterator[RestoredChunk | Restored]:
 
 
 def joined(parts: Iterable[RestoredChunk | Restored]) -> Kept:
-    """All that a process is told to begin with, as one, which comes in order: snapshot, then log, without gaps."""
+    """Join the restore messages, and check their order: the snapshot, then the log, without gaps."""
     whole = Model()
     is_snapshot_done, has_log = True, False
     for part in parts:
         if isinstance(part, RestoredChunk):
-            assert not has_log, "the snapshot comes first"
-            assert part.chunk.offset == len(whole.names), "chunks follow one another"
+            assert not has_log, "the snapshot must come before the log"
+            assert part.chunk.offset == len(whole.names), "snapshot chunks must be consecutive"
             is_snapshot_done = part.chunk.done
         else:
-            assert is_snapshot_done, "the last chunk is done"
-            assert not has_log or part.first == whole.last_index() + 1, "entries follow one another"
+            assert is_snapshot_done, "the last snapshot chunk must be marked as done"
+            assert not has_log or part.first == whole.last_index() + 1, "restored entries must be consecutive"
             has_log = True
         whole.restore(part)
-    assert has_log, "there is one part at least"
+    assert has_log, "there must be at least one restore message for the log"
     return whole.kept()
 
 
 def entries_of(storage: Storage) -> tuple[Entry, ...]:
-    """The whole log, as far as it is kept."""
+    """Return all retained entries."""
     return storage.read(storage.first_index(), storage.last_index() + 1)
 
 
 def records_of(storage: Storage, count: int = 2) -> tuple[Record, ...]:
-    """The whole snapshot, read in parts of so many records, by name."""
+    """Return the whole snapshot, read in chunks of that many records and sorted by name."""
     records: list[Record] = []
     while part := storage.read_snapshot(len(records), records[-1][0] if records else "", count):
         assert len(part) <= count
         records += part
-    assert len(dict(records)) == len(records), "no record is read twice"
+    assert len(dict(records)) == len(records), "a record was read twice"
     return tuple(sorted(records))

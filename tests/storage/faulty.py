@@ -1,4 +1,4 @@
-"""Connections to the database whose statements fail when a test wants them to."""
+"""Database connections whose statements fail on demand."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from storage.opening import connect_for_writing
 
 
 class Faulty(sqlite3.Connection):
-    """A connection whose statements of one kind fail, with an error of SQLite's, as often as `failures` says."""
+    """A connection whose statements of one kind fail `failures` times with an SQLite error."""
 
     statement = ""
     error_code = sqlite3.SQLITE_OK
     failures = 0
     before_commit: Callable[[], object] | None = None
-    """What is done just before a transaction is committed."""
+    """A callback that runs just before a transaction is committed."""
 
     def execute(self, sql: str, parameters: tuple[object, ...] = (), /) -> sqlite3.Cursor:  # type: ignore[override]  # as we call it
         if self.failures and sql.lstrip().startswith(self.statement):
@@ -34,7 +34,7 @@ class Faulty(sqlite3.Connection):
 
 
 class Connected:
-    """Connects, and keeps the connection for the test; each may be made to fail, once, from its beginning."""
+    """A connection factory that keeps its connections for the test. Each can be made to fail once from the start."""
 
     def __init__(self, statement: str = "", error_code: int = sqlite3.SQLITE_OK) -> None:
         self.connections: Final[list[Faulty]] = []

@@ -1,4 +1,4 @@
-"""Whatever may be done to a storage, drawn at random, and whether it shows what its model shows."""
+"""Random operations on a storage, and its comparison with the model."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ OPERATIONS: Final = st.lists(
 
 
 def compare(storage: Storage, model: Model) -> None:
-    """All that can be seen is the same."""
+    """Check that the storage and the model show the same contents."""
     first, last, snapshot = model.first_index(), model.last_index(), model.snapshot_index()
     assert (storage.first_index(), storage.last_index(), storage.snapshot_index()) == (first, last, snapshot)
     assert entries_of(storage) == entries_of(model)
@@ -40,14 +40,14 @@ def compare(storage: Storage, model: Model) -> None:
 
 
 def changes_of(number: int, model: Model) -> tuple[Change, ...]:
-    """Some of the records that are there are changed or removed, one is new, and one is removed that is not there."""
+    """Return changes that update or delete some existing records, add one, and delete one that does not exist."""
     there = model.names[number % 3 :: 2]
     changed = tuple((name, (None, f"{number}")[each % 2]) for each, name in enumerate(there))
     return (*changed, (f"v/{number:b}", "é\0'"), (f"w/{number}", None))
 
 
 def do(operation: str, size: int, number: int, model: Model, *others: Storage) -> None:
-    """Do it to all of them."""
+    """Apply the operation to all the storages."""
     term, changes = model.term, changes_of(number, model)
     for each in (*others, model):
         _do(operation, size, number, term, changes, each)
@@ -78,7 +78,7 @@ def _do(operation: str, size: int, number: int, term: int, changes: tuple[Change
 
 
 def _records(count: int, changes: tuple[Change, ...]) -> tuple[Record, ...]:
-    """Of a leader's snapshot."""
+    """Return the records of a leader's snapshot."""
     return tuple((name, f"installed {content}") for name, content in changes[: min(count, len(changes) - 1)])
 
 
@@ -87,7 +87,7 @@ def _install(storage: Storage, ahead: int, term: int, records: tuple[Record, ...
 
 
 def _transfer(storage: Storage, size: int, term: int, changes: tuple[Change, ...]) -> None:
-    """In two parts, of which the second one is not always written aside; not always durable in between."""
+    """Install a snapshot in two chunks. The second is not always staged, and the first not always synced."""
     tens, ones = divmod(size, 10)
     records = _records(9, changes)
     storage.stage_records(0, records[:ones])
@@ -99,7 +99,7 @@ def _transfer(storage: Storage, size: int, term: int, changes: tuple[Change, ...
 
 
 def _save(size: int, changes: tuple[Change, ...], storage: Storage) -> None:
-    """Of the entries that are not included yet, and of those that are kept, some."""
+    """Save a snapshot that covers some more entries, and retains some of them."""
     further, kept = divmod(size, 10)
     last_included = min(LogIndex(storage.snapshot_index() + 1 + further), storage.last_index())
     if last_included > storage.snapshot_index():

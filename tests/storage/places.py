@@ -1,4 +1,4 @@
-"""Data directories to be looked at, copied and damaged, and what opening them comes to."""
+"""Data directories to inspect, copy and damage, and the result of opening them."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ KEPT: Final = Kept(
     snapshot=(LogIndex(2), Term(1)),
     records=(("t/1", "1"), ("v/colour", "blue"), ("v/shape", "round")),
 )
-"""What `kept` makes durable: the snapshot includes entries that are kept."""
+"""The state that `kept` makes durable. Its log retains entries that the snapshot covers."""
 
 COMPACTED: Final = Kept(
     term=Term(3),
@@ -36,7 +36,7 @@ COMPACTED: Final = Kept(
     snapshot=(LogIndex(4), Term(3)),
     records=(("t/1", "1"), ("t/3", "3"), ("v/shape", "round"), ("v/size", "é")),
 )
-"""What `compacted` does: the first entries are dropped."""
+"""The state after `compacted`, which drops the first entries."""
 
 
 def opened(directory: Path, connect: Connect = connect_for_writing) -> SqliteStorage:
@@ -55,7 +55,7 @@ def kept(directory: Path) -> Path:
 
 
 def compacted(directory: Path) -> Path:
-    """The same, some time later."""
+    """The same directory, after a compaction."""
     kept(directory)
     with closing(opened(directory)) as storage:
         storage.append(puts(3, 1, first=5))
@@ -65,13 +65,13 @@ def compacted(directory: Path) -> Path:
 
 
 def copied(replica: Path, to: Path) -> Path:
-    """The directory as the end of the process, or of the machine's power, would leave it."""
+    """Copy the directory as a crash or a power failure would leave it."""
     shutil.rmtree(to / ME, ignore_errors=True)
     return shutil.copytree(replica, to / ME, ignore=shutil.ignore_patterns("*-shm"))
 
 
 def found_in(directory: Path) -> Kept | None:
-    """What the next process finds; None when it refuses to begin, because of damage."""
+    """Return what the next process restores, or None if it refuses the directory as damaged."""
     try:
         storage = opened(directory)
     except DamageError:
@@ -81,7 +81,7 @@ def found_in(directory: Path) -> Kept | None:
 
 
 def altered(replica: Path, *statements: str) -> None:
-    """Change what is in the database of a replica that has stopped."""
+    """Run SQL statements on the database of a stopped replica."""
     with closing(sqlite3.connect(replica / DATABASE)) as connection:
         connection.executescript(";".join(statements))
 
@@ -94,7 +94,7 @@ def flipped(path: Path, offset: int, by: int = 0xFF) -> None:
 
 
 def blanked(path: Path, ranges: Iterable[tuple[int, int]]) -> None:
-    """Put zeros where a disk had not written yet."""
+    """Zero a range, as if the disk had not written it yet."""
     data = bytearray(path.read_bytes())
     for start, end in ranges:
         data[start:end] = bytes(end - start)

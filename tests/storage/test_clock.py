@@ -1,4 +1,4 @@
-"""How far the logical clock may have come outlives processes, torn writes and disks that refuse."""
+"""The stored upper bound of the logical clock survives restarts, torn writes and failing disks."""
 
 import os
 from pathlib import Path
@@ -9,12 +9,12 @@ from actors.runtime.logical_clock import LogicalClock
 from storage.clock import BLOCK, CLOCK, ClockBound
 
 
-def test_nothing_is_kept_in_a_directory_that_an_earlier_release_made(place: Path) -> None:
+def test_logical_clock_bound_is_zero_in_a_directory_of_an_earlier_release(place: Path) -> None:
     assert ClockBound(place).value == 0
 
 
-def test_every_process_begins_beyond_all_that_those_before_it_came_to(place: Path) -> None:
-    """Although the time of day is an hour earlier each time, and each is killed."""
+def test_logical_clock_of_each_process_starts_above_all_earlier_ones(place: Path) -> None:
+    """Each process is killed, and the wall clock goes back an hour each time."""
     came_to = 0
     for hour in range(24, 0, -1):
         bound = ClockBound(place)
@@ -26,7 +26,9 @@ def test_every_process_begins_beyond_all_that_those_before_it_came_to(place: Pat
         came_to = clock.value
 
 
-def test_what_is_noted_lies_ahead_so_that_few_times_cost_a_write(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_logical_clock_bound_is_reserved_ahead_so_that_few_ticks_cost_a_write(
+    place: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     synced: list[int] = []
     monkeypatch.setattr(os, "fsync", synced.append)
     bound = ClockBound(place)
@@ -41,7 +43,7 @@ def test_what_is_noted_lies_ahead_so_that_few_times_cost_a_write(place: Path, mo
 
 @pytest.mark.parametrize("times", [1, 2, 3, 4])
 @pytest.mark.parametrize("written", [0, 1, 15, 29])
-def test_a_write_that_the_power_failure_tore_leaves_the_number_before_it(place: Path, times: int, written: int) -> None:
+def test_torn_write_of_the_logical_clock_bound_leaves_the_previous_value(place: Path, times: int, written: int) -> None:
     bound = ClockBound(place)
     for number in range(times):
         bound.reserve(number * BLOCK)
@@ -55,7 +57,7 @@ def test_a_write_that_the_power_failure_tore_leaves_the_number_before_it(place: 
     assert ClockBound(place).value == times * BLOCK
 
 
-def test_a_disk_that_refuses_is_asked_again_soon(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failed_write_of_the_logical_clock_bound_is_retried_soon(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(descriptor: int, data: bytes, offset: int) -> int:
         raise OSError(28, "No space left on device")
 

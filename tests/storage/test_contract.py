@@ -1,4 +1,4 @@
-"""Every durable storage keeps what was synced, forgets what was not, and shows both meanwhile."""
+"""Every durable storage keeps synced writes across a crash, loses unsynced ones, and shows both until then."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ WRITES = {
     "install_snapshot": lambda storage: storage.install_snapshot(index(5), Term(4), (("v/k", "v"),)),
 }
 KEPT = Kept(term=Term(3), voted_for=PEER, entries=LOG)
-"""What the fixture `storage` holds."""
+"""The contents of the fixture `storage`."""
 
 
 @pytest.fixture(params=sorted(FACTORIES))
@@ -46,7 +46,7 @@ def factory(request: pytest.FixtureRequest, place: Path) -> Iterator[Factory]:
 
 @pytest.fixture
 def storage(factory: Factory) -> Storage:
-    """One that holds a vote and a log, durably."""
+    """A storage with a durable vote and log."""
     storage, _ = factory.start()
     storage.save_hard_state(Term(3), PEER)
     storage.append(LOG)
@@ -54,7 +54,7 @@ def storage(factory: Factory) -> Storage:
     return storage
 
 
-def test_a_new_replica_has_nothing(factory: Factory) -> None:
+def test_storage_of_a_new_replica_is_empty(factory: Factory) -> None:
     storage, parts = factory.start()
     assert joined(parts) == NOTHING
     assert (storage.last_index(), storage.term_at(index(0)), storage.read(index(1), 10)) == (0, 0, ())
@@ -63,7 +63,7 @@ def test_a_new_replica_has_nothing(factory: Factory) -> None:
 
 
 @pytest.mark.usefixtures("storage")
-def test_what_was_synced_is_what_the_next_process_finds(factory: Factory) -> None:
+def test_synced_writes_are_restored_by_the_next_process(factory: Factory) -> None:
     storage, parts = factory.start()
     assert joined(parts) == KEPT
     assert entries_of(storage) == LOG
@@ -71,14 +71,16 @@ def test_what_was_synced_is_what_the_next_process_finds(factory: Factory) -> Non
 
 
 @pytest.mark.parametrize("write", WRITES.values(), ids=WRITES.keys())
-def test_what_was_not_synced_is_gone(factory: Factory, storage: Storage, write: Callable[[Storage], None]) -> None:
+def test_unsynced_writes_are_lost_in_a_crash(
+    factory: Factory, storage: Storage, write: Callable[[Storage], None]
+) -> None:
     write(storage)
     _, parts = factory.start()
     assert joined(parts) == KEPT
 
 
 @pytest.mark.parametrize("write", WRITES.values(), ids=WRITES.keys())
-def test_whatever_is_written_needs_to_be_synced_once(storage: Storage, write: Callable[[Storage], None]) -> None:
+def test_every_kind_of_write_needs_one_sync(storage: Storage, write: Callable[[Storage], None]) -> None:
     assert not storage.needs_sync()
     write(storage)
     assert storage.needs_sync()
@@ -90,7 +92,7 @@ def test_whatever_is_written_needs_to_be_synced_once(storage: Storage, write: Ca
     ("first", "count_max", "expected"),
     [(1, 2, (1, 2)), (5, 3, (5, 6, 7)), (6, 1, (6,)), (7, 9, (7, 8)), (1, 9, (1, 2, 3, 4, 5, 6, 7, 8)), (9, 1, ())],
 )
-def test_a_read_sees_what_is_durable_and_what_is_not(
+def test_read_sees_both_synced_and_unsynced_entries(
     storage: Storage, first: int, count_max: int, expected: tuple[int, ...]
 ) -> None:
     storage.append(puts(4, 2, first=7))
@@ -109,9 +111,7 @@ def test_a_truncation_is_seen_at_once_and_durable_when_synced(factory: Factory, 
     assert joined(parts).entries == after
 
 
-def test_of_what_was_appended_and_truncated_before_a_sync_only_the_outcome_is_kept(
-    factory: Factory, storage: Storage
-) -> None:
+def test_only_the_result_of_appends_and_truncations_before_a_sync_is_stored(factory: Factory, storage: Storage) -> None:
     storage.append(puts(4, 3, first=7))
     storage.truncate(index(8))
     storage.truncate(index(1))
@@ -121,7 +121,7 @@ def test_of_what_was_appended_and_truncated_before_a_sync_only_the_outcome_is_ke
     assert joined(parts).entries == (LOG[0], *puts(5, 2, first=2))
 
 
-def test_a_vote_is_kept_with_no_entry_at_all(factory: Factory) -> None:
+def test_vote_is_stored_even_with_an_empty_log(factory: Factory) -> None:
     storage, _ = factory.start()
     storage.save_hard_state(Term(9), PEER)
     storage.sync()
@@ -130,7 +130,7 @@ def test_a_vote_is_kept_with_no_entry_at_all(factory: Factory) -> None:
 
 
 @pytest.mark.parametrize(("term", "vote"), [(2, PEER), (3, OTHER), (3, None)])
-def test_terms_never_go_back_and_votes_never_change_for_the_next_process_too(
+def test_lower_term_or_changed_vote_is_refused_after_a_restart_too(
     factory: Factory, storage: Storage, term: int, vote: NodeId | None
 ) -> None:
     after, _ = factory.start()
@@ -139,13 +139,13 @@ def test_terms_never_go_back_and_votes_never_change_for_the_next_process_too(
             each.save_hard_state(Term(term), vote)
 
 
-def test_a_disk_bears_the_same_name_in_every_process(factory: Factory) -> None:
+def test_disk_id_is_the_same_after_every_restart(factory: Factory) -> None:
     names = {part.disk for _ in range(3) for part in factory.start()[1] if isinstance(part, Restored)}
     assert len(names) == 1
     assert None not in names
 
 
-def test_which_disks_others_have_is_kept(factory: Factory, storage: Storage) -> None:
+def test_disk_ids_of_peers_survive_a_restart(factory: Factory, storage: Storage) -> None:
     storage.save_disk(PEER, DiskId('a "disk"'))
     storage.sync()
     after, parts = factory.start()
@@ -160,7 +160,7 @@ def test_which_disks_others_have_is_kept(factory: Factory, storage: Storage) -> 
 RECORDS = (("t/1", "1"), ("v/a", "1"), ("v/b", "2"), ("v/c", ""), ("v/c\0d", "\0 '"), ("v/é", "ü"), ("w/1", "[]"))
 
 
-def test_a_snapshot_takes_the_place_of_the_entries_before_its_margin(factory: Factory, storage: Storage) -> None:
+def test_snapshot_replaces_the_entries_before_its_margin(factory: Factory, storage: Storage) -> None:
     storage.save_snapshot(index(5), RECORDS, index(4))
     for each in before_and_after(storage, factory):
         assert (each.first_index(), each.last_index(), each.snapshot_index()) == (4, 6, 5)
@@ -170,20 +170,18 @@ def test_a_snapshot_takes_the_place_of_the_entries_before_its_margin(factory: Fa
 
 
 def before_and_after(storage: Storage, factory: Factory) -> Iterator[Storage]:
-    """It as it is, not synced; then the same in the next process."""
+    """Yield the storage before a sync, and then after a sync and a restart."""
     yield storage
     yield restarted(storage, factory)
 
 
 def restarted(storage: Storage, factory: Factory) -> Storage:
-    """The same, in the next process."""
+    """Return the storage after a sync and a restart."""
     storage.sync()
     return factory.start()[0]
 
 
-def test_what_a_process_begins_with_is_the_snapshot_then_the_entries_that_are_kept(
-    factory: Factory, storage: Storage
-) -> None:
+def test_restart_restores_the_snapshot_and_then_the_retained_entries(factory: Factory, storage: Storage) -> None:
     storage.save_snapshot(index(5), RECORDS, index(4))
     storage.sync()
     _, parts = factory.start()
@@ -197,14 +195,14 @@ def test_what_a_process_begins_with_is_the_snapshot_then_the_entries_that_are_ke
     )
 
 
-def test_a_snapshot_without_records_is_told_too(factory: Factory, storage: Storage) -> None:
+def test_snapshot_without_records_is_restored_too(factory: Factory, storage: Storage) -> None:
     storage.save_snapshot(index(2), (), index(1))
     storage.sync()
     _, parts = factory.start()
     assert joined(parts).snapshot == (2, 1)
 
 
-def test_nothing_need_be_left_of_a_log_but_its_end(factory: Factory, storage: Storage) -> None:
+def test_fully_compacted_log_keeps_its_last_index_and_term(factory: Factory, storage: Storage) -> None:
     storage.save_snapshot(index(6), RECORDS, index(7))
     for each in before_and_after(storage, factory):
         assert (each.first_index(), each.last_index(), each.term_at(index(6))) == (7, 6, 3)
@@ -216,7 +214,7 @@ def test_nothing_need_be_left_of_a_log_but_its_end(factory: Factory, storage: St
     assert entries_of(restarted(storage, factory)) == puts(5, 1, first=7)
 
 
-def test_snapshots_are_changed_record_by_record(factory: Factory, storage: Storage) -> None:
+def test_stored_snapshot_is_updated_record_by_record(factory: Factory, storage: Storage) -> None:
     storage.save_snapshot(index(2), RECORDS, index(1))
     storage.sync()
     storage.save_snapshot(index(3), (("v/a", None), ("v/b", "3"), ("v/c\0d", None), ("v/d", "4")), index(2))
@@ -225,14 +223,14 @@ def test_snapshots_are_changed_record_by_record(factory: Factory, storage: Stora
     assert records_of(restarted(storage, factory)) == after
 
 
-def test_a_record_that_is_not_there_may_be_removed(factory: Factory, storage: Storage) -> None:
-    """It may have come and gone while changes were held back."""
+def test_snapshot_update_may_delete_a_record_that_does_not_exist(factory: Factory, storage: Storage) -> None:
+    """The record may have been created and deleted while changes were deferred."""
     storage.save_snapshot(index(2), (*RECORDS, ("v/new", None)), index(1))
     for each in before_and_after(storage, factory):
         assert records_of(each) == RECORDS
 
 
-def test_of_several_snapshots_before_a_sync_only_the_outcome_is_kept(factory: Factory, storage: Storage) -> None:
+def test_only_the_result_of_several_snapshots_before_a_sync_is_stored(factory: Factory, storage: Storage) -> None:
     storage.save_snapshot(index(1), RECORDS[:3], index(1))
     storage.sync()
     storage.save_snapshot(index(2), (("v/a", None), ("v/new", "1"), ("v/old", "1")), index(2))
@@ -246,7 +244,7 @@ def test_of_several_snapshots_before_a_sync_only_the_outcome_is_kept(factory: Fa
         assert records_of(each) == after
 
 
-def test_an_installed_snapshot_takes_the_place_of_everything(factory: Factory, storage: Storage) -> None:
+def test_installed_snapshot_replaces_the_stored_snapshot_and_log(factory: Factory, storage: Storage) -> None:
     storage.save_snapshot(index(2), RECORDS, index(1))
     storage.sync()
     storage.install_snapshot(index(40), Term(3), (("v/z", "26"), ("v/a", "27")))
@@ -260,7 +258,7 @@ def test_an_installed_snapshot_takes_the_place_of_everything(factory: Factory, s
     assert entries_of(restarted(storage, factory)) == puts(4, 2, first=41)
 
 
-def test_what_is_written_aside_is_nowhere_to_be_seen(factory: Factory, storage: Storage) -> None:
+def test_staged_snapshot_records_are_invisible_until_installed(factory: Factory, storage: Storage) -> None:
     storage.save_snapshot(index(2), RECORDS, index(1))
     storage.sync()
     storage.stage_records(0, (("v/a", "aside"), ("v/new", "aside")))
@@ -281,7 +279,7 @@ def test_what_is_written_aside_is_nowhere_to_be_seen(factory: Factory, storage: 
     ],
     ids=["all", "a part", "another one", "of two the second", "none", "the end of one"],
 )
-def test_a_snapshot_is_what_is_installed_whatever_was_written_aside(
+def test_installed_snapshot_has_its_own_records_whatever_was_staged(
     factory: Factory, storage: Storage, aside: tuple[tuple[int, *tuple[Record, ...]], ...], *, is_durable: bool
 ) -> None:
     storage.save_snapshot(index(2), RECORDS, index(1))
@@ -304,7 +302,7 @@ def test_an_installed_snapshot_may_have_no_records(factory: Factory, storage: St
         assert (each.snapshot_index(), records_of(each)) == (7, ())
 
 
-def test_a_snapshot_may_be_installed_that_ends_within_a_log_that_is_another(factory: Factory, storage: Storage) -> None:
+def test_installed_snapshot_may_end_inside_a_conflicting_log(factory: Factory, storage: Storage) -> None:
     storage.append(puts(3, 2, first=7))
     storage.install_snapshot(index(4), Term(2), RECORDS)
     storage.append(puts(4, 1, first=5))
@@ -316,7 +314,9 @@ def test_a_snapshot_may_be_installed_that_ends_within_a_log_that_is_another(fact
 
 
 @pytest.mark.parametrize("count", [1, 2, 5, 6, 7, 100])
-def test_records_are_read_in_one_order_in_parts_of_any_size(factory: Factory, storage: Storage, count: int) -> None:
+def test_snapshot_records_are_read_in_the_same_order_for_any_chunk_size(
+    factory: Factory, storage: Storage, count: int
+) -> None:
     storage.save_snapshot(index(2), RECORDS, index(1))
     storage.sync()
     storage.save_snapshot(index(3), (("v/b", None), ("v/aa", "1"), ("w/2", "[]"), ("v/c", "3")), index(1))
@@ -327,7 +327,7 @@ def test_records_are_read_in_one_order_in_parts_of_any_size(factory: Factory, st
             assert each.read_snapshot(start, name, count) == whole[start : start + count]
 
 
-def test_an_entry_that_was_dropped_cannot_be_read(storage: Storage) -> None:
+def test_compacted_entry_cannot_be_read(storage: Storage) -> None:
     storage.save_snapshot(index(5), RECORDS, index(4))
     with pytest.raises(AssertionError, match="what was dropped cannot be read"):
         storage.read(index(3), 1)
@@ -340,7 +340,7 @@ def test_an_entry_that_was_dropped_cannot_be_read(storage: Storage) -> None:
     [(2, 3), (1, 3), (7, 3), (4, 2), (4, 6)],
     ids=["the same", "backwards", "behind the log", "entries come back", "more than the snapshot includes"],
 )
-def test_snapshots_move_forward_and_include_what_is_dropped(
+def test_snapshot_that_goes_back_or_drops_uncovered_entries_is_refused(
     factory: Factory, storage: Storage, last_included: int, first: int
 ) -> None:
     storage.save_snapshot(index(2), RECORDS, index(3))
@@ -359,7 +359,7 @@ def test_snapshots_move_forward_and_include_what_is_dropped(
 @pytest.mark.parametrize("name", sorted(FACTORIES))
 @given(operations=OPERATIONS)
 @settings(max_examples=sized(80), deadline=None)
-def test_it_is_like_memory_that_forgets_what_was_not_synced(name: str, operations: list[tuple[str, int]]) -> None:
+def test_random_operations_and_crashes_match_the_storage_model(name: str, operations: list[tuple[str, int]]) -> None:
     with TemporaryDirectory(dir=IN_MEMORY) as directory:
         factory = FACTORIES[name](Path(directory))
         model = Model()
@@ -371,7 +371,7 @@ def test_it_is_like_memory_that_forgets_what_was_not_synced(name: str, operation
 
 
 def done(operation: str, size: int, number: int, model: Model, storage: Storage, factory: Factory) -> Storage:
-    """Do it to both; the storage to go on with."""
+    """Apply the operation to the storage and the model, and return the storage to continue with."""
     if operation == "restart":
         after, parts = factory.start()
         assert joined(parts) == model.restart()
@@ -380,8 +380,8 @@ def done(operation: str, size: int, number: int, model: Model, storage: Storage,
     return storage
 
 
-def test_a_snapshot_comes_back_in_the_order_of_its_names(factory: Factory, storage: Storage) -> None:
-    """Whoever takes it relies on that: keys come before what they have (`kvstore.keyspace.records`)."""
+def test_snapshot_records_are_restored_in_name_order(factory: Factory, storage: Storage) -> None:
+    """The keyspace relies on this: keys come before their members (`kvstore.keyspace.records`)."""
     records = tuple((name, "x") for name in ("m/2", "k/3", "v/é", "k/1", "g/1"))
     storage.save_snapshot(index(4), records, index(3))
     storage.sync()

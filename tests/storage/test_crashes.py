@@ -1,4 +1,4 @@
-"""Processes are killed, and disks fail, at any moment: what was acknowledged is there, and at most one step more."""
+"""After a kill or a disk failure at any moment, all acknowledged writes are there, and at most one step more."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def started(directory: Path, seed: int, *more: str) -> subprocess.Popen[str]:
 
 
 def lives(before: Kept, seed: int, acknowledged: int) -> tuple[Kept, Kept]:
-    """What is to be found after so many steps behind `before`, and after one more, of which nobody was told."""
+    """Return the expected state after that many steps from `before`, and after one more, unacknowledged step."""
     model = Model(before)
     found = [before]
     for step in itertools.islice(steps(seed, before), acknowledged + 1):
@@ -37,8 +37,8 @@ def lives(before: Kept, seed: int, acknowledged: int) -> tuple[Kept, Kept]:
     return found[-2], found[-1]
 
 
-def test_what_was_acknowledged_outlives_a_process_that_is_killed(tmp_path: Path) -> None:
-    """After so many lines, seeded: the kill itself comes at whatever moment behind them."""
+def test_acknowledged_writes_survive_a_killed_process(tmp_path: Path) -> None:
+    """The seed picks the number of acknowledgements; the kill comes at an arbitrary moment after them."""
     dice = Random(5)
     before = found_in(tmp_path)
     for seed in range(sized(KILLS)):
@@ -55,8 +55,8 @@ def test_what_was_acknowledged_outlives_a_process_that_is_killed(tmp_path: Path)
         before = found
 
 
-def test_what_was_acknowledged_outlives_a_disk_that_fails(tmp_path: Path) -> None:
-    """A file may not grow any more: that is no full disk, and nothing is tried again."""
+def test_acknowledged_writes_survive_a_disk_failure(tmp_path: Path) -> None:
+    """A file size limit causes an error that is not a full disk, so nothing is retried."""
     before = found_in(tmp_path)
     assert before is not None
     for seed, bytes_max in enumerate((50_000, 123_456, 300_001)):

@@ -1,4 +1,4 @@
-"""Whatever was changed in a data directory is noticed, named, and never passed on."""
+"""Any damage to a data directory is detected and named, and damaged data is never returned."""
 
 from __future__ import annotations
 
@@ -118,7 +118,7 @@ def refusal(directory: Path) -> str:
         ("DELETE FROM records", "the snapshot has 0 records, and had 3 when it was written"),
     ],
 )
-def test_every_record_that_was_changed_is_named(place: Path, change: str, fault: str) -> None:
+def test_every_damaged_database_row_is_named_in_the_refusal(place: Path, change: str, fault: str) -> None:
     altered(kept(place), change)
     said = refusal(place)
     assert said.startswith(f"{place / ME} is damaged: {fault}")
@@ -129,7 +129,7 @@ NOT_THE_LAST = f"the snapshot's 3 records do not match the stored checksum: at l
 
 
 def with_record(replica: Path, name: str, content: str) -> None:
-    """One that fits its own checksum, in the place of that of the same name, if there is one."""
+    """Store a record with a valid checksum, replacing any record of the same name."""
     with closing(sqlite3.connect(replica / DATABASE)) as connection:
         connection.execute(
             "INSERT OR REPLACE INTO records VALUES (?, CAST(? AS TEXT), ?)", record_row(name, content, of_cluster=False)
@@ -137,13 +137,13 @@ def with_record(replica: Path, name: str, content: str) -> None:
         connection.commit()
 
 
-def test_a_record_that_is_older_than_the_snapshot_is_noticed(place: Path) -> None:
+def test_outdated_snapshot_record_with_a_valid_checksum_is_detected(place: Path) -> None:
     with_record(kept(place), "v/colour", "red")
     assert refusal(place) == f"{place / ME} is damaged: {NOT_THE_LAST}"
 
 
-def test_two_records_that_are_older_in_the_same_way_are_noticed(place: Path) -> None:
-    """The checksum of one may have grown by as much as that of the other fell: CRC-32 is linear."""
+def test_two_outdated_snapshot_records_whose_checksums_cancel_out_are_detected(place: Path) -> None:
+    """CRC-32 is linear, so one checksum may grow by as much as the other falls."""
     names = [f"v/{key:09}" for key in Random(1).sample(range(10**9), 300)]
     before, after = (tuple((name, value) for name in names) for value in ("1", "2"))
     with closing(opened(place)) as storage:
@@ -162,14 +162,14 @@ def test_two_records_that_are_older_in_the_same_way_are_noticed(place: Path) -> 
     assert "the snapshot's 300 records do not match the stored checksum" in refusal(place)
 
 
-def test_a_record_in_the_place_of_another_one_is_noticed(place: Path) -> None:
+def test_snapshot_record_swapped_for_another_is_detected(place: Path) -> None:
     replica = kept(place)
     altered(replica, "DELETE FROM records WHERE name = 'v/colour'")
     with_record(replica, "v/color", "blue")
     assert refusal(place) == f"{place / ME} is damaged: {NOT_THE_LAST}"
 
 
-def test_a_record_too_many_is_noticed(place: Path) -> None:
+def test_surplus_snapshot_record_is_detected(place: Path) -> None:
     with_record(kept(place), "v/new", "1")
     assert "the snapshot has 4 records, and had 3 when it was written; " in refusal(place)
     with_record(kept(place / "another"), "", "")
@@ -205,14 +205,14 @@ def test_a_record_too_many_is_noticed(place: Path) -> None:
         ),
     ],
 )
-def test_what_fits_its_checksum_but_nothing_else_is_refused(
+def test_inconsistent_state_with_a_valid_checksum_is_refused(
     place: Path, forged: Callable[[State], State], fault: str
 ) -> None:
     forge(kept(place), forged)
     assert f" is damaged: {fault}" in refusal(place)
 
 
-def test_a_snapshot_of_a_term_that_is_newer_than_the_entry_behind_it_is_refused(place: Path) -> None:
+def test_snapshot_with_a_newer_term_than_the_entry_after_it_is_refused(place: Path) -> None:
     replica = kept(place)
     forge(replica, lambda state: replace(state, first_index=LogIndex(3), snapshot_term=Term(4)))
     altered(replica, "DELETE FROM entries WHERE log_index < 3")
@@ -230,7 +230,7 @@ def forge(replica: Path, change: Callable[[State], State]) -> None:
         connection.commit()
 
 
-def test_all_that_is_damaged_is_found(place: Path) -> None:
+def test_integrity_check_lists_every_damaged_entry_and_record(place: Path) -> None:
     replica = kept(place)
     altered(
         replica,
@@ -249,19 +249,19 @@ def test_all_that_is_damaged_is_found(place: Path) -> None:
     ]
 
 
-def test_what_is_well_has_no_faults(place: Path) -> None:
+def test_integrity_check_finds_no_fault_in_an_intact_directory(place: Path) -> None:
     assert list(faults(kept(place))) == []
     assert found_in(place) == KEPT
     assert list(faults(compacted(place / "later"))) == []
     assert found_in(place / "later") == COMPACTED
 
 
-def test_in_a_log_that_was_compacted_every_index_counts(place: Path) -> None:
+def test_entry_before_the_first_index_of_a_compacted_log_is_detected(place: Path) -> None:
     altered(compacted(place), "UPDATE entries SET log_index = 3 WHERE log_index = 4")
     assert "entry 3 is outside of the log, which goes from 4 to 5; " in refusal(place)
 
 
-def test_a_name_that_is_long_or_no_text_is_named_as_far_as_it_goes(place: Path) -> None:
+def test_integrity_check_shortens_and_escapes_long_or_binary_record_names(place: Path) -> None:
     replica = kept(place)
     altered(replica, f"INSERT INTO records VALUES ('{'n' * 99}', '', 0), (x'00ff22', '', 0)")
     assert list(faults(replica)) == [
@@ -280,7 +280,7 @@ def test_a_name_that_is_long_or_no_text_is_named_as_far_as_it_goes(place: Path) 
         (b"no database" * 999, "raft.sqlite cannot be read: file is not a database"),
     ],
 )
-def test_a_database_that_is_gone_is_not_made_anew(place: Path, content: bytes | None, fault: str) -> None:
+def test_missing_database_is_refused_and_not_recreated(place: Path, content: bytes | None, fault: str) -> None:
     path = kept(place) / DATABASE
     if content is None:
         path.unlink()
@@ -289,20 +289,20 @@ def test_a_database_that_is_gone_is_not_made_anew(place: Path, content: bytes | 
     assert refusal(place).startswith(f"{place / ME} is damaged: {fault}; ")
 
 
-def test_a_database_that_is_a_directory_is_no_error_of_the_disk(place: Path) -> None:
+def test_directory_in_place_of_the_database_is_reported_as_damage(place: Path) -> None:
     (place / ME / DATABASE).mkdir(parents=True)
     assert refusal(place) == f"{place / ME} is damaged: raft.sqlite is not a file{REMEDY}"
 
 
-def test_a_write_ahead_log_without_a_database_is_not_thrown_away(place: Path) -> None:
+def test_write_ahead_log_without_a_database_is_not_discarded(place: Path) -> None:
     (place / ME).mkdir()
     (place / ME / WAL).write_bytes(b"what is left")
     assert "raft.sqlite is missing" in refusal(place)
     assert (place / ME / WAL).read_bytes() == b"what is left"
 
 
-def test_any_byte_of_the_database_may_be_damaged_and_none_is_believed(place: Path) -> None:
-    """What is never read may be anything: then all is as it was."""
+def test_damage_to_any_database_byte_is_detected_or_harmless(place: Path) -> None:
+    """A byte that is never read may change, and the restored state is then the same."""
     path = compacted(place) / DATABASE
     dice = Random(7)
     refused, flips = 0, sized(300)
@@ -322,7 +322,7 @@ def test_any_byte_of_the_database_may_be_damaged_and_none_is_believed(place: Pat
 
 
 @pytest.mark.parametrize("table", ["state", "records"])
-def test_every_byte_of_the_snapshot_may_be_damaged_and_none_is_believed(place: Path, table: str) -> None:
+def test_damage_to_any_snapshot_byte_is_detected_or_harmless(place: Path, table: str) -> None:
     path = compacted(place) / DATABASE
     with closing(sqlite3.connect(path)) as connection:
         (page,) = connection.execute("SELECT rootpage FROM sqlite_master WHERE name = ?", (table,)).fetchone()
@@ -339,7 +339,7 @@ def test_every_byte_of_the_snapshot_may_be_damaged_and_none_is_believed(place: P
 # --- the note of what was acknowledged ---------------------------------------------------------------------------
 
 
-def test_an_older_copy_of_the_database_alone_is_refused(place: Path) -> None:
+def test_database_replaced_by_an_older_copy_is_refused(place: Path) -> None:
     replica = kept(place)
     older = (replica / DATABASE).read_bytes()
     storage = opened(place)
@@ -351,8 +351,8 @@ def test_an_older_copy_of_the_database_alone_is_refused(place: Path) -> None:
 
 
 @pytest.mark.parametrize("content", [None, b"", b"1 transaction\n", b"00000000000000000009 00000000\n"])
-def test_a_note_that_is_gone_or_torn_is_refused(place: Path, content: bytes | None) -> None:
-    """It is there from the beginning: without it, a log that lost all of its end would look whole."""
+def test_missing_or_torn_acknowledgement_file_is_refused(place: Path, content: bytes | None) -> None:
+    """The file exists from the start. Without it, a log that lost its end would look complete."""
     path = kept(place) / ACKNOWLEDGED
     if content is None:
         path.unlink()
@@ -361,7 +361,7 @@ def test_a_note_that_is_gone_or_torn_is_refused(place: Path, content: bytes | No
     assert "ACKNOWLEDGED is missing or corrupt" in refusal(place)
 
 
-def test_a_process_that_came_no_further_than_the_first_note_leaves_no_fault(place: Path) -> None:
+def test_directory_with_only_an_initial_acknowledgement_file_opens_as_new(place: Path) -> None:
     replica = kept(place)
     for path in replica.iterdir():
         path.unlink()
@@ -381,9 +381,7 @@ def test_a_process_that_came_no_further_than_the_first_note_leaves_no_fault(plac
         ("DELETE FROM entries WHERE log_index = 3", "entry 3 cannot be read: it is missing"),
     ],
 )
-def test_what_is_damaged_while_the_replica_runs_is_noticed_when_it_is_read(
-    place: Path, change: str, fault: str
-) -> None:
+def test_entry_damaged_while_the_replica_runs_is_detected_when_it_is_read(place: Path, change: str, fault: str) -> None:
     replica = kept(place)
     storage = opened(place)
     altered(replica, change)
@@ -404,7 +402,7 @@ def test_what_is_damaged_while_the_replica_runs_is_noticed_when_it_is_read(
         ("DELETE FROM records WHERE name = 'v/colour'", "the snapshot cannot be read: it has 2 records, and had 3; "),
     ],
 )
-def test_a_record_that_is_damaged_while_the_replica_runs_is_noticed_when_it_is_read(
+def test_snapshot_record_damaged_while_the_replica_runs_is_detected_when_it_is_read(
     place: Path, change: str, fault: str
 ) -> None:
     replica = kept(place)
@@ -417,8 +415,8 @@ def test_a_record_that_is_damaged_while_the_replica_runs_is_noticed_when_it_is_r
             list(storage.restored())
 
 
-def test_nothing_is_built_on_a_record_that_is_damaged(place: Path) -> None:
-    """It would take the place of a damaged one, and nobody would ever know that there was damage."""
+def test_damaged_snapshot_record_is_not_overwritten_by_an_update(place: Path) -> None:
+    """The update would hide the damage forever."""
     replica = kept(place)
     with closing(opened(place)) as storage:
         altered(replica, "UPDATE records SET content = 'red' WHERE name = 'v/colour'")
@@ -430,7 +428,7 @@ def test_nothing_is_built_on_a_record_that_is_damaged(place: Path) -> None:
     assert 'the checksum of record "v/colour" of the snapshot does not match' in refusal(place)
 
 
-def test_a_change_of_a_record_that_is_missing_hides_nothing(place: Path) -> None:
+def test_update_of_a_missing_snapshot_record_does_not_hide_the_damage(place: Path) -> None:
     replica = kept(place)
     with closing(opened(place)) as storage:
         altered(replica, "DELETE FROM records WHERE name = 'v/colour'")

@@ -1,4 +1,4 @@
-"""Directories of earlier releases become what a new one is, whenever that is interrupted."""
+"""A directory of an earlier release is migrated to the current tables, wherever the migration is interrupted."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tests.storage.faulty import Connected
 from tests.storage.places import altered, copied, kept, opened
 
 LARGE = (("v/a", "a" * CHECKPOINT_BYTES), ("v/b", "é\x00" * 700_000), ("v/c", ""), ("v/d", "d" * CHECKPOINT_BYTES))
-"""More than one step copies."""
+"""Records that take more than one step to copy."""
 
 
 def former(place: Path) -> Path:
@@ -49,7 +49,7 @@ def tables(replica: Path) -> dict[str, str]:
         return dict(connection.execute("SELECT name, sql FROM sqlite_master WHERE type = 'table'"))
 
 
-def test_names_get_a_tree_of_their_own_and_all_records_stay(place: Path) -> None:
+def test_record_migration_gives_names_their_own_tree_and_keeps_all_records(place: Path) -> None:
     replica = former(place)
     assert "WITHOUT ROWID" in tables(replica)["records"]
     with closing(opened(place)) as storage:
@@ -63,8 +63,8 @@ def test_names_get_a_tree_of_their_own_and_all_records_stay(place: Path) -> None
 
 @pytest.mark.parametrize("error_code", [sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR])
 @pytest.mark.parametrize("statement", ["BEGIN", "DROP TABLE records", "ALTER", "UPDATE state", "COMMIT"])
-def test_what_fails_in_the_middle_changes_nothing(place: Path, statement: str, error_code: int) -> None:
-    """A full disk does not keep a replica from starting; one that fails does."""
+def test_failed_record_migration_changes_nothing(place: Path, statement: str, error_code: int) -> None:
+    """A full disk does not keep a replica from starting, but a failing disk does."""
     former(place)
     if error_code == sqlite3.SQLITE_FULL:
         with closing(opened(place, Connected(statement, error_code))) as storage:
@@ -77,7 +77,7 @@ def test_what_fails_in_the_middle_changes_nothing(place: Path, statement: str, e
     assert "WITHOUT ROWID" not in tables(place / ME)["records"]
 
 
-def test_a_crash_in_the_middle_loses_nothing(place: Path) -> None:
+def test_crash_during_the_record_migration_loses_nothing(place: Path) -> None:
     replica = former(place)
     crashes = []
 
@@ -120,7 +120,7 @@ def version_in(replica: Path) -> int:
         return int(connection.execute("PRAGMA user_version").fetchone()[0])
 
 
-def test_entries_of_any_bytes_are_read_as_they_were_written_and_take_no_more_room(place: Path) -> None:
+def test_binary_entries_are_read_back_unchanged_and_take_no_extra_space(place: Path) -> None:
     with closing(of_a_cluster(place)) as storage:
         storage.append(ENTRIES)
         storage.sync()
@@ -133,8 +133,8 @@ def test_entries_of_any_bytes_are_read_as_they_were_written_and_take_no_more_roo
 
 
 @pytest.mark.parametrize("version", [3, 4])
-def test_a_directory_of_an_older_version_is_of_today_with_the_first_write(place: Path, version: int) -> None:
-    """From then on, entries may be there that a program which knows only that version cannot read, or forgets."""
+def test_first_write_upgrades_a_directory_of_an_older_format_version(place: Path, version: int) -> None:
+    """From then on, it may hold entries that an older release would misread or drop."""
     of_a_cluster(place, version=version).close()
     assert version_in(place / ME) == version
     with closing(of_a_cluster(place)) as storage:
@@ -146,8 +146,8 @@ def test_a_directory_of_an_older_version_is_of_today_with_the_first_write(place:
 
 
 @pytest.mark.parametrize("how", ["entry", "snapshot"])
-def test_a_directory_has_a_newer_version_only_when_its_cluster_has(place: Path, how: str) -> None:
-    """Until then, the release before this one can go on with it."""
+def test_directory_format_version_is_raised_only_with_the_data_version_of_its_cluster(place: Path, how: str) -> None:
+    """Until then, the previous release can still open it."""
     raised = Configuration(members=(Member(node=ME),), next=2, version=NEWEST)
     with closing(of_a_cluster(place)) as storage:
         storage.append((*ENTRIES, Entry(term=Term(1), configuration=replace(raised, version=UNSET))))
@@ -162,4 +162,4 @@ def test_a_directory_has_a_newer_version_only_when_its_cluster_has(place: Path, 
     with closing(of_a_cluster(place)) as storage:
         storage.append(ENTRIES)
         storage.sync()
-    assert version_in(place / ME) == NEWEST, "it is never lowered"
+    assert version_in(place / ME) == NEWEST, "the format version must never be lowered"

@@ -1,4 +1,4 @@
-"""A data directory of the last release goes on with this one, as a whole or not at all."""
+"""A data directory of format version 1 is migrated completely, or not at all."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def version_in(replica: Path) -> int:
         return int(version)
 
 
-def test_all_that_it_kept_is_there_and_no_snapshot(place: Path) -> None:
+def test_migration_from_version_1_keeps_all_data_and_creates_no_snapshot(place: Path) -> None:
     replica = made_by_1(place)
     with closing(opened(place)) as storage:
         parts = tuple(storage.restored())
@@ -38,14 +38,14 @@ def test_all_that_it_kept_is_there_and_no_snapshot(place: Path) -> None:
     assert found_in(place) == KEPT_BY_1
 
 
-def test_a_refused_process_migrates_nothing(place: Path) -> None:
+def test_version_1_directory_that_is_refused_is_not_migrated(place: Path) -> None:
     replica = made_by_1(place)
     with pytest.raises(StorageError, match="belongs to the cluster 0000, 0001, 0002, not to 0000, 0007; "):
         SqliteStorage.open(place, me=ME, cluster=[NodeId("0007")])
     assert version_in(replica) == 1
 
 
-def test_it_goes_on_like_any_other(place: Path) -> None:
+def test_directory_migrated_from_version_1_works_like_a_new_one(place: Path) -> None:
     made_by_1(place)
     with closing(opened(place)) as storage:
         storage.save_hard_state(Term(4), None)
@@ -59,8 +59,8 @@ def test_it_goes_on_like_any_other(place: Path) -> None:
     assert found.records == (("v/colour", "blue"),)
 
 
-def test_the_migration_is_a_transaction_that_was_acknowledged(place: Path) -> None:
-    """So the file as it was before is known to be older."""
+def test_migration_from_version_1_counts_as_an_acknowledged_transaction(place: Path) -> None:
+    """So a copy of the file from before the migration is detected as outdated."""
     replica = made_by_1(place)
     older = (replica / DATABASE).read_bytes()
     opened(place).close()
@@ -78,7 +78,7 @@ def test_the_migration_is_a_transaction_that_was_acknowledged(place: Path) -> No
         ("UPDATE identity SET disk = 'another'", "the identity row"),
     ],
 )
-def test_a_damaged_one_is_refused_and_left_as_it_is(place: Path, change: str, fault: str) -> None:
+def test_damaged_version_1_directory_is_refused_and_left_unchanged(place: Path, change: str, fault: str) -> None:
     replica = made_by_1(place)
     altered(replica, change)
     before = {path.name: path.read_bytes() for path in replica.iterdir() if path.name != "LOCK"}
@@ -90,7 +90,7 @@ def test_a_damaged_one_is_refused_and_left_as_it_is(place: Path, change: str, fa
 
 @pytest.mark.parametrize("error_code", [sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR])
 @pytest.mark.parametrize("statement", ["BEGIN", "DROP", "CREATE", "INSERT", "PRAGMA user_version", "COMMIT"])
-def test_what_fails_in_the_middle_leaves_the_old_tables(place: Path, statement: str, error_code: int) -> None:
+def test_failed_migration_from_version_1_leaves_the_old_tables(place: Path, statement: str, error_code: int) -> None:
     replica = made_by_1(place)
     with pytest.raises(StorageError, match=r"raft.sqlite cannot be opened: a failure for the test\."):
         opened(place, Connected(statement, error_code))
@@ -98,7 +98,7 @@ def test_what_fails_in_the_middle_leaves_the_old_tables(place: Path, statement: 
     assert found_in(place) == KEPT_BY_1
 
 
-def test_a_crash_in_the_middle_leaves_the_old_tables_or_the_new(place: Path) -> None:
+def test_crash_during_the_migration_from_version_1_leaves_the_old_tables_or_the_new(place: Path) -> None:
     replica = made_by_1(place)
     before = copied(replica, place / "before")
     storage = opened(place)
@@ -113,7 +113,7 @@ def test_a_crash_in_the_middle_leaves_the_old_tables_or_the_new(place: Path) -> 
         assert version_in(crashed) == VERSION
 
 
-def test_what_it_left_in_its_write_ahead_log_is_migrated_too(place: Path) -> None:
+def test_write_ahead_log_of_a_version_1_directory_is_migrated_too(place: Path) -> None:
     """Its process was killed."""
     replica = made_by_1(place)
     with closing(sqlite3.connect(replica / DATABASE, isolation_level=None)) as connection:
@@ -125,8 +125,8 @@ def test_what_it_left_in_its_write_ahead_log_is_migrated_too(place: Path) -> Non
     assert found_in(killed.parent) == KEPT_BY_1
 
 
-def test_a_file_of_version_1_does_not_grow_but_shrinks_only_when_it_is_made_anew(place: Path) -> None:
-    """As docs/storage.md says how."""
+def test_version_1_database_does_not_grow_but_shrinks_only_after_it_is_rebuilt(place: Path) -> None:
+    """docs/storage.md describes how to rebuild it."""
     replica = made_by_1(place)
     records: tuple[Change, ...] = (("v/k", "v"),)
 

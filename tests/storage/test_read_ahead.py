@@ -1,3 +1,5 @@
+"""Prefetching the database file into the page cache."""
+
 import os
 import subprocess
 import sys
@@ -15,7 +17,7 @@ needs_advice = pytest.mark.skipif(not hasattr(os, "posix_fadvise"), reason="this
 
 @needs_advice
 @pytest.mark.parametrize("size", [0, 1, 300_000])
-def test_all_of_a_file_is_asked_for_and_no_more_at_once_than_the_system_would_read(tmp_path, monkeypatch, size):
+def test_prefetch_requests_the_whole_file_in_pieces_within_the_read_ahead_limit(tmp_path, monkeypatch, size):
     path = tmp_path / "file"
     path.write_bytes(b"x" * size)
     asked = []
@@ -29,12 +31,12 @@ def test_all_of_a_file_is_asked_for_and_no_more_at_once_than_the_system_would_re
     assert covered >= size
 
 
-def test_a_file_that_is_not_there_is_nobodys_concern(tmp_path):
+def test_prefetch_of_a_missing_file_raises_no_error(tmp_path):
     prefetch(tmp_path / "file", threading.Event())
 
 
 @needs_advice
-def test_a_system_that_refuses_reads_it_later(tmp_path, monkeypatch):
+def test_prefetch_ignores_an_error_of_posix_fadvise(tmp_path, monkeypatch):
     def refuse(*_):
         raise OSError
 
@@ -46,8 +48,8 @@ def test_a_system_that_refuses_reads_it_later(tmp_path, monkeypatch):
 
 @pytest.mark.processes
 @needs_advice
-def test_a_database_stays_locked_however_slowly_it_is_read_ahead(tmp_path, monkeypatch):
-    """Another program that finds no lock takes itself for the last user, and deletes the write-ahead log."""
+def test_database_stays_locked_however_slowly_it_is_prefetched(tmp_path, monkeypatch):
+    """A program that finds no lock assumes that it is the last user, and deletes the write-ahead log."""
     monkeypatch.setattr("storage.read_ahead._PAUSE_S", 2.0)
     looks = "import sqlite3, sys; db = sqlite3.connect(sys.argv[1]); db.execute('select * from state'); db.close()"
     with closing(SqliteStorage.open(tmp_path, me="0001", cluster=["0001"])) as storage:

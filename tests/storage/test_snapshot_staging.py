@@ -1,4 +1,4 @@
-"""Records of a snapshot that is still coming are written as they come: little is left to do when it is whole."""
+"""The records of an incoming snapshot are staged as they arrive, so that installing it takes little work."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ OLD: Final[tuple[Record, ...]] = tuple((f"v/{number:04}", "an old one") for numb
 
 
 def stage(storage: SqliteStorage, records: tuple[Record, ...] = RECORDS) -> None:
-    """Step by step, each durable."""
+    """Stage the records in steps, and sync each."""
     for start in range(0, len(records), STEP):
         storage.stage_records(start, records[start : start + STEP])
         storage.sync()
 
 
 def written_by_install(place: Path, aside: tuple[Record, ...]) -> int:
-    """How many bytes the write-ahead log grows by when RECORDS are installed, where so many were written aside."""
+    """Return the growth of the write-ahead log when RECORDS are installed after that many were staged."""
     compacted(place)
     with closing(opened(place)) as storage:
         stage(storage, aside)
@@ -45,19 +45,19 @@ def written_by_install(place: Path, aside: tuple[Record, ...]) -> int:
 
 
 def records_in(place: Path) -> tuple[Record, ...]:
-    """What the next process finds."""
+    """Return the records that the next process restores."""
     found = found_in(place)
     assert found is not None
     return found.records
 
 
 def tables(replica: Path) -> set[str]:
-    """Those of the database."""
+    """Return the tables of the database."""
     with closing(sqlite3.connect(replica / DATABASE)) as connection:
         return {name for (name,) in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'")}
 
 
-def test_what_was_written_aside_is_not_written_again(place: Path) -> None:
+def test_staged_snapshot_records_are_not_written_again_on_install(place: Path) -> None:
     at_once = written_by_install(place / "at once", ())
     at_last = written_by_install(place / "aside", RECORDS)
     assert at_once > 500_000
@@ -68,12 +68,12 @@ def test_what_was_written_aside_is_not_written_again(place: Path) -> None:
         assert (found.records, found.snapshot) == (RECORDS, (9, 4))
 
 
-def test_where_a_part_was_written_aside_the_rest_is_written(place: Path) -> None:
+def test_install_of_a_partly_staged_snapshot_writes_the_remaining_records(place: Path) -> None:
     assert written_by_install(place, RECORDS[: 9 * STEP]) in range(50_000, 150_000)
     assert records_in(place) == RECORDS
 
 
-def test_of_an_older_one_nothing_is_left(place: Path) -> None:
+def test_staged_records_of_an_abandoned_snapshot_are_not_installed(place: Path) -> None:
     compacted(place)
     with closing(opened(place)) as storage:
         stage(storage, (*OLD, ("v/old", "1")))
@@ -82,7 +82,7 @@ def test_of_an_older_one_nothing_is_left(place: Path) -> None:
     assert records_in(place) == RECORDS
 
 
-def test_what_an_earlier_process_wrote_aside_is_dropped(place: Path) -> None:
+def test_records_staged_by_an_earlier_process_are_dropped(place: Path) -> None:
     replica = compacted(place)
     before = tables(replica)
     with closing(opened(place)) as storage:
@@ -98,7 +98,7 @@ def test_what_an_earlier_process_wrote_aside_is_dropped(place: Path) -> None:
     assert records_in(place) == OLD[:3]
 
 
-def test_the_tables_are_those_of_before_when_it_is_installed(place: Path) -> None:
+def test_installing_a_staged_snapshot_leaves_the_same_set_of_tables(place: Path) -> None:
     replica = compacted(place)
     before = tables(replica)
     for term in (4, 5):
@@ -110,8 +110,8 @@ def test_the_tables_are_those_of_before_when_it_is_installed(place: Path) -> Non
     assert records_in(place) == OLD
 
 
-def test_one_that_is_damaged_is_found_when_it_counts(place: Path) -> None:
-    """It was sound when it came, and the disk has changed it before the rest of the snapshot was there."""
+def test_staged_record_damaged_before_the_install_is_detected(place: Path) -> None:
+    """The record arrived intact, and the disk changed it before the rest of the snapshot came."""
     compacted(place)
     with closing(opened(place)) as storage:
         stage(storage)
@@ -123,7 +123,7 @@ def test_one_that_is_damaged_is_found_when_it_counts(place: Path) -> None:
     assert found_in(place) is None
 
 
-def test_that_there_is_no_room_for_it_loses_nothing(place: Path, connected: Connected) -> None:
+def test_full_disk_during_snapshot_staging_loses_nothing(place: Path, connected: Connected) -> None:
     compacted(place)
     with closing(opened(place, connected)) as storage:
         storage.stage_records(0, RECORDS[:STEP])
@@ -145,8 +145,8 @@ def test_that_there_is_no_room_for_it_loses_nothing(place: Path, connected: Conn
 
 
 @pytest.mark.parametrize("aside", [0, 10])
-def test_a_vote_waits_for_no_room_for_an_unfinished_snapshot(aside: int, place: Path, connected: Connected) -> None:
-    """Nothing depends on what is aside; if it took the last of the room, this replica could promise nothing more."""
+def test_vote_is_saved_although_staged_records_fill_the_disk(aside: int, place: Path, connected: Connected) -> None:
+    """Nothing depends on staged records, and if they took the last free space, the replica could store nothing."""
     compacted(place)
     with closing(opened(place, connected)) as storage:
         (pages,) = connected.last.execute("PRAGMA page_count").fetchone()
@@ -160,7 +160,7 @@ def test_a_vote_waits_for_no_room_for_an_unfinished_snapshot(aside: int, place: 
     assert (found.term, found.voted_for) == (9, PEER)
 
 
-def test_where_little_room_is_left_nothing_is_written_aside(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_snapshot_records_are_staged_when_disk_space_is_low(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     replica = compacted(place)
     before = tables(replica)
     with closing(opened(place)) as storage:
@@ -169,7 +169,7 @@ def test_where_little_room_is_left_nothing_is_written_aside(place: Path, monkeyp
         monkeypatch.setattr("storage.sqlite.has_free_space", lambda _: False)
         storage.stage_records(STEP, RECORDS[STEP : 2 * STEP])
         storage.sync()
-        assert tables(replica) == before, "what was there has made room"
+        assert tables(replica) == before, "the staged records should have been dropped"
         commits = storage.commits
         storage.stage_records(2 * STEP, RECORDS[2 * STEP : 3 * STEP])
         storage.sync()
@@ -179,9 +179,7 @@ def test_where_little_room_is_left_nothing_is_written_aside(place: Path, monkeyp
     assert records_in(place) == RECORDS
 
 
-def test_when_there_is_room_again_the_next_snapshot_is_written_aside(
-    place: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_snapshot_staging_resumes_once_disk_space_is_free(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     replica = compacted(place)
     with closing(opened(place)) as storage:
         with monkeypatch.context() as patched:
@@ -189,7 +187,7 @@ def test_when_there_is_room_again_the_next_snapshot_is_written_aside(
             stage(storage, RECORDS[:STEP])
         storage.stage_records(STEP, RECORDS[STEP : 2 * STEP])
         storage.sync()
-        assert "staged" not in tables(replica), "its beginning is not there"
+        assert "staged" not in tables(replica), "a snapshot whose first records were not staged must not be staged"
         stage(storage, OLD)
         assert "staged" in tables(replica)
         storage.install_snapshot(index(9), Term(4), RECORDS)
@@ -197,10 +195,10 @@ def test_when_there_is_room_again_the_next_snapshot_is_written_aside(
     assert records_in(place) == RECORDS
 
 
-def test_what_there_is_no_room_for_dropping_is_left_until_something_else_is_written_aside(
+def test_failed_drop_of_staged_records_is_retried_only_when_the_next_snapshot_is_staged(
     place: Path, connected: Connected
 ) -> None:
-    """Each attempt would leave the beginning of a transaction in the write-ahead log."""
+    """Each attempt would leave the start of a transaction in the write-ahead log."""
     replica = compacted(place)
     with closing(opened(place, connected)) as storage:
         stage(storage, RECORDS[:STEP])
@@ -217,7 +215,7 @@ def test_what_there_is_no_room_for_dropping_is_left_until_something_else_is_writ
     assert records_in(place) == OLD
 
 
-def test_what_is_dropped_gives_its_pages_to_what_comes(place: Path) -> None:
+def test_pages_of_dropped_staged_records_are_reused(place: Path) -> None:
     replica = compacted(place)
     with closing(opened(place)) as storage:
         stage(storage)
@@ -229,7 +227,7 @@ def test_what_is_dropped_gives_its_pages_to_what_comes(place: Path) -> None:
 
 
 @pytest.mark.parametrize(("free", "expected"), [(RESERVE_BYTES, True), (RESERVE_BYTES - 1, False)])
-def test_room_is_what_the_file_system_has_left(
+def test_free_space_is_that_of_the_file_system(
     free: int, *, expected: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("shutil.disk_usage", {tmp_path: SimpleNamespace(free=free)}.__getitem__)
@@ -239,8 +237,8 @@ def test_room_is_what_the_file_system_has_left(
 # --- crashes -------------------------------------------------------------------------------------------------------
 
 
-def test_a_crash_in_the_middle_of_installing_leaves_nothing_or_everything(place: Path) -> None:
-    """The write-ahead log as far as it got, in every sector, with what was written aside being durable."""
+def test_crash_while_installing_a_staged_snapshot_leaves_all_of_it_or_none(place: Path) -> None:
+    """The write-ahead log is cut at every sector, while the staged records are durable."""
     replica = compacted(place)
     some = RECORDS[: 2 * STEP]
     with closing(opened(place)) as storage:

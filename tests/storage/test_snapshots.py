@@ -1,4 +1,4 @@
-"""A snapshot is durable as a whole, with all that is written beside it, or not at all; the directory stays small."""
+"""A snapshot is durable atomically with the other writes of its sync, and the directory stays small."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ LARGE: Final = 100_000
 
 
 def saved(storage: SqliteStorage) -> None:
-    """Something of every kind, behind what `compacted` keeps."""
+    """Write something of every kind, after the state of `compacted`."""
     storage.save_hard_state(Term(4), OTHER)
     storage.save_disk(PEER, DiskId("a disk"))
     storage.truncate(index(4))
@@ -58,7 +58,7 @@ SAVED: Final = Kept(
 
 
 def installed(storage: SqliteStorage) -> None:
-    """Another snapshot, and entries behind it."""
+    """Install another snapshot, and append entries after it."""
     storage.save_hard_state(Term(4), OTHER)
     storage.install_snapshot(index(9), Term(4), (("t/1", "9"), ("v/new", "v" * 9000)))
     storage.append(puts(4, 2, first=10))
@@ -75,7 +75,7 @@ INSTALLED: Final = Kept(
 
 
 def transferred(storage: SqliteStorage) -> None:
-    """The same; some of its records were written aside before, and some of another one."""
+    """The same, after staging some of its records, and some of another snapshot."""
     storage.stage_records(0, (("t/1", "9"), ("v/another", "1")))
     installed(storage)
 
@@ -91,7 +91,9 @@ Write = Callable[[SqliteStorage], None]
 
 
 @WAYS
-def test_it_is_one_transaction_with_all_else_that_waits(place: Path, write: Write, after: Kept) -> None:
+def test_snapshot_commits_in_one_transaction_with_all_other_pending_writes(
+    place: Path, write: Write, after: Kept
+) -> None:
     compacted(place)
     with closing(opened(place)) as storage:
         write(storage)
@@ -104,7 +106,7 @@ def test_it_is_one_transaction_with_all_else_that_waits(place: Path, write: Writ
 
 
 @WAYS
-def test_a_process_that_ends_before_the_commit_leaves_nothing_and_behind_it_everything(
+def test_snapshot_is_absent_after_a_crash_before_its_commit_and_complete_after_it(
     place: Path, connected: Connected, write: Write, after: Kept
 ) -> None:
     compacted(place)
@@ -119,10 +121,8 @@ def test_a_process_that_ends_before_the_commit_leaves_nothing_and_behind_it_ever
 
 
 @WAYS
-def test_a_crash_in_the_middle_of_the_commit_leaves_nothing_or_everything(
-    place: Path, write: Write, after: Kept
-) -> None:
-    """The write-ahead log as far as it got, in every sector; whatever the database was told to keep is still there."""
+def test_crash_during_a_snapshot_commit_leaves_all_of_it_or_none(place: Path, write: Write, after: Kept) -> None:
+    """The write-ahead log is cut at every sector, and all earlier durable data must remain."""
     replica = compacted(place)
     with closing(opened(place)) as storage:
         before = copied(replica, place / "before")
@@ -141,7 +141,7 @@ def test_a_crash_in_the_middle_of_the_commit_leaves_nothing_or_everything(
 
 
 @WAYS
-def test_a_snapshot_that_found_no_room_waits_until_there_is_room(
+def test_snapshot_on_a_full_disk_is_saved_once_space_is_free(
     place: Path, connected: Connected, write: Write, after: Kept
 ) -> None:
     compacted(place)
@@ -162,7 +162,7 @@ def test_a_snapshot_that_found_no_room_waits_until_there_is_room(
 
 
 @WAYS
-def test_more_may_be_written_while_a_snapshot_waits_for_room(
+def test_more_may_be_written_while_a_snapshot_waits_for_disk_space(
     place: Path, connected: Connected, write: Write, after: Kept
 ) -> None:
     compacted(place)
@@ -182,7 +182,7 @@ def test_more_may_be_written_while_a_snapshot_waits_for_room(
 
 
 @WAYS
-def test_a_snapshot_that_found_no_room_is_gone_with_the_process(
+def test_snapshot_waiting_for_disk_space_is_lost_in_a_crash(
     place: Path, connected: Connected, write: Write, after: Kept
 ) -> None:
     compacted(place)
@@ -194,10 +194,10 @@ def test_a_snapshot_that_found_no_room_is_gone_with_the_process(
     assert found_in(place) == COMPACTED
 
 
-def test_a_vote_waits_for_no_room_for_a_snapshot(
+def test_vote_is_saved_although_a_snapshot_waits_for_disk_space(
     place: Path, connected: Connected, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The log says what the snapshot would, so all else is durable, and the entries that it would let drop are kept."""
+    """The log still has the snapshot's entries, so everything else is made durable, and compaction waits."""
     monkeypatch.setattr("storage.sqlite.is_out_of_space", lambda _: True)
     compacted(place)
     with closing(opened(place, connected)) as storage:
@@ -216,7 +216,9 @@ def test_a_vote_waits_for_no_room_for_a_snapshot(
     assert found_in(place) == replace(SAVED, term=Term(4 + SNAPSHOT_RETRY_TRANSACTIONS), voted_for=PEER)
 
 
-def test_where_nothing_finds_room_all_waits(place: Path, connected: Connected, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_all_writes_stay_pending_if_the_disk_is_full_even_without_the_snapshot(
+    place: Path, connected: Connected, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("storage.sqlite.is_out_of_space", lambda _: True)
     compacted(place)
     with closing(opened(place, connected)) as storage:
@@ -237,7 +239,7 @@ def test_where_nothing_finds_room_all_waits(place: Path, connected: Connected, m
 
 @given(operations=OPERATIONS)
 @settings(max_examples=sized(80), deadline=None)
-def test_a_disk_that_is_full_now_and_then_changes_nothing_but_when_it_is_durable(
+def test_intermittently_full_disk_only_delays_durability(
     operations: list[tuple[str, int]],
 ) -> None:
     with TemporaryDirectory(dir=IN_MEMORY) as directory:
@@ -264,14 +266,14 @@ def test_a_disk_that_is_full_now_and_then_changes_nothing_but_when_it_is_durable
 
 
 def quickly(path: Path) -> sqlite3.Connection:
-    """Without waiting for the disk."""
+    """Turn off syncing to the disk."""
     connection = connect_for_writing(path)
     connection.execute("PRAGMA synchronous = OFF")
     return connection
 
 
 def filled(storage: SqliteStorage, count: int, *, value_bytes: int, keys: int, margin: int, interval: int) -> None:
-    """So many entries, each of which overwrites one of the keys, with a snapshot after each `interval` of them."""
+    """Write that many entries, which overwrite the keys in turn, with a snapshot after every `interval` entries."""
     dice = Random(count)
     changes: dict[str, str] = {}
     for number in range(storage.last_index() + 1, storage.last_index() + count + 1):
@@ -288,12 +290,12 @@ def filled(storage: SqliteStorage, count: int, *, value_bytes: int, keys: int, m
 
 
 def size_of(directory: Path) -> int:
-    """Of all files in a replica's directory."""
+    """Return the total size of a replica's directory."""
     return sum(path.stat().st_size for path in (directory / ME).iterdir() if not path.name.endswith("-shm"))
 
 
 @pytest.mark.sweep
-def test_keys_may_be_overwritten_for_ever(place: Path) -> None:
+def test_directory_stops_growing_while_the_same_keys_are_overwritten(place: Path) -> None:
     """1,000 keys and the margin's entries are 0.4 MB; the rest is the write-ahead log, and pages that will be used."""
     sizes = []
     with closing(opened(place, quickly)) as storage:
@@ -304,11 +306,11 @@ def test_keys_may_be_overwritten_for_ever(place: Path) -> None:
         assert len(records_of(storage, 100)) == 1000
     assert max(database for database, _ in sizes) < 1_000_000
     assert max(all_of_it for _, all_of_it in sizes) < 10_000_000
-    assert sizes[-1][0] <= sizes[1][0], "it has stopped growing"
+    assert sizes[-1][0] <= sizes[1][0], "the directory keeps growing"
     assert found_in(place) is not None
 
 
-def test_pages_that_are_not_needed_any_more_are_given_back_bit_by_bit(place: Path) -> None:
+def test_free_database_pages_are_released_in_small_steps(place: Path) -> None:
     pages = []
     with closing(opened(place, quickly)) as storage:
         filled(storage, 100, value_bytes=LARGE, keys=10, margin=100, interval=100)
@@ -318,7 +320,9 @@ def test_pages_that_are_not_needed_any_more_are_given_back_bit_by_bit(place: Pat
             pages.append(pages_of(place))
     given_back = [before - after for before, after in itertools.pairwise(pages)]
     assert pages[0] > 100 * LARGE // PAGE_BYTES
-    assert max(given_back) in range(PAGES_AT_ONCE, PAGES_AT_ONCE + 3), "and pages that said where these belong"
+    assert max(given_back) in range(PAGES_AT_ONCE, PAGES_AT_ONCE + 3), (
+        "a step should release PAGES_AT_ONCE pages, plus their pointer map pages"
+    )
     assert pages[-1] < pages[0] // 2
     assert pages[-1] > PAGES_FREE
     assert found_in(place) is not None
@@ -337,7 +341,7 @@ def test_space_is_reclaimed_without_further_writes(place: Path, restarts: bool) 
     with closing(storage):
         before, last = (place / ME / DATABASE).stat().st_size, storage.last_index()
         storage.append((put(1, "not synced"),))
-        assert sum(1 for _ in iter(storage.reclaim_space, False)) > 5, "in several steps"
+        assert sum(1 for _ in iter(storage.reclaim_space, False)) > 5, "space should be reclaimed in several steps"
         assert (place / ME / DATABASE).stat().st_size < before // 2
     with closing(opened(place, quickly)) as storage:
         assert storage.last_index() == last
@@ -351,24 +355,24 @@ def test_a_restart_can_leave_out_the_entries_that_the_snapshot_covers(place: Pat
 
 
 def pages_of(place: Path) -> int:
-    """How long the database is."""
+    """Return the number of pages in the database."""
     with closing(sqlite3.connect(place / ME / DATABASE)) as connection:
         (pages,) = connection.execute("PRAGMA page_count").fetchone()
         return int(pages)
 
 
-def test_pages_that_the_next_entries_will_take_are_kept(place: Path) -> None:
+def test_free_pages_that_the_next_entries_will_use_are_kept(place: Path) -> None:
     with closing(opened(place, quickly)) as storage:
         pages = []
         for _ in range(10):
             filled(storage, 300, value_bytes=1000, keys=10, margin=100, interval=100)
             pages.append(pages_of(place))
-        assert pages == sorted(pages), "none is given back"
+        assert pages == sorted(pages), "no page should be released"
         assert pages[-1] <= pages[0] + 3
 
 
-def test_snapshots_count_when_pages_of_the_write_ahead_log_are_copied(place: Path) -> None:
-    """Each record that was changed may have a page of its own."""
+def test_snapshot_writes_count_towards_the_next_checkpoint(place: Path) -> None:
+    """Each changed record may be on a page of its own."""
     records: tuple[Change, ...] = tuple((f"v/{number}", "v" * 3000) for number in range(300))
     with closing(opened(place, quickly)) as storage:
         for number in range(1, 40):
@@ -379,7 +383,7 @@ def test_snapshots_count_when_pages_of_the_write_ahead_log_are_copied(place: Pat
 
 
 def with_80_000_entries(place: Path) -> SqliteStorage:
-    """Some 40 MB of them; the snapshot includes all, and none is needed any more."""
+    """Write about 40 MB of entries, all covered by the snapshot and no longer needed."""
     storage = opened(place, quickly)
     for _ in range(80):
         storage.append(tuple(put(1, str(each), value="v" * 400) for each in range(1000)))
@@ -390,28 +394,28 @@ def with_80_000_entries(place: Path) -> SqliteStorage:
 
 
 @pytest.mark.sweep
-def test_entries_that_are_dropped_count_too(place: Path) -> None:
-    """The pages that they leave are written, so that nobody takes them for what they were."""
+def test_compacted_entries_count_towards_the_next_checkpoint(place: Path) -> None:
+    """The pages that they free are written too."""
     with closing(with_80_000_entries(place)) as storage:
         for term in range(2, 50):
             storage.save_hard_state(Term(term), None)
             storage.sync()
-            assert (place / ME / WAL).stat().st_size <= WAL_BYTES_MAX, "it was begun anew"
-    assert first_of(place) == 80_001, "all are gone"
+            assert (place / ME / WAL).stat().st_size <= WAL_BYTES_MAX, "the write-ahead log was not reset"
+    assert first_of(place) == 80_001, "all compacted entries should be deleted"
 
 
 def first_of(place: Path) -> int:
-    """The first entry that is in the database."""
+    """Return the index of the first entry in the database."""
     with closing(sqlite3.connect(place / ME / DATABASE)) as connection:
         (first,) = connection.execute("SELECT first_index FROM state").fetchone()
         (count, least) = connection.execute("SELECT count(*), min(log_index) FROM entries").fetchone()
-    assert least == (first if count else None), "what it says is what is there"
+    assert least == (first if count else None), "the reported first index differs from that in the database"
     return int(first)
 
 
 @pytest.mark.sweep
-def test_many_entries_are_dropped_step_by_step(place: Path) -> None:
-    """All at once, they would keep the disk busy while others wait."""
+def test_many_compacted_entries_are_deleted_in_steps(place: Path) -> None:
+    """Deleting all at once would keep the disk busy while other writes wait."""
     with closing(with_80_000_entries(place)) as storage:
         firsts = [1]
         while firsts[-1] <= storage.last_index():
@@ -424,7 +428,7 @@ def test_many_entries_are_dropped_step_by_step(place: Path) -> None:
 
 
 @pytest.mark.sweep
-def test_a_process_that_ends_on_the_way_has_older_entries_and_drops_them_later(place: Path) -> None:
+def test_compaction_interrupted_by_a_crash_continues_after_the_restart(place: Path) -> None:
     with closing(with_80_000_entries(place)) as storage:
         storage.sync()
     with closing(opened(place, quickly)) as storage:
@@ -440,8 +444,8 @@ def test_a_process_that_ends_on_the_way_has_older_entries_and_drops_them_later(p
 
 
 @pytest.mark.parametrize(("count", "value"), [(100, "v" * 20_000), (50, "漢" * 20_000), (1000, "é" * 1010)])
-def test_who_writes_much_has_more_dropped(place: Path, count: int, value: str) -> None:
-    """Otherwise, the log would grow for as long."""
+def test_compaction_deletes_more_entries_per_step_under_heavy_writes(place: Path, count: int, value: str) -> None:
+    """Otherwise the log would grow for as long as the load lasts."""
     sizes = []
     with closing(opened(place, quickly)) as storage:
         for _ in range(20):
@@ -453,13 +457,13 @@ def test_who_writes_much_has_more_dropped(place: Path, count: int, value: str) -
 
 
 def bytes_read() -> int:
-    """What this process has read from files so far."""
+    """Return the number of bytes that this process has read from files."""
     return int(Path("/proc/self/io").read_text().split()[1])
 
 
 @pytest.mark.skipif(not Path("/proc/self/io").exists(), reason="only Linux counts what a process reads")
-def test_who_looks_for_names_reads_no_long_contents_on_his_way(place: Path) -> None:
-    """A snapshot of some thousand small changes kept the disk busy for minutes where there were a few large records."""
+def test_looking_up_snapshot_record_names_reads_no_large_contents(place: Path) -> None:
+    """Otherwise a few large records make a snapshot of a few thousand small changes take minutes."""
     with closing(opened(place)) as storage:
         storage.append(puts(1, 2, first=1))
         storage.save_snapshot(index(1), tuple((f"v/{number}", "v" * 1_000_000) for number in range(9)), index(2))
@@ -470,7 +474,7 @@ def test_who_looks_for_names_reads_no_long_contents_on_his_way(place: Path) -> N
         assert bytes_read() - before < 1_000_000
 
 
-def test_a_step_too_large_for_one_call_is_written_completely(tmp_path: Path) -> None:
+def test_snapshot_step_too_large_for_one_statement_is_written_completely(tmp_path: Path) -> None:
     """It is sorted and written in slices and many rows per statement, with a remainder of each."""
     records = {f"v/{number}": f"é{number}" for number in range(AT_ONCE + 150)}
     changes = {**dict.fromkeys(records, "new"), "v/7": None}

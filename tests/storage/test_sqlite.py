@@ -1,4 +1,4 @@
-"""Commits are shared, a full disk is waited for, and any other failure is the last."""
+"""The SQLite storage groups commits, waits out a full disk, and treats any other error as fatal."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from tests.storage.places import KEPT, altered, copied, kept, opened
 # --- commits -----------------------------------------------------------------------------------------------------
 
 
-def test_all_that_waits_is_one_transaction(storage: SqliteStorage) -> None:
+def test_all_pending_writes_commit_in_one_transaction(storage: SqliteStorage) -> None:
     for number in range(1, 6):
         storage.append(puts(1, 2, first=2 * number - 1))
     storage.save_hard_state(Term(1), PEER)
@@ -38,14 +38,14 @@ def test_all_that_waits_is_one_transaction(storage: SqliteStorage) -> None:
     assert (storage.commits, storage.entries_committed) == (1, 10)
 
 
-def test_a_new_directory_has_nothing_but_a_name_of_its_own(storage: SqliteStorage, place: Path) -> None:
+def test_new_directory_is_empty_and_has_a_unique_disk_id(storage: SqliteStorage, place: Path) -> None:
     assert joined(storage.restored()) == NOTHING
     with closing(opened(place / "another")) as another:
         assert named(another) != named(storage)
 
 
 def named(storage: SqliteStorage) -> set[DiskId | None]:
-    """What its disk is called."""
+    """Return the disk ID."""
     return {part.disk for part in storage.restored() if isinstance(part, Restored)}
 
 
@@ -53,7 +53,9 @@ def named(storage: SqliteStorage) -> set[DiskId | None]:
     ("chunk", "records", "entries"),
     [(1, [1, 1, 1], [1, 1, 1, 1]), (2, [2, 1], [2, 2]), (3, [3], [3, 1]), (4, [3], [4]), (1000, [3], [4])],
 )
-def test_what_is_durable_is_restored_in_parts(place: Path, chunk: int, records: list[int], entries: list[int]) -> None:
+def test_durable_state_is_restored_in_several_messages(
+    place: Path, chunk: int, records: list[int], entries: list[int]
+) -> None:
     kept(place)
     with closing(opened(place)) as storage:
         parts = tuple(storage.restored(chunk))
@@ -67,8 +69,8 @@ def sizes(parts: Parts) -> tuple[list[int], list[int]]:
     return chunks, [len(part.entries) for part in parts if isinstance(part, Restored)]
 
 
-def test_no_part_is_large_because_much_is_in_it(storage: SqliteStorage) -> None:
-    """But for a single record or entry that is."""
+def test_restore_messages_are_bounded_in_bytes(storage: SqliteStorage) -> None:
+    """The exception is a single large record or entry."""
     large = "v" * (PART_BYTES_MAX // 2 + 1)
     storage.append(tuple(put(1, str(number), value=large) for number in range(5)))
     storage.save_snapshot(index(1), (("a", large), ("b", "1"), ("c", large), ("d", 2 * large), ("e", "2")), index(1))
@@ -78,8 +80,8 @@ def test_no_part_is_large_because_much_is_in_it(storage: SqliteStorage) -> None:
     assert len(joined(parts).entries) == 5
 
 
-def test_no_more_is_read_at_once_than_is_needed(storage: SqliteStorage) -> None:
-    """Who reads asks for many entries or records, and cannot know that they are long."""
+def test_storage_read_stops_at_the_byte_limit_whatever_count_is_requested(storage: SqliteStorage) -> None:
+    """A reader requests many entries or records, and cannot know that they are large."""
     large = "v" * (PART_BYTES_MAX // 2 + 1)
     entries = tuple(put(1, str(number), value=large) for number in range(5))
     storage.append(entries)
@@ -96,7 +98,7 @@ def test_no_more_is_read_at_once_than_is_needed(storage: SqliteStorage) -> None:
     assert storage.read_snapshot(3, "c", 10) == ()
 
 
-def test_the_write_ahead_log_stays_small_because_its_pages_are_copied(storage: SqliteStorage, place: Path) -> None:
+def test_checkpoints_keep_the_write_ahead_log_small(storage: SqliteStorage, place: Path) -> None:
     for number in range(1, 100):
         storage.append((put(1, str(number), value="v" * 200_000),))
         storage.sync()
@@ -104,7 +106,7 @@ def test_the_write_ahead_log_stays_small_because_its_pages_are_copied(storage: S
     assert storage.read(index(50), 1) == (put(1, "50", value="v" * 200_000),)
 
 
-def test_records_that_are_removed_let_the_write_ahead_log_grow_no_further(storage: SqliteStorage, place: Path) -> None:
+def test_deleting_snapshot_records_keeps_the_write_ahead_log_bounded(storage: SqliteStorage, place: Path) -> None:
     names = [str(number) for number in range(50_000)]
     Random(1).shuffle(names)
     storage.append(puts(1, 1))
@@ -117,8 +119,8 @@ def test_records_that_are_removed_let_the_write_ahead_log_grow_no_further(storag
     assert bytes_in(place / ME / WAL) < 2 * CHECKPOINT_BYTES
 
 
-def test_a_write_ahead_log_that_was_left_behind_is_begun_anew(place: Path) -> None:
-    """Or processes that are killed again and again would let it grow."""
+def test_write_ahead_log_left_by_a_crash_is_reset_at_startup(place: Path) -> None:
+    """Otherwise repeated crashes would let it grow."""
     wal = place / ME / WAL
     for number in range(1, 8):
         storage = opened(place)
@@ -130,8 +132,10 @@ def test_a_write_ahead_log_that_was_left_behind_is_begun_anew(place: Path) -> No
     assert wal.stat().st_size < 2_000_000
 
 
-def test_what_a_killed_process_wrote_is_durable_before_it_is_told(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It may have been killed before it synced: what is restored must not be lost with the machine's power."""
+def test_writes_of_a_killed_process_are_synced_before_they_are_restored(
+    place: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The process may have been killed before its sync, and restored data must survive a power failure."""
     storage = opened(place / "first")
     storage.append(puts(1, 3))
     storage.sync()
@@ -147,7 +151,7 @@ def test_what_a_killed_process_wrote_is_durable_before_it_is_told(place: Path, m
 # --- the disk is full --------------------------------------------------------------------------------------------
 
 
-def test_what_found_no_room_is_committed_when_there_is_room(storage: SqliteStorage, connected: Connected) -> None:
+def test_writes_on_a_full_disk_are_committed_once_space_is_free(storage: SqliteStorage, connected: Connected) -> None:
     storage.append(puts(1, 3))
     storage.sync()
     (pages,) = connected.last.execute("PRAGMA page_count").fetchone()
@@ -169,7 +173,9 @@ def test_what_found_no_room_is_committed_when_there_is_room(storage: SqliteStora
     assert (storage.commits, storage.entries_committed) == (2, 5)
 
 
-def test_a_full_disk_at_the_commit_itself_is_the_same(storage: SqliteStorage, connected: Connected) -> None:
+def test_commit_that_fails_on_a_full_disk_is_retried_once_space_is_free(
+    storage: SqliteStorage, connected: Connected
+) -> None:
     storage.append(puts(1, 3))
     connected.last.fail("COMMIT", sqlite3.SQLITE_FULL)
     with pytest.raises(DiskFullError):
@@ -178,7 +184,9 @@ def test_a_full_disk_at_the_commit_itself_is_the_same(storage: SqliteStorage, co
     assert joined(storage.restored()).entries == puts(1, 3)
 
 
-def test_what_found_no_room_is_gone_with_the_process(storage: SqliteStorage, connected: Connected, place: Path) -> None:
+def test_writes_waiting_for_disk_space_are_lost_in_a_crash(
+    storage: SqliteStorage, connected: Connected, place: Path
+) -> None:
     storage.append(puts(1, 3))
     connected.last.fail("COMMIT", sqlite3.SQLITE_FULL)
     with pytest.raises(DiskFullError):
@@ -188,7 +196,7 @@ def test_what_found_no_room_is_gone_with_the_process(storage: SqliteStorage, con
         assert joined(restarted.restored()) == NOTHING
 
 
-def test_a_full_disk_puts_off_the_copying_of_pages(storage: SqliteStorage, connected: Connected) -> None:
+def test_full_disk_postpones_the_checkpoint(storage: SqliteStorage, connected: Connected) -> None:
     connected.last.fail("PRAGMA wal_checkpoint", sqlite3.SQLITE_FULL)
     for number in range(1, 3):
         storage.append((put(1, str(number), value="v" * CHECKPOINT_BYTES),))
@@ -201,7 +209,9 @@ def test_a_full_disk_puts_off_the_copying_of_pages(storage: SqliteStorage, conne
 
 
 @pytest.mark.parametrize("statement", ["BEGIN", "DELETE", "UPDATE", "COMMIT"])
-def test_any_other_error_is_final(storage: SqliteStorage, connected: Connected, statement: str) -> None:
+def test_sqlite_error_other_than_a_full_disk_is_fatal(
+    storage: SqliteStorage, connected: Connected, statement: str
+) -> None:
     storage.append(puts(1, 3))
     storage.sync()
     storage.truncate(index(1))
@@ -213,7 +223,7 @@ def test_any_other_error_is_final(storage: SqliteStorage, connected: Connected, 
     storage.close()
 
 
-def test_a_rollback_that_fails_is_final(
+def test_failed_rollback_is_fatal(
     storage: SqliteStorage, connected: Connected, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fails(_: Faulty) -> None:
@@ -227,7 +237,7 @@ def test_a_rollback_that_fails_is_final(
             storage.sync()
 
 
-def test_a_failure_to_copy_pages_is_final(storage: SqliteStorage, connected: Connected) -> None:
+def test_failed_checkpoint_is_fatal(storage: SqliteStorage, connected: Connected) -> None:
     connected.last.fail("PRAGMA wal_checkpoint", sqlite3.SQLITE_IOERR)
     storage.append((put(1, "1", value="v" * CHECKPOINT_BYTES),))
     for _ in range(2):
@@ -235,7 +245,7 @@ def test_a_failure_to_copy_pages_is_final(storage: SqliteStorage, connected: Con
             storage.sync()
 
 
-def test_a_read_that_fails_is_a_sentence(storage: SqliteStorage, connected: Connected) -> None:
+def test_failed_read_raises_a_storage_error_that_names_the_file(storage: SqliteStorage, connected: Connected) -> None:
     storage.append(puts(1, 3))
     storage.sync()
     connected.last.fail("SELECT", sqlite3.SQLITE_IOERR)
@@ -246,14 +256,14 @@ def test_a_read_that_fails_is_a_sentence(storage: SqliteStorage, connected: Conn
 # --- who may open ------------------------------------------------------------------------------------------------
 
 
-def test_a_second_process_is_told_of_the_first(storage: SqliteStorage, place: Path) -> None:
+def test_directory_in_use_is_refused_and_the_error_names_its_process(storage: SqliteStorage, place: Path) -> None:
     with pytest.raises(StorageError, match=rf"{ME} is in use by process \d+, replica {ME}; stop it first"):
         opened(place)
     storage.close()
     opened(place).close()
 
 
-def test_replicas_share_a_data_directory(storage: SqliteStorage, place: Path) -> None:
+def test_two_replicas_keep_separate_storages_in_one_data_directory(storage: SqliteStorage, place: Path) -> None:
     with closing(SqliteStorage.open(place, me=PEER, cluster=[ME, *PEERS])) as other:
         other.append(puts(1, 1))
         other.sync()
@@ -273,7 +283,7 @@ def test_the_directory_of_another_cluster_is_refused(place: Path) -> None:
 
 
 @pytest.mark.parametrize("version", [0, NEWEST + 1])
-def test_another_version_is_refused(place: Path, version: int) -> None:
+def test_directory_of_an_unknown_format_version_is_refused(place: Path, version: int) -> None:
     altered(kept(place), f"PRAGMA user_version = {version}")
     with pytest.raises(
         StorageError, match=rf"tables of version {version}, and .* knows only versions 1 to {NEWEST}: use "
@@ -288,7 +298,7 @@ def test_the_database_of_another_program_is_refused(place: Path) -> None:
 
 
 @pytest.mark.parametrize(("version", "is_refused"), [("3.25.3", True), ("3.26.0", False)])
-def test_a_library_that_is_too_old_is_refused_before_anything_is_made(
+def test_outdated_sqlite_library_is_refused_before_any_file_is_created(
     place: Path, version: str, *, is_refused: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("sqlite3.sqlite_version", version)
@@ -303,7 +313,7 @@ def test_a_library_that_is_too_old_is_refused_before_anything_is_made(
         opened(place).close()
 
 
-def test_a_place_that_is_no_directory_is_refused(place: Path) -> None:
+def test_data_path_that_is_not_a_directory_is_refused(place: Path) -> None:
     for path in (place / "file", place / ME):
         path.write_text("", "utf-8")
     for directory, file in ((place / "file", "file"), (place / "file" / "in it", "file"), (place, ME)):
@@ -314,7 +324,7 @@ def test_a_place_that_is_no_directory_is_refused(place: Path) -> None:
         )
 
 
-def test_a_connection_that_cannot_be_set_up_is_closed(place: Path) -> None:
+def test_sqlite_connection_that_cannot_be_set_up_is_closed(place: Path) -> None:
     closed = []
 
     class Refusing(Faulty):
@@ -329,7 +339,7 @@ def test_a_connection_that_cannot_be_set_up_is_closed(place: Path) -> None:
     assert len(closed) == 1
 
 
-def test_what_an_unfinished_beginning_left_is_no_hindrance(place: Path) -> None:
+def test_leftovers_of_an_interrupted_database_creation_are_removed(place: Path) -> None:
     (place / ME).mkdir()
     (place / ME / f"{DATABASE}.new").write_bytes(b"half a database")
     (place / ME / f"{DATABASE}.new-journal").write_bytes(b"and its journal")
@@ -338,7 +348,7 @@ def test_what_an_unfinished_beginning_left_is_no_hindrance(place: Path) -> None:
     assert not list((place / ME).glob("*.new*"))
 
 
-def test_a_directory_that_was_refused_is_as_it_was(place: Path) -> None:
+def test_refused_directory_is_left_unchanged(place: Path) -> None:
     replica = kept(place)
     altered(replica, "UPDATE entries SET term = 2 WHERE log_index = 3")
     before = {path.name: path.read_bytes() for path in replica.iterdir()}

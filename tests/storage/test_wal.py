@@ -1,4 +1,4 @@
-"""Of a damaged write-ahead log, the replica gets back whole transactions, all but possibly the last one, or refuses."""
+"""From a damaged write-ahead log, a replica restores all transactions but possibly the last, or refuses to start."""
 
 from __future__ import annotations
 
@@ -30,13 +30,13 @@ FRAME_BYTES: Final = FRAME_HEADER_BYTES + 4096
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Life:
-    """A replica's directory when its process ended, and what was durable behind each transaction."""
+class CrashedReplica:
+    """A replica's directory after a crash, and the durable state after each transaction."""
 
     replica: Path
     durable: tuple[Kept, ...]
     transactions: tuple[tuple[int, ...], ...]
-    """The frames of those that are in the write-ahead log, counted from 0."""
+    """The frames of each transaction in the write-ahead log, counted from 0."""
     sizes: tuple[int, ...]
 
     @property
@@ -44,19 +44,22 @@ class Life:
         return self.transactions[-1][-1] + 1
 
     def copied(self, to: Path, *, acknowledged: bool) -> Path:
-        """The write-ahead log in a copy of the directory; with the first note, when no later one had become durable."""
+        """Copy the directory and return its write-ahead log.
+
+        Unless `acknowledged`, no transaction is recorded as such.
+        """
         replica = copied(self.replica, to)
         if not acknowledged:
             (replica / ACKNOWLEDGED).write_bytes(note(0))
         return replica / WAL
 
     def keeps(self, found: Kept | None, *, lost: int) -> bool:
-        """Whether it is refused, or all is there but at most so many transactions at the end."""
+        """Return whether the directory is refused, or restored except for at most `lost` final transactions."""
         return found is None or found in self.durable[-1 - lost :]
 
 
-def lived(directory: Path, *, begun_anew: bool) -> Life:
-    """Transactions of all kinds; `begun_anew`: and before them, others, whose frames are still behind them."""
+def crashed_replica(directory: Path, *, begun_anew: bool) -> CrashedReplica:
+    """Run transactions of all kinds. With `begun_anew`, the frames of an earlier generation remain after them."""
     storage, model = opened(directory), Model()
     wal = directory / ME / WAL
     if begun_anew:
@@ -87,11 +90,11 @@ def lived(directory: Path, *, begun_anew: bool) -> Life:
         frame = end
     copy = copied(directory / ME, directory / "copy")
     storage.close()
-    return Life(replica=copy, durable=tuple(durable), transactions=tuple(transactions), sizes=tuple(sizes))
+    return CrashedReplica(replica=copy, durable=tuple(durable), transactions=tuple(transactions), sizes=tuple(sizes))
 
 
 def snapshot(number: int, storage: Storage) -> None:
-    """Taken, changed with entries that are dropped, changed without, taken over, and changed."""
+    """Save, update with and without compaction, install, and update a snapshot."""
     last = storage.last_index()
     match number:
         case 1:
@@ -117,24 +120,24 @@ def end_of(wal: Path) -> int:
 
 
 @pytest.fixture(scope="module", params=[False, True], ids=["first", "begun anew"])
-def life(request: pytest.FixtureRequest) -> Iterator[Life]:
+def life(request: pytest.FixtureRequest) -> Iterator[CrashedReplica]:
     with TemporaryDirectory(dir=IN_MEMORY) as directory:
-        yield lived(Path(directory), begun_anew=request.param)
+        yield crashed_replica(Path(directory), begun_anew=request.param)
 
 
 @pytest.fixture(autouse=True, scope="module")
 def _sums_are_remembered() -> Iterator[None]:
-    """Thousands of logs differ in one frame each: the sums of the others need not be worked out again."""
+    """Cache the frame checksums, because thousands of logs differ in one frame each."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("storage.wal._summed", cache(_summed))
         yield
 
 
-def test_how_long_it_is_does_not_count_what_is_left_of_earlier_generations(life: Life) -> None:
+def test_write_ahead_log_size_excludes_frames_of_earlier_generations(life: CrashedReplica) -> None:
     assert bytes_in(life.replica / WAL) == life.frames * FRAME_BYTES
 
 
-def test_an_empty_log_is_not_long(tmp_path: Path) -> None:
+def test_empty_write_ahead_log_has_size_zero(tmp_path: Path) -> None:
     (tmp_path / WAL).touch()
     assert bytes_in(tmp_path / WAL) == 0
 
@@ -143,8 +146,8 @@ def start_of(frame: int) -> int:
     return HEADER_BYTES + frame * FRAME_BYTES
 
 
-def bytes_to_flip(life: Life) -> Iterator[int]:
-    """All of the headers of some frames, and some bytes of all pages."""
+def bytes_to_flip(life: CrashedReplica) -> Iterator[int]:
+    """Return the offsets of all header bytes of some frames, and of some bytes of every page."""
     yield from range(HEADER_BYTES)
     dice = Random(3)
     for frame in range(life.frames):
@@ -153,13 +156,13 @@ def bytes_to_flip(life: Life) -> Iterator[int]:
         yield from (start_of(frame) + FRAME_HEADER_BYTES + dice.randrange(4096) for _ in range(3))
 
 
-def test_a_log_that_is_whole_is_restored_whole(life: Life, place: Path) -> None:
+def test_intact_write_ahead_log_is_restored_completely(life: CrashedReplica, place: Path) -> None:
     assert fault_in(life.copied(place, acknowledged=True)) is None
     assert found_in(place) == life.durable[-1]
 
 
-def test_the_transactions_are_of_several_kinds(life: Life) -> None:
-    """Or the tests below would show little."""
+def test_write_ahead_log_fixture_has_transactions_of_several_kinds(life: CrashedReplica) -> None:
+    """Otherwise the tests below would show little."""
     sizes = [len(frames) for frames in life.transactions]
     assert min(sizes) == 1
     assert max(sizes) > 2
@@ -167,20 +170,22 @@ def test_the_transactions_are_of_several_kinds(life: Life) -> None:
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("acknowledged", [False, True])
-def test_any_byte_may_change(life: Life, place: Path, *, acknowledged: bool) -> None:
-    """What was noted of the acknowledged makes even the last one known to be missing."""
+def test_damaged_write_ahead_log_byte_is_refused_or_loses_only_an_unacknowledged_transaction(
+    life: CrashedReplica, place: Path, *, acknowledged: bool
+) -> None:
+    """The acknowledgement file reveals even a missing last transaction."""
     last = life.transactions[-1]
     for offset in sampled(bytes_to_flip(life), every=11):
         wal = life.copied(place, acknowledged=acknowledged)
         flipped(wal, offset)
         changed = wal.read_bytes()
         found = found_in(place)
-        assert found is not None or wal.read_bytes() == changed, "what is refused is left as it is"
+        assert found is not None or wal.read_bytes() == changed, "a refused write-ahead log must be left unchanged"
         assert life.keeps(found, lost=0 if acknowledged else 1), f"byte {offset}"
         assert offset >= start_of(last[0]) or found is None, f"byte {offset} is not in the last transaction"
 
 
-def test_any_bit_of_what_says_how_frames_belong_together_may_change(life: Life, place: Path) -> None:
+def test_any_bit_flip_in_a_write_ahead_log_frame_header_is_detected(life: CrashedReplica, place: Path) -> None:
     wal = life.copied(place, acknowledged=False)
     for frame in range(life.frames - len(life.transactions[-1])):
         for bit in sampled(range(frame % 7, 8 * FRAME_HEADER_BYTES, 7), every=3):
@@ -190,8 +195,8 @@ def test_any_bit_of_what_says_how_frames_belong_together_may_change(life: Life, 
 
 
 @pytest.mark.sweep
-def test_a_log_that_lost_its_end_is_refused(life: Life, place: Path) -> None:
-    """By what was noted: in the log itself, nothing shows it."""
+def test_write_ahead_log_that_lost_acknowledged_transactions_is_refused(life: CrashedReplica, place: Path) -> None:
+    """Only the acknowledgement file reveals this; the log itself looks complete."""
     for size in (0, 1, 31, 32, *range(33, start_of(life.frames), 1999), start_of(life.frames) - 1):
         wal = life.copied(place, acknowledged=True)
         wal.write_bytes(wal.read_bytes()[:size])
@@ -200,7 +205,7 @@ def test_a_log_that_lost_its_end_is_refused(life: Life, place: Path) -> None:
     assert found_in(place) is None
 
 
-def test_a_log_whose_last_transaction_was_cut_off_is_restored_without_it(life: Life, place: Path) -> None:
+def test_write_ahead_log_with_a_torn_last_transaction_is_restored_without_it(life: CrashedReplica, place: Path) -> None:
     last = life.transactions[-1]
     for size in range(start_of(last[0]), start_of(last[-1] + 1), 211):
         wal = life.copied(place, acknowledged=False)
@@ -208,8 +213,8 @@ def test_a_log_whose_last_transaction_was_cut_off_is_restored_without_it(life: L
         assert found_in(place) == life.durable[-2], f"{size} bytes"
 
 
-def test_what_a_power_failure_leaves_of_a_transaction_is_no_reason_to_refuse(life: Life, place: Path) -> None:
-    """Of each transaction, while it is the last, any sectors may be missing: zero, or what was there before."""
+def test_transaction_torn_by_a_power_failure_does_not_prevent_startup(life: CrashedReplica, place: Path) -> None:
+    """Any sectors of the last transaction may be missing: they are zero, or have their old contents."""
     dice = Random(11)
     for number in range(1, len(life.transactions)):
         frames = life.transactions[number]
@@ -226,8 +231,10 @@ def test_what_a_power_failure_leaves_of_a_transaction_is_no_reason_to_refuse(lif
 
 
 @pytest.mark.parametrize("acknowledged", [1, 2])
-def test_a_note_that_is_behind_is_of_use_as_well(life: Life, place: Path, acknowledged: int) -> None:
-    """What is lost before what it says is noticed, what is lost behind it is not."""
+def test_outdated_acknowledgement_file_still_detects_earlier_losses(
+    life: CrashedReplica, place: Path, acknowledged: int
+) -> None:
+    """A loss before the transaction that it records is detected, and a later one is not."""
     wal = life.copied(place, acknowledged=True)
     behind = opened_note(life, acknowledged)
     for number, size in enumerate(life.sizes, 1):
@@ -239,13 +246,13 @@ def test_a_note_that_is_behind_is_of_use_as_well(life: Life, place: Path, acknow
         assert found == (None if is_noticed else life.durable[number - 1])
 
 
-def opened_note(life: Life, behind: int) -> bytes:
-    """As it was so many transactions before the last."""
+def opened_note(life: CrashedReplica, behind: int) -> bytes:
+    """Return the acknowledgement file as it was that many transactions before the last."""
     return note(int((life.replica / ACKNOWLEDGED).read_bytes()[:20]) - behind)
 
 
 def note(count: int) -> bytes:
-    """That so many transactions were acknowledged."""
+    """Return an acknowledgement file for that many transactions."""
     text = f"{count:020d}".encode()
     return b"%b %08x\n" % (text, zlib.crc32(text))
 
@@ -256,21 +263,23 @@ def is_seen(replica: Path) -> bool:
         return is_fully_visible(connection, replica / WAL)
 
 
-def test_a_log_that_sqlite_sees_to_its_end_is_not_summed_up_again(
-    life: Life, place: Path, monkeypatch: pytest.MonkeyPatch
+def test_write_ahead_log_that_sqlite_reads_to_its_end_is_not_checksummed_again(
+    life: CrashedReplica, place: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """That would take long behind somebody who has read for long."""
+    """That would take long after a long-running reader has let the log grow."""
     life.copied(place, acknowledged=True)
     monkeypatch.setattr("storage.integrity.fault_in", lambda _: "it was read again")
     assert found_in(place) == life.durable[-1]
 
 
-def test_where_sqlite_cuts_the_log_its_end_is_not_seen(life: Life, place: Path) -> None:
+def test_damaged_frame_keeps_sqlite_from_reading_the_write_ahead_log_to_its_end(
+    life: CrashedReplica, place: Path
+) -> None:
     for frame in range(life.frames):
         wal = life.copied(place, acknowledged=False)
         flipped(wal, start_of(frame) + FRAME_HEADER_BYTES + 4000)
         assert not is_seen(place / ME), f"frame {frame}"
 
 
-def test_no_log_is_no_fault(place: Path) -> None:
+def test_missing_write_ahead_log_is_no_fault(place: Path) -> None:
     assert fault_in(place / WAL) is None

@@ -1,4 +1,4 @@
-"""Where a shared file may find no room, a replica keeps the others out; what it wrote is read all the same."""
+"""Where a shared WAL index might not get disk space, a replica locks exclusively, and its data is still readable."""
 
 from __future__ import annotations
 
@@ -25,13 +25,13 @@ from tests.storage.places import copied, opened
 
 @pytest.fixture
 def _alone(monkeypatch: pytest.MonkeyPatch) -> None:
-    """As on btrfs."""
+    """Force exclusive mode, as on btrfs."""
     for module in ("opening", "connection"):
         monkeypatch.setattr(f"storage.{module}.can_share_index", lambda _: False)
 
 
 @pytest.mark.usefixtures("_alone")
-def test_there_is_no_shared_file(storage: SqliteStorage, place: Path) -> None:
+def test_exclusive_mode_creates_no_shared_memory_file(storage: SqliteStorage, place: Path) -> None:
     storage.append(puts(1, 3))
     storage.sync()
     assert (place / ME / WAL).exists()
@@ -39,7 +39,9 @@ def test_there_is_no_shared_file(storage: SqliteStorage, place: Path) -> None:
 
 
 @pytest.mark.usefixtures("_alone")
-def test_what_a_running_replica_wrote_is_read_in_a_copy(storage: SqliteStorage, place: Path) -> None:
+def test_writes_of_a_running_replica_in_exclusive_mode_are_readable_in_a_copy(
+    storage: SqliteStorage, place: Path
+) -> None:
     for number in range(1, 4):
         storage.append((put(1, str(number), value="v" * CHECKPOINT_BYTES),))
         storage.sync()
@@ -54,7 +56,7 @@ def test_what_a_running_replica_wrote_is_read_in_a_copy(storage: SqliteStorage, 
 
 
 @pytest.mark.usefixtures("_alone")
-def test_after_a_crash_all_is_there(storage: SqliteStorage, place: Path) -> None:
+def test_exclusive_mode_keeps_all_synced_writes_after_a_crash(storage: SqliteStorage, place: Path) -> None:
     storage.append(puts(1, 3))
     storage.sync()
     copied(place / ME, place / "killed")
@@ -67,7 +69,7 @@ def test_after_a_crash_all_is_there(storage: SqliteStorage, place: Path) -> None
 
 
 @pytest.mark.usefixtures("_alone")
-def test_who_reads_for_long_is_named_as_what_keeps_a_replica_out(
+def test_long_running_reader_is_named_as_the_reason_that_a_replica_cannot_start(
     storage: SqliteStorage, place: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     storage.append(puts(1, 3))
@@ -82,8 +84,10 @@ def test_who_reads_for_long_is_named_as_what_keeps_a_replica_out(
     opened(replica.parent).close()
 
 
-def test_who_shares_reads_what_one_that_did_not_has_written(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The disk was full when the replica started, and there has been room since."""
+def test_shared_mode_reader_can_check_a_database_opened_in_exclusive_mode(
+    place: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The disk was full when the replica started, and has had free space since."""
     with monkeypatch.context() as patched:
         patched.setattr("storage.opening.can_share_index", lambda _: False)
         storage = opened(place)
@@ -97,10 +101,10 @@ def test_who_shares_reads_what_one_that_did_not_has_written(place: Path, monkeyp
 
 
 @pytest.mark.parametrize("code", [sqlite3.SQLITE_IOERR_WRITE, sqlite3.SQLITE_IOERR_SHMSIZE])
-def test_a_quota_that_is_used_up_is_a_full_disk(
+def test_exhausted_quota_counts_as_a_full_disk(
     storage: SqliteStorage, connected: Connected, monkeypatch: pytest.MonkeyPatch, code: int
 ) -> None:
-    """The last time, there is room again by when it is looked."""
+    """In the last round, space is free again by the time it is checked."""
     looks = iter((True, True, False))
     monkeypatch.setattr("storage.disk_space.is_out_of_space", lambda _: next(looks))
     storage.save_hard_state(Term(1), PEER)
@@ -112,7 +116,7 @@ def test_a_quota_that_is_used_up_is_a_full_disk(
     assert not storage.needs_sync()
 
 
-def test_a_write_that_fails_where_there_is_room_is_final(storage: SqliteStorage, connected: Connected) -> None:
+def test_write_error_with_free_disk_space_is_fatal(storage: SqliteStorage, connected: Connected) -> None:
     storage.save_hard_state(Term(1), PEER)
     connected.last.fail("COMMIT", sqlite3.SQLITE_IOERR_WRITE)
     for _ in range(2):
@@ -120,7 +124,7 @@ def test_a_write_that_fails_where_there_is_room_is_final(storage: SqliteStorage,
             storage.sync()
 
 
-def test_a_quota_that_is_used_up_puts_off_the_copying_of_pages(
+def test_exhausted_quota_postpones_the_checkpoint(
     storage: SqliteStorage, connected: Connected, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("storage.disk_space.is_out_of_space", lambda _: True)
@@ -132,7 +136,7 @@ def test_a_quota_that_is_used_up_puts_off_the_copying_of_pages(
 
 
 @pytest.mark.parametrize(("number", "expected"), [(errno.EDQUOT, True), (errno.ENOSPC, True), (errno.EIO, False)])
-def test_only_want_of_room_is_want_of_room(
+def test_only_enospc_and_edquot_count_as_out_of_space(
     number: int, *, expected: bool, place: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def refuses(**_: object) -> None:

@@ -1,4 +1,4 @@
-"""A data directory as the last release with tables of version 1 made it: what it was told, and its files."""
+"""A data directory as the last release of format version 1 wrote it: its contents and its files."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ KEPT_BY_1: Final = Kept(
     ),
     disks=((PEER, DiskId("0123456789abcdef")),),
 )
-"""What it made durable, in two transactions."""
+"""The state that it made durable, in two transactions."""
 
 DISK_OF_1: Final = DiskId("30beb68f10b5179a")
 

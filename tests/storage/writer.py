@@ -1,6 +1,6 @@
-"""A process that appends and syncs, and says what is durable: `python -m tests.storage.writer DIR SEED`.
+"""A process that writes, syncs and prints what is durable: `python -m tests.storage.writer DIR SEED`.
 
-A third argument bounds the size of its files: then the disk reports errors, as far as it can tell.
+A third argument limits the size of its files, which the process sees as disk errors.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ from tests.storage.places import opened
 FAILED_TWICE = "failed twice"
 
 Step: TypeAlias = tuple[Callable[[Storage], None], ...]
-"""What is written between two syncs."""
+"""The writes between two syncs."""
 
 _SIZES: Final = (1, 100, 5000)
 _KEYS: Final = 40
 
 
 def steps(seed: int, before: Kept) -> Iterator[Step]:
-    """The life of a replica that begins with `before`."""
+    """Yield the steps of a replica that starts from `before`."""
     dice = Random(f"{seed} {before.term} {before.last}")
     model = Model(before)
     while True:
@@ -48,7 +48,7 @@ def drawn_vote(dice: Random, model: Model) -> Callable[[Storage], None]:
 
 
 def drawn_truncation(dice: Random, model: Model) -> Callable[[Storage], None]:
-    """Mostly of nothing."""
+    """Return a truncation, which usually removes nothing."""
     after = max(LogIndex(model.last_index() - dice.choice((0, 0, 0, 1, 3))), model.snapshot_index())
     return lambda storage: storage.truncate(after)
 
@@ -60,7 +60,7 @@ def drawn_entries(dice: Random, model: Model) -> Callable[[Storage], None]:
 
 
 def drawn_snapshot(dice: Random, model: Model) -> Callable[[Storage], None]:
-    """Of this log, seldom of another one, mostly none."""
+    """Usually return no snapshot, sometimes one of this log, and rarely one of another."""
     kind = dice.choice(("none", "none", "none", "saved", "saved", "saved", "saved", "installed"))
     last_included = LogIndex(dice.randint(model.snapshot_index(), model.last_index()))
     if kind == "saved" and last_included > model.snapshot_index():
@@ -79,13 +79,13 @@ def drawn_snapshot(dice: Random, model: Model) -> Callable[[Storage], None]:
 
 
 def transfer(storage: Storage, last: LogIndex, term: Term, records: tuple[Record, ...], aside: int) -> None:
-    """Another snapshot, of whose records so many were written aside."""
+    """Install another snapshot, after staging that many of its records."""
     storage.stage_records(0, records[:aside])
     storage.install_snapshot(last, term, records)
 
 
 def drawn_changes(dice: Random, model: Model) -> Iterator[Change]:
-    """A third of those that are there are changed, some are removed, and some others may be new."""
+    """Return changes that update a third of the records, delete some, and may add others."""
     there = model.names
     for name in there:
         if dice.random() < 1 / 3:

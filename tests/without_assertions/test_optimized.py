@@ -17,10 +17,10 @@ from tests.end_to_end.launch import ROOT, Launched, Message, said
 pytestmark = pytest.mark.processes
 
 GUARDS: Final = (
-    "storage/test_contract.py::test_terms_never_go_back_and_votes_never_change_for_the_next_process_too",
-    "storage/test_contract.py::test_which_disks_others_have_is_kept",
-    "storage/test_contract.py::test_an_entry_that_was_dropped_cannot_be_read",
-    "storage/test_contract.py::test_snapshots_move_forward_and_include_what_is_dropped",
+    "storage/test_contract.py::test_lower_term_or_changed_vote_is_refused_after_a_restart_too",
+    "storage/test_contract.py::test_disk_ids_of_peers_survive_a_restart",
+    "storage/test_contract.py::test_compacted_entry_cannot_be_read",
+    "storage/test_contract.py::test_snapshot_that_goes_back_or_drops_uncovered_entries_is_refused",
     "actors/test_storage.py::test_storage_refuses_a_lower_term_or_a_changed_vote",
     "actors/test_storage_snapshots.py::test_storage_refuses_a_snapshot_that_goes_back_or_drops_uncovered_entries",
     "actors/test_storage_snapshots.py::test_storage_refuses_to_truncate_entries_covered_by_the_snapshot",

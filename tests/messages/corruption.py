@@ -1,4 +1,4 @@
-"""Damage for datagrams: what bad networks, bad programs and bad people make of a good message. Seeded by the caller."""
+"""Ways to corrupt a valid datagram, as a network, a buggy program or an attacker would. The caller gives the seed."""
 
 import json
 from collections.abc import Callable
@@ -28,7 +28,7 @@ WRONG: tuple[object, ...] = (
 
 
 def flipped_bytes(datagram: bytes, random: Random) -> bytes:
-    """A few bytes are others."""
+    """Change a few bytes."""
     damaged = bytearray(datagram)
     for _ in range(random.randint(1, 4)):
         damaged[random.randrange(len(damaged))] ^= random.randint(1, 255)
@@ -36,12 +36,12 @@ def flipped_bytes(datagram: bytes, random: Random) -> bytes:
 
 
 def truncated(datagram: bytes, random: Random) -> bytes:
-    """The end is missing, perhaps all of it."""
+    """Cut off the end, or everything."""
     return datagram[: random.randrange(len(datagram))]
 
 
 def inserted(datagram: bytes, random: Random) -> bytes:
-    """Something stands where nothing belongs: noise, a piece of itself, half a surrogate."""
+    """Insert noise, a piece of the datagram itself, or half a surrogate pair."""
     position = random.randrange(len(datagram))
     start = random.randrange(len(datagram))
     pieces = (random.randbytes(3), datagram[start : start + 20], b"\\ud800", b"\xed\xa0\x80", b"\0", b'"')
@@ -49,25 +49,25 @@ def inserted(datagram: bytes, random: Random) -> bytes:
 
 
 def duplicated_key(datagram: bytes, random: Random) -> bytes:
-    """One field stands twice, with other values."""
+    """Repeat one field, with another value."""
     name = random.choice(sorted(json.loads(datagram)))
     return datagram[:-1] + f',"{name}":{json.dumps(random.choice(WRONG))}}}'.encode()
 
 
 def removed_field(datagram: bytes, random: Random) -> bytes:
-    """One field is missing."""
+    """Remove one field."""
     fields = json.loads(datagram)
     del fields[random.choice(sorted(fields))]
     return json.dumps(fields).encode()
 
 
 def wrong_value(datagram: bytes, random: Random) -> bytes:
-    """One value, somewhere, is of another type, or absurd."""
+    """Replace one value, at any depth, by one of another type or an absurd one."""
     return _with_a_value_changed(datagram, random, lambda _: random.choice((*WRONG, *HUGE)))
 
 
 def swapped_values(datagram: bytes, random: Random) -> bytes:
-    """Two fields have each other's values."""
+    """Swap the values of two fields."""
     fields = json.loads(datagram)
     one, other = random.sample(sorted(fields), 2)
     fields[one], fields[other] = fields[other], fields[one]
@@ -75,32 +75,32 @@ def swapped_values(datagram: bytes, random: Random) -> bytes:
 
 
 def shifted_number(datagram: bytes, random: Random) -> bytes:
-    """One number is a little off: well formed, and perhaps impossible."""
+    """Change one number slightly, so that the message is well formed but may be impossible."""
     return _with_a_value_changed(
         datagram, random, lambda value: value + random.choice((-1, 1)) if isinstance(value, int) else value
     )
 
 
 def nested(datagram: bytes, random: Random) -> bytes:
-    """One value is buried in brackets."""
+    """Nest one value deeply in brackets."""
     depth = random.choice((1, 3, 50, 400))
     opened, closed = random.choice((("[", "]"), ('{"a":', "}")))
     return _with_text_for_a_value(datagram, random, opened * depth + "1" + closed * depth)
 
 
 def long_number(datagram: bytes, random: Random) -> bytes:
-    """One value is a number that no machine word holds."""
+    """Replace one value by a number that fits no machine word."""
     digits = random.choice(("9" * 30, "1" + "0" * 1000, "1e9999", "-1e9999", "0.000000001e-400", "1e22", "01"))
     return _with_text_for_a_value(datagram, random, digits)
 
 
 def only_noise(datagram: bytes, random: Random) -> bytes:
-    """Nothing of the message is left."""
+    """Replace the whole message by noise."""
     return random.randbytes(random.randrange(len(datagram)))
 
 
 def in_a_list(datagram: bytes, random: Random) -> bytes:
-    """The message is there, but not at the top."""
+    """Wrap the message in a list."""
     return b"[" + datagram * random.randint(1, 2) + b"]"
 
 
