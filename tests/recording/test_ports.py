@@ -116,7 +116,7 @@ def test_logical_clock_cannot_advance_before_a_sent_message_is_recorded() -> Non
     assert not clock.lock.locked()
 
 
-@pytest.mark.usefixtures("restless")
+@pytest.mark.usefixtures("frequent_thread_switches")
 def test_messages_sent_by_several_threads_are_recorded_in_stamp_order(recording: Recording) -> None:
     """Meanwhile other threads handle messages and receive later times, and none of their records comes early."""
     network = Network(recording.sink)
