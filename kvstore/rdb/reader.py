@@ -21,6 +21,7 @@ HEADER_BYTES: Final = 9
 _KEY_METADATA, _SLOT_INFO, _MODULE_DATA, _IDLE, _FREQUENCY, _AUXILIARY, _SIZES = 243, 244, 247, 248, 249, 250, 251
 EXPIRY_MS, _EXPIRY_S, SELECT, END = 252, 253, 254, 255
 _FIRST_OPCODE: Final = 240
+_AUXILIARY_FIELDS_MAX: Final = 16
 _SHARED_TYPE_MAX: Final = 21
 """The last type code that means the same in Redis and in Valkey."""
 _MODULE, _ZIPMAP, _ARRAY = 7, 9, 28
@@ -55,6 +56,18 @@ def read_file(source: Source) -> Iterator[Key | Library]:
         else:
             _skip_section(source, code, version)
     _read_footer(source, version)
+
+
+def read_auxiliary_fields(source: Source) -> dict[str, str]:
+    """Return the fields at the start of an RDB file that describe it, such as `redis-ver` and `aof-base`."""
+    _read_header(source)
+    fields = {}
+    for _ in range(_AUXILIARY_FIELDS_MAX):
+        if source.byte() != _AUXILIARY:
+            break
+        name = source.string()
+        fields[name] = source.string()
+    return fields
 
 
 def read_payload(source: Source, version: int) -> Value:

@@ -42,12 +42,13 @@ class StreamReader:
                     raise source.error("stream IDs out of order")
                 count, previous = count + 1, id_
                 yield (f"{id_[0]}-{id_[1]}", *fields)
-        state.entries_added, state.last_id = source.length(), self._id()
-        if (state.entries_added != count and not source.skipped_bytes) or split_id(state.last_id) < previous:
-            raise source.error("wrong length or last ID of a stream")
+        # The entries count, not the recorded length: Redis 7.0.0 wrote wrong ones, and every Redis loads those.
+        _, state.last_id, state.entries_added = source.length(), self._id(), count
+        if split_id(state.last_id) < previous:
+            raise source.error("wrong last ID of a stream")
         if self._revision >= 2:
-            _, state.max_deleted_id, state.entries_added = self._id(), self._id(), source.length()
-        if not count <= state.entries_added < 2**63:
+            _, state.max_deleted_id, state.entries_added = self._id(), self._id(), max(count, source.length())
+        if state.entries_added >= 2**63:
             raise source.error("wrong number of entries added to a stream")
         state.groups = [group for group in (self._group() for _ in range(source.count())) if self._keeps()]
         self._check_unique([group.name for group in state.groups], "group")

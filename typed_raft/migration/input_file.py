@@ -1,21 +1,27 @@
 """The input of an import: an RDB or JSON Lines file that can be read more than once."""
 
 import os
+import shlex
 from collections.abc import Iterator
+from pathlib import Path
 from typing import BinaryIO, Final
 
 from kvstore.rdb.model import Key, Library
 from kvstore.rdb.primitives import Source
-from kvstore.rdb.reader import read_file
+from kvstore.rdb.reader import read_auxiliary_fields, read_file
 from server.backup.format import MAGIC
 from typed_raft.migration.errors import InputError
 from typed_raft.migration.jsonl import LineReader
+
+_USE_REDIS: Final = "let Redis load it, and import the running server or the RDB file that SAVE writes"
 
 _OTHER_FORMATS: Final = {
     MAGIC: "a backup; use 'typed-raft restore'",
     b"\x1f\x8b": "compressed; unpack it first, or pipe it through 'gunzip -c' and give - as the source",
     b"PK\x03\x04": "a ZIP archive; unpack it first",
-    b"*": "an append-only file; let Redis write an RDB file with SAVE",
+    b"*": f"an append-only file; {_USE_REDIS}",
+    b"#TS:": f"an append-only file; {_USE_REDIS}",
+    b"file ": f"the manifest of an append-only directory; {_USE_REDIS}",
 }
 
 
@@ -48,7 +54,31 @@ class InputFile:
         """Start a pass over the keys and libraries. Reading them, or their values, may raise RdbError or InputError."""
         self._file.seek(0)
         if self._is_rdb:
+            self._check_complete()
             found = read_file(Source(read=self._file.read, size=self.size))
         else:
             found = LineReader(self._file, self.name).contents()
         return found if self._db is None else (each for each in found if type(each) is not Key or each.db == self._db)
+
+    def _check_complete(self) -> None:
+        """Refuse the base file of an append-only directory, unless nothing was written after it."""
+        fields = read_auxiliary_fields(Source(read=self._file.read, size=self.size))
+        self._file.seek(0)
+        if fields.get("aof-base") == "1" and not _is_whole_directory(Path(self.name)):
+            raise InputError(
+                f"{self.name} is only the base of an append-only directory, and lacks the writes since the last "
+                "rewrite; let Redis load the directory, and import the running server or the RDB file that SAVE writes."
+            )
+
+
+def _is_whole_directory(base: Path) -> bool:
+    """Return True if a manifest beside `base` names it as the base file, and all its incremental files are empty."""
+    try:
+        (manifest,) = base.parent.glob("*.manifest")
+        lines = [shlex.split(line, comments=True) for line in manifest.read_text("utf-8").splitlines()]
+        files = [dict(zip(words[::2], words[1::2], strict=True)) for words in lines if words]
+        return [each["file"] for each in files if each["type"] == "b"] == [base.name] and not any(
+            (base.parent / each["file"]).stat().st_size for each in files if each["type"] == "i"
+        )
+    except (OSError, ValueError, KeyError):
+        return False

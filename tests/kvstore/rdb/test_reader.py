@@ -159,3 +159,14 @@ def test_corrupted_rdb_file_without_a_checksum_raises_only_format_errors(server,
         at = offset % len(data)
         data[at : at + len(new)] = new
     check_any_input(bytes(data))
+
+
+@pytest.mark.parametrize(("length", "added"), [(0, 3), (1, 1), (3, 3), (2**64 - 1, 3)])
+def test_stream_with_a_wrong_recorded_length_is_read_from_its_entries(length, added):
+    """Redis 7.0.0 wrote such streams, and every Redis loads them."""
+    entries = [("1-1", "a", "b"), ("2-1", "a", "c")]
+    parts = list(streams.encode_stream(entries, StreamState("2-1", "0-0", added), 2, pads=False))
+    assert parts[2] == primitives.encode_length(len(entries))
+    parts[2] = primitives.encode_length(length)
+    value = keys_of(file_of(b"\x13\x01s" + b"".join(parts), b"REDIS0010"))["s"].value
+    assert (value.items, value.stream.entries_added) == (entries, max(2, added))
