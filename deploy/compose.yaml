@@ -7,9 +7,11 @@ x-settings: &settings
   TYPED_RAFT_TLS: /tls
   TYPED_RAFT_PASSWORD_FILE: /tls/password
   TYPED_RAFT_METRICS: 0.0.0.0:9101
+  TYPED_RAFT_MEMORY: "300"  # the limit for data, in MB; mem_limit must be 2.5 times this, plus 200 MB
 
 x-node: &node
   build: {context: .., dockerfile: deploy/Dockerfile}
+  mem_limit: 1g
   restart: unless-stopped
   healthcheck:
     test: [CMD, python, -c, "import urllib.request as r; r.urlopen('http://127.0.0.1:9101/readyz')"]

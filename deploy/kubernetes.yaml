@@ -1,6 +1,6 @@
 # Three nodes. Set the image, and create two secrets first:
 #   typed-raft-tls       ca.crt, tls.crt and tls.key, for server and client authentication, with the names
-#                        typed-raft and typed-raft-0.typed-raft-peers to typed-raft-2.typed-raft-peers
+#                        typed-raft, typed-raft.NAMESPACE.svc and *.typed-raft-peers.NAMESPACE.svc
 #   typed-raft-password  password
 apiVersion: v1
 kind: Service
@@ -49,9 +49,14 @@ spec:
           image: typed-raft:0.2.0
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: TYPED_RAFT_ADDRESS, value: "$(POD_NAME).typed-raft-peers:7001"}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            # Sentinel and Cluster clients are sent to these names, so they must resolve in every namespace.
+            - {name: PEERS, value: "typed-raft-peers.$(POD_NAMESPACE).svc"}
+            - {name: TYPED_RAFT_ADDRESS, value: "$(POD_NAME).$(PEERS):7001"}
             - name: TYPED_RAFT_CLUSTER
-              value: typed-raft-0.typed-raft-peers:7001,typed-raft-1.typed-raft-peers:7001,typed-raft-2.typed-raft-peers:7001
+              value: typed-raft-0.$(PEERS):7001,typed-raft-1.$(PEERS):7001,typed-raft-2.$(PEERS):7001
+            # The limit for data, in MB. The container's limit below must be 2.5 times this, plus 200 MB.
+            - {name: TYPED_RAFT_MEMORY, value: "300"}
             - {name: TYPED_RAFT_TLS, value: /tls}
             - {name: TYPED_RAFT_PASSWORD_FILE, value: /login/password}
             - {name: TYPED_RAFT_METRICS, value: "0.0.0.0:9101"}
