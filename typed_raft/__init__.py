@@ -18,17 +18,22 @@ __all__ = [
     "VERSION",
     "Change",
     "Election",
+    "EphemeralKey",
     "Item",
+    "KeyConflictError",
     "Leader",
     "Lease",
     "Lock",
+    "LockCancelledError",
     "LockLostError",
     "LockTimeoutError",
     "NoReplyError",
     "UnavailableError",
     "UnknownOutcomeError",
     "Update",
+    "Waiter",
     "connect",
+    "ephemeral",
     "watch",
 ]
 
@@ -37,6 +42,8 @@ HOUSE: Path
 
 if TYPE_CHECKING:
     from typed_raft.client.errors import (
+        KeyConflictError,
+        LockCancelledError,
         LockLostError,
         LockTimeoutError,
         NoReplyError,
@@ -44,14 +51,17 @@ if TYPE_CHECKING:
         UnknownOutcomeError,
     )
     from typed_raft.client.feed import Leader
+    from typed_raft.client.lock import Waiter
     from typed_raft.client.mirror import Change, Item, Update
-    from typed_raft.client.sync import Election, Lease, Lock, watch
+    from typed_raft.client.sync import Election, EphemeralKey, Lease, Lock, ephemeral, watch
     from typed_raft.client.sync_connection import connect
 else:  # a type checker that sees `__getattr__` accepts every misspelled name
     _client_attribute = _lazy_attributes(
         __name__,
         {
             "typed_raft.client.errors": (
+                "KeyConflictError",
+                "LockCancelledError",
                 "LockLostError",
                 "LockTimeoutError",
                 "NoReplyError",
@@ -59,8 +69,9 @@ else:  # a type checker that sees `__getattr__` accepts every misspelled name
                 "UnknownOutcomeError",
             ),
             "typed_raft.client.feed": ("Leader",),
+            "typed_raft.client.lock": ("Waiter",),
             "typed_raft.client.mirror": ("Change", "Item", "Update"),
-            "typed_raft.client.sync": ("Election", "Lease", "Lock", "watch"),
+            "typed_raft.client.sync": ("Election", "EphemeralKey", "Lease", "Lock", "ephemeral", "watch"),
             "typed_raft.client.sync_connection": ("connect",),
         },
     )

@@ -43,7 +43,7 @@ def main(addresses: str, kind: str) -> None:
         while os.getppid() == parent:
             holder = uuid.uuid4().hex
             with (
-                suppress(typed_raft.LockLostError, typed_raft.LockTimeoutError),
+                suppress(typed_raft.LockLostError, typed_raft.LockTimeoutError, typed_raft.UnavailableError),
                 lock.acquire(30) if kind == "lock" else election.campaign(holder, 30) as lease,
             ):
                 work(lease, holder, WORK_S[kind])

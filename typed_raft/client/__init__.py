@@ -1,4 +1,4 @@
-"""The implementation of `connect`, `Lock`, `Election` and `watch`, on top of redis-py. See `docs/python.md`.
+"""The implementation of `connect`, `Lock`, `Election`, `ephemeral` and `watch` on redis-py. See `docs/python.md`.
 
 Each protocol is written once, as coroutines that do their I/O through a `Runtime`. `sync` runs them in threads, and
 `typed_raft.asyncio` in an event loop.

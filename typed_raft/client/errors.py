@@ -14,11 +14,19 @@ class UnknownOutcomeError(redis.RedisError):
 
 
 class LockTimeoutError(TimeoutError):
-    """A lock or leadership was not acquired in time."""
+    """A lock or leadership was not acquired in time, because another contender had it."""
+
+
+class LockCancelledError(Exception):
+    """The wait for a lock or leadership was ended by its `stop` event, or by closing the client."""
 
 
 class LockLostError(Exception):
-    """A lease was lost before the end of its `with` block."""
+    """A lease was lost before the end of its `with` block, or before a change of its value."""
+
+
+class KeyConflictError(ValueError):
+    """A lock, election or ephemeral key needs a key that is in use for something else. That key was not changed."""
 
 
 # redis-py continues to read a pipeline's replies after a ResponseError, but not after a ConnectionError.

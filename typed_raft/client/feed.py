@@ -5,7 +5,7 @@ from typing import Any, AnyStr, Final, Generic, NamedTuple
 
 import redis
 
-from typed_raft.client.errors import is_transient
+from typed_raft.client.errors import KeyConflictError, is_transient
 from typed_raft.client.failover import RETRY_PAUSE_S
 from typed_raft.client.mirror import Change, Mirror, Update
 from typed_raft.client.runtime import Runtime, Word, log
@@ -14,7 +14,7 @@ BLOCK_MS: Final = 2000
 
 
 class Leader(NamedTuple):
-    """The leader of an election: its fencing token, and the value that it campaigned with."""
+    """The leader of an election, or the holder of a lock: its fencing token and its value."""
 
     token: int
     value: str
@@ -77,16 +77,19 @@ class PrefixFeed(Generic[AnyStr]):
         return update
 
 
-def _leader_of(owner: bytes | None) -> Leader | None:
+def _leader_of(key: str, owner: bytes | None) -> Leader | None:
     if owner is None:
         return None
-    token, _, value = owner.decode().partition(" ")
+    token, space, value = owner.decode("utf-8", "surrogateescape").partition(" ")
+    if not (token.isdecimal() and space):
+        raise KeyConflictError(f"The key {key!r} was not written by a lock or election: choose another name.")
     return Leader(int(token), value)
 
 
 async def read_leader(runtime: Runtime, name: str) -> Leader | None:
     """Return the current leader of an election."""
-    return _leader_of(await runtime.execute("GET", f"{name}:owner"))
+    key = f"{name}:owner"
+    return _leader_of(key, await runtime.execute("GET", key))
 
 
 class LeaderFeed:
@@ -105,7 +108,7 @@ class LeaderFeed:
         if self._cursor is None or self._is_current:
             await self._wait_for_change()
         elif reply := await self._reader.read("MGET", self._key):
-            previous, self.leader = self.leader, _leader_of(reply[0])
+            previous, self.leader = self.leader, _leader_of(self._key, reply[0])
             is_new = self.leader != previous or not self._has_reported
             self._is_current = self._has_reported = True
             return is_new

@@ -2,7 +2,7 @@
 
 import logging
 import time
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from typing import Any, Final, Protocol, TypeAlias, TypeVar
 
 T = TypeVar("T")
@@ -15,7 +15,7 @@ class Signal(Protocol):
     """An event that is set once."""
 
     def set(self) -> None:
-        """Wake all waiters."""
+        """Wake all waiters. This is safe in any thread, in a signal handler and in a finalizer."""
 
     async def wait(self, timeout_s: float) -> bool:
         """Return True as soon as the signal is set, or False after `timeout_s`."""
@@ -26,6 +26,9 @@ class Runtime(Protocol):
 
     def now(self) -> float:
         """Return the seconds of a monotonic clock."""
+
+    def random(self) -> float:
+        """Return a random number between 0 and 1."""
 
     async def execute(self, *command: Word, timeout_s: float = ...) -> Any:  # noqa: ANN401  # any reply
         """Send a command once, and return its undecoded reply. `timeout_s` excludes the time that it may block."""
@@ -38,6 +41,9 @@ class Runtime(Protocol):
 
     def spawn(self, work: Coroutine[object, None, None]) -> None:
         """Run `work` in the background."""
+
+    async def call(self, callback: Callable[[], object]) -> None:
+        """Call a function of the application; with asyncio, await its result if that is awaitable."""
 
     async def shield(self, work: Coroutine[object, None, None]) -> None:
         """Run `work` to its end, even if the caller is cancelled."""

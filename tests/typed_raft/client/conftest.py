@@ -5,6 +5,12 @@ import pytest
 import typed_raft
 import typed_raft.asyncio
 from tests.typed_raft.client.scripted import Stage
+from tests.typed_raft.client.virtual import Server
+
+
+@pytest.fixture
+def server():
+    return Server()
 
 
 @pytest.fixture(params=[typed_raft, typed_raft.asyncio], ids=["threads", "asyncio"])

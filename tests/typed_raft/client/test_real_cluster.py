@@ -58,7 +58,9 @@ def test_election_watch_and_subscriber_survive_the_loss_of_their_node(cluster):
         first.resign()
         waiter.join(60)
         assert lease.wait_lost(0)
-        assert next(leaders) == second.leader() == (lease.token + 1, "second")
+        assert next(leaders) == second.leader()
+        assert second.leader().value == "second"
+        assert second.leader().token > lease.token
         second.resign()
         update = next(updates)
         assert [(change.key, change.value) for change in update.changes] == [(b"app:data:a", b"\xff")]
@@ -101,4 +103,4 @@ def test_client_example_in_the_manual_runs(cluster, capsys):
     code = re.search(r"```python\n(.*?)```", (DOCS / "python.md").read_text("utf-8"), re.DOTALL)[1]
     code = re.sub(r"connect\(\[.*\]", f"connect({cluster.addresses}, password={cluster.password!r}", code)
     exec(f"{code}    break\nstore.close()", {})
-    assert capsys.readouterr().out == "{'config:report': '1'}\n"
+    assert re.fullmatch(r"{'config:report': '\d{16}'}\n", capsys.readouterr().out)

@@ -1,10 +1,12 @@
 """A `Runtime` in virtual time, whose requests run on the real command executor and can be lost or delayed."""
 
 import asyncio
+import functools
 import math
 import selectors
 
 import hiredis
+import redis
 
 from kvstore.executor import BatchExecutor
 from kvstore.store.state import AppliedState
@@ -15,8 +17,12 @@ from messages.versions import NEWEST
 from tests.kvstore.single_leader import call
 from typed_raft.asyncio import _Tasks
 from typed_raft.client.errors import NoNodeError, NoReplyError
+from typed_raft.client.lock import Contender
+from typed_raft.client.registry import Registry
 
+TTL_S = 10
 LATENCY_S = 0.01
+EPOCH_S = 1_800_000_000
 
 
 class _Clock(selectors.SelectSelector):
@@ -40,6 +46,17 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         return self._clock.now
 
 
+def virtual(test):
+    """Run an asynchronous test in virtual time."""
+
+    @functools.wraps(test)
+    def run(**arguments):
+        with asyncio.Runner(loop_factory=VirtualLoop) as runner:
+            runner.run(test(**arguments))
+
+    return run
+
+
 def now() -> float:
     return asyncio.get_running_loop().time()
 
@@ -50,10 +67,15 @@ class Server:
     def __init__(self) -> None:
         self._state = AppliedState()
         self._written = asyncio.Event()
+        self.memory_max = None
+        self.clock_offset_s = 0
 
     def run(self, *words):
         index, usable = self._state.last_applied + 1, Usable(version=NEWEST)
-        batch = BatchExecutor(self._state.keyspace, index=index, now_ms=int(now() * 1000), usable=usable)
+        now_ms = int((EPOCH_S + now() + self.clock_offset_s) * 1000)
+        batch = BatchExecutor(
+            self._state.keyspace, index=index, now_ms=now_ms, usable=usable, memory_max=self.memory_max
+        )
         reader = hiredis.Reader()
         reader.feed(batch.execute(call(*map(str, words))).encode("latin-1"))
         if batch.changes:
@@ -61,6 +83,8 @@ class Server:
             self._written.set()
             self._written = asyncio.Event()
         reply = reader.gets()
+        if isinstance(reply, hiredis.ReplyError) and "OOM " in str(reply):
+            raise redis.exceptions.OutOfMemoryError(str(reply))
         assert not isinstance(reply, hiredis.ReplyError), reply
         return reply
 
@@ -79,6 +103,13 @@ class VirtualClient(_Tasks):
 
     def __init__(self, server: Server, fault=lambda: None) -> None:
         self.server, self.fault, self.requests = server, fault, 0
+        self._registry = Registry(self)
+
+    def registry(self) -> Registry:
+        return self._registry
+
+    def random(self) -> float:
+        return 0.5
 
     def now(self) -> float:
         return now()
@@ -101,3 +132,24 @@ class VirtualClient(_Tasks):
         if fault == "lost":
             raise NoReplyError("UNKNOWN")
         return reply
+
+
+async def acquire(client, timeout_s=None, value="", ttl_s=TTL_S, name="job"):
+    contender = Contender(client.registry(), name, ttl_s, value)
+    await contender.acquire(timeout_s)
+    return contender
+
+
+async def waiting(client, **options):
+    """Return a task that has joined the queue."""
+    task = asyncio.create_task(acquire(client, **options))
+    await asyncio.sleep(0.1)
+    return task
+
+
+def faults(*names, then=None):
+    return functools.partial(next, iter(names), then)
+
+
+def cut_off(client) -> None:
+    client.fault = faults(then="unavailable")
