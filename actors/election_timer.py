@@ -57,14 +57,14 @@ class ElectionTimer(Actor):
     def _expect(self, epoch: int, deadline: Instant) -> None:
         self._epoch = epoch
         self._deadline = deadline
-        self._alarm.ring_by(deadline)
+        self._alarm.fire_by(deadline)
 
     def _timer_fired(self, message: Rang) -> None:
         """Send ElectionTimeout once if the deadline has passed; otherwise set the timer for the remaining time."""
-        if not self._alarm.has_rung(message) or self._deadline is None:
+        if not self._alarm.has_fired(message) or self._deadline is None:
             return
         if message.at < self._deadline:
-            self._alarm.ring_by(self._deadline)
+            self._alarm.fire_by(self._deadline)
             return
         self._deadline = None
         self._consensus.tell(ElectionTimeout(epoch=self._epoch, at=message.at))

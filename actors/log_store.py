@@ -112,7 +112,7 @@ class LogStore(Actor):
 
     def _append(self, message: Append) -> None:
         if message.after != self._storage.last_index():
-            raise AssertionError("entries follow one another without gaps")
+            raise AssertionError("the entries to append do not start at the end of the stored log")
         self._snapshots.log_size.appended(message.after, message.entries, self._storage.first_index())
         self._storage.append(message.entries)
         self._report_later(message)
@@ -120,7 +120,7 @@ class LogStore(Actor):
     def _truncate(self, message: Truncate) -> None:
         last = self._storage.last_index()
         if message.after >= last:
-            raise AssertionError("there is something to truncate")
+            raise AssertionError("the stored log has no entries after the truncation point")
         self._storage.truncate(message.after)
         self._audit.info("log.truncated", after=message.after, last=last)
 
@@ -135,7 +135,7 @@ class LogStore(Actor):
             case StoreChunk():
                 self._store(message)
             case DropChunks():
-                self._snapshots.drop_parts()
+                self._snapshots.drop_chunks()
                 self._myself.tell(Flush(moves_on=False))
             case ReadChunk():
                 self._send_chunk(message.peer, message.term, self._snapshots.part(message))
@@ -248,7 +248,7 @@ class LogStore(Actor):
         if message.first > self._storage.last_index() + 1:
             return
         if message.first < self._storage.first_index():
-            self._send_chunk(message.peer, message.term, self._snapshots.first_part(message.peer, message.bytes_max))
+            self._send_chunk(message.peer, message.term, self._snapshots.first_chunk(message.peer, message.bytes_max))
             self._move_on()
             return
         self._snapshots.reads_on(message.peer, message.needed)

@@ -103,7 +103,7 @@ class Replicator(Actor):
                 self._heartbeat(message)
             case ScheduleHeartbeat():
                 self._heartbeat_at = message.due
-                self._alarm.ring_by(message.due)
+                self._alarm.fire_by(message.due)
             case EntriesRead():
                 self._entries_read(message)
             case ChunkRead():
@@ -134,7 +134,7 @@ class Replicator(Actor):
         return not self._reading and not self._snapshot.is_active and self._progress.is_window_open
 
     def _read_next(self) -> None:
-        assert self._term is not None, "only a leader reads on"
+        assert self._term is not None, "a replicator reads entries although its node is not leader"
         self._reading = True
         wanted = ReadEntries(
             peer=self._peer,
@@ -161,7 +161,7 @@ class Replicator(Actor):
         self._progress.sent(entries, self._now, is_answered=not self._quiet)
 
     def _send(self, prev: Position, entries: tuple[Entry, ...]) -> None:
-        assert self._term is not None, "only a leader sends AppendEntries"
+        assert self._term is not None, "a replicator sends AppendEntries although its node is not leader"
         self._progress.last_sent_at = self._now
         append = AppendEntries(
             src=self._me,
@@ -249,10 +249,10 @@ class Replicator(Actor):
 
     def _timer_fired(self, message: Rang) -> None:
         """Retransmit if a reply is overdue, or notify Consensus if a heartbeat is due."""
-        if not self._alarm.has_rung(message) or self._term is None:
+        if not self._alarm.has_fired(message) or self._term is None:
             return
         self._note_time(message.at)
-        self._snapshot.go_on(self._now)
+        self._snapshot.proceed(self._now)
         if self._progress.is_overdue(self._now):
             self._retransmit(self._term)
         elif self._now >= self._due():
@@ -288,8 +288,8 @@ class Replicator(Actor):
         return min(self._progress.due(self._now), self._heartbeat_at)
 
     def _set_alarm(self) -> None:
-        due, goes_on_at = self._due(), self._snapshot.goes_on_at
-        self._alarm.ring_by(due if goes_on_at is None else min(due, goes_on_at))
+        due, resumes_at = self._due(), self._snapshot.resumes_at
+        self._alarm.fire_by(due if resumes_at is None else min(due, resumes_at))
 
     def _note_time(self, at: Instant) -> None:
         """Advance the time to `at`. It never goes back, although messages from different threads may be reordered."""
@@ -306,7 +306,7 @@ class Replicator(Actor):
             return
         progress = self._progress
         if message.first <= progress.last_log_index:
-            raise AssertionError("a leader's log only grows")
+            raise AssertionError("the leader's new entries overlap those that it already replicates")
         self._note_time(message.at)
         self._heartbeat_at = _UNSCHEDULED
         self._quiet = False

@@ -271,4 +271,4 @@ def _check_together(settings: Settings) -> None:
 
 
 if not set(_RANGES) == {field.name for field in fields(Settings)} == set(get_type_hints(Settings)):
-    raise AssertionError("a range for each")
+    raise AssertionError("the settings and their table of valid ranges have different names")

@@ -76,7 +76,7 @@ class StateMachine(Actor):
     def _apply(self, message: Apply) -> None:
         """Apply each entry once, in log order (Raft §5.3). A gap would make this replica diverge from the others."""
         if message.first != self._state.last_applied + 1:
-            raise AssertionError("applied in log order, without gaps")
+            raise AssertionError("the entries to apply do not follow the last applied entry")
         for entry in message.entries:
             self._apply_entry(entry)
 
@@ -95,11 +95,11 @@ class StateMachine(Actor):
         if chunk.offset == 0:
             self._staged = Image()
         if chunk.offset != self._staged.count:
-            raise AssertionError("a snapshot's parts come in order")
+            raise AssertionError("a snapshot chunk arrived out of order")
         self._staged.add(chunk.records)
         if chunk.done:
             if chunk.last_included_index <= self._state.last_applied:
-                raise AssertionError("what was applied is never taken back")
+                raise AssertionError("the snapshot to load does not go beyond the last applied entry")
             self._state, self._staged = KeyValues(chunk.last_included_index, self._staged), Image()
             self._audit.info("state.replaced", last=chunk.last_included_index, keys=len(self._state.values))
 

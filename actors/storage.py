@@ -40,13 +40,13 @@ class MemoryStorage:
         """Store term and vote. The term never decreases, and a vote never changes within a term (Raft §5.2)."""
         old_term, old_vote = self._hard_state
         if term < old_term or (term == old_term and old_vote not in {None, voted_for}):
-            raise AssertionError("hard state only advances")
+            raise AssertionError("the stored term would decrease, or the vote would change within a term")
         self._hard_state = (term, voted_for)
 
     def save_disk(self, replica: NodeId, disk: DiskId) -> None:
         """Store the disk id of `replica`, which can never change afterwards."""
         if self._disks.setdefault(replica, disk) != disk:
-            raise AssertionError("a replica that was met has one disk")
+            raise AssertionError("another disk ID is already registered for this replica")
 
     def save_members(self, members: tuple[NodeId, ...]) -> None:
         """Store the ids of the cluster members."""
@@ -59,15 +59,15 @@ class MemoryStorage:
     def truncate(self, after: LogIndex) -> None:
         """Delete all entries after index `after`."""
         if after < self._snapshot_index:
-            raise AssertionError("what the snapshot includes is never truncated")
+            raise AssertionError("truncation would delete entries that the snapshot includes")
         del self._entries[after + 1 - self._first :]
 
     def save_snapshot(self, last_included: LogIndex, changes: tuple[Change, ...], first: LogIndex) -> None:
         """Apply `changes` to the snapshot, and discard the entries before `first` (Raft §7)."""
         if not self._snapshot_index < last_included <= self.last_index():
-            raise AssertionError("snapshots move forward, within the log")
+            raise AssertionError("the new snapshot is not newer than the stored one, or is beyond the log")
         if not self._first <= first <= last_included + 1:
-            raise AssertionError("what is dropped is included in the snapshot")
+            raise AssertionError("the log's new first index is below the old one, or beyond the snapshot")
         self._snapshot_term = self.term_at(last_included)
         self._snapshot_index = last_included
         self._names = None
@@ -85,7 +85,7 @@ class MemoryStorage:
     def install_snapshot(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
         """Replace the snapshot with `records` and empty the log (Raft §7)."""
         if last_included <= self._snapshot_index:
-            raise AssertionError("snapshots move forward")
+            raise AssertionError("the snapshot to install is not newer than the stored one")
         self._snapshot_index, self._snapshot_term = last_included, term
         self._records = dict(records)
         self._names = None
@@ -116,13 +116,13 @@ class MemoryStorage:
         if index >= self._first:
             return self._entries[index - self._first].term
         if index != self._snapshot_index:
-            raise AssertionError("only entries that are there have terms")
+            raise AssertionError("the term of a compacted entry was requested")
         return self._snapshot_term
 
     def read(self, first: LogIndex, count_max: int) -> tuple[Entry, ...]:
         """Return up to `count_max` entries from index `first` on."""
         if first < self._first:
-            raise AssertionError("what was dropped cannot be read")
+            raise AssertionError("an entry was requested that log compaction has discarded")
         start = first - self._first
         return tuple(self._entries[start : start + count_max])
 

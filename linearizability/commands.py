@@ -12,7 +12,7 @@ from typing import Literal
 
 from linearizability.observed_values import AnsweredTexts, text
 from linearizability.requests import Action, Request, Values
-from linearizability.strings import UNKNOWN, Count, Deed, Held, add, append, get, set_to
+from linearizability.strings import UNKNOWN, CommandModel, Count, Held, add, append, get, set_to
 
 OK = b"OK"
 
@@ -36,20 +36,24 @@ class Commands:
         is_transaction = bool(request.asked) and all(isinstance(each, tuple) for each in request.asked)
         commands = tuple(map(self._arguments, request.asked if is_transaction else (request.asked,)))
         answers = _each(answered, len(commands)) if is_transaction else [answered]
-        deeds = [deed for command, answer in zip(commands, answers, strict=True) for deed in deeds_of(command, answer)]
-        keys = tuple(dict.fromkeys(key for deed in deeds for key in deed.keys))
+        command_models = [
+            command_model
+            for command, answer in zip(commands, answers, strict=True)
+            for command_model in models_of(command, answer)
+        ]
+        keys = tuple(dict.fromkeys(key for command_model in command_models for key in command_model.keys))
 
         def step(values: Values) -> Values | None:
             held: Held = dict(zip(keys, values, strict=True))
-            for deed in deeds:
-                if not deed.explains(held):
+            for command_model in command_models:
+                if not command_model.explains(held):
                     return None
             return tuple(held.values())
 
         return Action(
             keys=tuple(key.decode("utf-8", "surrogateescape") for key in keys),
             step=step,
-            only_reads=all(deed.only_reads for deed in deeds),
+            only_reads=all(command_model.only_reads for command_model in command_models),
             is_by_key=True,
             same_as=(commands, answered),
             register=_register(request.asked, answered),
@@ -67,7 +71,7 @@ class Commands:
         return name, *arguments
 
 
-def deeds_of(command: Sequence[bytes], answered: object) -> Iterator[Deed | Count]:
+def models_of(command: Sequence[bytes], answered: object) -> Iterator[CommandModel | Count]:
     """Yield the models of a command: one per key for MGET and MSET, otherwise a single one."""
     name, *arguments = command
     match name, *arguments:
@@ -81,7 +85,7 @@ def deeds_of(command: Sequence[bytes], answered: object) -> Iterator[Deed | Coun
             yield _deed(name, arguments, answered)
 
 
-def _deed(name: bytes, arguments: Sequence[bytes], answered: object) -> Deed:
+def _deed(name: bytes, arguments: Sequence[bytes], answered: object) -> CommandModel:
     """Return the model of a single-key command."""
     match name, *arguments:
         case b"GET", key:
@@ -134,3 +138,6 @@ def _register(asked: Sequence[object], answered: object) -> tuple[Literal["get",
             return "put", f"={text(value).decode('latin-1')}"
         case _:
             return None
+
+
+deeds_of = models_of  # deprecated name

@@ -11,7 +11,7 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Final, TypeAlias
 
-from linearizability.commands import Commands, deeds_of, plain_answer
+from linearizability.commands import Commands, models_of, plain_answer
 from linearizability.observed_values import text
 from linearizability.random_pops import DRAWN
 from linearizability.requests import ANYTHING, Action, Request, Values
@@ -138,8 +138,8 @@ class Lifetimes:
         texts: dict[bytes, object] = {
             key: life.text if isinstance(life, Life) else life for key, life in before.items()
         }
-        for deed in deeds_of(_without_ttl(command), answer):
-            if not deed.explains(texts):
+        for command_model in models_of(_without_ttl(command), answer):
+            if not command_model.explains(texts):
                 return False
         for key, new in texts.items():
             held[key] = new

@@ -13,7 +13,7 @@ class AllOf:
 
     parts: Collection[Hashable]
 
-    def is_said_by(self, answered: object) -> bool:
+    def matches(self, answered: object) -> bool:
         """Check whether the reply has exactly the expected elements, in any order."""
         return isinstance(answered, tuple) and Counter(answered) == Counter(self.parts)
 
@@ -28,7 +28,7 @@ class SomeOf:
     parts: Collection[Hashable]
     count: int | None
 
-    def is_said_by(self, answered: object) -> bool:
+    def matches(self, answered: object) -> bool:
         """Check whether the reply is a valid sample of the elements."""
         if self.count is None:
             return answered in self.parts if self.parts else answered is None
@@ -45,7 +45,7 @@ class Score:
 
     number: float
 
-    def is_said_by(self, answered: object) -> bool:
+    def matches(self, answered: object) -> bool:
         """Check whether the reply, a string or a float, equals the score."""
         return isinstance(answered, bytes | float) and float(answered) == self.number
 
@@ -56,28 +56,28 @@ class Scored:
 
     pairs: tuple[tuple[bytes, float], ...]
 
-    def is_said_by(self, answered: object) -> bool:
+    def matches(self, answered: object) -> bool:
         """Check whether the reply has the expected members and scores, in order."""
         if not isinstance(answered, tuple):
             return False
         words = [word for part in answered for word in (part if isinstance(part, tuple) else (part,))]
         return words[::2] == [member for member, _ in self.pairs] and all(
-            Score(score).is_said_by(word) for (_, score), word in zip(self.pairs, words[1::2], strict=True)
+            Score(score).matches(word) for (_, score), word in zip(self.pairs, words[1::2], strict=True)
         )
 
 
 @dataclass(frozen=True, slots=True)
-class InTurn:
+class InOrder:
     """A matcher for an array reply whose elements match these values or matchers, in order."""
 
     parts: tuple[object, ...]
 
-    def is_said_by(self, answered: object) -> bool:
+    def matches(self, answered: object) -> bool:
         """Check whether each element of the reply matches the expected one at its position."""
         return (
             isinstance(answered, tuple)
             and len(answered) == len(self.parts)
-            and all(is_said(part, word) for part, word in zip(self.parts, answered, strict=True))
+            and all(matches_reply(part, word) for part, word in zip(self.parts, answered, strict=True))
         )
 
 
@@ -85,14 +85,14 @@ class InTurn:
 class Satisfies:
     """A matcher for any reply that meets a condition."""
 
-    is_said_by: Callable[[object], bool]
+    matches: Callable[[object], bool]
 
 
-def is_said(due: object, answered: object) -> bool:
-    """Check the received reply `answered` against `due`, which is the expected reply or a matcher."""
-    if isinstance(due, AllOf | SomeOf | Score | Scored | InTurn | Satisfies):
-        return due.is_said_by(answered)
-    return answered == due
+def matches_reply(expected: object, answered: object) -> bool:
+    """Check the received reply `answered` against `expected`, which is the expected reply or a matcher."""
+    if isinstance(expected, AllOf | SomeOf | Score | Scored | InOrder | Satisfies):
+        return expected.matches(answered)
+    return answered == expected
 
 
 def in_pairs(answered: object) -> object:

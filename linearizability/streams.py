@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple, TypeAlias
 
-from linearizability.matchers import InTurn, Satisfies, is_said
+from linearizability.matchers import InOrder, Satisfies, matches_reply
 from linearizability.observed_values import text
 from linearizability.strings import ERROR, UNKNOWN
 
@@ -99,14 +99,14 @@ class _Stream:
         """Return the expected form of an ID in a reply, or a matcher if the ID is guessed."""
         return Satisfies(lambda word: (_id_in(word) or _ZERO) >= id_) if id_ in self.guessed else b"%d-%d" % id_
 
-    def entries_reply(self, ids: Iterable[Id]) -> InTurn:
+    def entries_reply(self, ids: Iterable[Id]) -> InOrder:
         """Return a matcher for these entries. A deleted entry has None for its fields."""
-        return InTurn(tuple(InTurn((self.id_reply(each), self.entries.get(each))) for each in ids))
+        return InOrder(tuple(InOrder((self.id_reply(each), self.entries.get(each))) for each in ids))
 
     def read_reply(self, key: bytes, ids: Iterable[Id]) -> Satisfies:
         """Return a matcher for the reply of XREAD or XREADGROUP: an array of one pair in RESP2, a map in RESP3."""
-        pair = InTurn((key, self.entries_reply(ids)))
-        return Satisfies(lambda reply: is_said(pair, reply) or is_said(InTurn((pair,)), reply))
+        pair = InOrder((key, self.entries_reply(ids)))
+        return Satisfies(lambda reply: matches_reply(pair, reply) or matches_reply(InOrder((pair,)), reply))
 
 
 def _id_in(word: object) -> Id | None:
@@ -238,10 +238,10 @@ def _xpending(stream: _Stream, arguments: Arguments) -> object:
     group = stream.group(name)
     ids = _owned(group, *consumer) if consumer else sorted(group.pending)
     found = [(each, group.pending[each]) for each in ids if _id(start) <= each <= _id(end)][: int(count)]
-    return InTurn(tuple(InTurn((stream.id_reply(id_), owner, _ANY_NUMBER, times)) for id_, (owner, times) in found))
+    return InOrder(tuple(InOrder((stream.id_reply(id_), owner, _ANY_NUMBER, times)) for id_, (owner, times) in found))
 
 
-def _claim(stream: _Stream, arguments: Arguments, ids: Iterable[Id]) -> InTurn:
+def _claim(stream: _Stream, arguments: Arguments, ids: Iterable[Id]) -> InOrder:
     """Give the pending entries among `ids` to the claiming consumer, and forget those that were deleted."""
     _, name, consumer, min_idle_ms, *_ = arguments
     if int(min_idle_ms):
@@ -261,7 +261,7 @@ def _xautoclaim(stream: _Stream, arguments: Arguments) -> object:
     ids = [each for each in sorted(stream.group(name).pending) if each >= _id(start)]
     cursor = stream.id_reply(ids[count]) if len(ids) > count else b"0-0"
     deleted = tuple(stream.id_reply(each) for each in ids[:count] if each not in stream.entries)
-    return InTurn((cursor, _claim(stream, arguments, ids[:count]), InTurn(deleted)))
+    return InOrder((cursor, _claim(stream, arguments, ids[:count]), InOrder(deleted)))
 
 
 # --- the interface ---------------------------------------------------------------------------------------------
@@ -291,10 +291,10 @@ def run_on_stream(value: Stream | None, command: Arguments, answered: object) ->
     """Return the expected reply to a stream command, or a matcher, and the stream's new value."""
     stream = _Stream(value, answered)
     try:
-        due = ON_STREAMS[command[0]](stream, command[1:])
+        expected = ON_STREAMS[command[0]](stream, command[1:])
     except _RefusedError:
         return ERROR, value
-    return due, stream.frozen() if command[0] in CHANGE_STREAMS else value
+    return expected, stream.frozen() if command[0] in CHANGE_STREAMS else value
 
 
 def had_no_effect(command: Arguments, answered: object) -> bool:

@@ -33,7 +33,7 @@ UNKNOWN: Final = _Answer.UNKNOWN
 """The placeholder for a reply that was never received."""
 
 
-class Deed:
+class CommandModel:
     """The model of one string command on one key, with the reply that the client received.
 
     `run` maps the old value to the expected reply and the new value. If the old value is unknown, `recalled` is used:
@@ -69,7 +69,7 @@ class Deed:
             held[key] = self.left
             return True
         if not (before is None or isinstance(before, bytes)):
-            raise AssertionError("what is known of a key is what it holds")
+            raise AssertionError("a string command was modelled on a value that is not a string")
         answer, held[key] = self.run(before)
         return self.answered is UNKNOWN or answer == self.answered
 
@@ -98,12 +98,12 @@ class Count:
         return self.answered is UNKNOWN or (isinstance(self.answered, int) and there <= self.answered <= there + unsure)
 
 
-def get(key: bytes, answered: object) -> Deed:
+def get(key: bytes, answered: object) -> CommandModel:
     """Return the model of a GET that received the reply `answered`."""
-    return Deed(key, answered, lambda old: (old, old), recalled=_text_in(answered), only_reads=True)
+    return CommandModel(key, answered, lambda old: (old, old), recalled=_text_in(answered), only_reads=True)
 
 
-def set_to(key: bytes, value: bytes, answered: object, *options: bytes) -> Deed:
+def set_to(key: bytes, value: bytes, answered: object, *options: bytes) -> CommandModel:
     """Return the model of a SET with any of the options NX, XX and GET."""
     wanted = {each.upper() for each in options}
     if not wanted <= {b"NX", b"XX", b"GET"} or wanted >= {b"NX", b"XX"}:
@@ -120,7 +120,7 @@ def set_to(key: bytes, value: bytes, answered: object, *options: bytes) -> Deed:
     elif (must_be_new and answered == b"OK") or (must_be_there and answered is None):
         recalled = None
     surely_writes = not must_be_new and (not must_be_there or answered == b"OK")
-    return Deed(
+    return CommandModel(
         key,
         answered,
         run,
@@ -137,17 +137,17 @@ def _refused(answered: object, *, must_be_new: bool, must_be_there: bool, return
     return (must_be_new or must_be_there) and answered is None
 
 
-def append(key: bytes, text: bytes, answered: object) -> Deed:
+def append(key: bytes, text: bytes, answered: object) -> CommandModel:
     """Return the model of an APPEND that received the reply `answered`."""
 
     def run(old: Text) -> tuple[object, Text]:
         new = (old or b"") + text
         return len(new), new
 
-    return Deed(key, answered, run, recalled=None if answered == len(text) else ANYTHING)
+    return CommandModel(key, answered, run, recalled=None if answered == len(text) else ANYTHING)
 
 
-def add(key: bytes, by: int, answered: object) -> Deed:
+def add(key: bytes, by: int, answered: object) -> CommandModel:
     """Return the model of an INCR, INCRBY, DECR or DECRBY that adds the signed amount `by`."""
 
     def run(old: Text) -> tuple[object, Text]:
@@ -157,7 +157,7 @@ def add(key: bytes, by: int, answered: object) -> Deed:
         return ERROR, old
 
     recalled = b"%d" % (answered - by) if isinstance(answered, int) else ANYTHING
-    return Deed(key, answered, run, recalled=recalled, only_reads=answered is ERROR)
+    return CommandModel(key, answered, run, recalled=recalled, only_reads=answered is ERROR)
 
 
 def _text_in(answered: object) -> object:

@@ -7,7 +7,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 from linearizability.hashes import CHANGE_HASHES, ON_HASHES, TELL_PAIRS
 from linearizability.lists import CHANGE_LISTS, ON_LISTS
-from linearizability.matchers import AllOf, InTurn, Score, in_pairs, is_said, scanned
+from linearizability.matchers import AllOf, InOrder, Score, in_pairs, matches_reply, scanned
 from linearizability.sets import CHANGE_SETS, COMBINED, IMPOSSIBLE, ON_SETS, STORED
 from linearizability.sorted_sets import CHANGE_SORTED_SETS, ON_SORTED_SETS, STORE_SORTED
 from linearizability.streams import CHANGE_STREAMS, ON_STREAMS, Stream, run_on_stream, stream_key
@@ -64,7 +64,7 @@ class _Keys:
         """Return the value and TTL of a key, or None if it does not exist."""
         found = self._held[key]
         if not (found is None or isinstance(found, Life)):
-            raise AssertionError("what may hold a hash or a set may end, too")
+            raise AssertionError("the model of a key with a collection has no expiry state")
         return found
 
     def mutable(self, key: bytes, kind: type[Contents]) -> Any:  # noqa: ANN401 - the type depends on `kind`
@@ -108,10 +108,10 @@ def explains(command: Sequence[bytes], answered: object, held: dict[bytes, objec
     if name in {*TELL_PAIRS, b"ZSCAN"} or (name == b"HRANDFIELD" and len(arguments) > 2):
         answered = in_pairs(answered)
     try:
-        due = _run(name, keys, arguments, answered)
+        expected = _run(name, keys, arguments, answered)
     except _WrongTypeError:
-        due = ERROR
-    return due is not IMPOSSIBLE and (answered is UNKNOWN or is_said(due, answered))
+        expected = ERROR
+    return expected is not IMPOSSIBLE and (answered is UNKNOWN or matches_reply(expected, answered))
 
 
 def _run(name: bytes, keys: _Keys, arguments: Sequence[bytes], answered: object) -> object:
@@ -119,28 +119,28 @@ def _run(name: bytes, keys: _Keys, arguments: Sequence[bytes], answered: object)
     if name in _SINGLE_KEY:
         kind, run = _SINGLE_KEY[name]
         there = keys.mutable(key, kind)
-        due = run(there, rest)
+        expected = run(there, rest)
         if name == b"SPOP":
             there.difference_update(answered if isinstance(answered, tuple) else [answered])
         if name in _CHANGING:
             keys.keep(key, kind(there.items() if isinstance(there, dict) else there))
     elif name in ON_STREAMS:
-        due = _on_stream(keys, (name, *arguments), answered)
+        expected = _on_stream(keys, (name, *arguments), answered)
     elif name in STORE_SORTED:
         united = STORE_SORTED[name](list(map(keys.scores, rest[1:])))
         keys.put(key, Life(Scores(united.items()), None) if united else None)
-        due = len(united)
+        expected = len(united)
     elif name in COMBINED:
-        due = AllOf(parts=tuple(COMBINED[name](*map(keys.members, arguments))))
+        expected = AllOf(parts=tuple(COMBINED[name](*map(keys.members, arguments))))
     elif name in STORED:
         found = STORED[name](*map(keys.members, rest))
         keys.put(key, Life(Members(found), None) if found else None)
-        due = len(found)
+        expected = len(found)
     elif name in _ON_KEYS:
-        due = _ON_KEYS[name](keys, *arguments)
+        expected = _ON_KEYS[name](keys, *arguments)
     else:
         raise ValueError(f"the checker has no model of {name!r} on a key that may hold a non-string value")
-    return due
+    return expected
 
 
 def _on_stream(keys: _Keys, command: Sequence[bytes], answered: object) -> object:
@@ -150,10 +150,10 @@ def _on_stream(keys: _Keys, command: Sequence[bytes], answered: object) -> objec
     old = None if life is None else life.text
     if not (old is None or isinstance(old, Stream)):
         raise _WrongTypeError
-    due, new = run_on_stream(old, command, answered)
+    expected, new = run_on_stream(old, command, answered)
     if new is not None:
         keys.put(key, Life(new, life and life.deadline))
-    return due
+    return expected
 
 
 def _sintercard(keys: _Keys, _: bytes, *sources: bytes) -> object:
@@ -202,7 +202,7 @@ def _bzpopmin(keys: _Keys, key: bytes, _: bytes) -> object:
     score, member = min((score, member) for member, score in scores.items())
     del scores[member]
     keys.keep(key, Scores(scores.items()))
-    return InTurn((key, member, Score(score)))
+    return InOrder((key, member, Score(score)))
 
 
 def _type(keys: _Keys, key: bytes) -> object:

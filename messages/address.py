@@ -24,7 +24,7 @@ class Forward(Generic[M]):
     def bind(self, target: Address[M]) -> None:
         """Set the target actor. Must be called exactly once, before the first message is sent."""
         if self.tell != self._unbound:
-            raise AssertionError("bound twice")
+            raise AssertionError("the address is already bound to an actor")
         self.tell = target.tell
 
     def _unbound(self, _message: M) -> None:

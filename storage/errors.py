@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Final
 
 _RESTORE: Final = "restore the directory from a copy that was made after the replica had stopped for the last time"
-_REMOVE: Final = "remove it: then the replica comes back without a vote, and follows"
+_REMOVE: Final = "remove it: the replica then restarts as a follower that cannot vote"
 _PRIMARY: Final = 0xFF
 _DAMAGE: Final = frozenset({sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
 """The error codes that mean corruption. `SQLITE_ERROR` is a missing table, since the statements are known to be

@@ -59,7 +59,7 @@ class Log:
     def term_at(self, index: LogIndex) -> Term:
         """Return the term of the retained entry at `index`."""
         if index < self._first:
-            raise AssertionError("only entries that are there have terms")
+            raise AssertionError("the term of a compacted entry was requested")
         return self._terms.at(index)
 
     def append(self, entries: tuple[Entry, ...]) -> None:
@@ -89,7 +89,7 @@ class Log:
     def read(self, first: LogIndex, count_max: int) -> tuple[Entry, ...]:
         """Return up to `count_max` entries from index `first` on, limited to about `PART_BYTES_MAX` bytes."""
         if first < self._first:
-            raise AssertionError("what was dropped cannot be read")
+            raise AssertionError("an entry was requested that log compaction has discarded")
         last = min(LogIndex(first + count_max - 1), self._kept)
         stored = self._stored.entries(first, last, PART_BYTES_MAX) if first <= last else ()
         start = first + len(stored) - self._kept - 1

@@ -46,7 +46,7 @@ def migrate(connection: sqlite3.Connection) -> None:
     """
     connection.execute("BEGIN IMMEDIATE")
     state = state_of(connection)
-    assert state is not None, "it was just verified, under the lock"
+    assert state is not None, "a row that was just verified is missing from the locked database"
     connection.execute("DROP TABLE state")
     connection.execute(STATE)
     connection.execute(RECORDS)

@@ -162,7 +162,7 @@ def _open_directory(
         if version_of(connection) == VERSION_1:
             migrate(connection)
         state = state_of(connection)
-        assert state is not None, "it was just verified, under the lock"
+        assert state is not None, "a row that was just verified is missing from the locked database"
         watermark.write(state.transactions)
         schema.sync(directory)
         disk_full = DiskFullDetector(directory)
@@ -215,7 +215,7 @@ def _identity(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None) -
     """Return the directory's identity. Raises StorageError if it belongs to another replica or cluster."""
     with closing(connect_read_only(directory)) as connection:
         found = identity_of(connection)
-    assert found is not None, "it was just verified, under the lock"
+    assert found is not None, "a row that was just verified is missing from the locked database"
     if (whose := owner_mismatch(found, me)) is not None:
         raise StorageError(f"{directory} {whose}.")
     if members is not None and found.members != members:

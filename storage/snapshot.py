@@ -56,7 +56,7 @@ class Snapshot:
     def save(self, last_included: LogIndex, term: Term, changes: tuple[Change, ...]) -> None:
         """Advance the snapshot to `last_included` and buffer its changed records."""
         if not all(name for name, _ in changes):
-            raise AssertionError("records have names")
+            raise AssertionError("a snapshot record has an empty name")
         self.index, self.term = last_included, term
         self._changes.update(interruptible(changes))
         self._names = []
@@ -64,7 +64,7 @@ class Snapshot:
     def install(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
         """Replace the whole snapshot with `records`, buffered until the next sync."""
         if not all(name for name, _ in records):
-            raise AssertionError("records have names")
+            raise AssertionError("a snapshot record has an empty name")
         self.index, self.term = last_included, term
         self._changes = dict(records)
         self._names = []

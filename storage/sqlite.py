@@ -111,14 +111,14 @@ class SqliteStorage:
         """Write term and vote. The term never decreases, and a vote never changes within a term (Raft §5.2)."""
         old_term, old_vote = self._hard_state
         if term < old_term or (term == old_term and old_vote not in {None, voted_for}):
-            raise AssertionError("hard state only advances")
+            raise AssertionError("the stored term would decrease, or the vote would change within a term")
         self._hard_state = (term, voted_for)
         self._is_dirty = True
 
     def save_disk(self, replica: NodeId, disk: DiskId) -> None:
         """Write the disk id of `replica`, which can never change afterwards."""
         if self._disks.setdefault(replica, disk) != disk:
-            raise AssertionError("a replica that was met has one disk")
+            raise AssertionError("another disk ID is already registered for this replica")
         self._is_dirty = True
 
     def save_members(self, members: tuple[NodeId, ...]) -> None:
@@ -135,7 +135,7 @@ class SqliteStorage:
     def truncate(self, after: LogIndex) -> None:
         """Delete all entries after index `after`."""
         if after < self._snapshot.index:
-            raise AssertionError("what the snapshot includes is never truncated")
+            raise AssertionError("truncation would delete entries that the snapshot includes")
         self._log.truncate(after)
         self._is_dirty = True
 
@@ -144,9 +144,9 @@ class SqliteStorage:
         `first`.
         """
         if not self._snapshot.index < last_included <= self._log.last:
-            raise AssertionError("snapshots move forward, within the log")
+            raise AssertionError("the new snapshot is not newer than the stored one, or is beyond the log")
         if not self._log.first <= first <= last_included + 1:
-            raise AssertionError("what is dropped is included in the snapshot")
+            raise AssertionError("the log's new first index is below the old one, or beyond the snapshot")
         self._snapshot.save(last_included, self._log.term_at(last_included), changes)
         self._log.drop(first)
         self._is_dirty = True
@@ -154,14 +154,14 @@ class SqliteStorage:
     def stage_records(self, offset: int, records: tuple[Record, ...]) -> None:
         """Stage records of an incoming snapshot in a separate table, if there is enough free space."""
         if not all(name for name, _ in records):
-            raise AssertionError("records have names")
+            raise AssertionError("a snapshot record has an empty name")
         self._staging.add(offset, records)
         self._has_staged = True
 
     def install_snapshot(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
         """Replace the snapshot with `records`, which end at `last_included` in `term`, and empty the log."""
         if last_included <= self._snapshot.index:
-            raise AssertionError("snapshots move forward")
+            raise AssertionError("the snapshot to install is not newer than the stored one")
         self._snapshot.install(last_included, term, records)
         if (configuration := configuration_in(records)) is not None:
             self._transactions.need(version_of(configuration))

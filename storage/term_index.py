@@ -42,11 +42,11 @@ class TermIndex:
     def at(self, index: LogIndex) -> Term:
         """Return the term of the entry at `index`."""
         if index > self.last:
-            raise AssertionError("only entries have terms")
+            raise AssertionError("the term of an index beyond the log was requested")
         return Term(self._terms[bisect_right(self._starts, index) - 1])
 
     def _begin(self, start: int, term: int) -> None:
         if self._terms and term <= self._terms[-1]:
-            raise AssertionError("terms never fall along a log")
+            raise AssertionError("terms are out of order in the log")
         self._starts.append(start)
         self._terms.append(term)

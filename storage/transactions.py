@@ -102,7 +102,7 @@ class Transactions:
         except sqlite3.Error as worse:
             self._fail(worse)
         raise DiskFullError(
-            f"There is no room for {self._path} to grow: {error}; what was written waits until there is."
+            f"There is no disk space for {self._path} to grow: {error}; writes wait until space is freed."
         ) from error
 
     def _fail(self, error: sqlite3.Error) -> NoReturn:

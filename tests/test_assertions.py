@@ -80,9 +80,9 @@ def test_side_effect_in_an_assertion_of_the_disk_check_is_reported(path: str) ->
     """Under `python -O` replicas would forget their peers' disks, and elect no leader after a power cut."""
     right = """\
         if self._disks.setdefault(replica, disk) != disk:
-            raise AssertionError("a replica that was met has one disk")
+            raise AssertionError("another disk ID is already registered for this replica")
 """
-    wrong = '        assert self._disks.setdefault(replica, disk) == disk, "a replica that was met has one disk"\n'
+    wrong = '        assert self._disks.setdefault(replica, disk) == disk, "another disk ID is registered"\n'
     text = (ROOT / path).read_text("utf-8")
     assert text.count(right) == 1
     (complaint,) = assertions_that_do_more(Source(path=path, text=text.replace(right, wrong)))

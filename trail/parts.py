@@ -128,7 +128,7 @@ def _claim(directory: Path, node: str) -> tuple[int, BinaryIO]:
                 return incarnation, create(directory / TrailFile(node=node, incarnation=incarnation, part=1).name)
     except OSError as error:
         raise _unwritable(directory, error) from error
-    raise AssertionError("count() does not end")
+    raise AssertionError("unreachable: the search for an unused file name ended")
 
 
 def _unwritable(directory: Path, error: OSError) -> TrailError:

@@ -152,7 +152,7 @@ class Consensus(Actor):
                 self._supervisor_request(message)
             case Join() | Promote() | Remove() | Move() | Upgrade() | Survey() | Known():
                 self._core.note_time(message.at)
-                self._membership_change.asked(message)
+                self._membership_change.handle_request(message)
                 self._commit_and_serve()
             case _:
                 assert_never(message)
@@ -210,7 +210,7 @@ class Consensus(Actor):
             case PreVoteReply():
                 self._pre_vote_reply(message)
             case Introduce():
-                self._disk_identity.asked(message)
+                self._disk_identity.handle_introduce(message)
             case Introduced():
                 self._introduced(message)
             case _ if self._terms.is_current(message):
@@ -254,7 +254,7 @@ class Consensus(Actor):
         Once enough peers have registered it, the replica may vote. Without a leader, it then campaigns after a short
         delay, in which the peers can complete their own registration.
         """
-        if self._disk_identity.answered(message) and self._core.leader is None:
+        if self._disk_identity.handle_introduced(message) and self._core.leader is None:
             self._core.restart_election_timer_short()
 
     # --- following ---------------------------------------------------------------------------------------------
@@ -272,7 +272,7 @@ class Consensus(Actor):
 
     def _follow(self, message: AppendEntries | InstallSnapshot) -> bool:
         if is_leader := self._terms.recognize_leader(message):
-            self._disk_identity.followed()
+            self._disk_identity.leader_heard()
         return is_leader
 
     def _install_snapshot(self, message: InstallSnapshot) -> None:
@@ -322,16 +322,16 @@ class Consensus(Actor):
         """
         if self._core.role is Role.LEADER:
             self._commit(self._leading.committable())
-            self._transfer.go_on()
-            self._leading.serve(self._requests.take_held(reads_only=self._transfer.is_under_way))
+            self._transfer.advance()
+            self._leading.serve(self._requests.take_held(reads_only=self._transfer.is_in_progress))
             self._leading.reads.serve()
-            self._membership_change.tend()
+            self._membership_change.make_automatic_changes()
         elif self._core.leader is not None:
             self._requests.redirect_held()
-            self._transfer.followed()
+            self._transfer.complete()
         elif not self._core.members.is_voter:
-            self._transfer.followed()
-        self._serving.tell()
+            self._transfer.complete()
+        self._serving.notify_store()
 
     def _replicator_event(self, message: HeartbeatDue | AnswerOverdue) -> None:
         """Handle a replicator's heartbeat or retransmission timeout. Ignore it if the peer has left the cluster."""
@@ -343,7 +343,7 @@ class Consensus(Actor):
             return
         if core.role is Role.LEADER and message.term == core.term:
             (policy.heartbeat_due if isinstance(message, HeartbeatDue) else policy.reply_overdue)(message.peer)
-        if self._transfer.remind(message):
+        if self._transfer.note_timer(message):
             self._commit_and_serve()
 
     def _supervisor_request(self, message: ReplaceMembers | HandOver) -> None:
@@ -365,8 +365,8 @@ class Consensus(Actor):
             self._serving.report_durable(message)
             return
         self._core.note_time(message.at, is_current=False)
-        if not self._transfer.holds_back(message):
-            self._serving.asked(message)
+        if not self._transfer.defers(message):
+            self._serving.handle_request(message)
         self._commit_and_serve()
 
     # --- time and disk -----------------------------------------------------------------------------------------
@@ -383,7 +383,7 @@ class Consensus(Actor):
             return
         if self._timeouts.handle_timeout():
             self._commit_and_serve()
-        self._serving.tell()
+        self._serving.notify_store()
 
     def _stored(self, message: HardStateSaved | Appended | DiskWorking) -> None:
         if isinstance(message, Appended):

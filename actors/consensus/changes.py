@@ -81,7 +81,7 @@ def _promoted(configuration: Configuration, node: NodeId) -> Configuration:
 def voting(configuration: Configuration, node: NodeId) -> Configuration:
     """Return the configuration in which `node`, a new member that has caught up, is a voter."""
     known = member(configuration, node)
-    assert known is not None, "who keeps up is a member"
+    assert known is not None, "the node to be promoted is not a member"
     return _with(configuration, replace(known, standing="voter"))
 
 

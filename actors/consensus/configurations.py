@@ -29,7 +29,7 @@ class Configurations:
         """The log index of the latest configuration entry, or 0 if there is none."""
         return self._known[-1][0] if self._known else LogIndex(0)
 
-    def is_taking_vote_of(self, node: NodeId) -> bool:
+    def is_removing_voter(self, node: NodeId) -> bool:
         """Return True if `node` was a voter in the previous configuration and the latest one is not yet committed."""
         return len(self._known) > 1 and any(
             member.node == node and member.standing == "voter" for member in self._known[-2][1].members

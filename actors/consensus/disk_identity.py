@@ -54,7 +54,7 @@ class DiskIdentityCheck:
         return (replicas + lost - 2) // 2 + 1
 
     @property
-    def is_stranger(self) -> bool:
+    def is_refused(self) -> bool:
         """True if so many peers know a different disk id for this replica that it can never be allowed to vote."""
         return len(self._core.peers) - len(self._refused) < self._needed
 
@@ -74,18 +74,18 @@ class DiskIdentityCheck:
                 ask = Introduce(src=core.me, dst=peer, leader=core.leader_or_nobody, disk=self._disk)
                 core.datagrams.send(ask)
 
-    def wait_for_others(self) -> None:
+    def retry_registration(self) -> None:
         """Handle an election timeout while not yet allowed to vote: ask peers again to register this replica's disk id.
 
         The election timer is restarted.
         """
         self.introduce(every_ms=self._core.settings.campaign_retry_ms)
-        if self.is_stranger:
+        if self.is_refused:
             self._core.restart_election_timer(self._core.now)
         else:
             self._core.restart_election_timer_short()
 
-    def asked(self, message: Introduce) -> None:
+    def handle_introduce(self, message: Introduce) -> None:
         """Handle a peer's request to register its disk id: keep the first id seen for it, and reply once that is
         durable.
 
@@ -102,15 +102,15 @@ class DiskIdentityCheck:
         if not core.is_introduced:
             self.introduce(every_ms=core.settings.campaign_retry_ms)
 
-    def followed(self) -> None:
+    def leader_heard(self) -> None:
         """Ask the peers again to register this replica's disk id, since a message from a leader shows that they are up.
 
         Do nothing if the id is already registered, or if too many peers have refused it.
         """
-        if not self._core.is_introduced and not self.is_stranger:
+        if not self._core.is_introduced and not self.is_refused:
             self.introduce(every_ms=self._core.settings.election_timeout_max_ms)
 
-    def answered(self, message: Introduced) -> bool:
+    def handle_introduced(self, message: Introduced) -> bool:
         """Count a peer's reply to the request to register this replica's disk id. Return True if it may now vote."""
         core = self._core
         if core.is_introduced or message.disk != self._disk:

@@ -97,7 +97,7 @@ class SnapshotReceiver:
             return self._take(message)
         return None
 
-    def led_by(self, leader: NodeId) -> None:
+    def note_leader(self, leader: NodeId) -> None:
         """Abandon a partly received snapshot unless it comes from `leader` in the current term."""
         taken = self._taken
         if taken is not None and (taken.leader, taken.term) != (leader, self._core.term):
@@ -118,7 +118,7 @@ class SnapshotReceiver:
         """
         taken = self._taken
         if taken is not None and taken.is_of_leader(message) and message.at < taken.at:
-            return self._refuse(message, "stale", begin_anew=False)
+            return self._refuse(message, "stale", restart=False)
         if taken is None or not taken.is_of(message):
             return message.offset == 0 or self._refuse(message, "out_of_order")
         if message.offset + len(message.records) == taken.offset:
@@ -126,11 +126,11 @@ class SnapshotReceiver:
             return False
         return message.offset in {0, taken.offset} or self._refuse(message, "out_of_order")
 
-    def _refuse(self, message: InstallSnapshot, reason: str, *, begin_anew: bool = True) -> bool:
-        """Drop a chunk and return False. With `begin_anew`, also ask the leader to restart from offset 0."""
+    def _refuse(self, message: InstallSnapshot, reason: str, *, restart: bool = True) -> bool:
+        """Drop a chunk and return False. With `restart`, also ask the leader to restart from offset 0."""
         index = message.last_included_index
         self._core.audit.info("snapshot.refused", src=message.src, last_included=index, reason=reason)
-        if begin_anew:
+        if restart:
             self._give_up()
             self._reply(message, 0)
         return False

@@ -31,24 +31,24 @@ class LeadershipTransfer:
         self._core: Final = core
         self._leading: Final = leading
         self._serving: Final = serving
-        self._superior: Final = superior
+        self._supervisor: Final = superior
         self._term: Term | None = None
         """The term in which the transfer began. None if no transfer is in progress."""
         self._since = Instant(0.0)
         self._wanted: NodeId | None = None
         """The requested target, or None for any follower."""
         self._successor: NodeId | None = None
-        self._told_at = Instant(0.0)
+        self._offered_at = Instant(0.0)
         self._missed: dict[NodeId, Instant] = {}
         """The followers whose reply was overdue once during this transfer, each with its time of last contact then."""
-        self._gone: set[NodeId] = set()
+        self._unresponsive: set[NodeId] = set()
         """The followers whose reply was overdue twice in a row, and which are no longer targets of this transfer."""
         self._held: Propose | None = None
         self._removed_in = Term(0)
         """The latest term in which this replica began a transfer because it was no longer a voter."""
 
     @property
-    def is_under_way(self) -> bool:
+    def is_in_progress(self) -> bool:
         """True while a transfer of the current term is in progress. The leader accepts no writes then."""
         return self._term == self._core.term
 
@@ -62,7 +62,7 @@ class LeadershipTransfer:
             return
         self._term, self._since, self._successor, self._wanted = core.term, core.now, None, to
         self._missed.clear()
-        self._gone.clear()
+        self._unresponsive.clear()
         core.audit.info("transfer.begun", term=core.term)
         if core.members.is_voter or self._removed_in != core.term:
             core.restart_election_timer(core.now)
@@ -71,20 +71,22 @@ class LeadershipTransfer:
         for peer in core.peers:
             self._leading.policy.send_heartbeat(peer)
 
-    def go_on(self) -> None:
+    def advance(self) -> None:
         """Advance the transfer on the leader: send TimeoutNow once a follower is ready, or abort if none responds."""
         if self._term is None:
             return
-        if not self.is_under_way:
+        if not self.is_in_progress:
             self._end("it was elected again")
         elif not any(self._may_answer(peer) for peer in self._candidates):
             self._end("no other replica answers")
-        elif self._successor is None or self._successor in self._gone or self._successor not in self._candidates:
-            self._successor = self._found()
+        elif (
+            self._successor is None or self._successor in self._unresponsive or self._successor not in self._candidates
+        ):
+            self._successor = self._ready_target()
             if self._successor is not None:
                 self._hand_over(self._successor)
-        elif (self._core.now - self._told_at) * 1000 >= self._core.settings.campaign_retry_ms:
-            self._tell(self._successor)
+        elif (self._core.now - self._offered_at) * 1000 >= self._core.settings.campaign_retry_ms:
+            self._send_timeout_now(self._successor)
             self._leading.policy.send_heartbeat(self._successor)
 
     @property
@@ -96,9 +98,9 @@ class LeadershipTransfer:
     def _may_answer(self, peer: NodeId) -> bool:
         """Return True if `peer` was reachable when the transfer began, or since, and has not been given up."""
         deadline = self._leading.lease.contact(peer) + self._core.settings.election_timeout_min_ms / 1000
-        return self._since < deadline and peer not in self._gone
+        return self._since < deadline and peer not in self._unresponsive
 
-    def _found(self) -> NodeId | None:
+    def _ready_target(self) -> NodeId | None:
         """Return a target that has replied since the transfer began and has the whole log, once all of it is
         committed.
         """
@@ -107,7 +109,7 @@ class LeadershipTransfer:
             return None
         leading = self._leading
         for peer in leading.policy.ranking.responsive:
-            is_ready = leading.followers.match_index(peer) == log.last_index and peer not in self._gone
+            is_ready = leading.followers.match_index(peer) == log.last_index and peer not in self._unresponsive
             if is_ready and leading.lease.confirmed_by(peer) >= self._since and peer in self._candidates:
                 return peer
         return None
@@ -115,20 +117,20 @@ class LeadershipTransfer:
     def _hand_over(self, successor: NodeId) -> None:
         """Give up the lease, since another leader may now be elected at any time, and send TimeoutNow."""
         self._leading.lease.give_up()
-        self._tell(successor)
+        self._send_timeout_now(successor)
 
-    def _tell(self, successor: NodeId) -> None:
+    def _send_timeout_now(self, successor: NodeId) -> None:
         core = self._core
-        self._told_at = core.now
+        self._offered_at = core.now
         core.audit.info("transfer.offered", peer=successor, term=core.term)
         core.datagrams.send(TimeoutNow(src=core.me, dst=successor, leader=core.me, term=core.term))
 
-    def remind(self, message: HeartbeatDue | AnswerOverdue) -> bool:
+    def note_timer(self, message: HeartbeatDue | AnswerOverdue) -> bool:
         """Note a replicator's heartbeat or retransmission timeout. Return True if it falls within the current transfer.
 
         The caller should then advance the transfer.
         """
-        if not self.is_under_way or message.term != self._term:
+        if not self.is_in_progress or message.term != self._term:
             return False
         if isinstance(message, AnswerOverdue):
             self._miss(message.peer)
@@ -138,22 +140,22 @@ class LeadershipTransfer:
         """Retry a follower once after an overdue reply, in case a datagram was lost. Then give up on it."""
         heard_at = self._leading.lease.confirmed_by(peer)
         if self._missed.get(peer) == heard_at:
-            self._gone.add(peer)
+            self._unresponsive.add(peer)
         else:
             self._missed[peer] = heard_at
             self._leading.policy.send_heartbeat(peer)
 
-    def holds_back(self, message: Propose | Confirm) -> bool:
+    def defers(self, message: Propose | Confirm) -> bool:
         """Return True if `message` is a proposed write batch that must wait for the leadership transfer to end.
 
         The first such proposal is kept and submitted afterwards; later ones are dropped.
         """
-        if not self.is_under_way or isinstance(message, Confirm) or message.after != self._core.log.last_index:
+        if not self.is_in_progress or isinstance(message, Confirm) or message.after != self._core.log.last_index:
             return False
         self._held = self._held or message
         return True
 
-    def followed(self) -> None:
+    def complete(self) -> None:
         """Complete the transfer: another leader is known and clients were redirected, so this replica may stop."""
         core = self._core
         if self._term is not None:
@@ -179,11 +181,11 @@ class LeadershipTransfer:
     def _report(self) -> None:
         """End the transfer: tell the hosting process who leads now, and submit any write batch that had to wait."""
         self._term = None
-        if self._superior is not None:
-            self._superior.tell(HandedOver(leader=self._core.leader))
+        if self._supervisor is not None:
+            self._supervisor.tell(HandedOver(leader=self._core.leader))
         held, self._held = self._held, None
         if held is not None:
-            self._serving.asked(held)
+            self._serving.handle_request(held)
 
 
 def take_over(core: Core, election: Election, message: TimeoutNow) -> None:

@@ -69,7 +69,7 @@ class Lease:
             return False
         return now - self.confirmed_at(now) < self._lease_s
 
-    def in_touch(self, now: Instant) -> tuple[NodeId, ...]:
+    def reachable_voters(self, now: Instant) -> tuple[NodeId, ...]:
         """Return the voting peers that were in contact recently."""
         return tuple(peer for peer in self._confirmed if now - self.contact(peer) < self._contact_s)
 

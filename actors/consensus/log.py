@@ -44,7 +44,7 @@ class Log:
         """Load durable entries that start at index `first`, skipping those that the snapshot covers (Raft §7)."""
         known = self.last_index + 1 - first
         if known < 0:
-            raise AssertionError("entries follow the snapshot, or one another, without gaps")
+            raise AssertionError("the restored log has a gap before these entries")
         self.append(entries[known:])
         self.durable_index = self.last_index
 
@@ -56,7 +56,7 @@ class Log:
     ) -> None:
         """Replace the log with a snapshot that ends at `last_included`; `runs` are its entries' terms (Raft §7)."""
         if last_included <= self.commit_index:
-            raise AssertionError("what is committed is never taken back")
+            raise AssertionError("the snapshot to install does not go beyond the commit index")
         self.terms.install(last_included, runs)
         self.configurations.install(last_included, configuration)
         self._uncommitted.clear()
@@ -66,7 +66,7 @@ class Log:
     def truncate(self, after: LogIndex) -> None:
         """Delete the entries after index `after`, which conflict with the leader's (Raft §5.3)."""
         if after < self.commit_index:
-            raise AssertionError("what is committed is never truncated")
+            raise AssertionError("truncation would delete committed entries")
         self.terms.truncate(after)
         self.configurations.truncate(after)
         del self._uncommitted[after - self.commit_index :]
@@ -80,7 +80,7 @@ class Log:
     def commit(self, index: LogIndex) -> tuple[Entry, ...]:
         """Advance the commit index to `index` and return the newly committed entries."""
         if not self.commit_index < index <= self.last_index:
-            raise AssertionError("commits move forward, within the log")
+            raise AssertionError("the new commit index is not above the old one, or is beyond the log")
         count = index - self.commit_index
         committed = tuple(self._uncommitted[:count])
         del self._uncommitted[:count]

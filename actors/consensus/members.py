@@ -7,7 +7,7 @@ from actors.consensus.quorum import majority
 from messages.ids import NodeId
 from messages.members import Configuration
 
-NOBODY_ELSE: frozenset[NodeId] = frozenset()
+_NONE: frozenset[NodeId] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,7 +20,7 @@ class Members:
 
     me: NodeId
     peers: tuple[NodeId, ...]
-    voteless: frozenset[NodeId] = NOBODY_ELSE
+    voteless: frozenset[NodeId] = _NONE
 
     def __post_init__(self) -> None:
         """Raise ValueError when a replica is named twice."""

@@ -32,7 +32,7 @@ class Membership:
         self._election: Final = election
         self._leading: Final = leading
         self._socket_reader: Final = socket_reader
-        self._superior: Final = superior
+        self._supervisor: Final = superior
         self._committed: Configuration | None = None
         """The latest configuration known to be committed."""
 
@@ -107,5 +107,5 @@ class Membership:
         return log.configurations.latest_index <= log.commit_index
 
     def _tell(self, configuration: Configuration, *, is_committed: bool) -> None:
-        if self._superior is not None:
-            self._superior.tell(Configured(configuration=configuration, is_committed=is_committed))
+        if self._supervisor is not None:
+            self._supervisor.tell(Configured(configuration=configuration, is_committed=is_committed))

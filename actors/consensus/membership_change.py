@@ -41,7 +41,7 @@ class MembershipChange:
         self._membership: Final = membership
         self._transfer: Final = transferring
         self._upgrading: Final = upgrading
-        self._superior: Final = superior
+        self._supervisor: Final = superior
         self._round_began_at = Instant(0.0)
         self._last_index = LogIndex(0)
         """The leader's last log index at the start of the current catch-up round."""
@@ -51,10 +51,10 @@ class MembershipChange:
 
     # --- requested changes -------------------------------------------------------------------------------------
 
-    def asked(self, change: ChangeMembers | Upgrade | Survey | Known) -> None:
+    def handle_request(self, change: ChangeMembers | Upgrade | Survey | Known) -> None:
         """Handle a membership request and report the result. The requester retries until it is done or refused."""
         if isinstance(change, Known):
-            self._upgrading.heard(change)
+            self._upgrading.note_versions(change)
             return
         if isinstance(change, Survey):
             self._survey()
@@ -62,12 +62,12 @@ class MembershipChange:
         ruling, reason = self._ruling(change)
         kind = type(change).__name__
         self._core.audit.info("change.ruled", change=kind, number=change.number, ruling=ruling, because=reason)
-        if self._superior is not None:
-            self._superior.tell(Ruled(number=change.number, ruling=ruling, reason=reason))
+        if self._supervisor is not None:
+            self._supervisor.tell(Ruled(number=change.number, ruling=ruling, reason=reason))
 
     def _survey(self) -> None:
         core = self._core
-        if self._superior is None or core.role is not Role.LEADER:
+        if self._supervisor is None or core.role is not Role.LEADER:
             return
         others = tuple(
             Seen(
@@ -77,7 +77,7 @@ class MembershipChange:
             )
             for peer in core.peers
         )
-        self._superior.tell(Surveyed(last_index=core.log.last_index, others=others))
+        self._supervisor.tell(Surveyed(last_index=core.log.last_index, others=others))
 
     def _ruling(self, change: ChangeMembers | Upgrade) -> tuple[Ruling, str]:
         configuration = self._core.configuration
@@ -110,7 +110,7 @@ class MembershipChange:
             return "the leader was elected just now"
         if not self._membership.is_settled:
             return "the change before it is not stored by a majority yet"
-        if self._transfer.is_under_way:
+        if self._transfer.is_in_progress:
             return "leadership is being handed over"
         return None
 
@@ -118,10 +118,10 @@ class MembershipChange:
         """Return a reason to refuse `wanted` if a majority of its voters is not reachable, else None."""
         core = self._core
         members = Members.of(core.me, wanted)
-        there = sum(map(self._is_reachable, members.voting_peers)) + members.is_voter
-        if there >= members.majority:
+        reachable = sum(map(self._is_reachable, members.voting_peers)) + members.is_voter
+        if reachable >= members.majority:
             return None
-        return f"{members.size} would vote then, and {there} can be reached: {members.majority} are needed"
+        return f"{members.size} would vote then, and {reachable} can be reached: {members.majority} are needed"
 
     def _is_reachable(self, peer: NodeId) -> bool:
         core = self._core
@@ -131,7 +131,7 @@ class MembershipChange:
 
     # --- automatic changes -------------------------------------------------------------------------------------
 
-    def tend(self) -> None:
+    def make_automatic_changes(self) -> None:
         """Promote new members that have caught up, and remove the members that they replace.
 
         If the leader itself is no longer a voter, start a leadership transfer instead.

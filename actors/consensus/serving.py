@@ -36,7 +36,7 @@ class Serving:
         self._store: Final = store
         self._told: tuple[Term, NodeId | None] = (Term(0), None)
 
-    def asked(self, message: Propose | Confirm) -> None:
+    def handle_request(self, message: Propose | Confirm) -> None:
         """Append a proposed batch, or queue a leadership confirmation. Drop requests from another term."""
         core = self._core
         if core.role is not Role.LEADER or message.term != core.term:
@@ -44,7 +44,7 @@ class Serving:
         elif isinstance(message, Confirm):
             self._leading.reads.add(message)
         elif message.after == core.log.last_index and self._upgrading.needs(message.needs):
-            self._upgrading.make_way(message.needs)
+            self._upgrading.raise_version(message.needs)
         elif message.after == core.log.last_index:
             self._leading.propose((Entry(term=core.term, batch=message.batch),))
         else:
@@ -57,10 +57,10 @@ class Serving:
             indexes = (core.log.durable_index, *map(self._leading.followers.match_index, core.peers))
             self._store.tell(DurableReported(term=core.term, indexes=indexes))
 
-    def tell(self) -> None:
+    def notify_store(self) -> None:
         """Notify the store actor if the term or leader has changed, after all entries committed so far."""
         core = self._core
         if self._store is not None and self._told != (core.term, core.leader):
             self._told = (core.term, core.leader)
-            self._upgrading.tell()
+            self._upgrading.notify_store()
             self._store.tell(Leadership(term=core.term, leader=core.leader))

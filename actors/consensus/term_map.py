@@ -30,7 +30,7 @@ class TermMap:
     def term_at(self, index: LogIndex) -> Term:
         """Return the term of the entry at `index`, which must exist."""
         if not 0 <= index <= self._last_index:
-            raise AssertionError(f"index {index} is in the log")
+            raise AssertionError(f"index {index} is outside the log")
         return self._terms[self._run(index)]
 
     def has(self, index: LogIndex, term: Term) -> bool:
@@ -41,7 +41,7 @@ class TermMap:
         """Append one entry for each of `terms`."""
         for term in terms:
             if term < self.last_term:
-                raise AssertionError("terms never fall along a log")
+                raise AssertionError("terms are out of order in the log")
             self._last_index = LogIndex(self._last_index + 1)
             if term > self.last_term:
                 self._firsts.append(self._last_index)
@@ -50,7 +50,7 @@ class TermMap:
     def truncate(self, after: LogIndex) -> None:
         """Delete the entries after index `after`."""
         if not 0 <= after <= self._last_index:
-            raise AssertionError(f"index {after} is in the log")
+            raise AssertionError(f"index {after} is outside the log")
         keep = self._run(after) + 1
         del self._firsts[keep:], self._terms[keep:]
         self._last_index = after
@@ -62,9 +62,9 @@ class TermMap:
         self._firsts, self._terms = [LogIndex(0)], [Term(0)]
         for first, term in runs:
             if not self._firsts[-1] < first <= last_index:
-                raise AssertionError("runs follow one another, in the log")
+                raise AssertionError("the snapshot's terms start at indexes that are out of order or beyond its end")
             if term <= self.last_term:
-                raise AssertionError("terms never fall along a log")
+                raise AssertionError("terms are out of order in the log")
             self._firsts.append(first)
             self._terms.append(term)
         self._last_index = last_index

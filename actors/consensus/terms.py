@@ -81,7 +81,7 @@ class Terms:
             return False
         self.become_follower("a leader of this term")
         if core.leader is None:
-            self._installing.led_by(message.src)
+            self._installing.note_leader(message.src)
         core.leader = message.src
         core.heard_at = core.now
         return True
@@ -89,5 +89,5 @@ class Terms:
     def lead_if_elected(self) -> None:
         """Become leader if a majority has granted its votes (Raft §5.2)."""
         if self._election.has_won:
-            self._installing.led_by(self._core.me)
+            self._installing.note_leader(self._core.me)
             self._leading.begin()

@@ -53,7 +53,7 @@ class Timeouts:
         elif self.expects_pauses and self._may_be_a_pause:
             core.restart_election_timer(core.now)
         elif not core.is_introduced:
-            self._disk_identity.wait_for_others()
+            self._disk_identity.retry_registration()
         elif not core.members.is_voter and not self._may_be_needed:
             self._wait_for_voters(is_aborted=is_aborted)
         elif core.role is not Role.LEADER:
@@ -92,7 +92,7 @@ class Timeouts:
         It may be the only replica with that entry, and then no other can be elected (thesis §4.2.2).
         """
         core = self._core
-        return core.role is not Role.LEADER and core.log.configurations.is_taking_vote_of(core.me)
+        return core.role is not Role.LEADER and core.log.configurations.is_removing_voter(core.me)
 
     def _wait_for_disk(self) -> None:
         """Step down and do not campaign while the disk is full or stalled.

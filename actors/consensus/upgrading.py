@@ -24,12 +24,12 @@ class Upgrading:
         self._known: dict[NodeId, int] = {}
         self._told = Usable()
 
-    def heard(self, message: Known) -> None:
+    def note_versions(self, message: Known) -> None:
         """Record the data versions that the other nodes report. A node that is not listed is unreachable."""
         self._known = dict(message.versions)
-        self.tell()
+        self.notify_store()
 
-    def tell(self) -> None:
+    def notify_store(self) -> None:
         """Notify the store actor if the newest data version that all members support has changed."""
         usable = self.usable()
         if self._store is not None and usable != self._told:
@@ -52,7 +52,7 @@ class Upgrading:
                 version, obstacle = known, lagging(member.node, member.address, known)
         return Usable(version=max(version, present), obstacle=obstacle)
 
-    def make_way(self, needed: int) -> None:
+    def raise_version(self, needed: int) -> None:
         """Append a configuration entry that raises the data version to `needed`, in place of the write batch that needs
         it.
 
@@ -61,8 +61,8 @@ class Upgrading:
         store has applied the whole log, so the last membership change is committed.
         """
         configuration = self._core.configuration
-        assert configuration is not None, "only then anything newer is usable"
-        self.tell()
+        assert configuration is not None, "the data version cannot be raised without a configuration entry"
+        self.notify_store()
         self._membership.propose(at_version(configuration, min(needed, self.usable().version)))
 
     def needs(self, version: int) -> bool:

@@ -102,7 +102,7 @@ class Progress:
             more = excess_characters(weight_of(entries))
             self._expect_answer(_Sent(prev=prev, last=self.prev.index, at=at, more=more))
 
-    def sent_part(self, last_included: LogIndex, at: Instant, characters: int = 0) -> None:
+    def sent_chunk(self, last_included: LogIndex, at: Instant, characters: int = 0) -> None:
         """Record that a snapshot chunk of size `characters` was sent. It is the only request in flight (Raft §7)."""
         self.last_sent_at = at
         self._probe(at)
@@ -112,7 +112,7 @@ class Progress:
         self._in_flight.append(sent)
         self._more += sent.more
 
-    def part_answered(self, now: Instant) -> None:
+    def chunk_answered(self, now: Instant) -> None:
         """Clear the in-flight snapshot chunk, because its reply arrived or is no longer expected."""
         self._probe(now)
 

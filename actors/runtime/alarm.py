@@ -15,7 +15,7 @@ class Alarm:
         self._due: Instant | None = None
         self._epoch = 0
 
-    def ring_by(self, due: Instant) -> None:
+    def fire_by(self, due: Instant) -> None:
         """Make the alarm fire no later than `due`. The timer is reset only if `due` is earlier than its current
         setting.
         """
@@ -24,9 +24,11 @@ class Alarm:
             self._epoch += 1
             self._timer.set(due, self._epoch)
 
-    def has_rung(self, message: Rang) -> bool:
+    def has_fired(self, message: Rang) -> bool:
         """Return True and clear the alarm if `message` is its current expiry. Return False for a stale expiry."""
         if message.epoch != self._epoch:
             return False
         self._due = None
         return True
+
+    ring_by, has_rung = fire_by, has_fired  # the names of earlier releases

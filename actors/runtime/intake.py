@@ -70,7 +70,7 @@ class UdpIntake:
 
     def deliver(self) -> None:
         """Advance the logical clock past the batch's timestamps, then pass the batch to the reader."""
-        assert self.read is not None, "the core has a reader"
+        assert self.read is not None, "a message arrived before the socket reader was started"
         payloads = tuple(self._taken)
         self._taken.clear()
         self._taken_bytes = 0

@@ -98,7 +98,7 @@ class ThreadRuntime:
         """
         del name
         built = actor(*args, **kwargs)
-        assert isinstance(built, Actor), "what has a thread is pykka's"
+        assert isinstance(built, Actor), "an actor with its own thread must be a subclass of Actor"
         self._actors.append(built)
         if self._is_running:
             self._start(built)
@@ -117,7 +117,7 @@ class ThreadRuntime:
         """Create the core actor. Its thread also runs the co-located actors, and reads the socket when idle."""
         del name
         built = actor(*args, **kwargs)
-        assert isinstance(built, Actor), "what has a thread is pykka's"
+        assert isinstance(built, Actor), "an actor with its own thread must be a subclass of Actor"
         built.actor_inbox = built.actor_ref.actor_inbox = self._core_inbox
         self._actors.append(built)
         return Mailbox(built.actor_inbox)

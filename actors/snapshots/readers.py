@@ -117,7 +117,7 @@ class SnapshotReaders:
         """Record that the stored snapshot has caught up with the state machine, at `index`."""
         self._total = _IdleTime(index)
 
-    def begin_anew(self, index: LogIndex) -> None:
+    def restart(self, index: LogIndex) -> None:
         """Forget all readers, because a leader's snapshot that ends at `index` has replaced the stored one."""
         self._reading.clear()
         self._reading_on.clear()

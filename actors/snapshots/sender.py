@@ -42,7 +42,7 @@ class SnapshotSender:
         self._term = Term(0)
         self._transfer: SnapshotTransfer | None = None
         self._is_reading = False
-        self.goes_on_at: Instant | None = None
+        self.resumes_at: Instant | None = None
         """The time at which the pause after a chunk ends, or None if not pausing."""
 
     def lead(self, term: Term) -> None:
@@ -53,7 +53,7 @@ class SnapshotSender:
     def _end(self) -> None:
         self._transfer = None
         self._is_reading = False
-        self.goes_on_at = None
+        self.resumes_at = None
 
     @property
     def is_active(self) -> bool:
@@ -74,7 +74,7 @@ class SnapshotSender:
 
     def _send_next(self, transfer: SnapshotTransfer, message: ChunkRead, now: Instant) -> None:
         self._is_reading = False
-        transfer.go_on(message.chunk)
+        transfer.proceed(message.chunk)
         self._send(transfer, now)
 
     def _send(self, transfer: SnapshotTransfer, now: Instant) -> None:
@@ -94,7 +94,7 @@ class SnapshotSender:
         )
         self._datagrams.send(part)
         transfer.sent(now)
-        self._progress.sent_part(transfer.last_included, now, sum(len(content) for _, content in chunk.records))
+        self._progress.sent_chunk(transfer.last_included, now, sum(len(content) for _, content in chunk.records))
 
     # --- replies -----------------------------------------------------------------------------------------------
 
@@ -103,27 +103,27 @@ class SnapshotSender:
         for that.
         """
         transfer = self._transfer
-        if transfer is None or self._is_reading or self.goes_on_at is not None:
+        if transfer is None or self._is_reading or self.resumes_at is not None:
             return
-        if transfer.has_taken(message) and not transfer.chunk.done:
-            self._progress.part_answered(now)
-            self.goes_on_at = Instant(now + self._settings.snapshot_pause_ms / 1000)
-            self.go_on(now)
-        elif transfer.must_begin_anew(message):
+        if transfer.has_received(message) and not transfer.chunk.done:
+            self._progress.chunk_answered(now)
+            self.resumes_at = Instant(now + self._settings.snapshot_pause_ms / 1000)
+            self.proceed(now)
+        elif transfer.must_restart(message):
             self._read_next(transfer, 0, "", now)
         else:
             self.resume(now)
 
-    def go_on(self, now: Instant) -> None:
+    def proceed(self, now: Instant) -> None:
         """Request the next chunk from the log store if the pause has ended."""
         transfer = self._transfer
-        if transfer is not None and self.goes_on_at is not None and now >= self.goes_on_at:
-            self.goes_on_at = None
+        if transfer is not None and self.resumes_at is not None and now >= self.resumes_at:
+            self.resumes_at = None
             self._read_next(transfer, transfer.end, transfer.chunk.records[-1][0], now)
 
     def _read_next(self, transfer: SnapshotTransfer, offset: int, after: str, now: Instant) -> None:
         self._is_reading = True
-        self._progress.part_answered(now)
+        self._progress.chunk_answered(now)
         wanted = ReadChunk(
             peer=self._peer,
             term=self._term,
@@ -150,10 +150,10 @@ class SnapshotSender:
     def lose(self, now: Instant) -> None:
         """Resend the chunk after a timeout. After repeated timeouts, wait until the follower is heard from."""
         transfer = self._transfer
-        assert transfer is not None, "an answer is expected"
+        assert transfer is not None, "no snapshot transfer is in progress"
         transfer.lost()
         if transfer.is_waiting:
-            self._progress.part_answered(now)
+            self._progress.chunk_answered(now)
         else:
             self._send_again(transfer, now)
 

@@ -146,14 +146,14 @@ class Snapshots:
 
     # --- sending it to followers -------------------------------------------------------------------------------
 
-    def first_part(self, peer: NodeId, bytes_max: int) -> Chunk:
+    def first_chunk(self, peer: NodeId, bytes_max: int) -> Chunk:
         """Return the snapshot's first chunk, of at most `bytes_max` bytes, and register `peer` as a reader."""
         return self._part(peer, 0, "", min(bytes_max, self._part_bytes))
 
     def part(self, wanted: ReadChunk) -> Chunk:
         """Return the requested snapshot chunk, or the first one if the snapshot has changed meanwhile."""
         if wanted.last_included_index != self._storage.snapshot_index():
-            return self.first_part(wanted.peer, wanted.bytes_max)
+            return self.first_chunk(wanted.peer, wanted.bytes_max)
         return self._part(wanted.peer, wanted.offset, wanted.after, wanted.bytes_max)
 
     def _part(self, peer: NodeId, offset: int, after: str, bytes_max: int) -> Chunk:
@@ -198,7 +198,7 @@ class Snapshots:
         if chunk.offset == 0:
             self._begin()
         if chunk.offset != self._come:
-            raise AssertionError("a snapshot's parts come in order")
+            raise AssertionError("a snapshot chunk arrived out of order")
         self._staged.update(chunk.records)
         self._unwritten.extend(chunk.records)
         self._unwritten_bytes += sum(map(record_bytes, chunk.records))
@@ -212,7 +212,7 @@ class Snapshots:
             self._install(chunk.last_included_index, chunk.last_included_term)
         return True
 
-    def drop_parts(self) -> None:
+    def drop_chunks(self) -> None:
         """Discard the staged chunks of an abandoned snapshot transfer."""
         self._begin()
         self._storage.stage_records(0, ())
@@ -231,4 +231,4 @@ class Snapshots:
         self._begin()
         self._held_back.clear()
         self._backlog = self._tolerated = 0
-        self._readers.begin_anew(index)
+        self._readers.restart(index)

@@ -31,7 +31,7 @@ class SnapshotTransfer:
     @property
     def chunk(self) -> Chunk:
         """The snapshot chunk in flight."""
-        assert self._chunk is not None, "a transfer begins with its first part"
+        assert self._chunk is not None, "the snapshot transfer has not read its first chunk yet"
         return self._chunk
 
     @property
@@ -50,7 +50,7 @@ class SnapshotTransfer:
             return chunk.offset == 0
         return (chunk.last_included_index, chunk.offset) == (self.last_included, self.end)
 
-    def go_on(self, chunk: Chunk) -> None:
+    def proceed(self, chunk: Chunk) -> None:
         """Make `chunk` the current chunk and extend the checksum. The caller has checked it with `fits`."""
         before = self.checksum if chunk.offset > 0 else 0
         self._chunk = chunk
@@ -68,11 +68,11 @@ class SnapshotTransfer:
         self._losses += 1
         self.is_waiting = self._losses > RESENT_AT_ONCE_MAX
 
-    def has_taken(self, message: ChunkTaken) -> bool:
+    def has_received(self, message: ChunkTaken) -> bool:
         """Return True if the reply acknowledges the current chunk."""
         return self._is_same_snapshot(message) and message.offset == self.end
 
-    def must_begin_anew(self, message: ChunkTaken) -> bool:
+    def must_restart(self, message: ChunkTaken) -> bool:
         """Return True if the reply to the current chunk asks to restart from offset 0."""
         return self._is_same_snapshot(message) and message.offset == 0 and message.sent_at >= self._sent_at
 

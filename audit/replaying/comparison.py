@@ -315,7 +315,7 @@ class _Comparison:
     def _recorded_failure(self, located: Located) -> None:
         """Report a divergence: the trail records a failure, but no actor raised an exception during replay."""
         failure = self._failure
-        assert failure is not None, "the trail has a node.failed event"
+        assert failure is not None, "the trail has no node.failed event"
         raise self._diverged(located, failure.handling, "no actor fails", f"one fails with {failure.error}")
 
     def _delivery(self, actor: str, n: int) -> Located | None:
@@ -333,5 +333,5 @@ def _matches(actor: str, kind: str, replayed: bytes, recorded: msgspec.Raw) -> b
 
 
 def _actor(located: Located) -> str:
-    assert isinstance(located.record, Took), "pending output always belongs to a delivery"
+    assert isinstance(located.record, Took), "the pending output belongs to no delivery record"
     return located.record.actor

@@ -26,7 +26,7 @@ _NOT_STATE: Final = frozenset(
         "framing",
         "store",
         "gateway",
-        "superior",
+        "supervisor",
     }
 )
 """Attributes left out of a state because they are fixed at construction: names, settings, ports and addresses."""

@@ -115,7 +115,7 @@ class Replay:
         Consensus.
         """
         part = decoded(type_name, message)
-        assert isinstance(part, RestoredChunk | Restored), "storage contents arrive only in these messages"
+        assert isinstance(part, RestoredChunk | Restored), "the stored state is neither Restored nor RestoredChunk"
         self.storage.restore(part)
 
     # --- the runtime -------------------------------------------------------------------------------------------

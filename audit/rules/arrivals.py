@@ -226,7 +226,7 @@ class Arrivals:
 
 
 def _value(located: Located) -> msgspec.Raw:
-    assert isinstance(located.record, Did), "only send records are indexed"
+    assert isinstance(located.record, Did), "the index of sent messages points to another kind of record"
     return located.record.value
 
 

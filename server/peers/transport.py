@@ -387,14 +387,14 @@ class Network:
     def deliver(self) -> None:
         """Deliver the input that was read: first peer messages to `read`, then client events to the gateway."""
         if payloads := tuple(self._messages()):
-            assert self.read is not None, "the core has a reader"
+            assert self.read is not None, "a message arrived before the socket reader was started"
             stamps = tuple(map(stamp_of, payloads))
             self._clock.heard(stamps)
             self.read(Datagrams(payloads=payloads, at=now(), stamps=stamps))
         while self._listener.inbound.closed:
             self.on_disconnected(self._listener.inbound.closed.pop())
         if self._listener.serves_clients and (events := tuple(self.connections.events)):
-            assert self.clients is not None, "the clients have a gateway"
+            assert self.clients is not None, "a client's input arrived before the gateway was connected"
             self.connections.events.clear()
             self.clients.tell(Traffic(events=events, at=now()))
 

@@ -182,7 +182,7 @@ def _new_directory(parent: Path, name: str) -> Path:
         with contextlib.suppress(FileExistsError):
             directory.mkdir()
             return directory
-    raise AssertionError("itertools.count() never ends")
+    raise AssertionError("unreachable: the search for an unused name ended")
 
 
 def _discard(job: Job, trail: Path | None) -> None:

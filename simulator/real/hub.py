@@ -289,7 +289,7 @@ class Hub:
                 case Wipe():
                     shutil.rmtree(Path(self._environment[DATA_VARIABLE]) / action.replica, ignore_errors=True)
                 case Disturb() | FailDisk() | HandOver() | ChangeMembers() | HangStore():
-                    raise AssertionError("virtual-time actions are rejected before a real run starts")
+                    raise AssertionError("a run with real processes got an action that needs virtual time")
                 case _:
                     assert_never(action)
 

@@ -13,7 +13,7 @@ def describe_disturbance(event: Slow | LateTimers | Buffers) -> str:
             who = "actors wait" if event.actor == "any" else f"each {event.actor} waits"
             return f"before {event.rate:.0%} of all messages, {who} up to {event.max_ms:g} ms from now on"
         case LateTimers():
-            return f"timers ring up to {event.max_ms:g} ms late from now on"
+            return f"timers fire up to {event.max_ms:g} ms late from now on"
         case Buffers():
             return f"a socket holds {event.datagrams or 'any number of'} datagrams of replicas from now on"
 
@@ -29,5 +29,5 @@ def describe_disk_fault(name: NodeId, event: DiskFault) -> str:
         case DiskHang():
             return f"{disk} hangs from now on"
         case _:
-            what = "a bit is flipped" if isinstance(event, DiskFlip) else "something stands in the wrong place"
+            what = "a bit is flipped" if isinstance(event, DiskFlip) else "data is written to the wrong place"
             return f"on {disk}, {what}"

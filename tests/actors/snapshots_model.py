@@ -109,7 +109,7 @@ class SnapshotsModel:
 
     def begin(self, peer: NodeId, bytes_max: int) -> None:
         """Start a transfer to `peer`, which lacks compacted entries."""
-        self._given(peer, self.snapshots.first_part(peer, bytes_max))
+        self._given(peer, self.snapshots.first_chunk(peer, bytes_max))
 
     def go_on(self, peer: NodeId, bytes_max: int) -> None:
         """Read the next chunk for `peer`, unless it has the whole snapshot."""

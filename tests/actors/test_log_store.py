@@ -117,13 +117,13 @@ def test_log_truncation_is_audited(store: Store) -> None:
 @pytest.mark.parametrize("after", [1, 3])
 def test_log_store_refuses_an_append_that_does_not_follow_the_last_entry(store: Store, after: int) -> None:
     store.append(0, puts(1, 2))
-    with pytest.raises(AssertionError, match="without gaps"):
+    with pytest.raises(AssertionError, match="do not start at the end"):
         store.append(after, puts(1, 1))
 
 
 def test_log_store_refuses_a_truncation_that_removes_nothing(store: Store) -> None:
     store.append(0, puts(1, 2))
-    with pytest.raises(AssertionError, match="something to truncate"):
+    with pytest.raises(AssertionError, match="no entries after"):
         store.truncate(2)
 
 

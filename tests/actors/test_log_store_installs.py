@@ -124,7 +124,7 @@ def test_log_store_keeps_no_chunk_of_a_restarted_snapshot_transfer(store: Store)
 
 def test_log_store_raises_on_snapshot_chunks_that_are_not_consecutive(store: Store) -> None:
     store.store(part(RECORDS[0], done=False))
-    with pytest.raises(AssertionError, match="come in order"):
+    with pytest.raises(AssertionError, match="out of order"):
         store.store(part(RECORDS[2], offset=2))
 
 

@@ -182,7 +182,7 @@ def test_advancing_snapshot_keeps_the_entries_retained_for_a_catching_up_peer(re
 
 def test_installing_a_leaders_snapshot_drops_all_snapshot_readers(readers: SnapshotReaders) -> None:
     reading_on(readers).reads(OTHER, index(100))
-    readers.begin_anew(index(900))
+    readers.restart(index(900))
     assert not readers.are_waited_for
     assert keeps(readers) == 10**9
 

@@ -32,7 +32,7 @@ def taken(offset: int, *, last: int = 10, sent_at: float = 1.0) -> ChunkTaken:
 def transfer() -> SnapshotTransfer:
     """Return a transfer whose first chunk, of two records, was sent at 1.0."""
     transfer = SnapshotTransfer()
-    transfer.go_on(part(0, 2))
+    transfer.proceed(part(0, 2))
     transfer.sent(at(1.0))
     return transfer
 
@@ -58,30 +58,30 @@ def test_snapshot_transfer_rejects_chunks_that_do_not_continue_it(transfer: Snap
 def test_chunk_checksum_covers_all_records_up_to_the_end_of_the_chunk(transfer: SnapshotTransfer) -> None:
     first = records_checksum(RECORDS[:2], 0)
     assert transfer.checksum == first
-    transfer.go_on(part(2, 5))
+    transfer.proceed(part(2, 5))
     assert transfer.checksum == records_checksum(RECORDS[2:5], first)
-    transfer.go_on(part(0, 2, last=12))
+    transfer.proceed(part(0, 2, last=12))
     assert transfer.checksum == first
 
 
 def test_chunk_counts_as_accepted_when_the_peer_requests_the_next_offset(transfer: SnapshotTransfer) -> None:
-    assert transfer.has_taken(taken(2))
-    assert not transfer.has_taken(taken(1))
-    assert not transfer.has_taken(taken(2, last=12))
-    transfer.go_on(part(2, 5))
-    assert not transfer.has_taken(taken(2))
-    assert transfer.has_taken(taken(5))
+    assert transfer.has_received(taken(2))
+    assert not transfer.has_received(taken(1))
+    assert not transfer.has_received(taken(2, last=12))
+    transfer.proceed(part(2, 5))
+    assert not transfer.has_received(taken(2))
+    assert transfer.has_received(taken(5))
 
 
 def test_snapshot_transfer_restarts_when_the_peer_replies_to_the_current_chunk_with_offset_zero(
     transfer: SnapshotTransfer,
 ) -> None:
-    transfer.go_on(part(2, 5))
+    transfer.proceed(part(2, 5))
     transfer.sent(at(2.0))
-    assert transfer.must_begin_anew(taken(0, sent_at=2.0))
-    assert not transfer.must_begin_anew(taken(0, sent_at=1.0)), "this is a reply to an earlier chunk"
-    assert not transfer.must_begin_anew(taken(0, sent_at=2.0, last=12))
-    assert not transfer.must_begin_anew(taken(2, sent_at=2.0))
+    assert transfer.must_restart(taken(0, sent_at=2.0))
+    assert not transfer.must_restart(taken(0, sent_at=1.0)), "this is a reply to an earlier chunk"
+    assert not transfer.must_restart(taken(0, sent_at=2.0, last=12))
+    assert not transfer.must_restart(taken(2, sent_at=2.0))
 
 
 def test_lost_chunk_is_retried_a_bounded_number_of_times_and_then_waits_for_the_peer(
@@ -99,12 +99,12 @@ def test_lost_chunk_is_retried_a_bounded_number_of_times_and_then_waits_for_the_
 def test_retry_count_resets_for_the_next_snapshot_chunk(transfer: SnapshotTransfer) -> None:
     for _ in range(RESENT_AT_ONCE_MAX + 1):
         transfer.lost()
-    transfer.go_on(part(2, 5))
+    transfer.proceed(part(2, 5))
     assert not transfer.is_waiting
     transfer.lost()
     assert not transfer.is_waiting
 
 
 def test_snapshot_transfer_has_no_current_chunk_before_the_first() -> None:
-    with pytest.raises(AssertionError, match="begins with its first part"):
+    with pytest.raises(AssertionError, match="first chunk"):
         _ = SnapshotTransfer().chunk

@@ -67,12 +67,12 @@ def test_a_no_op_takes_an_index_and_changes_nothing(machine: Machine) -> None:
 @pytest.mark.parametrize("first", [2, 4])
 def test_state_machine_refuses_an_index_that_is_not_the_next(machine: Machine, first: int) -> None:
     machine.apply(1, put(1, "a"), put(1, "b"))
-    with pytest.raises(AssertionError, match="without gaps"):
+    with pytest.raises(AssertionError, match="do not follow"):
         machine.apply(first, put(1, "c"))
 
 
 def test_state_machine_expects_index_1_first(machine: Machine) -> None:
-    with pytest.raises(AssertionError, match="without gaps"):
+    with pytest.raises(AssertionError, match="do not follow"):
         machine.apply(0, put(1, "a"))
 
 

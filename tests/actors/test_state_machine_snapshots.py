@@ -147,14 +147,14 @@ def test_snapshot_interval_and_changes_restart_from_an_installed_snapshot() -> N
 def test_state_machine_refuses_a_snapshot_at_or_below_its_applied_index(last: int) -> None:
     store = machine()
     store.apply(1, *puts(1, 2))
-    with pytest.raises(AssertionError, match="never taken back"):
+    with pytest.raises(AssertionError, match="does not go beyond"):
         store.actor.on_receive(chunk(*STATE, last=last))
 
 
 def test_state_machine_raises_on_snapshot_chunks_that_are_not_consecutive() -> None:
     store = machine()
     store.actor.on_receive(chunk(STATE[0], done=False))
-    with pytest.raises(AssertionError, match="come in order"):
+    with pytest.raises(AssertionError, match="out of order"):
         store.actor.on_receive(chunk(STATE[2], offset=2))
 
 

@@ -60,7 +60,7 @@ def test_storage_accepts_a_first_vote_in_a_term_and_the_same_vote_again() -> Non
 def test_storage_refuses_a_lower_term_or_a_changed_vote(term: int, vote: NodeId | None) -> None:
     storage = MemoryStorage()
     storage.save_hard_state(Term(2), PEER)
-    with pytest.raises(AssertionError, match="only advances"):
+    with pytest.raises(AssertionError, match="would decrease"):
         storage.save_hard_state(Term(term), vote)
 
 
@@ -118,5 +118,5 @@ def test_unsynced_writes_are_readable() -> None:
 
 def test_synced_storage_also_refuses_operations_that_raft_never_performs(synced: SyncedMemoryStorage) -> None:
     synced.save_hard_state(Term(2), PEER)
-    with pytest.raises(AssertionError, match="only advances"):
+    with pytest.raises(AssertionError, match="would decrease"):
         synced.save_hard_state(Term(2), OTHER)

@@ -46,9 +46,9 @@ def test_saving_a_snapshot_drops_the_entries_before_the_first_retained_one(stora
 
 def test_compacted_entries_cannot_be_read(storage: MemoryStorage) -> None:
     storage.save_snapshot(index(4), RECORDS, index(3))
-    with pytest.raises(AssertionError, match="cannot be read"):
+    with pytest.raises(AssertionError, match="compaction has discarded"):
         storage.read(index(2), 1)
-    with pytest.raises(AssertionError, match="entries that are there"):
+    with pytest.raises(AssertionError, match="compacted entry"):
         storage.term_at(index(2))
 
 
@@ -75,7 +75,7 @@ def test_later_of_two_changes_to_a_snapshot_record_wins(storage: MemoryStorage) 
 
 
 @pytest.mark.parametrize(
-    ("last", "first", "why"), [(2, 1, "forward"), (7, 1, "within"), (4, 1, "dropped"), (4, 6, "dropped")]
+    ("last", "first", "why"), [(2, 1, "not newer"), (7, 1, "beyond"), (4, 1, "below"), (4, 6, "beyond")]
 )
 def test_storage_refuses_a_snapshot_that_goes_back_or_drops_uncovered_entries(
     storage: MemoryStorage, last: int, first: int, why: str
@@ -87,7 +87,7 @@ def test_storage_refuses_a_snapshot_that_goes_back_or_drops_uncovered_entries(
 
 def test_storage_refuses_to_truncate_entries_covered_by_the_snapshot(storage: MemoryStorage) -> None:
     storage.save_snapshot(index(4), RECORDS, index(2))
-    with pytest.raises(AssertionError, match="never truncated"):
+    with pytest.raises(AssertionError, match="snapshot includes"):
         storage.truncate(index(3))
     storage.truncate(index(4))
     assert ends(storage) == (2, 4, 4)
@@ -106,7 +106,7 @@ def test_installed_snapshot_replaces_the_stored_snapshot_and_log(storage: Memory
 
 def test_storage_refuses_to_install_a_snapshot_that_is_not_newer(storage: MemoryStorage) -> None:
     storage.save_snapshot(index(4), RECORDS, index(2))
-    with pytest.raises(AssertionError, match="forward"):
+    with pytest.raises(AssertionError, match="not newer"):
         storage.install_snapshot(index(4), Term(2), RECORDS)
 
 

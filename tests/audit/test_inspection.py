@@ -142,7 +142,7 @@ def test_stateless_actor_has_no_state() -> None:
 
 def test_state_of_an_alarm_shows_its_due_time() -> None:
     alarm = Alarm(FakeTimer())
-    alarm.ring_by(at(4.0))
+    alarm.fire_by(at(4.0))
     assert state_of(alarm) == {"due": 4.0, "epoch": 1}
 
 

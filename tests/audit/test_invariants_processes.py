@@ -55,5 +55,5 @@ def test_cluster_is_fully_observed_once_all_members_are_registered() -> None:
 def test_registering_an_incarnation_twice_is_an_error() -> None:
     known = witnesses()
     known.enter("0001", 2)
-    with pytest.raises(AssertionError, match="registered only once"):
+    with pytest.raises(AssertionError, match="already registered"):
         known.enter("0001", 2)

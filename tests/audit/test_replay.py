@@ -98,7 +98,7 @@ def test_replay_takes_its_randomness_from_the_recorded_seed(seed: str, same: boo
 
 def test_replay_propagates_an_actors_exception() -> None:
     replay = Replay(opening())
-    with pytest.raises(AssertionError, match="without gaps"):
+    with pytest.raises(AssertionError, match="do not follow"):
         replay.take("state_machine", Apply(first=index(7), entries=puts(1, 1)))
     assert replay.take("state_machine", Read(requests=(), leader=NodeId("0001"))) == ()
 

@@ -55,7 +55,7 @@ def test_actor_stage_uses_the_recorded_seed() -> None:
 
 def test_actor_stage_raises_actor_errors_and_decoding_errors() -> None:
     stage = ActorStage("log_store", OPENED)
-    with pytest.raises(AssertionError, match="without gaps"):
+    with pytest.raises(AssertionError, match="do not start at the end"):
         stage.take("Append", '{"term":4,"after":9,"entries":[],"report":true}')
     with pytest.raises(UndecodableError, match="unknown message class Prepend"):
         stage.take("Prepend", "{}")

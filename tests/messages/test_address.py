@@ -23,5 +23,5 @@ def test_forward_address_refuses_messages_before_it_is_bound() -> None:
 def test_forward_address_can_be_bound_only_once() -> None:
     forward: Forward[str] = Forward()
     forward.bind(Probe())
-    with pytest.raises(AssertionError, match="bound twice"):
+    with pytest.raises(AssertionError, match="already bound"):
         forward.bind(Probe())

@@ -102,7 +102,7 @@ CAMPAIGNS: Final = (
         name="election-timer-not-rearmed",
         file="actors/election_timer.py",
         right="""\
-            self._alarm.ring_by(self._deadline)
+            self._alarm.fire_by(self._deadline)
             return
 """,
         wrong="            return\n",

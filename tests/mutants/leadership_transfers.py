@@ -33,8 +33,8 @@ LEADERSHIP_TRANSFERS: Final = (
     Mutant(
         name="transfer-never-times-out",
         file=_TRANSFERRING,
-        right="        self._term = None\n        if self._superior",
-        wrong="        if self._superior",
+        right="        self._term = None\n        if self._supervisor",
+        wrong="        if self._supervisor",
         bug="A leader whose transfer fails keeps leading, but never accepts writes again.",
         shows="Its clients' writes wait forever.",
         needs=HandOver,

@@ -29,7 +29,7 @@ SENDING: Final = (
         wrong="""\
         else:
             self._send(self._progress.match, ())
-            self._alarm.ring_by(Instant(self._now + self._settings.heartbeat_ms / 1000))
+            self._alarm.fire_by(Instant(self._now + self._settings.heartbeat_ms / 1000))
 """,
         bug="Unacknowledged entries are followed only by heartbeats, and never resent (Raft §5.3).",
         shows="The last entries, or all replies to them, are lost, and a follower never gets them.",

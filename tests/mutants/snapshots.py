@@ -143,8 +143,8 @@ TRANSFERS: Final = (
     Mutant(
         name="snapshot-pause-never-ends",
         file="actors/snapshots/sender.py",
-        right="self.goes_on_at is not None and now >= self.goes_on_at:",
-        wrong="self.goes_on_at is not None and self._is_reading:",
+        right="self.resumes_at is not None and now >= self.resumes_at:",
+        wrong="self.resumes_at is not None and self._is_reading:",
         bug="After the pause that follows a snapshot chunk, the next chunk is not read.",
         shows="A follower receives a snapshot of two chunks.",
     ),

@@ -45,7 +45,7 @@ def disturbances(actions: list[Action]) -> list[AnyEvent | None]:
             Slow(time=1, rate=0.25, max_ms=40, actor="log_store"),
             "before 25% of all messages, each log_store waits up to 40 ms from now on",
         ),
-        (LateTimers(time=1, max_ms=7.5), "timers ring up to 7.5 ms late from now on"),
+        (LateTimers(time=1, max_ms=7.5), "timers fire up to 7.5 ms late from now on"),
         (Buffers(time=1, datagrams=3), "a socket holds 3 datagrams of replicas from now on"),
         (Buffers(time=1, datagrams=0), "a socket holds any number of datagrams of replicas from now on"),
     ],

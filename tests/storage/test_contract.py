@@ -135,7 +135,7 @@ def test_lower_term_or_changed_vote_is_refused_after_a_restart_too(
 ) -> None:
     after, _ = factory.start()
     for each in (storage, after):
-        with pytest.raises(AssertionError, match="only advances"):
+        with pytest.raises(AssertionError, match="would decrease"):
             each.save_hard_state(Term(term), vote)
 
 
@@ -151,7 +151,7 @@ def test_disk_ids_of_peers_survive_a_restart(factory: Factory, storage: Storage)
     after, parts = factory.start()
     assert joined(parts).disks == ((PEER, 'a "disk"'),)
     after.save_disk(PEER, DiskId('a "disk"'))
-    with pytest.raises(AssertionError, match="has one disk"):
+    with pytest.raises(AssertionError, match="another disk ID"):
         after.save_disk(PEER, DiskId("another"))
 
 
@@ -329,9 +329,9 @@ def test_snapshot_records_are_read_in_the_same_order_for_any_chunk_size(
 
 def test_compacted_entry_cannot_be_read(storage: Storage) -> None:
     storage.save_snapshot(index(5), RECORDS, index(4))
-    with pytest.raises(AssertionError, match="what was dropped cannot be read"):
+    with pytest.raises(AssertionError, match="compaction has discarded"):
         storage.read(index(3), 1)
-    with pytest.raises(AssertionError, match="only entries that are there have terms"):
+    with pytest.raises(AssertionError, match="compacted entry"):
         storage.term_at(index(3))
 
 
@@ -345,11 +345,11 @@ def test_snapshot_that_goes_back_or_drops_uncovered_entries_is_refused(
 ) -> None:
     storage.save_snapshot(index(2), RECORDS, index(3))
     for each in before_and_after(storage, factory):
-        with pytest.raises(AssertionError, match=r"move forward|is included"):
+        with pytest.raises(AssertionError, match=r"not newer|new first index"):
             each.save_snapshot(index(last_included), (), index(first))
-        with pytest.raises(AssertionError, match="move forward"):
+        with pytest.raises(AssertionError, match="not newer"):
             each.install_snapshot(index(2), Term(3), ())
-        with pytest.raises(AssertionError, match="never truncated"):
+        with pytest.raises(AssertionError, match="snapshot includes"):
             each.truncate(index(1))
 
 

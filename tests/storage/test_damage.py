@@ -26,7 +26,7 @@ from tests.storage.places import COMPACTED, KEPT, altered, compacted, flipped, f
 
 REMEDY = (
     "; restore the directory from a copy that was made after the replica had stopped for the last time, "
-    "or remove it: then the replica comes back without a vote, and follows."
+    "or remove it: the replica then restarts as a follower that cannot vote."
 )
 
 

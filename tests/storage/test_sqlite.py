@@ -161,7 +161,7 @@ def test_writes_on_a_full_disk_are_committed_once_space_is_free(storage: SqliteS
     entry = put(2, "large", value="v" * 100_000)
     storage.append((entry,))
     for _ in range(3):
-        with pytest.raises(DiskFullError, match=r"no room for .* to grow: .*; what was written waits until there is"):
+        with pytest.raises(DiskFullError, match=r"no disk space for .* to grow: .*; writes wait until space is freed"):
             storage.sync()
         assert storage.needs_sync()
         assert joined(storage.restored()).entries == puts(1, 3)

@@ -64,7 +64,7 @@ class Target:
 
     def ask_once(self, commands: Sequence[Command]) -> list[object]:
         """Send commands on the current connection. Raise ClusterError if one has failed for lack of a leader."""
-        assert self._client is not None, "`retry` has connected"
+        assert self._client is not None, "the client is used before it has connected"
         replies = self._client.ask_all(commands)
         for reply in replies:
             if isinstance(reply, ReplyError) and str(reply).startswith(("UNKNOWN", "UNAVAILABLE")):

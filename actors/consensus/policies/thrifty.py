@@ -14,7 +14,7 @@ class ThriftyPolicy(ReplicationPolicy):
         core, preferred = self._core, self._preferred()
         if not self._loss.is_lossy:
             return preferred, 1
-        count, copies = self._loss.fan_out(self._followers.needed, len(self._lease.in_touch(core.now)))
+        count, copies = self._loss.fan_out(self._followers.needed, len(self._lease.reachable_voters(core.now)))
         return (self.ranking.best(core.peers, count) if count > len(preferred) else preferred), copies
 
     def _preferred(self) -> tuple[NodeId, ...]:

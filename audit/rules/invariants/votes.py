@@ -119,7 +119,7 @@ class Votes:
         ) - voters
         if replica.gap_reason is not None and replica.memberships.latest is not None:
             return
-        may_be_needed = replica.memberships.is_taking_vote_of(replica.node, replica.last_applied or 0)
+        may_be_needed = replica.memberships.is_removing_voter(replica.node, replica.last_applied or 0)
         if replica.node not in membership.voters and not may_be_needed:
             self._violations.report(Rule.LEADER_VOTES, f"{replica.node} leads term {term}, but is not a voter", here)
         if len(voters) + len(unseen & membership.voters) < membership.majority:

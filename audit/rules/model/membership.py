@@ -93,7 +93,7 @@ class MembershipLog:
         begun, *later = self._known
         return None if name in begun[1].names else next(index for index, known in later if name in known.names)
 
-    def is_taking_vote_of(self, name: str, applied: int) -> bool:
+    def is_removing_voter(self, name: str, applied: int) -> bool:
         """Return True if the latest configuration is not applied yet and `name` was a voter in the one before it."""
         return len(self._known) > 1 and self._known[-1][0] > applied and name in self._known[-2][1].voters
 

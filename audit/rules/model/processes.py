@@ -129,7 +129,7 @@ class ObservedProcesses(Generic[W]):
         """Register a process that is observed directly, as in a simulation, rather than through a trail."""
         made = self._make(node, incarnation)
         if made.name in self._by_name:
-            raise AssertionError("an incarnation can be registered only once")
+            raise AssertionError("this incarnation of the replica is already registered")
         self._by_name[made.name] = made
         return made
 

@@ -146,4 +146,4 @@ def _new_directory(parent: Path, name: str) -> Path:
                 return directory
     except OSError as error:
         raise ConfigError(f"{parent}: cannot write trails: {reason_of(error)}.") from None
-    raise AssertionError("there are more numbers than directories")
+    raise AssertionError("unreachable: the search for an unused directory name ended")

@@ -232,7 +232,7 @@ class ConvergenceCheck:
     def _check_follower_contact(self, now: float) -> None:
         """Check that each reachable follower replies now and then; otherwise the leader cannot know its progress."""
         monitor, calm_since = self._world.monitor, self._calm_since
-        assert calm_since is not None, "it is quiet because nothing is wrong"
+        assert calm_since is not None, "the cluster counts as quiet although a fault is still active"
         for name in self._quiescence.voters():
             if not monitor.replicas[NodeId(name)].is_leading:
                 continue

@@ -161,7 +161,7 @@ class Machines:
     def hang_store(self, name: NodeId, seconds: float) -> None:
         """Block a running replica's store for `seconds`."""
         node, now = self.nodes[name], self._world.now
-        assert isinstance(node, ThreadedNode), "a scenario with this event has nodes with threads"
+        assert isinstance(node, ThreadedNode), "this event needs a node with simulated threads"
         node.hang_store(now + seconds)
         self._world.disturbances.hang(name, now, now + seconds)
 

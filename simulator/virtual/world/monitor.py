@@ -234,7 +234,7 @@ class InvariantMonitor:
         """Check an audit event that announces a change of role or term."""
         replica = self.replicas[node.name]
         term = fields.get("term")
-        assert isinstance(term, int), "both events name the term"
+        assert isinstance(term, int), "the audit event has no term"
         if event == "term.advanced":
             self._rules.entered(replica, term, self.step)
         elif fields["role"] == "leader":

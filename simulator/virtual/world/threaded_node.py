@@ -69,7 +69,7 @@ class ThreadedNode(Node):
         super().__init__(
             world, name, incarnation, clock_start=clock_start, clock_rate=clock_rate, disk=disk, back_s=back_s
         )
-        assert world.run.config.redis is not None, "only server nodes have a store and a gateway"
+        assert world.run.config.redis is not None, "simulated threads need a scenario with Redis clients"
         self._unit_s: Final = world.run.config.redis.work_ms / 1000
         self.leader: NodeId | None = None
         """The current leader, as the node's consensus actor last announced it."""

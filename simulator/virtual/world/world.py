@@ -278,7 +278,7 @@ class World(Environment):
         if isinstance(action, HandOver):
             self.machines.hand_over(NodeId(action.replica))
             return
-        assert self.operator is not None, "the configuration was checked"
+        assert self.operator is not None, "a membership event needs a simulated operator, but there is none"
         self.operator.wants(action.change, None if action.replica is None else NodeId(action.replica))
 
     def _strike(self, action: Wipe | FailDisk | HangStore) -> None:

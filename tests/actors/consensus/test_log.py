@@ -70,7 +70,7 @@ def test_log_refuses_to_truncate_committed_entries() -> None:
     """Raft §5.4: such a request is a bug."""
     log = log_of(1, 1)
     log.commit(LogIndex(2))
-    with pytest.raises(AssertionError, match="never truncated"):
+    with pytest.raises(AssertionError, match="delete committed"):
         log.truncate(LogIndex(1))
 
 
@@ -79,7 +79,7 @@ def test_commit_index_only_advances_and_stays_within_the_log(index: int) -> None
     """Raft Figure 2: the commit index increases monotonically."""
     log = log_of(1, 1)
     log.commit(LogIndex(1))
-    with pytest.raises(AssertionError, match="commits move forward"):
+    with pytest.raises(AssertionError, match="new commit index"):
         log.commit(LogIndex(index))
 
 
@@ -118,7 +118,7 @@ def test_installed_snapshot_is_durable_once_the_log_mark_durable_it() -> None:
 def test_log_refuses_a_snapshot_that_would_undo_committed_entries(last: int) -> None:
     log = log_of(1, 1)
     log.commit(LogIndex(2))
-    with pytest.raises(AssertionError, match="never taken back"):
+    with pytest.raises(AssertionError, match="does not go beyond"):
         log.install(LogIndex(last), [(LogIndex(1), Term(1))])
 
 
@@ -143,5 +143,5 @@ def test_restored_log_is_the_snapshot_plus_later_entries_however_they_overlap(
 def test_log_refuses_restored_entries_that_leave_a_gap_after_the_snapshot() -> None:
     log = Log()
     log.install(LogIndex(4), RUNS)
-    with pytest.raises(AssertionError, match="without gaps"):
+    with pytest.raises(AssertionError, match="has a gap"):
         log.restore(LogIndex(6), entries(3))

@@ -80,7 +80,7 @@ def test_restored_log_that_the_snapshot_covers_entirely_continues_after_the_snap
 
 
 def test_restored_entries_that_leave_a_gap_after_the_snapshot_raise_an_error() -> None:
-    with pytest.raises(AssertionError, match="without gaps"):
+    with pytest.raises(AssertionError, match="has a gap"):
         comes_back(*restored_chunks(*TERMS), restored_entries(4, 7, entries(3)))
 
 

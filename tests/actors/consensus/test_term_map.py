@@ -73,7 +73,7 @@ def test_term_map_refuses_a_decreasing_term() -> None:
     """Terms never decrease along a log, so such an append is a bug."""
     terms = TermMap()
     terms.append([Term(2)])
-    with pytest.raises(AssertionError, match="never fall"):
+    with pytest.raises(AssertionError, match="out of order"):
         terms.append([Term(1)])
 
 
@@ -111,5 +111,5 @@ def test_term_map_rebuilt_from_its_runs_is_equivalent(before: Steps, after: Step
 )
 def test_term_map_refuses_invalid_runs(runs: list[tuple[int, int]]) -> None:
     """This is a bug in the caller, because the runs from a peer are validated earlier."""
-    with pytest.raises(AssertionError, match=r"runs follow one another|never fall"):
+    with pytest.raises(AssertionError, match=r"out of order"):
         TermMap().install(LogIndex(5), [(LogIndex(index), Term(term)) for index, term in runs])

@@ -58,7 +58,7 @@ def test_a_replica_whose_disk_is_damaged_is_not_started_again(row: DiskRow) -> N
 def test_replica_with_a_misdirected_write_is_not_started_again() -> None:
     run = played(DiskMisdirect(time=3.0, replica=VICTIM, row="entry"), restart(3.0))
     assert (run.findings, state(run.report)) == ((), State.KILLED.value)
-    assert any(entry.text == "on the disk of 0001, something stands in the wrong place" for entry in run.report.journal)
+    assert any(entry.text == "on the disk of 0001, data is written to the wrong place" for entry in run.report.journal)
 
 
 def test_replica_that_never_reads_the_damaged_row_keeps_running() -> None:
