@@ -24,6 +24,8 @@ STAYS_KNOWN: Final = "a script that was run, or loaded, stays known, whoever lea
 
 SERVED: Final = "while the same node leads, and all can talk to it, no request is given up"
 
+GUARDED: Final = "a transaction does not execute after its WATCH has failed (docs/errors.md)"
+
 NOT_DONE: Final = "UNAVAILABLE"
 UNKNOWN: Final = "UNKNOWN"
 _LOOKS: Final = frozenset({"GET", "HGET", "SMEMBERS"})
@@ -77,6 +79,7 @@ class Transcript:
         self._watched: dict[str, tuple[Command, object] | None] = {}
         """For each watched key, the command that read it after WATCH and the reply; None until it has been read."""
         self._watched_at = 0.0
+        self._has_failed_watch = False
 
     @property
     def is_waiting(self) -> bool:
@@ -151,7 +154,7 @@ class Transcript:
             case ("MULTI",):
                 self._queue = []
             case ("DISCARD",) | ("UNWATCH",) if self._queue is None or command[0] == "DISCARD":
-                self._queue, self._watched = None, {}
+                self._end_transaction()
             case ("WATCH", *keys):
                 self._watched |= dict.fromkeys(keys)
             case _ if self._queue is not None:
@@ -162,19 +165,21 @@ class Transcript:
     def _end_transaction(self) -> tuple[list[Command], list[tuple[Command, object]]]:
         """Clear the transaction state, and return the queued commands and the reads of watched keys."""
         queue, watched = self._queue or [], self._watched
-        self._queue, self._watched = None, {}
+        self._queue, self._watched, self._has_failed_watch = None, {}, False
         return queue, [read for read in watched.values() if read is not None]
 
     def _executed(self, sent: Sent, answer: object, at: float) -> None:
         """Handle the reply to EXEC: all queued commands executed, or none because a watched key changed."""
-        is_watching = bool(self._watched)
+        is_watching, has_failed_watch = bool(self._watched), self._has_failed_watch
         queue, read = self._end_transaction()
         if answer is None:
             if not is_watching:
                 self._report(IN_ORDER, f"{self._client} watches no key, but its transaction was aborted")
-            elif len(read) == 1:
+            elif len(read) == 1 and not has_failed_watch:
                 self._refused_for_a_change(sent, *read[0], at)
             return
+        if has_failed_watch:
+            self._report(GUARDED, _told(self._client, sent, answer))
         if not isinstance(answer, list) or len(answer) != len(queue):
             self._report(IN_ORDER, f"{self._client} got {answer!r:.60} for a transaction of {len(queue)} commands")
             return
@@ -219,6 +224,10 @@ class Transcript:
         if self._is_due(sent, error):
             return
         word = error.partition(" ")[0]
+        if word == "EXECABORT" and self._has_failed_watch:
+            self._end_transaction()
+            return
+        self._has_failed_watch |= sent.command[0] == "WATCH"
         if word == UNKNOWN:
             self._lost(sent)
         elif sent.command[0] == "EXEC":

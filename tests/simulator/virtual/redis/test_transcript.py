@@ -8,7 +8,7 @@ import pytest
 from linearizability import CHANGED, Request
 from simulator.virtual.redis import scripts
 from simulator.virtual.redis.order import TAKES_EFFECT_IN_ORDER, ProgramOrder
-from simulator.virtual.redis.transcript import EXPLAINED, IN_ORDER, SERVED, STAYS_KNOWN, Transcript
+from simulator.virtual.redis.transcript import EXPLAINED, GUARDED, IN_ORDER, SERVED, STAYS_KNOWN, Transcript
 
 OK = b"OK"
 QUEUED = b"QUEUED"
@@ -181,3 +181,17 @@ def test_success_reply_to_a_script_that_must_fail_is_reported() -> None:
 def test_noscript_is_allowed_only_until_the_script_has_run(since: float, reports: list[str]) -> None:
     exchange = Exchange(known={scripts.TOGETHER: since}).asks(BOTH).hears(error("NOSCRIPT x"))
     assert (exchange.seen, exchange.reports) == ([], reports)
+
+
+@pytest.mark.parametrize(
+    ("watch", "exec_", "reports"),
+    [
+        (hiredis.ReplyError("UNAVAILABLE no leader"), hiredis.ReplyError("EXECABORT discarded"), []),
+        (hiredis.ReplyError("UNAVAILABLE no leader"), [1], [GUARDED]),
+        (OK, hiredis.ReplyError("EXECABORT discarded"), [EXPLAINED]),
+    ],
+)
+def test_exec_is_refused_exactly_after_a_failed_watch(watch, exec_, reports) -> None:
+    transaction = ("MULTI", "INCR a", "EXEC")
+    exchange = Exchange().asks("WATCH a", *transaction, *transaction).hears(watch, OK, QUEUED, exec_, OK, QUEUED, [2])
+    assert exchange.reports == reports
