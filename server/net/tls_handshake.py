@@ -22,8 +22,10 @@ from server.net.poller import READ, WRITE, poller
 from server.net.streams import SLICE_BYTES, Waker, remote_address
 from server.net.tls import describe_tls_error
 
-HANDSHAKE_TIMEOUT_S: Final = 10.0
-"""Seconds that a client has to begin its handshake, and again to finish it. The wait for its turn does not count."""
+HANDSHAKE_TIMEOUT_S: Final = 60.0
+"""Seconds that a client has to begin its handshake, and again to finish it; the wait for its turn does not count. It is
+long because a process that opens thousands of connections at once is slow on each of them.
+"""
 
 FULL_TIMEOUT_S: Final = 2.0
 """The same while the node can accept no more connections, so that stalled ones do not keep peers out for long."""
