@@ -21,6 +21,7 @@ SERVER: Final = {
     "cluster": Benchmark("3 min", "throughput, latency and CPU time of SET and GET, compared with etcd if installed"),
     "commands": Benchmark("1 min", "CPU time per command, and memory per key"),
     "connections": Benchmark("1 min", "memory per idle connection, and network CPU time per request"),
+    "console": Benchmark("3 min", "CPU time of an open console, and duration of its searches, on 1,000,000 keys"),
     "expiry": Benchmark("4 min", "latency while 1,000,000 keys expire in the same second"),
     "fixture": Benchmark("1 min", "start-up time of the test fixture LocalCluster, relative to one node"),
     "hard-clients": Benchmark("2 min", "memory and latency with numerous, slow or misbehaving clients"),

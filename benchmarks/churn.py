@@ -148,7 +148,7 @@ class Churn:
             with suppress(FileNotFoundError):  # the process or a file has just gone
                 peaks.disk = max(peaks.disk, _disk_mb(node))
                 peaks.memory = max(peaks.memory, _peak_resident_mb(node))
-                self._cpu_s[node.pid] = _cpu_s(node)
+                self._cpu_s[node.pid] = node.total_cpu_s
 
 
 def _execute(client: Client, command: Command) -> None:
@@ -173,11 +173,6 @@ def _disk_mb(node: Node) -> float:
 def _peak_resident_mb(node: Node) -> float:
     lines = Path(f"/proc/{node.pid}/status").read_text().splitlines()
     return next((int(line.split()[1]) for line in lines if line.startswith("VmHWM")), 0) * 1024 / 1e6
-
-
-def _cpu_s(node: Node) -> float:
-    user, system = Path(f"/proc/{node.pid}/stat").read_text().rpartition(")")[2].split()[11:13]
-    return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
 
 
 def main() -> int:

@@ -20,7 +20,7 @@ import redis
 
 from benchmarks.support.background import Background
 from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports, until
+from benchmarks.support.nodes import Node, Nodes, endpoints_with_metrics, until
 from benchmarks.support.reply_gaps import ReplyGaps
 from benchmarks.support.scraping import http_get
 
@@ -74,9 +74,7 @@ def main() -> int:
     )
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    ports = free_ports(6)
-    endpoints = [Endpoint(port=ports[n], options=("--metrics", f"127.0.0.1:{ports[n + 3]}")) for n in range(3)]
-    with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory), endpoints) as nodes:
+    with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory), endpoints_with_metrics()) as nodes:
         leader = nodes.leader()
         late, follower = (node for node in nodes.all if node is not leader)
         late.signal(signal.SIGTERM)

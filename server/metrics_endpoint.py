@@ -1,5 +1,6 @@
 """Setup of the `--metrics` HTTP endpoint, including its TLS and access control."""
 
+import ipaddress
 import signal
 import socket
 from collections.abc import Mapping
@@ -9,6 +10,7 @@ from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.session.auth import Users
 from server.monitoring.auth import BasicAuth
 from server.monitoring.http_server import MetricsServer, Route
+from server.net.address import Address
 from server.security.provider import CredentialProvider
 
 
@@ -21,6 +23,7 @@ class MetricsEndpoint:
 
     def __init__(self, listener: socket.socket, protection: CredentialProvider) -> None:
         self._protection: Final = protection
+        self._bound: Final = listener.getsockname()
         self._users: Users | None = None
         self._server: Final = MetricsServer(
             listener,
@@ -41,6 +44,12 @@ class MetricsEndpoint:
         """Use the node's certificate, if it has one by now. An invited node gets it when it has joined."""
         if self._protection.tls is not None:
             self._server.use_tls(self._protection.tls.accepting)
+
+    def url(self, advertised: Address) -> str:
+        """Return the console's URL. An endpoint that listens on all interfaces gets the node's advertised host."""
+        host, port, *_ = self._bound
+        address = Address(host=advertised.host if ipaddress.ip_address(host).is_unspecified else host, port=port)
+        return f"{'http' if self._protection.tls is None else 'https'}://{address}/"
 
     def attach(self, routes: Mapping[str, Route], users: Users) -> None:
         """Serve the routes of the running node."""

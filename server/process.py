@@ -9,7 +9,7 @@ import sys
 import threading
 import time
 import traceback
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, Never, assert_never
@@ -22,7 +22,7 @@ from actors.runtime.logical_clock import LogicalClock
 from actors.settings import CLUSTER, Settings
 from actors.wiring import Replica, wire
 from kvstore.lua.runner import TIME_LIMIT_MS
-from kvstore.session.auth import Users, hash_of
+from kvstore.session.auth import hash_of
 from kvstore.wiring import DETACHABLE, ServingActors
 from messages.address import Address
 from messages.consensus import ConsensusMessage, DiskWorking, HandOver
@@ -35,12 +35,14 @@ from recording import Recorder, source_digest, wire_recorded
 from server import resources
 from server.admin import MembershipAdmin
 from server.backup_service import BackupService
+from server.console.data_access import DataAccess
+from server.console.overview import overview_routes
 from server.failover_service import FailoverService
 from server.log import Log
+from server.metrics_endpoint import MetricsEndpoint
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.disk_usage import DiskUsage
 from server.monitoring.health_service import HealthService
-from server.monitoring.http_server import Route
 from server.monitoring.metrics import MetricSources
 from server.monitoring.monitor import Monitor, MonitoredRuntime
 from server.monitoring.probes import CommitProbe, RequestProbe, TimedStorage
@@ -125,8 +127,7 @@ class NodeOptions:
     """Audit trail level: `events` omits per-request events; `full` records everything."""
     password: bytes | None
     memory_max: int | None
-    metrics: Callable[[Mapping[str, Route], Users], None] | None = None
-    """Function that hands the routes and users to the `--metrics` endpoint; None without that option."""
+    metrics: MetricsEndpoint | None = None
     settings: Settings = SETTINGS
     script_time_limit_ms: int = TIME_LIMIT_MS
     hosts: InviteServiceFactory = lambda _join, _identity: NoInviteService()
@@ -221,7 +222,7 @@ class NodeProcess:
         intake.start()
         self._info.monitor.health.start()
         if self._options.metrics is not None:
-            self._options.metrics(self._info.monitor.routes(), self._info.serving.gateway.users)
+            self._serve_http(self._options.metrics, runtime)
         threading.Thread(target=self._housekeeping, args=(runtime,), name="time of day", daemon=True).start()
         threading.Thread(target=self._reclaim_space, name="vacuum", daemon=True).start()
         ended = signal.sigwait(STOP_SIGNALS)  # not sigtimedwait: it reports a spurious signal after SIGSTOP and SIGCONT
@@ -235,6 +236,14 @@ class NodeProcess:
         self.audit.info("node.stopped", signal=name)
         with self._failing:  # a failure in progress exits first, with its own code
             self._exit(0)
+
+    def _serve_http(self, endpoint: MetricsEndpoint, runtime: MonitoredRuntime) -> None:
+        """Hand the routes of monitoring and of the console to the `--metrics` endpoint."""
+        monitor, network, users = self._info.monitor, self._network, self._info.serving.gateway.users
+        monitor.health.console_url = endpoint.url(self._options.address)
+        data = DataAccess(network.listener, network.tls, users, lambda: network.registry.identity)
+        overview = overview_routes(monitor.health, CoreQuery(runtime.on_core), users)
+        endpoint.attach({**overview, **data.routes(), **monitor.routes()}, users)
 
     def tell(self, message: ForSuperior, /) -> None:
         """Handle a notification from Consensus: the result of a leadership transfer or of a membership request, a new

@@ -47,7 +47,7 @@ LAYERS: Mapping[str, tuple[str, ...]] = {
         "store",
         "gateway",
     ),
-    "server": ("net", "peers", "backup", "monitoring", "bootstrap", "security"),
+    "server": ("net", "peers", "backup", "monitoring", "console", "bootstrap", "security"),
 }
 """The parts of a package, lowest first. A part imports only lower ones; modules not listed may import all."""
 

@@ -3,12 +3,13 @@
 Usage: `python -m tools.readme_picture`. Requires Chromium.
 """
 
-import shutil
 import subprocess
 import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
+
+from benchmarks.support.screenshot import screenshot
 
 ROOT: Final = Path(__file__).resolve().parent.parent
 PICTURE: Final = ROOT / "docs" / "kill-leader.png"
@@ -27,22 +28,11 @@ main { display: flex }
 
 def main() -> None:
     """Run the scenario, write its page, and take a screenshot."""
-    chromium = shutil.which("chromium") or shutil.which("chromium-browser") or sys.exit("Chromium is not installed.")
     with TemporaryDirectory() as directory:
         page = Path(directory, "run.html")
         _run(sys.executable, "-m", "simulator", "kill-leader", "--virtual", f"--seed={SEED}", f"--page={page}")
         page.write_text(page.read_text("utf-8").replace("</head>", f"{FRAMING}</head>", 1), "utf-8")
-        _run(
-            chromium,
-            "--headless",
-            "--no-sandbox",
-            "--disable-background-networking",
-            "--virtual-time-budget=5000",
-            f"--user-data-dir={directory}/profile",
-            f"--window-size={WINDOW_SIZE}",
-            f"--screenshot={PICTURE}",
-            page.as_uri(),
-        )
+        screenshot(page.as_uri(), PICTURE, WINDOW_SIZE, "--virtual-time-budget=5000")
 
 
 def _run(*command: str) -> None:

@@ -75,6 +75,12 @@ class Endpoint:
         return Client(**settings)
 
 
+def endpoints_with_metrics() -> list[Endpoint]:
+    """Return three loopback endpoints. The address of each one's `--metrics` is its `options[1]`."""
+    ports = free_ports(6)
+    return [Endpoint(port=ports[n], options=("--metrics", f"127.0.0.1:{ports[n + 3]}")) for n in range(3)]
+
+
 class Node(NodeProcess):
     """A node process with an endpoint. It inherits this process's environment, and runs in the checkout."""
 
@@ -108,6 +114,12 @@ class Node(NodeProcess):
             with suppress(OSError):  # the thread has ended
                 total_ns += int(thread.read_text("ascii").split()[0])
         return total_ns / 1e9
+
+    @property
+    def total_cpu_s(self) -> float:
+        """Total CPU seconds of the node, including threads that have ended, to the system's clock tick; Linux only."""
+        user, system = Path(f"/proc/{self.pid}/stat").read_text("ascii").rpartition(")")[2].split()[11:13]
+        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
 
     @property
     def waited_s(self) -> float:

@@ -40,7 +40,7 @@ class BasicAuth:
         """Check an `Authorization` header. A wrong password returns False after a delay. Raises
         TooManyAttemptsError.
         """
-        given = _credentials(authorization)
+        given = credentials_in(authorization)
         if given is None:
             return False
         digest = hashlib.sha256(authorization.encode()).digest()
@@ -61,7 +61,7 @@ class BasicAuth:
         return True
 
 
-def _credentials(authorization: str) -> tuple[str, str] | None:
+def credentials_in(authorization: str) -> tuple[str, str] | None:
     """Parse the user name and password from a Basic `Authorization` header (RFC 7617); None if it is malformed."""
     scheme, _, given = authorization.partition(" ")
     if scheme.lower() != "basic":

@@ -62,6 +62,7 @@ class MemberHealth(msgspec.Struct, frozen=True, kw_only=True):
     lag: int | None
     last_contact_ms: int | None
     release: str
+    console_url: str
     usage: Usage | None
 
 
@@ -75,10 +76,14 @@ class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
     available: bool
     reason: str
     """The cause if the cluster is unavailable, as a sentence fragment without commas, like `missing` in `INFO`."""
+    voters: int
+    healthy_voters: int
     failure_tolerance: int
     """Number of further voters that can fail without stopping or delaying writes; 0 while unavailable."""
     summary: str
     """A sentence on the healthy voters and the failure tolerance."""
+    archive_age_s: int | None = None
+    """The lowest `NodeReport.archive_age_s` of the members."""
     members: tuple[MemberHealth, ...]
     problems: tuple[Problem, ...]
 
@@ -144,6 +149,7 @@ def assess(view: ClusterView) -> ClusterHealth:
     reason = view.missing or _outage(voters, has_leader=leader is not None)
     healthy = sum(each.state == State.HEALTHY for each in voters)
     spare = healthy - majority(len(voters))
+    ages = (each.report.archive_age_s for each in reachable.values() if each.report is not None)
     return ClusterHealth(
         cluster=view.cluster,
         node=view.node,
@@ -151,8 +157,11 @@ def assess(view: ClusterView) -> ClusterHealth:
         leader=leader or "",
         available=not reason,
         reason=reason,
+        voters=len(voters),
+        healthy_voters=healthy,
         failure_tolerance=0 if reason else max(0, spare),
         summary=_summary(voters, healthy, spare, is_available=not reason),
+        archive_age_s=min((age for age in ages if age is not None), default=None),
         members=members,
         problems=tuple(_problems(view, members, has_leader=leader is not None)),
     )
@@ -194,6 +203,7 @@ def _member(seen: Observed, is_reachable: bool, leader: NodeId | None, lags: Map
         lag=lag if is_reachable else None,
         last_contact_ms=None if seen.contact_s is None else round(seen.contact_s * 1000),
         release=seen.release or (seen.report.release if seen.report else ""),
+        console_url=seen.report.console_url if seen.report else "",
         usage=None if report is None else report.usage,
     )
 

@@ -16,6 +16,7 @@ class DiskUsage:
     def __init__(self, directory: Path) -> None:
         self.data_bytes = 0
         self.free_bytes = 0
+        self.total_bytes = 0
         self._directory: Final = directory
         self._measure()
         self._is_over: Final = threading.Event()
@@ -30,10 +31,10 @@ class DiskUsage:
             self._measure()
 
     def _measure(self) -> None:
-        """Update both values. A file that was deleted meanwhile counts as 0; on other errors the old values stay."""
+        """Update the values. A file that was deleted meanwhile counts as 0; on other errors the old values stay."""
         with contextlib.suppress(OSError):
             self.data_bytes = sum(_size(path) for path in os.scandir(self._directory))
-            self.free_bytes = shutil.disk_usage(self._directory).free
+            self.total_bytes, _, self.free_bytes = shutil.disk_usage(self._directory)
 
 
 def _size(path: os.DirEntry[str]) -> int:

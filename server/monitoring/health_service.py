@@ -17,6 +17,7 @@ from messages.members import Configuration, Member
 from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, ClusterView, Observed, assess
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.health import NodeChecker, NodeHealth, NodeSample
+from server.monitoring.history import History
 from server.monitoring.journal import Journal
 from server.monitoring.metrics import MetricSources
 from server.monitoring.report import REPORT_INTERVAL_S, NodeReport, Traffic, Usage, decode_report
@@ -55,6 +56,8 @@ class HealthService:
         self._reports: Final[dict[NodeId, NodeReport]] = {}
         self._contact_at: Final[dict[NodeId, Instant]] = {}
         self.journal: Final = Journal(log)
+        self.history: Final = History(self._started_at)
+        self.console_url = ""
         self._is_stopping = False
         self.disk_outage = ""
         """The cause of an outage in which a disk is full or stalled, or else empty. Any thread may read it."""
@@ -81,6 +84,7 @@ class HealthService:
         self.disk_outage = health.reason if any(each.state in DISK_TROUBLE for each in health.members) else ""
         self._network.send_health_report(msgspec.json.encode(self._reports[NodeId(self._me.node)]))
         self.journal.record(health, now())
+        self.history.record(health, now())
         for node in [node for node in self._contact_at if health.member(node) is None]:
             del self._contact_at[node]
             self._reports.pop(node, None)
@@ -114,6 +118,8 @@ class HealthService:
 
     def _store(self, report: NodeReport, at: Instant) -> None:
         node = NodeId(report.node)
+        if node in self._reports:
+            self.history.count(self._reports[node], self._contact_at[node], report, at)
         self._reports[node], self._contact_at[node] = report, at
 
     def _observe(self, member: Member, met: Mapping[NodeId, PeerInfo], at: Instant, *, is_silent: bool) -> Observed:
@@ -157,6 +163,7 @@ class HealthService:
             node=self._me.node,
             process=self._me.process,
             release=VERSION,
+            console_url=self.console_url,
             state=health.state,
             term=sample.raft.term,
             is_leader=sample.raft.role is Role.LEADER,
@@ -170,6 +177,7 @@ class HealthService:
                 memory_max_bytes=sources.memory_max,
                 disk_data_bytes=sources.space.data_bytes,
                 disk_free_bytes=sources.space.free_bytes,
+                disk_total_bytes=sources.space.total_bytes,
                 certificate_left_s=sample.certificate_left_s,
                 certificate_is_due=validity is not None and time.time() >= validity.due_at,
             ),

@@ -11,13 +11,17 @@ import ssl
 import sys
 import threading
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from socketserver import BaseServer
 from typing import Final, TypeAlias
+from urllib.parse import parse_qsl
 
-from server.monitoring.auth import BasicAuth, TooManyAttemptsError
+import msgspec
+
+from server.monitoring.auth import BasicAuth, TooManyAttemptsError, credentials_in
+from server.net.bind import is_loopback
 from server.net.hello import TLS_FIRST_BYTE
 
 CONNECTIONS_MAX: Final = 32
@@ -93,6 +97,26 @@ PROBES: Final = ("/livez", "/readyz")
 """Paths whose status code, but not whose details, every client gets: without a login, a `Host` header or TLS."""
 
 
+CHALLENGE: Final = {"WWW-Authenticate": 'Basic realm="typed-raft", charset="UTF-8"'}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Request:
+    """An HTTP request. The values of `query` are Latin-1, with one character per byte."""
+
+    headers: Mapping[str, str] = field(default_factory=dict)
+    """The headers, with their names in lower case."""
+    query: Mapping[str, str] = field(default_factory=dict)
+    login: tuple[str, str] | None = None
+    """The user name and password that were sent. They are unchecked if the endpoint needs no login."""
+    is_local: bool = False
+    """True if the endpoint listens on loopback only, and the `Host` header rules out DNS rebinding."""
+
+    def header(self, name: str) -> str:
+        """Return a header's value; empty if it is absent."""
+        return self.headers.get(name.lower(), "")
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Response:
     """An HTTP response. The chunks of `more` are streamed after `body`, until they end or the client disconnects."""
@@ -104,8 +128,13 @@ class Response:
     headers: Mapping[str, str] | None = None
 
 
-Route: TypeAlias = Callable[[Mapping[str, str]], Response]
-"""A request handler: maps the request's headers to a response."""
+def json_response(content: object) -> Response:
+    """Return a response with `content` as JSON."""
+    return Response(body=msgspec.json.encode(content), kind="application/json")
+
+
+Route: TypeAlias = Callable[[Request], Response]
+"""A request handler. It may raise TimeoutError if the node's core thread does not respond."""
 
 IsOpen: TypeAlias = Callable[[], bool]
 """Predicate that is True while the endpoint requires no authentication."""
@@ -167,6 +196,7 @@ class _Server(ThreadingHTTPServer):
         super().__init__(listener.getsockname()[:2], _Handler, bind_and_activate=False)
         self.socket.close()
         self.socket = listener
+        self.is_on_loopback: Final = is_loopback(listener.getsockname()[0])
         self.routes = routes
         self.guard: Final = guard
         self.is_open: Final = is_open
@@ -228,6 +258,7 @@ class _Handler(BaseHTTPRequestHandler):
         self.send_header("Content-Type", answer.kind)
         self.send_header("Cache-Control", "no-store")
         self.send_header("X-Content-Type-Options", "nosniff")
+        self.send_header("Cross-Origin-Resource-Policy", "same-origin")
         for name, value in (answer.headers or {}).items():
             self.send_header(name, value)
         if not answer.more:
@@ -241,16 +272,22 @@ class _Handler(BaseHTTPRequestHandler):
     do_HEAD = do_GET  # noqa: N815 # the name is fixed by http.server
 
     def _answer(self) -> Response:
-        path = self.path.partition("?")[0]
+        path, _, query = self.path.partition("?")
         refusal = self._refusal()
         if refusal is not None:
             return self._probe(path, refusal) if path in PROBES else refusal
         self._slots.known(self.client_address)
         route = self._access.routes.get(path)
         if route is None:
-            there = " ".join(self._access.routes)
+            there = " ".join(each for each in self._access.routes if each.count("/") == 1)
             return Response(body=f"Not found. Available paths: {there}\n".encode(), status=HTTPStatus.NOT_FOUND)
-        return route(dict(self.headers.items()))
+        request = Request(
+            headers={name.lower(): value for name, value in self.headers.items()},
+            query=dict(parse_qsl(query, encoding="latin-1")),
+            login=credentials_in(self.headers.get("Authorization", "")),
+            is_local=self._access.is_on_loopback and _is_ip_or_localhost(self.headers.get("Host", "")),
+        )
+        return _respond(route, request)
 
     def _probe(self, path: str, refusal: Response) -> Response:
         """Respond with a probe's status code, and with the reason why there are no details.
@@ -261,7 +298,7 @@ class _Handler(BaseHTTPRequestHandler):
         if path == "/readyz" and not self._access.knows_users():
             status = HTTPStatus.SERVICE_UNAVAILABLE
         else:
-            status = HTTPStatus.OK if route is None else route({}).status
+            status = HTTPStatus.OK if route is None else _respond(route, Request()).status
         reason = b"Log in for the full report.\n" if refusal.status is HTTPStatus.UNAUTHORIZED else refusal.body
         return Response(body=reason + (b"ok\n" if status is HTTPStatus.OK else b"not ok\n"), status=status)
 
@@ -292,11 +329,18 @@ class _Handler(BaseHTTPRequestHandler):
         return Response(
             body=b"Authentication required: log in as a user of this cluster.\n",
             status=HTTPStatus.UNAUTHORIZED,
-            headers={"WWW-Authenticate": 'Basic realm="typed-raft", charset="UTF-8"'},
+            headers=CHALLENGE,
         )
 
     def log_message(self, format: str, *args: object) -> None:
         """Suppress the access log."""
+
+
+def _respond(route: Route, request: Request) -> Response:
+    try:
+        return route(request)
+    except TimeoutError as error:
+        return Response(body=f"{error}\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)
 
 
 def _is_ip_or_localhost(host: str) -> bool:

@@ -49,12 +49,13 @@ class Event(msgspec.Struct, kw_only=True):
 
 @dataclass(slots=True, kw_only=True)
 class _Open:
-    """A problem that was present recently. `logged_at` is None until it is confirmed."""
+    """A problem that was present recently. `logged` is the latest form of it that lasted long enough to be logged."""
 
     problem: Problem
     since: Instant
     seen_at: Instant
-    logged_at: Instant | None = None
+    logged: Problem | None = None
+    logged_at: float = 0.0
 
 
 class Journal:
@@ -123,34 +124,31 @@ class Journal:
     def _record_problems(self, health: ClusterHealth, at: Instant) -> None:
         for problem in health.problems:
             key = problem.node, problem.kind.partition("_")[0] if problem.kind in _RESOLVED else "state"
-            known = self._open.get(key)
-            if known is None or (known.logged_at is not None and known.problem.kind != problem.kind):
-                was_logged = known is not None
-                known = self._open[key] = _Open(problem=problem, since=at, seen_at=at)
-                if was_logged:
-                    self._log_problem(known, health, at)
+            known = self._open.setdefault(key, _Open(problem=problem, since=at, seen_at=at))
+            if known.problem.kind != problem.kind:
+                known.since = at
             known.problem, known.seen_at = problem, at
-            if at >= (known.since + CONFIRM_S if known.logged_at is None else known.logged_at + REMIND_S):
-                self._log_problem(known, health, at)
+            is_new = known.logged is None or known.logged.kind != problem.kind
+            if at >= (known.since + CONFIRM_S if is_new else known.logged_at + REMIND_S):
+                if is_new:
+                    self._add(_onset(known, health, at), "problem", problem.text)
+                known.logged, known.logged_at = problem, at
+                level: Level = "error" if problem.kind in _ERRORS else "warning"
+                self._say(level, "health.problem", problem.text, problem, health)
         for key, known in tuple(self._open.items()):
-            if known.seen_at < at and (known.logged_at is None or self._has_ended(known, health, at)):
+            if known.seen_at < at and self._has_ended(known, health, at):
                 del self._open[key]
 
-    def _log_problem(self, known: _Open, health: ClusterHealth, at: Instant) -> None:
-        problem = known.problem
-        if known.logged_at is None:
-            self._add(known.since, "problem", problem.text)
-        known.logged_at = at
-        self._say("error" if problem.kind in _ERRORS else "warning", "health.problem", problem.text, problem, health)
-
     def _has_ended(self, known: _Open, health: ClusterHealth, at: Instant) -> bool:
-        """Return True if a logged problem, now absent, can be forgotten; log its end if it was resolved.
+        """Return True if a problem that is now absent can be forgotten; log its end if it was logged and is resolved.
 
         A problem also disappears when it cannot be seen, such as a shortage of an unreachable member.
         """
-        problem, member = known.problem, health.member(known.problem.node)
-        if member is None or (problem.kind.startswith("memory") and health.leader not in {"", member.node}):
+        problem, member = known.logged, health.member(known.problem.node)
+        if problem is None or member is None:
             return True
+        if problem.kind.startswith("memory") and health.leader not in {"", member.node}:
+            return True  # it is now the new leader's problem
         if member.state != State.HEALTHY:
             known.seen_at = at
         if at - known.seen_at < CONFIRM_S:
@@ -189,3 +187,11 @@ class Journal:
         event = Event(at=at, kind=kind, text=text)
         self.events.append(event)
         return event
+
+
+def _onset(known: _Open, health: ClusterHealth, at: Instant) -> float:
+    """Return the time at which a problem began. A member has been unreachable since its last contact."""
+    member = health.member(known.problem.node)
+    if known.problem.kind != State.UNREACHABLE or member is None or member.last_contact_ms is None:
+        return known.since
+    return min(known.since, at - member.last_contact_ms / 1000)

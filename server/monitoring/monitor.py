@@ -14,10 +14,10 @@ from actors.runtime.standby import StandbyRuntime
 from actors.runtime.threads import Receives
 from messages.address import Address
 from server.monitoring.core_query import CoreQuery
-from server.monitoring.dashboard import HEADERS, PAGE, dashboard_state
 from server.monitoring.health import CheckResult, as_text, liveness
 from server.monitoring.health_service import HealthService
-from server.monitoring.http_server import Response, Route
+from server.monitoring.http_server import Request, Response, Route, json_response
+from server.monitoring.live_state import live_state
 from server.monitoring.metrics import MetricSources, as_info, collect_metrics
 from server.monitoring.prometheus import Exposition
 
@@ -50,7 +50,7 @@ class MonitoredRuntime(StandbyRuntime):
 
 
 class Monitor:
-    """Serves metrics, health checks and the dashboard. `build` has the version, cluster and node labels.
+    """Serves metrics and health checks. `build` has the version, cluster and node labels.
 
     `sources` is read only on the core thread. The store and gateway actors may be running on other threads meanwhile,
     so only their counters are read. `stuck` returns the reason if one of those two makes no progress.
@@ -77,37 +77,26 @@ class Monitor:
         health = self.health.cluster()
         return {
             "metrics": as_info(collect_metrics(self._sources, health)),
-            "health": {"report": msgspec.json.encode(health).decode()},
+            "health": {"report": _json(health), "traffic": _json(self.health.history.recent(now()))},
         }
 
     def routes(self) -> Mapping[str, Route]:
         """Return the HTTP handlers by path."""
         return {
-            "/": self._page,
             "/live": self._live,
             "/metrics": self._metrics,
             "/livez": self._livez,
             "/readyz": self._readyz,
         }
 
-    def _page(self, _headers: Mapping[str, str]) -> Response:
-        return Response(body=PAGE.read_bytes(), kind="text/html; charset=utf-8", headers=HEADERS)
+    def _live(self, _request: Request) -> Response:
+        return json_response(self._core_query.run(lambda: live_state(self._sources, self.health.cluster())))
 
-    def _live(self, _headers: Mapping[str, str]) -> Response:
-        try:
-            seen = self._core_query.run(lambda: dashboard_state(self._sources, self.health.cluster()))
-        except TimeoutError as error:
-            return Response(body=f"{error}\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)
-        return Response(body=msgspec.json.encode(seen), kind="application/json")
-
-    def _metrics(self, headers: Mapping[str, str]) -> Response:
-        try:
-            body, kind = self._exposition.written(headers.get("Accept", ""))
-        except TimeoutError as error:
-            return Response(body=f"{error}\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)
+    def _metrics(self, request: Request) -> Response:
+        body, kind = self._exposition.written(request.header("Accept"))
         return Response(body=body, kind=kind)
 
-    def _livez(self, _headers: Mapping[str, str]) -> Response:
+    def _livez(self, _request: Request) -> Response:
         return _health_response(self._liveness())
 
     def _liveness(self) -> tuple[CheckResult, ...]:
@@ -118,9 +107,13 @@ class Monitor:
 
         return liveness(ask, self._stuck())
 
-    def _readyz(self, _headers: Mapping[str, str]) -> Response:
+    def _readyz(self, _request: Request) -> Response:
         live = self._liveness()
         return _health_response((*live, *self._core_query.run(self.health.node).checks) if live[0].holds else live)
+
+
+def _json(content: object) -> str:
+    return msgspec.json.encode(content).decode()
 
 
 def _health_response(findings: Iterable[CheckResult]) -> Response:

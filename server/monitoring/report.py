@@ -39,6 +39,7 @@ class Usage(msgspec.Struct, frozen=True, kw_only=True):
     """The limit for `memory_bytes`; 0 if there is none."""
     disk_data_bytes: Count = 0
     disk_free_bytes: Count = 0
+    disk_total_bytes: Count = 0
     certificate_left_s: Annotated[int, msgspec.Meta(ge=-(2**62), le=2**62)] | None = None
     """Seconds until the node's certificate or one of its issuers expires; None without TLS."""
     certificate_is_due: bool = False
@@ -59,6 +60,7 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     node: WireNodeId
     process: str = ""
     release: str = ""
+    console_url: str = ""
     state: str
     """A `State`, or a state that a later release has added."""
     term: Count = 0
@@ -67,6 +69,8 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     """Number of entries that the leader has committed, and this node has not yet both stored and applied."""
     lags: dict[WireNodeId, Count] = {}
     """On the leader, the number of its entries that each peer has not acknowledged."""
+    archive_age_s: Count | None = None
+    """Seconds since an archiver last confirmed to this node that it was up to date; None if none has."""
     usage: Usage = Usage()
     traffic: Traffic = Traffic()
 

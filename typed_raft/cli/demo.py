@@ -40,7 +40,9 @@ T = TypeVar("T")
 class Nodes:
     """The demo's local node processes, each with its own data directory and log file."""
 
-    def __init__(self, directory: Path, addresses: tuple[Address, ...]) -> None:
+    def __init__(self, directory: Path, addresses: tuple[Address, ...], consoles: tuple[Address, ...] = ()) -> None:
+        """`consoles` has the address of each node's console, if they are to have one."""
+        self.consoles: Final = dict(zip(addresses, consoles, strict=False))
         self.directory: Final = directory
         self.addresses: Final = addresses
         self._processes: Final[dict[Address, NodeProcess]] = {}
@@ -49,11 +51,12 @@ class Nodes:
         """Start or restart a node with the bootstrap options `how`; by default, `--cluster` with all addresses."""
         how = how or ("--cluster", ",".join(map(str, self.addresses)))
         process = self._processes[address] = NodeProcess(self.directory / f"node{self.addresses.index(address) + 1}")
-        process.run(*how, "--address", str(address))
+        console = ("--metrics", str(self.consoles[address])) if self.consoles else ()
+        process.run(*how, "--address", str(address), *console)
 
     def one(self) -> Address:
-        """Return the address of a running node."""
-        return next(address for address, process in reversed(self._processes.items()) if process.is_running)
+        """Return the address of the node that has been running longest."""
+        return next(address for address, process in self._processes.items() if process.is_running)
 
     def kill(self, address: Address) -> None:
         """Kill a node with SIGKILL, so that it cannot shut down cleanly."""
@@ -130,8 +133,9 @@ def main(arguments: list[str]) -> int:
         if signal.getsignal(ending) is not signal.SIG_IGN:  # respect `nohup`
             signal.signal(ending, _interrupt)
     directory = Path(tempfile.mkdtemp(prefix="typed-raft-demo-"))
-    ports = free_ports(GROWN if parsed.grow else NODES)
-    nodes = Nodes(directory, tuple(Address(host=HOST, port=port) for port in ports))
+    count = GROWN if parsed.grow else NODES
+    addresses = tuple(Address(host=HOST, port=port) for port in free_ports(2 * count))
+    nodes = Nodes(directory, addresses[:count], consoles=addresses[count:])
     code = 128 + signal.SIGINT
     try:
         held = (_growth_demo if parsed.grow else _failover_demo)(nodes)
@@ -163,6 +167,8 @@ def _failover_demo(nodes: Nodes) -> bool:
     nodes.until(lambda: _highest_applied(first), "all nodes to start")
     leader = nodes.until(lambda: _leader(nodes, first), "a leader")
     _say(f"{leader} was elected leader. {CLIENTS} clients are incrementing a counter through the followers.")
+    watched = next(address for address in nodes.addresses if address != leader)
+    _say(f"Watch the cluster in its console: http://{nodes.consoles[watched]}/")
     ends = threading.Event()
     clients = [CounterClient(leader, ends) for _ in range(CLIENTS)]
     _direct(clients, [address for address in nodes.addresses if address != leader])
@@ -304,6 +310,7 @@ def _keep_running(nodes: Nodes) -> None:
     port = nodes.one().port
     _say(f"The nodes stay up until Ctrl-C. Try:  redis-cli -p {port} set greeting hello")
     _say(f"                             and:  {_command()} status 127.0.0.1:{port}")
+    _say(f"The console shows what has happened: http://{nodes.consoles[nodes.one()]}/")
     _say(failover_hint(nodes.addresses))
     threading.Event().wait()
 

@@ -20,8 +20,9 @@ from server.net.address import Address
 from server.net.errors import ClusterError
 from typed_raft.cli.client import Access, NodeClient
 from typed_raft.cli.configuration import parse_client_arguments
-from typed_raft.cli.status import access_from, add_access, aligned, health_lines, state_text
+from typed_raft.cli.status import access_from, add_access, health_lines, state_text
 from util.exit_codes import exit_code_of
+from util.tables import aligned
 
 CHANGE_TIMEOUT_S: Final = 30.0
 """Maximum wait in seconds for a change. One that the leader has started still continues after the timeout."""

@@ -149,7 +149,7 @@ def _options(parsed: Namespace, plan: StartPlan, metrics: MetricsEndpoint | None
         trail=parsed.trail,
         password=protection.password,
         memory_max=parsed.memory or memory_limit(),
-        metrics=None if metrics is None else metrics.attach,
+        metrics=metrics,
         settings=replace(plan.settings, lease_reads=int(parsed.reads == "lease")),
         script_time_limit_ms=parsed.script_time_limit,
         hosts=protection.invite_service_factory(plan.address),
@@ -239,7 +239,7 @@ def _ready_messages(who: Identity, plan: StartPlan, *, is_secure: bool) -> Itera
     if plan.metrics is not None:
         url = f"{'http' if plan.protection.tls is None else 'https'}://{plan.metrics}/"
         yield LogMessage(
-            "info", "metrics.listening", f"Serving metrics, health checks and a dashboard on {url}", url=url
+            "info", "metrics.listening", f"Serving metrics, health checks and the console on {url}", url=url
         )
     if is_secure:
         invite = f"typed-raft invite {shlex.quote(str(plan.address))}{_access_options(plan)}"

@@ -90,7 +90,7 @@ def parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--metrics",
         metavar="HOST:PORT",
-        help="serve Prometheus metrics (/metrics), health checks (/livez, /readyz) and a dashboard (/) on this address",
+        help="serve Prometheus metrics (/metrics), health checks (/livez, /readyz) and the console (/) on this address",
     )
     parser.add_argument(
         "--reads",

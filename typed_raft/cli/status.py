@@ -4,7 +4,7 @@ import argparse
 import sys
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -23,7 +23,9 @@ from server.peers.clock_skew import describe_skew
 from typed_raft.cli.client import Access, NodeClient, UnconfirmedError
 from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.connecting import failover_hint
+from typed_raft.cli.status_watch import watch_health
 from util.exit_codes import exit_code_of
+from util.tables import aligned
 from util.text_files import read_input, text_of
 
 _TITLES: Final = ("node", "address", "role", "term", "applied", "lag", "release", "max data version", "health")
@@ -71,6 +73,8 @@ def main(arguments: list[str]) -> int:
 
     def do() -> int:
         access = access_from(parsed)
+        if parsed.watch:
+            watch_health(Address.parse(parsed.address), access, as_json=parsed.json)
         status = status_of(Address.parse(parsed.address), access)
         table = _table(status, is_protected=access.password is not None or access.authority is not None)
         sys.stdout.write(f"{msgspec.json.encode(status).decode()}\n" if parsed.json else table)
@@ -87,6 +91,12 @@ def _parser() -> argparse.ArgumentParser:
     )
     parser.add_argument("address", metavar="HOST:PORT", help="address of any node")
     parser.add_argument("--json", action="store_true", help="print one line of JSON")
+    parser.add_argument(
+        "--watch",
+        action="store_true",
+        help="show the health, the members and the traffic until Ctrl-C, through any node that replies; with --json, "
+        "print the health once a second",
+    )
     add_access(parser)
     return parser
 
@@ -239,13 +249,6 @@ def state_text(health: ClusterHealth | None, node: str) -> str:
     """Return a member's state for a table; empty if it is unknown."""
     member = None if health is None else health.member(node)
     return "" if member is None else member.state.replace("_", " ")
-
-
-def aligned(rows: Sequence[Sequence[str]]) -> Iterator[str]:
-    """Yield the rows of a table as lines with left-aligned columns."""
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row in rows:
-        yield "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
 
 
 def _row(status: ClusterStatus, node: NodeStatus, last: int) -> tuple[str, ...]:

@@ -64,6 +64,10 @@ class Permissions:
         """True if one pattern lets the user read every key."""
         return "" in self._read_from
 
+    def may_read(self, key: str) -> bool:
+        """Return True if a key pattern lets the user read `key`."""
+        return _fits(self._read, key)
+
     def check(self, command: Command, arguments: tuple[str, ...]) -> None:
         """Raise a `NOPERM` error unless the user may run this command on its keys and channels."""
         if (

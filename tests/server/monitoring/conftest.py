@@ -8,17 +8,12 @@ from pathlib import Path
 import pytest
 import redis
 
-from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports
+from benchmarks.support.nodes import Node, Nodes, endpoints_with_metrics
 
 
 @pytest.fixture(scope="package")
 def nodes(tmp_path_factory):
-    ports = free_ports(6)
-    places = [
-        Endpoint(port=port, options=("--metrics", f"127.0.0.1:{metrics}"))
-        for port, metrics in zip(ports[:3], ports[3:], strict=True)
-    ]
-    with Nodes(tmp_path_factory.mktemp("cluster"), places) as nodes:
+    with Nodes(tmp_path_factory.mktemp("cluster"), endpoints_with_metrics()) as nodes:
         yield nodes
 
 

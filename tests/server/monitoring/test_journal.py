@@ -90,3 +90,9 @@ def test_membership_changes_are_events() -> None:
         "Node 0004 became a voter.",
         "Node 0004 was removed from the cluster.",
     ]
+
+
+def test_the_brief_states_of_a_returning_member_are_not_logged() -> None:
+    returning = [(0.5, health_of(member(2, state))) for state in (State.NO_LEADER, State.CATCHING_UP)]
+    _, events = play((5, health_of(member(2, **KILLED))), *returning, (5, HEALTHY))
+    assert events == ["Node 0002 is unreachable: there is no connection to it.", "Node 0002 is healthy again."]

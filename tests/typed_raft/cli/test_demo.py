@@ -29,6 +29,7 @@ def test_demo_kills_the_leader_and_loses_no_increment(capfd) -> None:
     assert demo.main(["--once"]) == 0
     said = capfd.readouterr().out
     assert "Killed the leader" in said
+    assert re.search(r"console: http://127.0.0.1:\d+/\n", said)
     assert "; it has caught up" in said
     acknowledged, value = re.search(r"(\d+) increments were acknowledged.*; the counter is (\d+)", said).groups()
     assert 0 < int(acknowledged) <= int(value)

@@ -1,20 +1,10 @@
-"""The live dashboard: a single HTML page, and the JSON state that it polls several times a second."""
-
-from pathlib import Path
-from typing import Final
+"""The JSON document of `/live`: this node's counters and the members' roles, for scripts."""
 
 import msgspec
 
 from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.metrics import MetricSources
 from server.monitoring.report import State
-
-PAGE: Final = Path(__file__).with_name("live.html")
-HEADERS: Final = {
-    "Content-Security-Policy": "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; "
-    "connect-src 'self'; img-src data:; frame-ancestors 'none'"
-}
-"""Response headers of the page; the content security policy lets it connect to this node only."""
 
 
 class Member(msgspec.Struct, frozen=True, kw_only=True):
@@ -26,8 +16,8 @@ class Member(msgspec.Struct, frozen=True, kw_only=True):
     lag: int | None
 
 
-class DashboardState(msgspec.Struct, frozen=True, kw_only=True):
-    """The JSON document that the dashboard displays. It contains no client data."""
+class LiveState(msgspec.Struct, frozen=True, kw_only=True):
+    """The document of `/live`. It contains no client data."""
 
     node: str
     cluster: str
@@ -42,11 +32,11 @@ class DashboardState(msgspec.Struct, frozen=True, kw_only=True):
     memory: int
 
 
-def dashboard_state(sources: MetricSources, health: ClusterHealth) -> DashboardState:
-    """Collect the current dashboard state. Must run on the core thread."""
+def live_state(sources: MetricSources, health: ClusterHealth) -> LiveState:
+    """Collect the current state. Must run on the core thread."""
     counts = sources.serving.gateway.stats.counts()
     keyspace = sources.serving.store.records.keyspace
-    return DashboardState(
+    return LiveState(
         node=health.node,
         cluster=health.cluster,
         term=health.term,

@@ -1,0 +1,79 @@
+// The console's frame: navigation, the theme, and the health that it polls once a second.
+
+import { keysPage, locksPage, slowPage, streamsPage, valuePage } from "./data.js";
+import { api, h, link, repeat, update } from "./dom.js";
+import { headline, verdict } from "./health.js";
+import { overviewPage } from "./overview.js";
+
+const POLL_MS = 1000, TIMEOUT_MS = 2500;
+const THEMES = ["auto", "light", "dark"];
+
+/** The pages by name. `open(element, parameters, signal)` fills the element, and returns a listener for each poll. */
+const PAGES = new Map([
+  ["overview", { title: "Overview", open: overviewPage }],
+  ["keys", { title: "Keys", open: keysPage }],
+  ["value", { tab: "keys", open: valuePage }],
+  ["locks", { title: "Locks", open: locksPage }],
+  ["streams", { title: "Streams", open: streamsPage }],
+  ["slow", { title: "Slow commands", open: slowPage }],
+]);
+
+const element = (id) => document.getElementById(id);
+let overview = null, receivedAt = 0, failure = "", onPoll = () => {}, leaving = new AbortController();
+
+function navigate() {
+  const [, asked, query] = location.hash.match(/^#?([^?]*)\??(.*)$/s);
+  const name = PAGES.has(asked) ? asked : "overview", page = PAGES.get(name), parameters = new URLSearchParams(query);
+  const content = element("page"), hadFocus = content.contains(document.activeElement), focused = document.activeElement.id;
+  leaving.abort();
+  leaving = new AbortController();
+  update(element("tabs"), [...PAGES].filter(([, each]) => each.title).map(([each, { title }]) =>
+    h("a", { href: link(each), "aria-current": each === (page.tab ?? name) ? "page" : null }, title)));
+  content.replaceChildren();
+  onPoll = page.open(content, parameters, leaving.signal);
+  if (overview) onPoll(overview);
+  if (hadFocus) (element(focused) ?? content).focus({ preventScroll: true });
+}
+
+async function poll() {
+  try {
+    overview = await api("overview", AbortSignal.timeout(TIMEOUT_MS));
+    [receivedAt, failure] = [Date.now(), ""];
+  } catch (error) {
+    failure = error.status ? `The node replied: ${error.message}` : "It does not respond, but the cluster may be running.";
+  }
+  const health = overview?.health, stale = failure && { since: receivedAt, reason: failure };
+  const { title, rest } = headline(health, stale);
+  document.body.classList.toggle("stale", Boolean(stale));
+  document.title = `${title} · Typed Raft`;
+  update(element("announcement"), `${title}, ${rest}`);
+  update(element("verdict"), verdict(health, stale));
+  if (!overview) return;
+  update(element("viewer"), `Cluster ${health.cluster.slice(0, 8)} · node ${health.node}`,
+    overview.user ? ` · ${overview.user}` : overview.has_users && [" · ", h("a", { href: "login" }, "Log in")]);
+  onPoll(overview);
+}
+
+function setTheme(theme) {
+  document.documentElement.dataset.theme = theme;
+  element("theme").textContent = `Theme: ${theme}`;
+}
+
+/** Use the browser's storage, which its settings may forbid. */
+function remember(use) {
+  try {
+    return use(localStorage);
+  } catch {
+    return null;
+  }
+}
+
+setTheme(remember((storage) => storage.getItem("theme")) ?? "auto");
+element("theme").onclick = () => {
+  const theme = THEMES[(THEMES.indexOf(document.documentElement.dataset.theme) + 1) % THEMES.length];
+  setTheme(theme);
+  remember((storage) => storage.setItem("theme", theme));
+};
+window.addEventListener("hashchange", navigate);
+navigate();
+repeat(poll, () => POLL_MS);

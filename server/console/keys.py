@@ -1,0 +1,214 @@
+"""The console's pages of keys and values. Each reads a bounded amount, whatever the size of the store."""
+
+import re
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import Final, Generic, TypeVar
+
+import msgspec
+
+from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
+from server.console.store_client import ConsoleError, Reply, StoreClient, Words
+from server.console.text import KeyName, key_name, shown, shown_on_one_line
+
+PAGE_ROWS: Final = 50
+SCAN_COUNT_MAX: Final = 1000
+SCAN_TIME_S: Final = 0.5
+"""Seconds after which a search returns what it has found, and the cursor at which it can continue."""
+
+PREVIEW_BYTES: Final = 120
+CELL_BYTES: Final = 2000
+STRING_PAGE_BYTES: Final = 32_000
+COLLECTION_PAGE_BYTES: Final = 1_000_000
+"""The size of a page of a collection, if `PAGE_ROWS` of its average members would be larger."""
+
+PREFIXES_MAX: Final = 12
+
+_SORTED: Final = "sorted"
+"""The start of a cursor that is a position in the sorted keys, and not one of SCAN."""
+
+_LENGTH: Final = {"string": "STRLEN", "hash": "HLEN", "list": "LLEN", "set": "SCARD", "zset": "ZCARD", "stream": "XLEN"}
+_COLUMNS: Final = {
+    "string": ("Value",),
+    "hash": ("Field", "Value"),
+    "list": ("Index", "Element"),
+    "set": ("Member",),
+    "zset": ("Score", "Member"),
+    "stream": ("ID", "Fields"),
+}
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Reader:
+    """A viewer's access to one database. `may_read` tells if the viewer's key patterns allow reading a key."""
+
+    client: StoreClient
+    may_read: Callable[[str], bool]
+
+
+class Page(msgspec.Struct, Generic[T], frozen=True, kw_only=True):
+    """Search results. `cursor` continues the search, and is None at its end; `searched` is the share done so far."""
+
+    rows: Sequence[T]
+    cursor: str | None
+    searched: float
+    prefixes: Sequence[KeyName] = ()
+    total: int | None = None
+    """The number of matches, if all are known and the pages are in their order."""
+
+
+class KeyRow(msgspec.Struct, frozen=True, kw_only=True):
+    """A key's description. A field is None if the viewer may not run the command for it; `ttl_ms` is -1 without one."""
+
+    key: KeyName
+    type: str | None
+    size: int | None
+    ttl_ms: int | None
+    preview: str | None
+
+
+class Value(msgspec.Struct, frozen=True, kw_only=True):
+    """One page of a key's value, as a table. `cursor` names the next page, if there is one."""
+
+    about: KeyRow
+    columns: Sequence[str]
+    rows: Sequence[Sequence[str]]
+    cursor: str | None
+
+
+def search(reader: Reader, query: Mapping[str, str], suffix: str = "", type_: str = "") -> Page[str]:
+    """Find about `PAGE_ROWS` readable keys with the `prefix` of the query, from its `cursor` on, and sort them.
+
+    SCAN lists even keys that the user may not read, so these are dropped here.
+    """
+    options = ("MATCH", _pattern(query) + suffix, *(("TYPE", type_) if type_ else ()))
+    cursor, count, deadline = query.get("cursor") or "0", PAGE_ROWS, time.monotonic() + SCAN_TIME_S
+    found: set[str] = set()
+    while True:
+        cursor, keys = reader.client.call("SCAN", cursor, "COUNT", count, *options)
+        found.update(filter(reader.may_read, keys))
+        if cursor == "0":
+            return Page(rows=sorted(found), cursor=None, searched=1.0)
+        if len(found) >= PAGE_ROWS or time.monotonic() >= deadline:
+            return Page(rows=sorted(found), cursor=cursor, searched=int(cursor) / SCAN_POSITIONS)
+        if 2 * len(found) < PAGE_ROWS:
+            count = min(2 * count, SCAN_COUNT_MAX)
+
+
+def _pattern(query: Mapping[str, str]) -> str:
+    return re.sub(r"[\\*?\[\]]", r"\\\g<0>", query.get("prefix", "")) + "*"
+
+
+def with_rows(page: Page[str], rows: Sequence[T]) -> Page[T]:
+    """Return the result of `search` with rows that describe its keys."""
+    return Page(rows=rows, cursor=page.cursor, searched=page.searched, prefixes=page.prefixes, total=page.total)
+
+
+def keys_page(reader: Reader, query: Mapping[str, str]) -> Page[KeyRow]:
+    """List keys by prefix, with the most common longer prefixes in a sample of them.
+
+    If the sample is the whole database, the pages are sorted. Otherwise they are in the order of SCAN.
+    """
+    cursor = query.get("cursor") or f"{_SORTED}0"
+    rest, scanned = reader.client.call("SCAN", 0, "COUNT", SCAN_COUNT_MAX, "MATCH", _pattern(query))
+    sample = sorted(set(filter(reader.may_read, scanned)))
+    if not cursor.startswith(_SORTED):
+        page = search(reader, query)
+    elif rest == "0":
+        end = _offset(cursor.removeprefix(_SORTED)) + PAGE_ROWS
+        following = f"{_SORTED}{end}" if end < len(sample) else None
+        page = Page(rows=sample[end - PAGE_ROWS : end], cursor=following, searched=1.0, total=len(sample))
+    else:
+        page = search(reader, {**query, "cursor": "0"})
+    start = len(query.get("prefix", ""))
+    common = Counter(key[: at + 1] for key in sorted({*sample, *page.rows}) if (at := key.find(":", start)) >= 0)
+    prefixes = [key_name(prefix) for prefix in sorted(dict(common.most_common(PREFIXES_MAX)))]
+    return with_rows(msgspec.structs.replace(page, prefixes=prefixes), _describe(reader.client, page.rows))
+
+
+def _describe(client: StoreClient, keys: Sequence[str]) -> list[KeyRow]:
+    """Describe the keys that still exist."""
+    types = client.try_all(("TYPE", key) for key in keys)
+    commands = [_describing(key, type_) for key, type_ in zip(keys, types, strict=True)]
+    replies = iter(client.try_all(command for each in commands for command in each.values()))
+    rows = []
+    for key, type_, asked in zip(keys, types, commands, strict=True):
+        found = {name: next(replies) for name in asked}
+        size, start = found.get("size"), found.get("start")
+        preview = None if start is None else shown_on_one_line(start, PREVIEW_BYTES, size or 0)
+        if type_ != "none" and found["ttl"] != -2:  # PTTL's reply for a missing key
+            rows.append(KeyRow(key=key_name(key), type=type_, size=size, ttl_ms=found["ttl"], preview=preview))
+    return rows
+
+
+def _describing(key: str, type_: str | None) -> dict[str, Words]:
+    commands: dict[str, Words] = {"ttl": ("PTTL", key)}
+    if type_ in _LENGTH:
+        commands["size"] = (_LENGTH[type_], key)
+    if type_ == "string":
+        commands["start"] = ("GETRANGE", key, 0, PREVIEW_BYTES)
+    return commands
+
+
+def value_page(reader: Reader, query: Mapping[str, str]) -> Value:
+    """Read the page `cursor` of the value of `key`."""
+    client, key, cursor = reader.client, query.get("key", ""), query.get("cursor") or "0"
+    if not reader.may_read(key):
+        raise ConsoleError("NOPERM No permissions to read this key", HTTPStatus.FORBIDDEN)
+    type_ = client.call("TYPE", key)
+    described = _describe(client, [key])
+    if not described or described[0].type != type_:
+        raise ConsoleError("This key does not exist.", HTTPStatus.NOT_FOUND)
+    (about,) = described
+    if type_ == "string":
+        text, following = _string(client, key, _offset(cursor))
+        return Value(about=about, columns=_COLUMNS[type_], rows=[[text]], cursor=following)
+    (usage,) = client.try_all([("MEMORY", "USAGE", key)])
+    count = max(1, min(PAGE_ROWS, COLLECTION_PAGE_BYTES * (about.size or PAGE_ROWS) // (usage or 1)))
+    rows, following = _members(client, key, type_, cursor, count)
+    cells = [[shown(cell, CELL_BYTES) for cell in row] for row in rows]
+    return Value(about=about, columns=_COLUMNS[type_], rows=cells, cursor=following)
+
+
+def _offset(cursor: str) -> int:
+    if not re.fullmatch("[0-9]{1,18}", cursor):
+        raise ConsoleError("The cursor must be a number.", HTTPStatus.BAD_REQUEST)
+    return int(cursor)
+
+
+def _string(client: StoreClient, key: str, start: int) -> tuple[str, str | None]:
+    """Read a page of a string. It does not end within a UTF-8 character."""
+    content = client.call("GETRANGE", key, start, start + STRING_PAGE_BYTES + 3)
+    end = STRING_PAGE_BYTES
+    while end < min(len(content), STRING_PAGE_BYTES + 3) and "\x80" <= content[end] <= "\xbf":
+        end += 1
+    return shown(content[:end], end), str(start + end) if len(content) > end else None
+
+
+def _members(
+    client: StoreClient, key: str, type_: str, cursor: str, count: int
+) -> tuple[Sequence[Sequence[str]], str | None]:
+    """Read about `count` members of a collection; return them as rows, and the next cursor."""
+    if type_ in {"hash", "set"}:
+        cursor, words = client.call("HSCAN" if type_ == "hash" else "SSCAN", key, cursor, "COUNT", count)
+        return sorted(pairs(words) if type_ == "hash" else zip(words)), None if cursor == "0" else cursor
+    if type_ == "stream":  # here and below, one more is read to learn if another page follows
+        entries = client.call("XRANGE", key, cursor, "+", "COUNT", count + 1)
+        rows = [(id_, "\n".join(map(": ".join, pairs(fields)))) for id_, fields in entries[:count]]
+        return rows, entries[count][0] if len(entries) > count else None
+    start = _offset(cursor)
+    if type_ == "list":
+        rows = [(str(at), each) for at, each in enumerate(client.call("LRANGE", key, start, start + count), start)]
+    else:
+        rows = [(score, each) for each, score in pairs(client.call("ZRANGE", key, start, start + count, "WITHSCORES"))]
+    return rows[:count], str(start + count) if len(rows) > count else None
+
+
+def pairs(words: Sequence[Reply]) -> Iterator[tuple[Reply, Reply]]:
+    """Group a flat reply into pairs, such as fields with their values."""
+    return zip(words[::2], words[1::2], strict=True)

@@ -1,0 +1,199 @@
+"""The console in Chromium, served by the first of three real nodes."""
+
+import json
+import signal
+import tempfile
+import time
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from benchmarks.support.nodes import Nodes, endpoints_with_metrics
+from server.net.address import Address
+from tests.audit.browser import PATIENCE_S, browser, chromium
+from tests.server.monitoring.conftest import fill_disk, metrics_of, name_of, on_small_disk
+from typed_raft.cli import members
+from typed_raft.cli.client import Access
+
+pytestmark = pytest.mark.processes
+
+POLLS_MAX = 4
+"""Maximum number of polls that may miss a fault. They are a second apart, or more on a slow machine."""
+
+
+@pytest.fixture(scope="module")
+def nodes(tmp_path_factory):
+    """Three nodes. The third has a small disk, if one can be mounted; it would lose its data in a restart."""
+    chromium()
+    directory, endpoints = tmp_path_factory.mktemp("console"), endpoints_with_metrics()
+    with suppress(pytest.skip.Exception):
+        endpoints[2] = replace(endpoints[2], inside=on_small_disk(directory / "node3"))
+    with Nodes(directory, endpoints) as nodes:
+        nodes.elections.end()
+        yield nodes
+
+
+class Page:
+    """The console in a browser."""
+
+    def __init__(self, chrome) -> None:
+        self.chrome = chrome
+        self.evaluate = chrome.evaluate
+
+    def open(self, node, place: str = "", login: str = "") -> None:
+        self.chrome.call("Page.navigate", url="about:blank")
+        self.chrome.errors.clear()
+        self.chrome.requested.clear()
+        self.chrome.call("Page.navigate", url=f"http://{login}{metrics_of(node)}/{place}")
+        self.shows("3 of 3 voters healthy", "#verdict")
+
+    def text(self, selector: str = "body") -> str:
+        return self.evaluate(f"document.querySelector({json.dumps(selector)})?.innerText ?? ''")
+
+    def shows(self, text: str, selector: str = "body") -> int:
+        """Wait until the element has this text, and return the number of polls that began before it did."""
+        test = f"Boolean(document.querySelector({json.dumps(selector)})?.innerText.includes({json.dumps(text)}))"
+        self.evaluate(
+            "window.plainFetch ??= window.fetch.bind(window); window.missed = 0; window.fetch = (url, options) => {"
+            f"window.missed += String(url).endsWith('overview') && !{test};"
+            "return window.plainFetch(url, options) }; 0"
+        )
+        deadline = time.monotonic() + 2 * PATIENCE_S
+        while not self.evaluate(test):
+            assert time.monotonic() < deadline, self.text()
+            time.sleep(0.05)
+        return self.evaluate("window.missed ?? 0")
+
+    def press(self, key: str, code: int) -> None:
+        text = {"text": "\r"} if key == "Enter" else {}
+        self.chrome.call("Input.dispatchKeyEvent", type="keyDown", key=key, windowsVirtualKeyCode=code, **text)
+        self.chrome.call("Input.dispatchKeyEvent", type="keyUp", key=key, windowsVirtualKeyCode=code)
+
+    def tab_to(self, selector: str) -> None:
+        for _ in range(30):
+            self.press("Tab", 9)
+            if self.evaluate(f"document.activeElement.matches({json.dumps(selector)})"):
+                return
+        pytest.fail(f"the keyboard does not reach {selector}")
+
+
+@pytest.fixture(scope="module")
+def page(nodes):
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile, browser(Path(profile)) as chrome:
+        yield Page(chrome)
+
+
+def row_of(node) -> str:
+    return f"#members tbody tr:nth-child({int(name_of(node))})"
+
+
+def test_a_frozen_node_is_shown(nodes, page) -> None:
+    viewer, frozen, _ = nodes.all
+    page.open(viewer)
+    assert page.text("h1") == "Available · can lose 1 more node"
+    row = row_of(frozen)
+    frozen.signal(signal.SIGSTOP)
+    try:
+        assert page.shows("Unreachable", row) <= POLLS_MAX
+        page.shows("Available · cannot lose another node", "h1")
+        assert "frozen" in page.text("#verdict")
+    finally:
+        frozen.signal(signal.SIGCONT)
+    assert page.chrome.errors == []
+
+
+def test_a_full_disk_is_shown(nodes, page) -> None:
+    viewer, _, small = nodes.all
+    if not small.endpoint.inside:
+        pytest.skip("needs mount namespaces")
+    page.open(viewer)
+    row = row_of(small)
+    filler = fill_disk(small, write_through=viewer)
+    try:
+        assert page.shows("Disk full", row) <= POLLS_MAX
+        page.shows("Available · cannot lose another node", "h1")
+    finally:
+        filler.unlink()
+
+
+def test_a_killed_leader_is_shown_and_the_election_is_explained(nodes, page) -> None:
+    viewer, leader, _ = nodes.all
+    page.open(viewer)
+    name, row = name_of(leader), row_of(leader)
+    assert members.request_change("transfer", name, Address.parse(viewer.name), Access()) is None
+    page.shows("Leader", row)
+    leader.kill()
+    try:
+        assert page.shows("Unreachable", row) <= POLLS_MAX
+        page.shows(f"The previous leader, {name}, became unreachable.", "#events")
+        assert page.evaluate("document.querySelectorAll('#plots .marker').length") > 0
+    finally:
+        leader.start()
+    assert page.chrome.errors == []
+
+
+def test_the_page_says_when_its_node_stops_responding_and_links_to_the_others(nodes, page) -> None:
+    viewer, *others = nodes.all
+    page.open(viewer)
+    viewer.signal(signal.SIGSTOP)
+    try:
+        page.shows("Unknown", "h1")
+        assert "The figures are from" in page.text("#verdict")
+        links = page.evaluate("[...document.querySelectorAll('#verdict a')].map((each) => each.href)")
+        assert sorted(links) == sorted(f"http://{metrics_of(node)}/" for node in others)
+    finally:
+        viewer.signal(signal.SIGCONT)
+    page.shows("Available", "h1")
+
+
+def test_markup_in_keys_and_values_stays_text_and_the_keyboard_reaches_it(nodes, page) -> None:
+    key, value = "<script>alert(1)</script>%41#?&+", '"><img src=x onerror=alert(1)>'
+    with nodes.all[0].endpoint.connect(retries=True) as client:
+        client.set(key, value)
+    page.open(nodes.all[0])
+    page.tab_to("[href='#keys']")
+    page.press("Enter", 13)
+    page.shows(key, ".results")
+    page.tab_to("#prefix")
+    page.chrome.call("Input.insertText", text=key[:-1])
+    page.press("Enter", 13)
+    page.shows("1 key", ".controls")
+    page.tab_to(".results td a")
+    page.press("Enter", 13)
+    page.shows(value, "pre")
+    assert page.text("#page h2") == f"Keys / {key}"
+    assert page.evaluate("document.querySelectorAll('main script, main img').length") == 0
+    assert page.chrome.errors == []
+    assert {url.split("/")[2] for url in page.chrome.requested} == {metrics_of(nodes.all[0])}
+
+
+def test_every_page_fits_a_narrow_window_in_both_themes(nodes, page) -> None:
+    with nodes.all[0].endpoint.connect(retries=True) as client:
+        client.xadd("wide" * 100, {"wide" * 100: "wide" * 100})
+    page.chrome.call("Emulation.setDeviceMetricsOverride", width=360, height=800, deviceScaleFactor=1, mobile=False)
+    page.open(nodes.all[0])
+    places = {"overview": "Failed requests", "keys": "wide", "streams": "wide", f"value?key={'wide' * 100}": "1 entry"}
+    for place, text in (places | {"locks": "No locks", "slow": "Newest first"}).items():
+        page.evaluate(f"location.hash = {json.dumps(place)}; new Promise((done) => setTimeout(done))")
+        page.shows(text, "#page")
+        assert page.evaluate("document.documentElement.scrollWidth <= document.documentElement.clientWidth"), place
+    colours = "document.getElementById('theme').click(); getComputedStyle(document.body).backgroundColor"
+    assert [page.evaluate(colours) for _ in range(2)] == ["rgb(244, 246, 249)", "rgb(15, 19, 25)"]
+    assert page.chrome.errors == []
+    page.chrome.call("Emulation.clearDeviceMetricsOverride")
+
+
+def test_a_restricted_user_sees_no_other_key(nodes, page) -> None:
+    """This test is the last, because the browser keeps the login."""
+    with nodes.all[0].endpoint.connect(retries=True) as client:
+        client.mset({"app:own": "own value", "other:key": "other value"})
+        client.execute_command("ACL", "SETUSER", "app", "on", ">pw", "+@all", "~app:*")
+    page.open(nodes.all[0], "login", login="app:pw@")
+    page.evaluate("location.hash = 'keys'")
+    page.shows("own value", ".results")
+    assert "other" not in page.text(".results")
+    assert page.text("#viewer").endswith("· app")
+    page.evaluate("location.hash = 'value?key=other:key'")
+    page.shows("Not permitted", ".results")

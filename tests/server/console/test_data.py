@@ -1,0 +1,239 @@
+"""The console's data routes on a real node with TLS and users: paging, permissions, and unusual data."""
+
+import base64
+import http.client
+import json
+import ssl
+import threading
+from collections import Counter
+from urllib.parse import urlencode
+
+import pytest
+
+import typed_raft
+from benchmarks.support.nodes import Endpoint, Nodes, free_ports, until
+from server.console import keys
+
+pytestmark = pytest.mark.processes
+
+USERS = {
+    "monitoring": "+info +ping ~*",
+    "app": "+@all ~app:* %W~drop:*",
+    "lister": "+info +scan ~*",
+    "guest": "+@all ~* nopass",
+}
+DATA_PATHS = ("keys", "value?key=secret", "locks", "streams", "slow")
+
+
+class Console:
+    """The console of one node, and a Redis client of its default user. Every user's password is `pw`."""
+
+    def __init__(self, node, port: int) -> None:
+        self.node, self.port = node, port
+        self.store = node.endpoint.connect(retries=True)
+
+    def get(self, path: str, user: str | None = "default", **headers) -> tuple[int, str]:
+        context = ssl.create_default_context(cafile=self.node.endpoint.access["ssl_ca_certs"])
+        context.check_hostname = False
+        if user is not None:
+            headers["Authorization"] = f"Basic {base64.b64encode(f'{user}:pw'.encode()).decode()}"
+        connection = http.client.HTTPSConnection("127.0.0.1", self.port, timeout=60, context=context)
+        try:
+            connection.request("GET", f"/api/{path}", headers=headers)
+            response = connection.getresponse()
+            assert response.getheader("Access-Control-Allow-Origin") is None
+            return response.status, response.read().decode()
+        finally:
+            connection.close()
+
+    def pages(self, path: str, user: str = "default", **query) -> list[dict]:
+        found, cursor = [], ""
+        while cursor is not None:
+            status, body = self.get(f"{path}?{urlencode({**query, 'cursor': cursor})}", user)
+            assert status == 200, body
+            found.append(json.loads(body))
+            cursor = found[-1]["cursor"]
+        return found
+
+    def rows(self, path: str, user: str = "default", **query) -> list:
+        return [row for page in self.pages(path, user, **query) for row in page["rows"]]
+
+    def names(self, user: str = "default", **query) -> list[str]:
+        return [row["key"]["text"] for row in self.rows("keys", user, **query)]
+
+
+@pytest.fixture(scope="module")
+def running(tmp_path_factory):
+    directory, (port, metrics) = tmp_path_factory.mktemp("console"), free_ports(2)
+    (directory / "password").write_text("pw")
+    options = ("--secure", "--password-file", str(directory / "password"), "--metrics", f"127.0.0.1:{metrics}")
+    access = {"password": "pw", "ssl": True, "ssl_ca_certs": str(directory / "node1/secure/authority.pem")}
+    with Nodes(directory, [Endpoint(port=port, options=options, access=access)]) as nodes:
+        console = Console(nodes.all[0], metrics)
+        with console.store:
+            for name, rules in USERS.items():
+                console.store.execute_command("ACL", "SETUSER", name, "on", ">pw", *rules.split())
+            yield console
+
+
+@pytest.fixture
+def console(running):
+    running.store.flushall()
+    running.store.set("secret", "hidden value")
+    return running
+
+
+@pytest.mark.parametrize("path", DATA_PATHS)
+def test_data_needs_a_login_and_the_permission_for_its_commands(console, path) -> None:
+    responses = [console.get(path, user) for user in ("default", None, "monitoring")]
+    assert [status for status, _ in responses] == [200, 401, 403]
+    assert not any("secret" in body or "hidden" in body for _, body in responses[1:])
+
+
+def test_a_monitoring_user_sees_the_overview_which_has_no_data(console) -> None:
+    for path in ("overview", "timeline"):
+        status, body = console.get(path, "monitoring")
+        assert (status, "secret" in body) == (200, False)
+    (member,) = json.loads(console.get("overview", "monitoring")[1])["health"]["members"]
+    assert member["usage"]["certificate_left_s"] > 86_400
+    assert member["console_url"] == f"https://127.0.0.1:{console.port}/"
+
+
+@pytest.mark.parametrize("path", DATA_PATHS)
+def test_a_page_of_another_origin_gets_no_data(console, path) -> None:
+    assert [console.get(path, **{"Sec-Fetch-Site": site})[0] for site in ("cross-site", "same-site")] == [403, 403]
+
+
+def test_a_user_without_a_password_gets_data_only_on_loopback(console) -> None:
+    assert console.get("keys", "guest")[0] == 200
+    assert console.get("keys", "guest", Host="rebound.example")[0] == 403
+    assert console.get("keys", "app", Host="db1.example")[0] == 200
+
+
+def test_a_restricted_user_sees_no_other_key(console) -> None:
+    console.store.mset({"app:a": 1, "drop:box": 2, "other:a": 3})
+    console.store.xadd("other:stream", {"a": 1})
+    (page,) = console.pages("keys", "app")
+    assert [row["key"]["text"] for row in page["rows"]] == ["app:a"]
+    assert ([each["text"] for each in page["prefixes"]], page["total"]) == (["app:"], 1)
+    assert console.rows("streams", "app") == []
+    assert console.get("value?key=secret", "app") == console.get("value?key=missing", "app")
+    assert console.get("value?key=drop:box", "app")[0] == 403
+
+
+def test_a_user_who_may_only_list_keys_sees_no_value(console) -> None:
+    assert [(row["type"], row["preview"]) for row in console.rows("keys", "lister")] == [(None, None)]
+    assert console.get("value?key=secret", "lister")[0] == 403
+
+
+def test_slow_commands_have_arguments_only_for_a_reader_of_all_keys(console) -> None:
+    console.store.config_set("slowlog-log-slower-than", 0)
+    console.store.set("secret", "slow value")
+    console.store.config_set("slowlog-log-slower-than", 100_000)
+    assert ["SET", "secret", "slow value"] in [row["words"] for row in json.loads(console.get("slow")[1])["rows"]]
+    restricted = console.get("slow", "app")[1]
+    assert ('["SET"]' in restricted, "secret" in restricted) == (True, False)
+
+
+@pytest.mark.parametrize("count", [120, keys.SCAN_COUNT_MAX + 200])
+def test_the_pages_of_a_prefix_have_each_key_once(console, count) -> None:
+    console.store.mset({f"{'ab'[number % 10 > 0]}:{number:04}": number for number in range(count)})
+    pages = console.pages("keys", prefix="b:")
+    names = [row["key"]["text"] for page in pages for row in page["rows"]]
+    assert Counter(names) == Counter(f"b:{number:04}" for number in range(count) if number % 10)
+    assert len(pages) > 2
+    assert (names == sorted(names)) == (count < keys.SCAN_COUNT_MAX)
+
+
+def test_a_prefix_is_no_pattern_and_names_a_database(console) -> None:
+    console.store.mset({"a*[\\b": 1, "ab": 2, "é:1": 3})
+    console.store.move("ab", 3)
+    assert [console.names(prefix=prefix) for prefix in ("a*[\\", "?", "é")] == [["a*[\\b"], [], ["é:1"]]
+    assert console.names(db=3) == ["ab"]
+
+
+def test_binary_keys_and_control_characters_are_escaped_and_can_be_opened(console) -> None:
+    console.store.set(b"k\xff\x00\n%41 +&\xe2\x80\xae", b"\x1b[2J\xfe")
+    (row,) = console.rows("keys", prefix="k")
+    assert (row["key"]["text"], row["preview"]) == ("k\\xff\\x00\\n%41 +&\\u202e", "\\x1b[2J\\xfe")
+    assert json.loads(console.get(f"value?key={row['key']['id']}")[1])["rows"] == [["\\x1b[2J\\xfe"]]
+
+
+def test_a_long_string_is_paged_between_its_characters(console) -> None:
+    text = "a" + "€😀" * keys.STRING_PAGE_BYTES
+    console.store.set("long", text)
+    assert "".join(cell for (cell,) in console.rows("value", key="long")) == text
+
+
+def test_every_kind_of_collection_is_paged_completely(console) -> None:
+    members = [f"{number:03}" for number in range(2 * keys.PAGE_ROWS + 1)]
+    pipeline = console.store.pipeline()
+    for number, member in enumerate(members):
+        pipeline.hset("hash", member, "v").rpush("list", member).sadd("set", member).zadd("zset", {member: number})
+        pipeline.xadd("stream", {"n": member}, id=f"1-{number}")
+    pipeline.execute()
+    numbered = [[str(number), member] for number, member in enumerate(members)]
+    assert sorted(console.rows("value", key="hash")) == [[member, "v"] for member in members]
+    assert sorted(console.rows("value", key="set")) == [[member] for member in members]
+    assert console.rows("value", key="list") == console.rows("value", key="zset") == numbered
+    assert console.rows("value", key="stream") == [[f"1-{number}", f"n: {member}"] for number, member in numbered]
+
+
+def test_large_members_are_read_in_small_pages_and_cut(console) -> None:
+    console.store.rpush("large", *["x" * keys.COLLECTION_PAGE_BYTES] * 2)
+    pages = console.pages("value", key="large")
+    assert [page["rows"] for page in pages] == [[[index, "x" * keys.CELL_BYTES + "…"]] for index in "01"]
+
+
+@pytest.mark.parametrize(
+    ("path", "status"),
+    [
+        ("value?key=missing", 404),
+        ("value?key=secret&cursor=-1", 400),
+        ("keys?cursor=x", 400),
+        ("keys?cursor=sorted%B2", 400),
+        ("keys?db=99", 400),
+        ("timeline?seconds=0", 400),
+        ("timeline?seconds=%B2", 400),
+    ],
+)
+def test_a_bad_request_is_refused(console, path, status) -> None:
+    assert console.get(path)[0] == status
+
+
+def test_streams_show_the_backlog_of_their_groups(console) -> None:
+    for number in range(5):
+        console.store.xadd("jobs", {"n": number})
+    console.store.xgroup_create("jobs", "workers", "0")
+    console.store.xreadgroup("workers", "first", {"jobs": ">"}, count=2)
+    (row,) = console.rows("streams")
+    (group,) = row["groups"]
+    assert (row["length"], group["name"], group["consumers"], group["lag"], group["pending"]) == (5, "workers", 1, 3, 2)
+
+
+def test_locks_show_their_holder_and_their_waiters(console) -> None:
+    console.store.zadd("jobs:queue", {"an application's own": 1})
+    with typed_raft.connect(console.node.name, **console.node.endpoint.access) as store:
+        election = typed_raft.Election(store, "scheduler", ttl_s=60)
+        with election.campaign("host one") as lease:
+            waiter = threading.Thread(target=lambda: election.campaign("host two").release())
+            waiter.start()
+            until(lambda: console.store.zcard("scheduler:queue") == 2, "nothing waits")
+            (row,) = console.rows("locks")
+            hidden = console.rows("locks", "app")
+        waiter.join()
+    assert (row["name"]["text"], hidden) == ("scheduler", [])
+    assert (row["holder"]["value"], row["holder"]["token"]) == ("host one", str(lease.token))
+    assert 0 < row["holder"]["lease_ms"] <= 61_000
+    assert [int(each["token"]) > lease.token for each in row["waiters"]] == [True]
+    assert console.rows("locks") == []
+
+
+def test_locks_of_release_0_2_are_shown_without_their_dead_contenders(console) -> None:
+    holder, dead, left, waiter = (digit * 32 for digit in "abcd")
+    console.store.zadd("old:queue", {holder: 7, dead: 8, left: 9, waiter: 10})
+    console.store.mset(
+        {"old:owner": "7 ", f"old:lease:{holder}": 7, f"old:lease:{left}": "left", f"old:lease:{waiter}": 10}
+    )
+    (row,) = console.rows("locks")
+    assert (row["holder"]["token"], [each["token"] for each in row["waiters"]]) == ("7", ["10"])

@@ -1,0 +1,82 @@
+"""`typed-raft status --watch`: its choice of a node, and its text."""
+
+import threading
+
+import msgspec
+import pytest
+
+from server.monitoring.history import Rates
+from server.net.address import Address
+from server.net.errors import ClusterError
+from tests.server.monitoring.views import KILLED, health_of, member
+from typed_raft.cli import status, status_watch
+from typed_raft.cli.status_watch import Overview, Poller, overview_text
+
+TRAFFIC = Rates(requests_per_s=1234.4, failed=0, p50_ms=1.5, p99_ms=20)
+
+
+class Nodes:
+    """Stands for three nodes, `db1` to `db3`. `faults` maps a host to `killed`, `frozen`, `cut off` or `foreign`."""
+
+    def __init__(self) -> None:
+        self.faults, self.asked, self.thawed = {}, [], threading.Event()
+
+    def read(self, address: Address) -> Overview:
+        self.asked.append(address.host)
+        fault = self.faults.get(address.host)
+        if fault == "killed":
+            raise ClusterError("connection refused")
+        if fault == "frozen":
+            self.thawed.wait()
+        health = health_of(missing="no quorum" if fault == "cut off" else "")
+        health = msgspec.structs.replace(
+            health, node=f"000{address.host[-1]}", cluster="x" if fault == "foreign" else "c"
+        )
+        return Overview(health=health, traffic=TRAFFIC, at=0)
+
+
+@pytest.fixture
+def nodes():
+    nodes = Nodes()
+    yield nodes
+    nodes.thawed.set()
+
+
+@pytest.mark.parametrize("fault", ["killed", "frozen", "cut off", "foreign"])
+def test_watch_moves_to_a_node_that_works_and_stays_there(nodes, fault) -> None:
+    poller = Poller(Address.parse("db1:7001"), nodes.read)
+    nodes.faults["db1"] = fault
+    poller.poll()
+    poller.poll()
+    assert (poller.latest.health.node, poller.is_stale, nodes.asked) == ("0002", False, ["db1", "db1", "db2", "db2"])
+
+
+def test_watch_shows_an_outage_and_then_that_no_node_replies(nodes) -> None:
+    poller = Poller(Address.parse("db1:7001"), nodes.read)
+    nodes.faults = {"db1": "killed", "db2": "cut off", "db3": "killed"}
+    poller.poll()
+    assert overview_text(poller.latest, is_stale=poller.is_stale).startswith("Unavailable: no quorum.\n")
+    nodes.faults["db2"] = "killed"
+    poller.poll()
+    assert overview_text(poller.latest, is_stale=poller.is_stale).startswith("Unknown: no node replies.")
+
+
+def test_watch_prints_to_a_pipe_only_when_the_health_changes(monkeypatch, capsys) -> None:
+    healths = [health_of()] * 3 + [health_of(member(2, **KILLED))] * 2
+    replies = iter(Overview(health=each, traffic=TRAFFIC, at=0) for each in healths)
+    pauses = iter(range(len(healths) - 1, -1, -1))
+
+    def sleep(_seconds) -> None:
+        if not next(pauses):
+            raise KeyboardInterrupt
+
+    monkeypatch.setattr(status_watch, "read_overview", lambda *_: next(replies))
+    monkeypatch.setattr(status_watch.time, "sleep", sleep)
+    assert status.main(["db1:7001", "--watch"]) == 130
+    lines = capsys.readouterr().out.splitlines()
+    assert [line for line in lines if line.startswith("Available")] == [
+        "Available. 3 of 3 voters healthy: the cluster can lose 1 more node.",
+        "Available. 2 of 3 voters healthy: the cluster cannot lose another node.",
+    ]
+    assert " ".join(lines[3].split()) == "0001 db1:7001 leader healthy 0 0 s ago 1.0 MB of 1.0 GB 100 GB"
+    assert "1,234 requests per second, median latency 1.5 ms, 99% 20.0 ms, 0 failed." in lines
