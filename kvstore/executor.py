@@ -5,9 +5,13 @@ from dataclasses import dataclass
 from typing import Final
 from weakref import ref
 
+from msgspec import UNSET
+
 from kvstore.commands import transactions
 from kvstore.commands.admin.acl_users import DEFAULT, DIGEST_CALL, digest_reply
 from kvstore.commands.admin.permissions import Permissions, is_rule, permissions_of
+from kvstore.commands.sessions.lifecycle import SESSION_SUBCOMMANDS
+from kvstore.commands.sessions.run import execute_in_session
 from kvstore.commands.streams import reading
 from kvstore.commands.table import find, quoted
 from kvstore.execution import field_expiry
@@ -246,10 +250,19 @@ class BatchExecutor:
                 return count, True
         return count, False
 
-    def execute(self, call: Call) -> str:
-        """Execute one call after the earlier ones of the batch, and return its RESP reply as Latin-1 text."""
+    def execute(self, call: Call, between: Callable[[], None] = lambda: None) -> str:
+        """Execute one call after the earlier ones of the batch, and return its RESP reply as Latin-1 text.
+
+        If the call is a session's request with several commands, `between` is called between two of them.
+        """
+        if call.session is UNSET:
+            return self.execute_command(call, call.is_retry is True)
+        return execute_in_session(self, self._context, call, call.session, between)
+
+    def execute_command(self, call: Call, is_retry: bool) -> str:
+        """Execute a command, a transaction or a batched pipeline, without regard to sessions."""
         self._context.begin()
-        self._context.is_retry = call.is_retry is True
+        self._context.is_retry, self._context.user = is_retry, call.user or DEFAULT
         self.blocked = None
         if self._are_users_changed:
             self._users, self._are_users_changed = self._context.users(), False
@@ -305,7 +318,7 @@ class BatchExecutor:
 
     def _check(self, command: Command, call: Call, *, allows_oom: bool) -> None:
         """Reject a command that is forbidden, adds data at the memory limit, or is too new for some node."""
-        if self._permissions is not None:
+        if self._permissions is not None and command.name not in SESSION_SUBCOMMANDS:
             self._permissions.check(command, call.arguments)
             self._context.may_read_all_keys = self._permissions.may_read_all_keys
         if self._is_full and "denyoom" in command.flags:

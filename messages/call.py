@@ -59,6 +59,8 @@ class Call(Struct, frozen=True, kw_only=True):
 
     The script may have crashed that leader, so the retry runs in isolation.
     """
+    session: tuple[str, int] | UnsetType = UNSET
+    """The client session and the request's number in it (`SESSION RUN`), if the call must execute at most once."""
 
     @property
     def characters(self) -> int:

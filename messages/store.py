@@ -3,6 +3,8 @@
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
+from msgspec import UNSET, UnsetType
+
 from messages.call import Call
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirmed, DurableReported, Leadership, Usable
@@ -99,6 +101,8 @@ class Follow(Message):
     committed: LogIndex | None = None
     is_overdue: bool = False
     is_update: bool = False
+    subscriptions: tuple[str, ...] | UnsetType = UNSET
+    """If set, the request is `SESSION MESSAGES`: report the pub/sub messages for these subscriptions (kind + name)."""
 
 
 StoreMessage: TypeAlias = (

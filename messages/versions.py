@@ -22,6 +22,9 @@ ENTRY_TIMES: Final = 13
 That does not raise the cluster's version, because older releases ignore the field when they read a stored entry.
 """
 
+SESSIONS: Final = 13
+"""The data version that adds the records of client sessions."""
+
 NEWEST: Final = 13
 """The newest data version that this release supports. Version 10 records the cluster's version in the log."""
 

@@ -37,6 +37,7 @@ LAYERS: Mapping[str, tuple[str, ...]] = {
     "kvstore": (
         "work",
         "resp",
+        "client",
         "rdb",
         "keyspace",
         "lua",

@@ -67,6 +67,14 @@ def parse_changes(arguments: tuple[str, ...]) -> ChangesOptions:
     return ChangesOptions(since, prefix, block_ms, cursor)
 
 
+def parse_message_position(arguments: tuple[str, ...]) -> ChangesOptions:
+    """Parse SESSION MESSAGES [position]."""
+    parsed = (None, Cursor()) if len(arguments) == 2 else parse_cursor(arguments[2])
+    if parsed is None or len(arguments) > 3:
+        raise CommandError("ERR invalid position")
+    return ChangesOptions(parsed[0], "", None, parsed[1])
+
+
 def _position(text: str) -> tuple[int | None, Cursor | None]:
     if text == FROM_NOW_ON:
         return None, None

@@ -2,6 +2,8 @@
 
 from typing import Final
 
+from msgspec import UNSET
+
 from kvstore.commands.admin.acl_users import ACL
 from kvstore.commands.admin.diagnostics import DIAGNOSTICS
 from kvstore.commands.admin.omitted import REASONS
@@ -19,6 +21,7 @@ from kvstore.commands.keys import DATABASE_COMMANDS, KEYS
 from kvstore.commands.lists import LISTS
 from kvstore.commands.scripting.functions import FUNCTIONS
 from kvstore.commands.scripting.scripts import SCRIPTS
+from kvstore.commands.sessions.lifecycle import SESSION_COMMAND
 from kvstore.commands.sets import SETS
 from kvstore.commands.sort import SORT
 from kvstore.commands.sorted_sets import SORTED_SETS
@@ -46,7 +49,7 @@ GROUPS: Final = {
     "geo": GEO,
     "generic": tuple(sorted((*KEYS, *EXPIRY, *SORT, *DUMP), key=lambda command: command.name)),
     "server": (*DATABASE_COMMANDS, *ACL, *DIAGNOSTICS, *SERVER),
-    "connection": (*CONNECTION, *WAIT_COMMANDS),
+    "connection": (*CONNECTION, SESSION_COMMAND, *WAIT_COMMANDS),
     "transactions": TRANSACTIONS,
     "pubsub": PUBSUB,
     "scripting": (*SCRIPTS, *FUNCTIONS),
@@ -77,6 +80,8 @@ def find(arguments: tuple[str, ...]) -> Command:
 
 def may_change(call: Call) -> bool:
     """Return True if a call may write, and so must go through the log. An invalid call never writes."""
+    if call.session is not UNSET:
+        return True
     if call.transaction is not None:
         return any(may_change(each) for each in call.transaction.calls if type(each) is Call)
     if call.arguments[0] in _READING:

@@ -3,12 +3,16 @@
 from collections.abc import Callable
 from typing import Final
 
+from kvstore.commands.sessions.lifecycle import SESSION_SUBCOMMANDS
 from kvstore.execution import field_expiry
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.key_specs import INSPECT_ALL
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.resp import replies
 from messages.call import Call, Transaction, Watched
+
+NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "watch"}) | SESSION_SUBCOMMANDS
+"""Commands that run immediately inside MULTI; all others are queued until EXEC."""
 
 
 def watch(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

@@ -72,6 +72,8 @@ class ExecutionContext:
         """None below the memory limit; above it, the bytes that scripts may still add, which may be negative."""
         self.uses_headroom = False
         """True if the current script has run a command that is refused to clients above the memory limit."""
+        self.user = ""
+        """The name of the current request's user."""
         self.may_read_all_keys = True
         """False if the ACL rules of the current request's user limit the keys that it may read."""
         self._request_scripts: RequestScripts | None = None

@@ -59,7 +59,7 @@ def expiry_notifications(changes: Sequence[Change], flags: str) -> tuple[Change,
 
     Their record names get an `x`, so that they differ from those of the messages that commands add to the same entry.
     """
-    published = expired((name for name, _ in changes), flags) if flags else ()
+    published = expired((name for name, _ in changes if name.startswith(KEY)), flags) if flags else ()
     return tuple((f"{MESSAGE}x{number}/{channel}", text) for number, (channel, text) in enumerate(published))
 
 

@@ -87,6 +87,21 @@ class Overlay:
         """Roll back all changes of the current request."""
         self.rollback_to((0, self.bytes_before))
 
+    @property
+    def has_changes(self) -> bool:
+        """True if the current request has changed anything."""
+        return bool(self._undo_log)
+
+    @property
+    def bytes_left(self) -> int:
+        """The size by which the changes of the current request may still grow."""
+        return PART_BYTES_MAX - (self.bytes - self.bytes_before)
+
+    def put_session(self, name: str, content: str) -> None:
+        """Set the record of a client session, after the request's commands. This cannot be rolled back."""
+        self.bytes += change_bytes((name, content))
+        self.changed[name] = content
+
     def touched(self) -> Iterator[tuple[int, str]]:
         """Iterate over the (database, key) pairs that the current request has changed or deleted, in order."""
         for name in dict.fromkeys(name for name, _ in self._undo_log if name.startswith(KEY)):

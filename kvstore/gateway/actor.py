@@ -9,6 +9,7 @@ from actors.actor import Actor
 from actors.ports import Datagrams, Timer
 from actors.runtime.alarm import Alarm
 from kvstore.execution.subscriber_counts import REPORT_INTERVAL_S
+from kvstore.gateway.attached import AttachedClients
 from kvstore.gateway.auth_delay import AuthDelay
 from kvstore.gateway.deadlines import Deadlines
 from kvstore.gateway.failover import ClientFailover
@@ -126,6 +127,9 @@ class Gateway(Actor):
             stopwatch=stopwatch,
         )
         self._clients: Final = self._factory.clients
+        self._attached: Final = AttachedClients(
+            self._clients.attached, self._sessions, connections, self.failover.discovery
+        )
         self._unrecorded: Final = self._factory.diagnostics.replies
         self._forwarder: Final = Forwarder(me, process, datagrams, store, self._pending, self.time)
         self._clock_lag_s = TICK_S
@@ -207,6 +211,7 @@ class Gateway(Actor):
             return
         self.stats.record_closed(session)
         self._clients.monitors.pop(connection, None)
+        self._clients.attached.pop(connection, None)
         self._completed.pop(connection, None)
         self._half_closed.pop(connection, None)
         self._stale_reads.forget(connection)
@@ -263,7 +268,7 @@ class Gateway(Actor):
             for number, call in session.calls()
         ]
         if requests and (waits_ms := requests[-1].call.waits_ms) is not UNSET:
-            if ascii_lower(requests[-1].call.arguments[0]) == "changes":
+            if ascii_lower(requests[-1].call.arguments[0]) in {"changes", "session"}:
                 self._alarm.ring_by(self._subscribers.begin(requests.pop(), now))
             else:
                 session.blocks_from = now + late_s
@@ -321,7 +326,10 @@ class Gateway(Actor):
             self._pending.unsent.extend(self._subscribers.need_commit_index(message, self.time.now))
             self._advance(())
         elif isinstance(message, TopologyChanged):
-            self._advance(self.failover.update(message))
+            touched = self.failover.update(message, self._clients.attached)
+            for connection in self._attached.on_topology(is_stopping=message.dismissal == "all"):
+                self._forget(connection)
+            self._advance(touched)
         elif isinstance(message, PeerFeatures):
             self._advance(self._reports.enable(is_enabled=message.count_subscribers))
         else:
@@ -548,6 +556,7 @@ class Gateway(Actor):
         self._confirm_users()
         self._resume_logins(self._logins.overdue(self.time.now, self.time.extension_s), self._logins.timeout_error)
         self._check_blocked()
+        self._attached.tick(self.time.now)
         self._pending.unsent.extend(self._subscribers.probes(self.time.now))
         self._forwarder.resend()
         self._advance(touched)

@@ -1,6 +1,6 @@
 """The gateway's side of client failover: announces topology changes, and disconnects clients that should move."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from typing import Final
 
 from kvstore.session.discovery import Discovery
@@ -24,17 +24,17 @@ class ClientFailover:
         """True once a stopping node has closed the connections that it had. Any thread may read it."""
         return self._draining is not None and not any(connection in self._sessions for connection in self._draining)
 
-    def update(self, message: TopologyChanged) -> Iterable[int]:
+    def update(self, message: TopologyChanged, attached: Container[int]) -> Iterable[int]:
         """Publish the Sentinel events, end the sessions that must change nodes, and return all affected connections.
 
         A pattern subscription gets an event only if the pattern contains the event's name, so an application's
-        `PSUBSCRIBE *` gets none.
+        `PSUBSCRIBE *` gets none. Nor do `attached` connections, which must get the same messages at every node.
         """
         touched: dict[int, None] = {}
         for event in self.discovery.update(message):
             for messages, connections in self._subscriptions.deliveries((event,)):
                 if messages.pattern is None or event[0][1:] in messages.pattern:
-                    for connection in connections:
+                    for connection in (each for each in connections if each not in attached):
                         self._sessions[connection].tell(messages)
                         touched[connection] = None
         if message.dismissal != "none":

@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec import UNSET, UnsetType
 
-from kvstore.commands.changes import parse_changes
+from kvstore.commands.changes import parse_changes, parse_message_position
 from kvstore.gateway.pending import NO_OP, PendingRequest
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
 from kvstore.resp import replies
@@ -67,11 +67,10 @@ class Subscribers:
         """
 
     def begin(self, request: PendingRequest, now: Instant) -> Instant:
-        """Send a new `CHANGES` request to the store, and return the time at which to check its deadlines with
-        `look`.
-        """
+        """Send `CHANGES` or `SESSION MESSAGES` to the store, and return the time at which to call `look`."""
         connection, call = request.connection, request.call
-        since, prefix, waits_ms, cursor = parse_changes(call.arguments)
+        wants_messages = ascii_lower(call.arguments[0]) == "session"
+        since, prefix, waits_ms, cursor = (parse_message_position if wants_messages else parse_changes)(call.arguments)
         follow = Follow(
             connection=connection,
             number=request.number,
@@ -81,6 +80,7 @@ class Subscribers:
             prefix=prefix,
             waits=waits_ms is not None,
             cursor=cursor,
+            subscriptions=(() if since is None else self.subscriptions.of(connection)) if wants_messages else UNSET,
         )
         lasts_s = math.inf if waits_ms == 0 else (waits_ms or 0) / 1000
         self._waiting[connection] = _Pending(follow, Instant(now + lasts_s))

@@ -14,10 +14,12 @@ from kvstore.keyspace.records import (
     KEY,
     MEMBER,
     SCRIPT,
+    SESSION,
     SETTING,
     USER,
     generation_name,
 )
+from kvstore.keyspace.session_table import SessionTable
 from messages.snapshot import Change
 
 
@@ -50,6 +52,7 @@ class Keyspace:
         """The records of cluster-wide settings, by record name; there are few."""
         self.users: Mapping[str, str] = {}
         """The ACL rules of each user, by user name. A change replaces the mapping instead of mutating it."""
+        self.sessions: Final = SessionTable()
 
     def _enter(self, database: Database) -> None:
         self._by_prefix[database.prefix] = database
@@ -68,6 +71,8 @@ class Keyspace:
             table = by_prefix.get(name[: name.find("/", 2) + 1])
             if table is not None:
                 table.put(name, content)
+            elif name.startswith(SESSION):
+                self.sessions.put(name, content)
             elif name.startswith(GENERATION):
                 self._begin_generation(int(name.removeprefix(GENERATION)), int(content or 0))
             elif name.startswith((SCRIPT, SETTING)):
@@ -118,12 +123,12 @@ class Keyspace:
         table = self._by_prefix.get(name[: name.find("/", 2) + 1])
         if table is not None:
             return table.get(name)
+        if name.startswith(SESSION):
+            return self.sessions.records.get(name)
         if name.startswith((SCRIPT, SETTING)):
             return self.scripts.get(name) or self.settings.get(name)
-        if name.startswith(FUNCTIONS):
-            return self.functions.get(name)
-        if name.startswith(USER):
-            return self.users.get(name.removeprefix(USER))
+        if name.startswith((FUNCTIONS, USER)):
+            return self.functions.get(name) if name.startswith(FUNCTIONS) else self.users.get(name.removeprefix(USER))
         for each in self._databases:
             if each.generation and name == generation_name(each.db):
                 return str(each.generation)
@@ -134,6 +139,7 @@ class Keyspace:
         yield from self.scripts.items()
         yield from self.functions.items()
         yield from self.settings.items()
+        yield from self.sessions.records.items()
         yield from ((USER + name, content) for name, content in self.users.items())
         for database in self._databases:
             if database.generation:
@@ -145,11 +151,11 @@ class Keyspace:
             yield from database.collections.records()
 
     def expired(self, now_ms: int, limit: int) -> list[str]:
-        """Return up to `limit` record names of expired keys, for the leader to delete through the log.
+        """Return up to `limit` record names of expired keys and sessions, for the leader to delete through the log.
 
         A key is reported up to a second after its expiry time.
         """
-        found: list[str] = []
+        found = self.sessions.expired(now_ms, limit)
         for database in self._databases:
             found += database.expiry_index.expired(now_ms, limit - len(found))
         return found

@@ -14,6 +14,7 @@
 | `l/e0e1...` | a Lua script, by SHA-1: `r17:return 1`; `l` if cached by `SCRIPT LOAD`, `r` if by `EVAL` |
 | `f/l/locks` | the code of the function library `locks` |
 | `f/f/unlock` | the metadata of the function `unlock`, as JSON: see `kvstore.commands.scripting.libraries` |
+| `s/4d2.9f0c` | a client session: when it was used, its last request number, its user, and that request's reply |
 | `a/ann` | the ACL rules and password hashes of the user `ann`: see `kvstore.commands.admin.acl_users` |
 
 A key's record holds its type (`s` string, `h` hash, `u` set, `z` sorted set, `l` list, `x` stream), its version, its
@@ -44,6 +45,8 @@ LIBRARY: Final = "f/l/"
 FUNCTION: Final = "f/f/"
 USER: Final = "a/"
 MEMBER: Final = "m/"
+SESSION: Final = "s/"
+"""The name prefix of the records of client sessions, from data version 13 on: see `session_table.py`."""
 SETTING: Final = "o/"
 """The name prefix of the records of cluster-wide settings."""
 MESSAGE: Final = "p/"
@@ -52,8 +55,6 @@ to the channel `news`.
 """
 SHARD_MESSAGE: Final = "p/s"
 """The name prefix of a message to a shard channel, from data version 12 on: `p/s0/news`."""
-SESSION: Final = "s/"
-"""The name prefix of the records of client sessions, from data version 13 on."""
 STRING: Final = "s"
 HASH: Final = "h"
 SET: Final = "u"

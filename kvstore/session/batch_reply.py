@@ -1,5 +1,10 @@
 """The reply to a batch of pipelined commands (see `pipeline`)."""
 
+from typing import Final
+
+ONE_REPLY: Final = "*1\r\n"
+"""The start of the reply to a `SESSION RUN` that has executed one command."""
+
 
 def split_reply(answer: str, count: int) -> tuple[str, int]:
     """Convert the reply to a batch of `count` commands into the replies to its first commands, and their number.

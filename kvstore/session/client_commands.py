@@ -3,7 +3,11 @@
 from collections.abc import Mapping
 from typing import Final
 
+from kvstore.commands.sessions.lifecycle import SESSION_SUBCOMMANDS
+from kvstore.commands.table import find
+from kvstore.commands.transactions import NOT_QUEUED
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
+from kvstore.execution.spec import Command
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower, integer
@@ -123,3 +127,14 @@ def _parse_id(text: str, error: str) -> int:
     if number is None or number < 1:
         raise CommandError(error)
     return number
+
+
+def show_to_monitors(connection: Connection, command: Command, arguments: tuple[str, ...]) -> None:
+    """Show a starting command to the monitors, unless it is administrative. Queued commands are shown at EXEC."""
+    if command.name == "exec" and not connection.is_aborted:
+        for queued in connection.queue or ():
+            if "admin" not in find(queued).flags:
+                connection.feed_monitors(queued)
+    is_hidden = "admin" in command.flags or command.name in SESSION_SUBCOMMANDS
+    if not is_hidden and (connection.queue is None or command.name in NOT_QUEUED):
+        connection.feed_monitors(arguments)

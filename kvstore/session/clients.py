@@ -29,6 +29,8 @@ class Clients:
         self.sessions: Final = {} if sessions is None else sessions
         self.monitors: Final[dict[int, None]] = {}
         """The connections that have sent MONITOR."""
+        self.attached: Final[dict[int, None]] = {}
+        """The connections that have sent SESSION ATTACH."""
         self.affected: Final[dict[int, None]] = {}
         """The connections that another client has killed, unblocked or given output; the gateway serves them next."""
         self._unblocked: Final[list[int]] = []

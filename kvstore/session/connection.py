@@ -73,6 +73,8 @@ class Connection:
     """True after `REPLCONF rdb-only 1`, by which a client shows that it is no replica."""
     reply_mode: Literal["on", "off", "skip"] = "on"
     """The mode from CLIENT REPLY; `skip` drops only the reply to the next request."""
+    is_attached: bool = False
+    """True after SESSION ATTACH: the client receives notices (`kvstore.resp.notices`), and can change nodes."""
     is_no_evict: bool = False
     is_no_touch: bool = False
     allows_stale_reads: bool = False

@@ -89,6 +89,16 @@ class Discovery:
         """True if Sentinel and Cluster clients are sent to this node."""
         return self._topology is not None and self._topology.master == self._topology.me
 
+    def addresses(self) -> tuple[str, ...]:
+        """Return the members' addresses. This node's is last: a client that fails over has usually used it."""
+        nodes = () if self._topology is None else (*self._topology.others, self._topology.me)
+        return tuple(f"[{each.host}]:{each.port}" if ":" in each.host else f"{each.host}:{each.port}" for each in nodes)
+
+    def check_healthy(self) -> None:
+        """Raise `UNAVAILABLE` if this node has no majority, or is stopping."""
+        if not self.is_master:
+            raise CommandError(f"UNAVAILABLE {self._known().trouble or 'this node is stopping'}")
+
     # --- ROLE and INFO -----------------------------------------------------------------------------------------
 
     @property

@@ -19,6 +19,12 @@ def raft(connection: Connection, arguments: tuple[str, ...]) -> str:
     return replies.bulk(connection.node.manage((ascii_lower(arguments[1]), *arguments[2:])))
 
 
+def _attach(asking: Connection, _: tuple[str, ...]) -> str:
+    asking.discovery.check_healthy()
+    asking.is_attached, asking.clients.attached[asking.id] = True, None
+    return replies.OK
+
+
 def _help(_: Connection, arguments: tuple[str, ...]) -> str:
     return introspection.help_(arguments[0])
 
@@ -92,6 +98,8 @@ LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "sentinel|replicas": lambda *_: replies.array([]),
     "sentinel|sentinels": lambda asking, _: asking.discovery.sentinels(asking.protocol),
     "sentinel|slaves": lambda *_: replies.array([]),
+    "session|attach": _attach,
+    "session|nodes": lambda asking, _: replies.bulk(" ".join(asking.discovery.addresses())),
     "slowlog|get": diagnostics.slowlog_get,
     "slowlog|len": diagnostics.slowlog_len,
     "slowlog|reset": diagnostics.slowlog_reset,

@@ -15,8 +15,6 @@ from kvstore.session.local_commands import LOCAL_HANDLERS
 from messages.call import Call, Transaction, Watched
 from messages.sizes import PART_BYTES_MAX, call_bytes
 
-NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "watch"})
-"""Commands that run immediately inside MULTI; all others are queued until EXEC."""
 _NOT_ALLOWED: Final = frozenset(
     {
         *("client|kill", "client|reply", "client|unblock", "config|resetstat", "monitor", "save", "sync"),

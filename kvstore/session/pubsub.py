@@ -15,10 +15,10 @@ _KINDS: Final = {
 }
 """The kind of subscription that each command adds or removes."""
 
-ALLOWED: Final = frozenset({*_KINDS, "ping", "quit", "reset"})
+ALLOWED: Final = frozenset({*_KINDS, "ping", "quit", "reset", "session"})
 """Commands allowed to a subscribed RESP2 client; replies to others could not be distinguished from messages."""
 
-AFTER_EARLIER_REPLIES: Final = ALLOWED - {"ping", "quit", "reset"}
+AFTER_EARLIER_REPLIES: Final = frozenset(_KINDS)
 """Commands that start only after all earlier requests have their replies, so that no message overtakes a reply."""
 
 COUNTING: Final = frozenset(

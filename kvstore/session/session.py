@@ -7,22 +7,24 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from msgspec import UNSET
+from msgspec.structs import replace
 
 from kvstore.commands.admin.acl_users import DEFAULT, UNCONFIRMED
 from kvstore.commands.admin.permissions import NO_AUTH
-from kvstore.commands.changes import parse_changes
+from kvstore.commands.changes import parse_changes, parse_message_position
 from kvstore.commands.table import find
+from kvstore.commands.transactions import NOT_QUEUED
 from kvstore.execution import blocking
 from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command
-from kvstore.resp import replies
+from kvstore.resp import notices, replies
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, Request, RequestParser
 from kvstore.resp.text import ascii_lower
-from kvstore.session import export, multi, pipeline, pubsub
+from kvstore.session import client_commands, export, multi, pipeline, pubsub, resumable
 from kvstore.session.activity import Activity, SessionClock
 from kvstore.session.auth import Users
 from kvstore.session.backpressure import IN_FLIGHT_MAX, SHORT_REPLY_MAX, UNREAD_MAX, Backpressure
-from kvstore.session.batch_reply import split_reply
+from kvstore.session.batch_reply import ONE_REPLY, split_reply
 from kvstore.session.clients import Clients
 from kvstore.session.connection import Connection
 from kvstore.session.diagnostics.recorder import Diagnostics
@@ -61,6 +63,8 @@ class Session:
     `receive(b"")` reports that the output buffer has drained.
     """
 
+    _framed: int | None = None
+    """The number of the SESSION RUN whose only command is being started."""
     blocks_from = 0.0
     """The time from which the latest blocking request's timeout counts. The gateway keeps it for a repeat."""
 
@@ -177,6 +181,16 @@ class Session:
         return self._connection.is_no_evict
 
     @property
+    def is_authenticated(self) -> bool:
+        """True if the client has logged in, or needs no password."""
+        return self._connection.is_authenticated
+
+    @property
+    def is_waiting(self) -> bool:
+        """True if the client may be waiting for a reply."""
+        return self._started > self._replied or self.has_more
+
+    @property
     def is_subscribed(self) -> bool:
         """True if the client has any pub/sub subscription."""
         return bool(self._connection.subscription_count)
@@ -214,6 +228,8 @@ class Session:
     def kill(self) -> None:
         """Close the connection after the replies to the requests in flight; a blocking request gets no reply."""
         connection = self._connection
+        if connection.is_attached and not connection.is_closing:
+            self._outgoing.append(notices.KILLED)
         connection.is_closing, self._is_evicted = True, self._is_blocking
         connection.subscriptions.forget(connection.id)
         self._monitors.pop(connection.id, None)
@@ -414,40 +430,59 @@ class Session:
         connection = self._connection
         self._is_admitted = False
         command = self._find(arguments)
+        if command.name == "session|run":
+            return self._begin_run(number, resumable.parse_run(arguments))
         self._is_admitted = True
         connection.activity.command = command.name
         if self._monitors and not (self._was_delayed or self.is_repeat):
-            self._feed_monitors(command, arguments)
+            client_commands.show_to_monitors(connection, command, arguments)
         self.is_repeat = False
-        if connection.queue is not None and command.name not in multi.NOT_QUEUED:
+        if connection.queue is not None and command.name not in NOT_QUEUED:
             connection.confirms_exec = connection.confirms_exec or command.name in ALWAYS_CONFIRMED
             self.answer(number, multi.enqueue(connection, command.name, arguments))
         elif command.name == "exec":
             return self._begin_transaction(number)
-        elif command.name in {"changes", "sync"}:
-            return self._begin_sync(number) if command.name == "sync" else self._begin_changes(number, arguments)
+        elif command.name in {"changes", "session|messages", "sync"}:
+            return self._begin_sync(number) if command.name == "sync" else self._begin_feed(number, command, arguments)
         elif (handler := local_handler(connection, command, arguments)) is not None:
             self._run_locally(number, command, handler, arguments)
             connection.is_confirmed = connection.is_confirmed or self.gate.is_current(self._position)
         else:
-            if sum(map(len, arguments)) > SAFE_REQUEST_BYTES and call_bytes(arguments) > PART_BYTES_MAX:
-                raise CommandError(
-                    f"ERR request exceeds the limit of {PART_BYTES_MAX} bytes; split it into smaller ones"
-                )
-            if command.name == "watch":
-                self._watch(number, arguments)
-            elif command.name in _USER_CHANGES:
-                self._awaited = number, lambda answer: answer  # the next request may log in as the changed user
-            if "blocking" in command.flags and blocking.may_block(arguments):
-                return self._begin_blocking(number, arguments)
-            return Call(
-                db=connection.db,
-                protocol=connection.protocol,
-                arguments=arguments,
-                may_be_old=connection.may_be_stale(command),
-                user=connection.call_user,
-            )
+            return self._begin_forwarded(number, command, arguments)
         return None
+
+    def _begin_forwarded(self, number: int, command: Command, arguments: tuple[str, ...]) -> Call:
+        if sum(map(len, arguments)) > SAFE_REQUEST_BYTES and call_bytes(arguments) > PART_BYTES_MAX:
+            raise CommandError(f"ERR request exceeds the limit of {PART_BYTES_MAX} bytes; split it into smaller ones")
+        if command.name == "watch":
+            self._watch(number, arguments)
+        elif command.name in _USER_CHANGES:
+            self._awaited = number, lambda answer: answer  # the next request may log in as the changed user
+        if "blocking" in command.flags and blocking.may_block(arguments):
+            return self._begin_blocking(number, arguments)
+        connection = self._connection
+        return Call(
+            db=connection.db,
+            protocol=connection.protocol,
+            arguments=arguments,
+            may_be_old=connection.may_be_stale(command),
+            user=connection.call_user,
+        )
+
+    def _begin_run(self, number: int, run: resumable.Run) -> Call | None:
+        """Start SESSION RUN with its leading commands that go to the leader, or else with its first command."""
+        connection = self._connection
+        call = resumable.pipeline_call(connection, run.commands) if len(run.commands) > 1 else None
+        if call is None:
+            resumable.check_allowed(connection, run.commands[0])
+            self._framed = number
+            try:
+                call = self._begin(number, run.commands[0])
+            finally:
+                self._framed = None
+        elif self._monitors:
+            self._awaited = number, lambda answer: resumable.feed_monitors(connection, run.commands, answer)
+        return call and replace(call, session=run.ticket, is_retry=run.is_retry or UNSET, may_be_old=UNSET)
 
     def _run_locally(self, number: int, command: Command, handler: LocalHandler, arguments: tuple[str, ...]) -> None:
         """Execute a command on this node, record it, and reply."""
@@ -457,19 +492,9 @@ class Session:
         self._diagnostics.executed(self, arguments, reply, stopwatch() - started_at)
         if command.name in {"client|reply", "reset"}:
             self._muted.discard(number)
-        self.answer(number, reply)
+        self.answer(number, replies.array([reply]) if number == self._framed else reply)
         if command.name in {"slowlog|get", "client|list"}:
             self._backpressure.shrink()  # as after a long reply: the length differs in replay, and the window must not
-
-    def _feed_monitors(self, command: Command, arguments: tuple[str, ...]) -> None:
-        """Show a starting command to the monitors, unless it is administrative. Queued commands are shown at EXEC."""
-        connection = self._connection
-        if command.name == "exec" and not connection.is_aborted:
-            for queued in connection.queue or ():
-                if "admin" not in find(queued).flags:
-                    connection.feed_monitors(queued)
-        if "admin" not in command.flags and (connection.queue is None or command.name in multi.NOT_QUEUED):
-            connection.feed_monitors(arguments)
 
     @property
     def _position(self) -> int:
@@ -481,6 +506,8 @@ class Session:
         connection = self._connection
         try:
             command = find(arguments)
+            if command.name == "session|attach":  # the client needs notices while its login is being confirmed
+                return command
             if (
                 not connection.is_confirmed
                 or command.name in ALWAYS_CONFIRMED
@@ -502,13 +529,15 @@ class Session:
     def _begin_transaction(self, number: int) -> Call:
         """Start EXEC. If the transaction changes the connection's state, later requests wait for its outcome."""
         call, after = multi.build_exec_call(self._connection)
+        header = ONE_REPLY if number == self._framed else ""
 
         def adopt_state(answer: str) -> str:
-            if multi.was_executed(answer):
+            if multi.was_executed(answer.removeprefix(header)):
                 after.is_closing = self._connection.is_closing
                 after.is_confirmed = after.is_confirmed and self._connection.is_confirmed
                 self._connection = after
             elif multi.failed_in_outage(answer):
+                self._connection.is_closing = True  # so that an attached client is not told to stay away
                 self.kill()  # the following requests would run in another database, or as another user
             return answer
 
@@ -527,7 +556,7 @@ class Session:
         patience_ms, connection = blocking.timeout_ms_of(arguments), self._connection
 
         def repeat_if_resolved(answer: str) -> str:
-            if not answer.startswith(blocking.RESOLVED):
+            if not answer.startswith(blocking.RESOLVED) or connection.is_attached:
                 return answer
             if not self._connection.is_closing:
                 self._requests.appendleft(blocking.with_resolved(arguments, answer))
@@ -548,9 +577,10 @@ class Session:
             user=connection.call_user,
         )
 
-    def _begin_changes(self, number: int, arguments: tuple[str, ...]) -> Call:
-        """Start CHANGES, which this node serves locally; later requests wait until it has changes or times out."""
-        connection, waits_ms = self._connection, parse_changes(arguments).block_ms
+    def _begin_feed(self, number: int, command: Command, arguments: tuple[str, ...]) -> Call:
+        """Start CHANGES or SESSION MESSAGES, which this node serves. Later requests wait for it; messages do not."""
+        parse = parse_changes if command.name == "changes" else parse_message_position
+        connection, waits_ms = self._connection, parse(arguments).block_ms
         self._awaited = number, lambda answer: answer
         self._is_blocking, self._blocked_in = True, arguments
         self._diagnostics.executed(self, arguments, "", None)

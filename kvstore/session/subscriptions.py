@@ -107,6 +107,10 @@ class Subscriptions:
         """Return the channels, patterns or shard channels that a connection is subscribed to."""
         return list(self._names.get((connection, kind), ()))
 
+    def of(self, connection: int) -> tuple[str, ...]:
+        """Return all subscriptions of a connection, as kind + name."""
+        return tuple(kind + name for kind in _KINDS for name in self.names(connection, kind))
+
     def shard_count_of(self, connection: int) -> int:
         """Return the number of shard channels that a connection is subscribed to."""
         return len(self._names.get((connection, SHARD), ()))

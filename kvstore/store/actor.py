@@ -1,7 +1,6 @@
 """The store actor: applies committed entries and, while its node is the leader, executes the requests of all nodes."""
 
-from collections.abc import Iterable, Iterator, Mapping
-from itertools import groupby
+from collections.abc import Mapping
 from typing import Final, assert_never
 
 from msgspec import UNSET
@@ -14,9 +13,9 @@ from actors.settings import Settings
 from actors.snapshots.log_compaction import is_snapshot_due
 from kvstore.cluster_clock import ANNOUNCE_STEP_MS, step_ms
 from kvstore.executor import BATCH_WORK, BatchExecutor
-from kvstore.keyspace.records import MESSAGE, SHARD_MESSAGE
+from kvstore.keyspace.records import MESSAGE
 from kvstore.lua.runner import ScriptRunner
-from kvstore.store.change_buffer import expand
+from kvstore.store.change_buffer import expand, published
 from kvstore.store.change_feed import ChangeFeed
 from kvstore.store.key_expiry import EXPIRY_BACKLOG_INTERVAL_S, EXPIRY_INTERVAL_S
 from kvstore.store.leader import CLIENT_REPLY_CHARACTERS_MAX, LeaderState
@@ -41,7 +40,6 @@ from messages.gateway import (
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirm, Confirmed, DurableReported, Leadership, Propose, ReportDurable, Usable
 from messages.log_store import SaveSnapshot
-from messages.snapshot import Change
 from messages.state_machine import Apply, ForgetChunks, Read, TakeChunk
 from messages.store import Follow, Forwarded, Identified, Look, PeerDisconnected, StoreMessage, TimeOfDay
 from messages.timer import Rang
@@ -190,8 +188,8 @@ class Store(Actor):
             self._feed.add(entry, expanded, records.changed_bytes - before)
             self._announce_users()  # before the messages and changes that the entry's users may not see
             if changes and changes[-1][0].startswith(MESSAGE):
-                for published in _published(changes):
-                    self._gateway.tell(published)
+                for messages in published(changes):
+                    self._gateway.tell(messages)
             if entry.configuration is not UNSET and self._leading is not None:
                 self._leading.overtaken(records.last_applied)
             if entry.batch is not UNSET and self._leading is None:
@@ -435,18 +433,6 @@ class Store(Actor):
     def records(self) -> AppliedState:
         """The current applied state."""
         return self._records
-
-
-def _published(changes: Iterable[Change]) -> Iterator[Published]:
-    """Yield the pub/sub messages among an entry's changes in order, in runs for ordinary and for shard channels."""
-    found = (change for change in changes if change[0].startswith(MESSAGE))
-    for is_sharded, run in groupby(found, lambda change: change[0].startswith(SHARD_MESSAGE)):
-        yield Published(messages=tuple(_messages(run)), is_sharded=True if is_sharded else UNSET)
-
-
-def _messages(changes: Iterable[Change]) -> Iterator[tuple[str, str]]:
-    """Yield the (channel, text) pair of each pub/sub message among an entry's changes."""
-    return ((name.split("/", 2)[2], text or "") for name, text in changes if name.startswith(MESSAGE))
 
 
 def _execute_reads(calls: tuple[Call, ...], batch: BatchExecutor) -> tuple[str, ...]:

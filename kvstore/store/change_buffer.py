@@ -2,17 +2,20 @@
 
 from collections import deque
 from collections.abc import Iterable, Iterator
-from itertools import islice
+from itertools import groupby, islice
 from typing import Final, NamedTuple
+
+from msgspec import UNSET
 
 from kvstore.commands.changes import CHANGED_CHARACTERS_MAX, CHANGED_ENTRIES_MAX, RENAMED_MEMBERS_MAX
 from kvstore.keyspace import records, stream_records
 from kvstore.keyspace.collection import COLLECTION_BYTES, MEMBER_BYTES
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.keyspace.records import EDIT, GENERATION, KEY, MEMBER, STREAM, STRING, TYPES
+from kvstore.keyspace.records import EDIT, GENERATION, KEY, MEMBER, MESSAGE, SHARD_MESSAGE, STREAM, STRING, TYPES
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
 from kvstore.store.revisions import Revision, Revisions
+from messages.gateway import Published
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change
 from messages.store import Follow
@@ -119,6 +122,12 @@ class ChangeBuffer:
             return iter(())
         return enumerate(reversed([*islice(reversed(self._entries), kept)]), self.first + start)
 
+    def messages(self, since: LogIndex) -> Iterator[Change]:
+        """Yield the pub/sub messages after index `since`, which is at least `first - 1`."""
+        for _, entry in self._after(since):
+            if entry.changes and entry.changes[-1][0].startswith(MESSAGE):
+                yield from (change for change in entry.changes if change[0].startswith(MESSAGE))
+
     def read(self, since: LogIndex, follow: Follow) -> Found:
         """Return the changes after index `since` (at least `first - 1`): as many whole entries as fit one reply."""
         items: list[str] = []
@@ -173,6 +182,18 @@ def expand(changes: tuple[Change, ...], before: Keyspace) -> Expanded:
     added = sum(len(name) + len(content or "") + MEMBER_BYTES for name, content in members) if members else 0
     complete = (*removals, *members, *changes) if removals or members else changes
     return Expanded(complete, added, tuple(unlisted), tuple(edited))
+
+
+def published(changes: Iterable[Change]) -> Iterator[Published]:
+    """Yield the pub/sub messages among an entry's changes in order, in runs for ordinary and for shard channels."""
+    found = (change for change in changes if change[0].startswith(MESSAGE))
+    for is_sharded, run in groupby(found, lambda change: change[0].startswith(SHARD_MESSAGE)):
+        yield Published(messages=tuple(_texts(run)), is_sharded=True if is_sharded else UNSET)
+
+
+def _texts(changes: Iterable[Change]) -> Iterator[tuple[str, str]]:
+    """Yield the (channel, text) pair of each pub/sub message among an entry's changes."""
+    return ((name.split("/", 2)[2], text or "") for name, text in changes if name.startswith(MESSAGE))
 
 
 def _without_edits(entry: _Entry, follow: Follow) -> tuple[Change, ...]:

@@ -11,8 +11,9 @@ from kvstore.execution.prefix_index import PrefixIndex
 from kvstore.keyspace import records
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import GENERATION, KEY
-from kvstore.resp import replies
-from kvstore.store.change_buffer import ChangeBuffer, Expanded, Found
+from kvstore.resp import notices, replies
+from kvstore.session.subscriptions import Subscriptions
+from kvstore.store.change_buffer import ChangeBuffer, Expanded, Found, published
 from kvstore.store.state_pages import Page, with_pending
 from messages.address import Address
 from messages.entry import Entry
@@ -174,6 +175,8 @@ class ChangeFeed:
         elif is_ahead or follow.connection in self._ahead:
             self._ahead.add(follow.connection)
             return self._hold_until_current(follow)
+        if follow.subscriptions is not UNSET and not is_ahead:
+            return self._reply_with_messages(follow, follow.subscriptions)
         if cursor is not None and (since is None or is_ahead) and not self._is_current(follow):
             return self._hold_until_current(follow)
         since = self._buffer.last if since is None else since
@@ -183,6 +186,20 @@ class ChangeFeed:
         if not items and follow.waits:
             return replace(follow, since=last)
         return replies.array([replies.integer(last), replies.array(items)])
+
+    def _reply_with_messages(self, follow: Follow, subscribed: tuple[str, ...]) -> str:
+        """Return the reply to `SESSION MESSAGES`: the messages after its position, if any, and the new position."""
+        last, parts = self._buffer.last, []
+        if follow.since is not None:
+            subscriptions = Subscriptions()
+            for each in subscribed:
+                subscriptions.add(follow.connection, each[0], each[1:])
+            parts.append(notices.REPLAY)
+            for run in published(self._buffer.messages(follow.since)):
+                deliveries = subscriptions.shard_deliveries if run.is_sharded else subscriptions.deliveries
+                parts += (messages.encoded(follow.protocol) for messages, _ in deliveries(run.messages))
+        position = format_cursor(last, Cursor(cluster=self._cluster, term=self._buffer.term_of(last)))
+        return "".join((*parts, replies.simple(position)))
 
     def _reply_with_cursor(self, follow: Follow, since: LogIndex, cursor: Cursor, keyspace: Keyspace) -> str | Follow:
         last, items, unlisted = self._read(since, follow)

@@ -241,6 +241,12 @@ class LeaderState:
         taken, blocked = self._last_batch
         self._blocked.queues.begin()
         reply_bytes = self._serve(batch, done, 0) if self._blocked.queues.has_ready else 0
+
+        def serve_blocked() -> None:
+            nonlocal reply_bytes
+            if self._blocked.requests:
+                reply_bytes = self._serve(batch, done, reply_bytes)
+
         while (
             queue
             and len(done) < BATCH_REQUESTS
@@ -253,7 +259,7 @@ class LeaderState:
             if request.asked.ends is not UNSET:
                 done.append((request, self._blocked.cancel((request.gateway.name, request.asked.ends))))
                 continue
-            reply = execute_request(request, batch, reply_sizes)
+            reply = execute_request(request, batch, reply_sizes, serve_blocked)
             if batch.blocked is not None and batch.blocked.arguments is request.asked.call.arguments:
                 self._block(request, batch.blocked, batch)
                 blocked.append((request, WAITS))
@@ -261,8 +267,7 @@ class LeaderState:
             done.append((request, reply))
             characters += request.asked.call.characters
             reply_bytes += logged_bytes(reply)
-            if self._blocked.requests:
-                reply_bytes = self._serve(batch, done, reply_bytes)
+            serve_blocked()
         self._waiting.release(blocked)
         self._reply(blocked)
         if batch.changes:
@@ -431,11 +436,16 @@ class LeaderState:
                 self._sender.send(gateway, chunk, self._records.last_applied)
 
 
-def execute_request(request: AcceptedRequest, batch: BatchExecutor, reply_sizes: dict[Client, int]) -> str:
+def execute_request(
+    request: AcceptedRequest,
+    batch: BatchExecutor,
+    reply_sizes: dict[Client, int],
+    between: Callable[[], None] = lambda: None,
+) -> str:
     """Execute a request and return its reply, or an error if its client's replies in this batch are too long."""
     before = reply_sizes.get(request.client, 0)
     if before >= CLIENT_REPLY_CHARACTERS_MAX:
         return error(REPLIES_TOO_LONG)
-    reply = batch.execute(request.asked.call)
+    reply = batch.execute(request.asked.call, between)
     reply_sizes[request.client] = before + len(reply)
     return reply

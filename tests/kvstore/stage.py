@@ -38,7 +38,9 @@ class DelayedConnections:
             self._stage.cluster.at(at, lambda: client.hears(connection, data))
 
     def close(self, connection) -> None:
-        self._stage.clients.pop(connection, None)
+        client = self._stage.clients.pop(connection, None)
+        if hasattr(client, "closed"):
+            self._stage.cluster.at(client.latest, lambda: client.closed(connection))
 
     def set_paused(self, connection, paused) -> None:
         pass

@@ -4,7 +4,7 @@ from tests.kvstore.single_leader import Leader, call
 
 
 def test_command_whose_notifications_exceed_the_size_limit_changes_nothing(monkeypatch) -> None:
-    monkeypatch.setattr("kvstore.execution.context.PART_BYTES_MAX", 5_000)
+    monkeypatch.setattr("kvstore.execution.overlay.PART_BYTES_MAX", 5_000)
     leader = Leader()
     leader.ask(call("CONFIG", "SET", "notify-keyspace-events", "KEA"))
     before, refused, count = leader.ask(call("SET", "a", "1"), call("SET", "k" * 3_000, "v"), call("DBSIZE"))

@@ -103,7 +103,7 @@ def test_every_command_has_exactly_one_handler() -> None:
     """The handler runs in a batch or locally; a container command may have handlers only for its subcommands."""
     rows = [row for command in COMMANDS.values() for row in (command, *command.subcommands)]
     own = {row.name for row in rows if row.run is None and (not row.subcommands or row.arity == -1)}
-    assert own - {"exec", "sync"} == set(LOCAL_HANDLERS), "the session itself handles those two"
+    assert own - {"exec", "sync", "session|messages", "session|run"} == set(LOCAL_HANDLERS), "Session handles these"
 
 
 def test_batch_is_freed_without_the_cycle_collector() -> None:

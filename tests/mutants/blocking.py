@@ -13,7 +13,7 @@ _WAITERS: Final = "kvstore/store/blocked_clients.py"
 BLOCKING: Final = (
     Mutant(
         name="messages-published-in-reverse",
-        file=_STORE,
+        file="kvstore/store/change_buffer.py",
         right="for name, text in changes if name.startswith(MESSAGE))\n",
         wrong="for name, text in reversed(changes) if name.startswith(MESSAGE))\n",
         bug="Messages published in the same entry are delivered in reverse order.",

@@ -47,7 +47,7 @@ EXECUTION: Final = (
         name="each-command-on-the-old-state",
         file=_TERM,
         right="""\
-            reply = execute_request(request, batch, reply_sizes)
+            reply = execute_request(request, batch, reply_sizes, serve_blocked)
 """,
         wrong="""\
             reply = execute_request(request, self._batch(), reply_sizes)

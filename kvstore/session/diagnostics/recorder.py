@@ -6,7 +6,7 @@ from typing import Final, Protocol, cast
 from msgspec import UNSET
 
 from kvstore.execution.blocking import RESOLVED
-from kvstore.session.batch_reply import split_reply
+from kvstore.session.batch_reply import ONE_REPLY, split_reply
 from kvstore.session.diagnostics.acl_log import AclLog
 from kvstore.session.diagnostics.command_stats import CommandStats, errors_in
 from kvstore.session.diagnostics.slow_log import SlowLog
@@ -45,8 +45,10 @@ class Diagnostics:
     def record_replies(self) -> None:
         """Record and clear `replies`. All requests pass through here, so the clock is read once for all of them."""
         now, threshold_s, cached = self.stopwatch(), self.slow_log.threshold_s, self.commands.by_spelling
-        for client, call, reply, arrived_at in self.replies:
-            seconds = now - arrived_at
+        for client, call, sent, arrived_at in self.replies:
+            seconds, reply = now - arrived_at, sent
+            if call.session is not UNSET and (call.transaction is None or call.transaction.is_pipeline is not True):
+                reply = sent.removeprefix(ONE_REPLY)
             counts = cached.get(call.arguments[0])
             if counts is not None and seconds < threshold_s and reply and reply[0] != "-":
                 counts.calls += 1

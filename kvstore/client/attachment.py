@@ -1,0 +1,207 @@
+"""The application's connection as it exists on a node: finds a healthy node, and restores the state there."""
+
+import math
+from collections.abc import Callable
+from typing import Final
+
+from kvstore.client.frames import text_of
+from kvstore.client.link import MESSAGES, SILENCE_S, Link, NodeLostError, Steps, check_outage
+from kvstore.client.nodes import Address, NodeList, address_text
+from kvstore.client.state import REQUIRED, ConnectionState
+from kvstore.resp.parser import Request
+
+RETRY_PAUSE_S: Final = 0.1
+POSITION_INTERVAL_S: Final = 1.0
+"""Seconds between a subscriber's requests for its log position. They also reveal a frozen node."""
+
+_MISSED: Final = "pub/sub messages may have been missed"
+
+
+class GiveUpError(Exception):
+    """The application's connection cannot be continued."""
+
+
+class _GapError(Exception):
+    """A node does not have the messages after a subscriber's position."""
+
+
+class Attachment:
+    """The link of one application connection, together with that connection's state.
+
+    An outage may last `timeout_s`. A node without notices gets `reply_timeout_s` for each reply.
+    """
+
+    def __init__(
+        self, link: Link, nodes: NodeList, deliver: Callable[[bytes], None], timeout_s: float, reply_timeout_s: float
+    ) -> None:
+        self._link: Final = link
+        self._nodes: Final = nodes
+        self._deliver: Final = deliver
+        self._timeout_s: Final = timeout_s
+        self._reply_timeout_s: Final = reply_timeout_s
+        self.state: Final = ConnectionState()
+        self.is_authenticated = False
+        self.gives_up_at = math.inf
+        """The end of the time for the current outage; infinite if there is none."""
+        self.silence_s = SILENCE_S
+        """The current limit on a node's silence. It doubles each time that it is reached, for slow machines."""
+        self.position_due = math.inf
+        self._reasons: Final[dict[Address, str]] = {}
+
+    # --- requests ----------------------------------------------------------------------------------------------
+
+    def reply(self, blocks_s: float = 0.0) -> Steps[bytes]:
+        """Wait for the next reply for as long as the node shows that it is running."""
+        link = self._link
+        return link.next_frame(self.silence_s if link.has_notices else self._reply_timeout_s + blocks_s)
+
+    def call(self, request: Request) -> Steps[bytes]:
+        """Send a request that may be repeated, and return its reply."""
+        self._link.send((request,))
+        return check_outage((yield from self.reply()))
+
+    def refresh_nodes(self) -> Steps[None]:
+        """Learn the members' addresses, if the login permits that."""
+        if self._link.has_notices:
+            self._adopt_nodes((yield from self.call(["SESSION", "NODES"])))
+
+    def _adopt_nodes(self, reply: bytes) -> None:
+        self.is_authenticated = not reply.startswith(b"-NOAUTH")
+        if reply[:1] == b"$":
+            self._nodes.learn(text_of(reply))
+
+    # --- outages -----------------------------------------------------------------------------------------------
+
+    def begin_outage(self) -> None:
+        """Start the time limit, unless it is running. Raises `GiveUpError` if it has run out."""
+        self.gives_up_at = min(self.gives_up_at, self._link.now + self._timeout_s)
+        if self._link.now >= self.gives_up_at:
+            reasons = "; ".join(f"{address_text(address)}: {text}" for address, text in self._reasons.items())
+            raise GiveUpError(f"no node was available for {self._timeout_s:g} s ({reasons})")
+
+    def end_outage(self) -> None:
+        """Note that a request has completed."""
+        self.gives_up_at, self.silence_s = math.inf, SILENCE_S
+        self._reasons.clear()
+
+    def note(self, reason: str) -> None:
+        """Keep the reason for a failure at the current node, for the error at the end of the time limit."""
+        assert self._link.address is not None
+        self._reasons[self._link.address] = reason
+
+    def detach(self, lost: NodeLostError | None = None, *, blames_node: bool = False) -> None:
+        """Close the link. A connection that merely broke is tried at the same node first."""
+        link, state = self._link, self.state
+        if lost is not None and link.address is not None:
+            self.note(str(lost))
+            if blames_node or lost.cause != "broken":
+                self._nodes.leave(link.address, link.now)
+        link.close()
+        state.has_lost_watch = state.is_watching
+        if link.was_killed or state.is_monitoring:
+            raise GiveUpError("the node closed the connection")
+
+    def attach(self) -> Steps[None]:
+        """Try one node after another until the connection's state is restored on one that reaches a leader."""
+        link, silence_s = self._link, self.silence_s
+        while True:
+            gap = None
+            for address in self._nodes.candidates(link.now):
+                self.begin_outage()
+                link.open(address)
+                try:
+                    return (yield from self._restore(silence_s))
+                except NodeLostError as lost:
+                    self.detach(lost, blames_node=True)
+                except _GapError as error:
+                    gap = error
+                    self.detach()
+            if gap is not None:
+                raise GiveUpError(f"{_MISSED}: {gap}")
+            silence_s = min(2 * silence_s, max(self._reply_timeout_s, SILENCE_S))
+            yield from link.sleep(RETRY_PAUSE_S)
+
+    def _restore(self, silence_s: float) -> Steps[None]:
+        link, state = self._link, self.state
+
+        def next_reply() -> Steps[bytes]:
+            return check_outage((yield from link.next_frame(silence_s, self.gives_up_at)))
+
+        link.on_message = None
+        settings = state.settings()
+        link.send((["SESSION", "ATTACH"], *settings, ["SESSION", "NODES"]))
+        link.has_notices = (yield from next_reply()) == b"+OK\r\n"
+        for request in settings:
+            if (reply := (yield from next_reply()))[:1] == b"-" and request[0] in REQUIRED:
+                raise GiveUpError(f"{request[0]} failed on a new connection: {text_of(reply)}")
+        self._adopt_nodes((yield from next_reply()))  # the node has confirmed the login with the leader
+        if not link.has_notices:
+            link.send((["ROLE"],))
+            if (yield from next_reply()).startswith(b"*5\r\n$5\r\nslave"):
+                raise NodeLostError("refused", "it does not reach a majority")
+        if state.subscriptions:
+            yield from self._restore_subscriptions(next_reply)
+        if state.transaction is not None:
+            link.send((["MULTI"],))
+            if (reply := (yield from next_reply()))[:1] == b"-":
+                raise GiveUpError(f"MULTI failed on a new connection: {text_of(reply)}")
+            link.send(state.transaction)
+            for _ in state.transaction:
+                yield from next_reply()
+
+    # --- pub/sub -----------------------------------------------------------------------------------------------
+
+    def _restore_subscriptions(self, next_reply: Callable[[], Steps[bytes]]) -> Steps[None]:
+        link, subscriptions = self._link, self.state.subscriptions
+        if not link.has_notices or subscriptions.position is None:
+            raise GiveUpError(f"{_MISSED}: the nodes' release cannot resume subscriptions")
+        replayed: list[bytes] = []
+        link.on_message, link.on_replay = replayed.append, replayed.clear
+        for request in subscriptions.requests():
+            link.send((request,))
+            for _ in range(subscriptions.confirmations(request)):
+                if (reply := (yield from next_reply()))[:1] == b"-":
+                    raise GiveUpError(f"{request[0].upper()} failed on a new connection: {text_of(reply)}")
+        link.send((["SESSION", "MESSAGES", subscriptions.position],))
+        if (reply := (yield from next_reply()))[:1] == b"-":
+            raise _GapError(text_of(reply).partition(" ")[2])
+        subscriptions.restart()
+        for message in replayed:
+            self._on_message(message)
+        self._advance(reply)
+
+    def _advance(self, position: bytes | None) -> None:
+        subscriptions = self.state.subscriptions
+        subscriptions.advance(None if position is None or position[:1] == b"-" else text_of(position))
+        self._link.on_message = self._on_message if subscriptions else None
+        self.position_due = math.inf if position is None else self._link.now + POSITION_INTERVAL_S
+
+    def _on_message(self, message: bytes) -> None:
+        if self.state.subscriptions.is_new(message):
+            self._deliver(message)
+
+    def update_position(self) -> Steps[None]:
+        """Ask for the position of a subscriber, because nodes keep only the latest entries."""
+        is_needed = self.state.subscriptions and self._link.has_notices
+        self._advance((yield from self.call(["SESSION", "MESSAGES"])) if is_needed else None)
+
+    def subscribe(self, request: Request) -> Steps[bytes]:
+        """Subscribe or unsubscribe, and return the replies with the messages among them.
+
+        They are held until there is a new position, so that the counted messages always belong to one set of
+        subscriptions.
+        """
+        link, subscriptions = self._link, self.state.subscriptions
+        held: list[bytes] = []
+        link.on_message, reply = held.append, b""
+        link.send((request,))
+        for _ in range(subscriptions.confirmations(request)):
+            held.append(reply := check_outage((yield from self.reply())))
+            if reply[:1] == b"-":
+                break
+        position = (yield from self.call(["SESSION", "MESSAGES"])) if link.has_notices else None
+        frames = [frame for frame in held if not frame.startswith(MESSAGES) or subscriptions.is_new(frame)]
+        if reply[:1] != b"-":
+            subscriptions.record(request)
+        self._advance(position)
+        return b"".join(frames)

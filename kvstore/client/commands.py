@@ -1,0 +1,104 @@
+"""The kinds of commands, by the way in which a resumable connection sends them.
+
+The names are listed here so that a client need not import the command table; a test compares the two. An unknown
+command counts as a write.
+"""
+
+import math
+from typing import Final, Literal, NamedTuple, TypeAlias
+
+from kvstore.resp.parser import Request
+from kvstore.resp.text import ascii_lower, integer
+
+Kind: TypeAlias = Literal["read", "write", "blocking", "state", "subscribe", "exec", "client", "local"]
+"""`read` may be repeated, and `write` needs a session. `state` changes the connection. `local` never reaches a node."""
+
+_NAMES: Final[dict[Kind, str]] = {
+    "read": """
+        asking bitcount bitfield_ro bitpos cluster command dbsize dump echo exists expiretime geodist geohash geopos
+        georadius_ro georadiusbymember_ro geosearch get getbit getrange hexists hexpiretime hget hgetall hkeys hlen
+        hmget hpexpiretime hpttl hrandfield hscan hstrlen httl hvals info keys lcs lindex llen lpos lrange memory mget
+        object pexpiretime pfcount ping pttl pubsub raft randomkey role scan scard sdiff sentinel sinter sintercard
+        sismember slowlog smembers smismember sort_ro srandmember sscan strlen substr sunion time touch ttl type xinfo
+        xlen xpending xrange xrevrange zcard zcount zdiff zinter zintercard zlexcount zmscore zrandmember zrange
+        zrangebylex zrangebyscore zrank zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion
+    """,
+    "blocking": "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin changes wait waitaof xread xreadgroup",
+    "state": "auth discard hello monitor multi readonly readwrite reset select unwatch watch",
+    "subscribe": "psubscribe punsubscribe ssubscribe subscribe sunsubscribe unsubscribe",
+    "exec": "exec",
+    "client": "client",
+    "local": "quit session sync psync post host:",
+}
+KINDS: Final[dict[str, Kind]] = {
+    spelling: kind for kind, names in _NAMES.items() for name in names.split() for spelling in (name, name.upper())
+}
+
+BLOCKING_READS: Final = frozenset({"changes", "wait", "waitaof", "xread"})
+NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "watch"})
+"""The commands that run at once inside MULTI."""
+
+_CLIENT: Final[dict[str, Kind]] = {
+    **dict.fromkeys(("no-evict", "no-touch", "setinfo", "setname"), "state"),
+    "reply": "local",
+}
+_OPTIONS_FROM: Final = {"xread": 1, "xreadgroup": 1, "changes": 2}
+_OPTION_WORDS: Final = {"group": 3, "count": 2, "prefix": 2}
+
+
+def kind_of(request: Request) -> Kind:
+    """Return the kind of a request. A stream read is `blocking` only with a valid timeout."""
+    kind = KINDS.get(request[0]) or KINDS.get(ascii_lower(request[0]), "write")
+    if kind == "client":
+        return _CLIENT.get(ascii_lower(request[1]), "read") if len(request) > 1 else "read"
+    if kind == "blocking" and timeout_of(request) is None:
+        return "read" if ascii_lower(request[0]) in BLOCKING_READS else "write"
+    if kind == "write" and len(request) > 1 and (ascii_lower(request[0]), ascii_lower(request[1])) in _READ_SUBCOMMANDS:
+        return "read"
+    return kind
+
+
+_READ_SUBCOMMANDS: Final = frozenset(
+    {("config", "get"), ("script", "exists"), ("function", "list")}
+    | {("acl", name) for name in ("cat", "dryrun", "getuser", "list", "users", "whoami")}
+)
+
+
+class Timeout(NamedTuple):
+    """The timeout of a blocking command: its position among the words, its unit, and its length (infinite for 0)."""
+
+    position: int
+    unit_s: float
+    seconds: float
+
+    def shortened(self, request: Request, seconds: float) -> Request:
+        """Return the request with another timeout, of at least one millisecond."""
+        milliseconds = max(math.ceil(seconds * 1000), 1)
+        word = f"{milliseconds / 1000:.3f}" if self.unit_s == 1 else str(milliseconds)
+        return [*request[: self.position], word, *request[self.position + 1 :]]
+
+
+def timeout_of(request: Request) -> Timeout | None:
+    """Return the timeout of a command that may block; None if it has none, or an invalid one."""
+    name = ascii_lower(request[0])
+    try:
+        if name in _OPTIONS_FROM:
+            position, unit_s = _after_block_option(request, _OPTIONS_FROM[name]), 0.001
+        else:
+            position = 1 if name in {"blmpop", "bzmpop"} else len(request) - 1
+            unit_s = 0.001 if name.startswith("wait") else 1
+        word = request[position]
+        seconds = (float(word) if unit_s == 1 else int(word)) * unit_s
+    except (IndexError, ValueError, OverflowError):
+        return None
+    is_valid = position > 0 and 0 <= seconds * 1000 <= 2**52 and word == word.strip() and "_" not in word
+    is_valid = is_valid and (unit_s == 1 or integer(word) is not None)
+    return Timeout(position, unit_s, seconds or math.inf) if is_valid else None
+
+
+def _after_block_option(request: Request, position: int) -> int:
+    while (option := ascii_lower(request[position])) != "block":
+        if option == "streams":
+            raise ValueError(option)
+        position += _OPTION_WORDS.get(option, 1)
+    return position + 1

@@ -1,0 +1,521 @@
+"""A Redis connection that survives the loss of its node: each request executes once, and gets its one reply.
+
+One step is in flight at a time: a run of reads, a numbered run that includes writes, or a single special command.
+Reads are simply sent again after a failure. For a numbered run, the next node is first asked for its outcome.
+"""
+
+import math
+from collections import deque
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from itertools import islice
+from typing import Final
+
+from kvstore.client.attachment import RETRY_PAUSE_S, Attachment, GiveUpError
+from kvstore.client.commands import BLOCKING_READS, NOT_QUEUED, Kind, kind_of, timeout_of
+from kvstore.client.frames import split_array, text_of
+from kvstore.client.link import Link, NodeLostError, Steps, Transport, check_outage
+from kvstore.client.nodes import NodeList
+from kvstore.resp import replies
+from kvstore.resp.parser import Request
+from kvstore.resp.text import ascii_lower
+
+RUN_COMMANDS_MAX: Final = 500
+RUN_CHARACTERS_MAX: Final = 500_000
+
+SESSION_USE_S: Final = 150.0
+"""Maximum seconds for which a session is unused before a request, and for which that request blocks.
+
+It is a quarter of a session's TTL. A record is renewed once it is a quarter old, so a quarter remains for an outage.
+"""
+UPGRADE_CHECK_S: Final = 5.0
+"""Seconds between requests for a session while the cluster's data version has none."""
+
+SMALL_REPLY_MAX: Final = 1024
+LARGE_REPLY_MIN: Final = 64 * 1024
+RELEASE_AFTER_S: Final = 1.0
+"""Idle seconds after which a session is closed, to free a stored reply above `SMALL_REPLY_MAX`. For one from
+`LARGE_REPLY_MIN`, it is closed at once.
+"""
+
+SUSPECTED_MAX: Final = 2
+"""Number of nodes that may fail while a request is in flight before it is no longer sent: it may be the cause."""
+SENDS_MAX: Final = 8
+"""Number of times that a request is sent to a node that stays up and drops its connection."""
+
+_NO_SESSIONS: Final = (b"-ERR unknown command", b"-ERR 'session|open' is too new")
+_RESOLVED: Final = b"+RESOLVED "
+
+
+@dataclass(slots=True)
+class _Session:
+    id: str
+    used_at: float
+    number: int = 0
+    stored_bytes: int = 0
+    """An upper bound on the size of the reply that the cluster stores."""
+
+
+@dataclass(slots=True)
+class _Attempts:
+    """The history of the requests at the head of the queue."""
+
+    breaks: int = 0
+    suspected: set[object] = field(default_factory=set)
+    is_retry: bool = False
+    blocks_until: float | None = None
+
+
+class ResumableConnection:
+    """One application connection. Its driver reports events with their time, and calls `tick` at `deadline`.
+
+    If no node is available for `timeout_s`, the requests get `UNAVAILABLE`, or `UNKNOWN` if they may have executed, and
+    the connection is closed. A cluster without sessions is used as a plain Redis connection would use it, except that
+    reads are repeated. There, a reply may take `reply_timeout_s`, and a lost write gets `UNKNOWN`.
+    """
+
+    def __init__(
+        self, transport: Transport, nodes: NodeList, now: float, *, timeout_s: float, reply_timeout_s: float = 6.0
+    ) -> None:
+        self._transport: Final = transport
+        self._nodes: Final = nodes
+        self._link: Final = Link(transport, nodes, now)
+        self._output: Final[list[bytes]] = []
+        self._node: Final = Attachment(self._link, nodes, self._output.append, timeout_s, reply_timeout_s)
+        self._state: Final = self._node.state
+        self.requests: Final[deque[Request]] = deque()
+        """The requests without a reply, in order."""
+        self._session: _Session | None = None
+        self._attempts: _Attempts | None = None
+        self._in_flight: Kind | None = None
+        self._in_doubt = 0
+        """The number of leading requests that may have executed."""
+        self._is_ended = self._is_closed = False
+        self.is_done = False
+        """True once both connections are closed, and nothing remains to be done."""
+        self.failovers = self.recovered = 0
+        """Counts of the lost connections to nodes, and of the requests whose stored replies were fetched."""
+        self._steps: Final = self._run()
+
+    # --- events ------------------------------------------------------------------------------------------------
+
+    @property
+    def deadline(self) -> float:
+        """The time for the next `tick`; infinite if none is needed."""
+        return self._link.deadline
+
+    @property
+    def is_authenticated(self) -> bool:
+        """True if a node has accepted the login, or needs none."""
+        return self._node.is_authenticated
+
+    @property
+    def is_blocked(self) -> bool:
+        """True while a blocking command is in flight."""
+        return self._in_flight == "blocking"
+
+    def submit(self, requests: Iterable[Request], now: float) -> None:
+        """Take the application's next requests."""
+        if not self._is_ended:
+            self.requests.extend(requests)
+            self.tick(now)
+
+    def end(self, now: float) -> None:
+        """Note the end of the application's input. Its requests still execute, up to the first blocking one."""
+        self._is_ended = True
+        if self.is_blocked:
+            self._link.fail("broken", "the application has disconnected")
+        self.tick(now)
+
+    def received(self, data: bytes, now: float) -> None:
+        """Take bytes from the node. Empty `data` restarts the silence limit, as needed after a pause in reading."""
+        self._link.now = now
+        self._link.feed(data)
+        self.tick(now)
+
+    def disconnected(self, reason: str, now: float) -> None:
+        """Note that the connection to the node has failed, or was closed by it."""
+        self._link.fail("broken", reason)
+        self.tick(now)
+
+    def tick(self, now: float) -> None:
+        """Continue at time `now`. Report the bytes that have arrived first, or the node may count as frozen."""
+        self._link.now = now
+        next(self._steps, None)
+        self._flush()
+
+    def _flush(self) -> None:
+        if self._output:
+            data = b"".join(self._output)
+            self._output.clear()
+            self._transport.deliver(data)
+
+    # --- the main loop -----------------------------------------------------------------------------------------
+
+    def _run(self) -> Steps[None]:
+        try:
+            while self.requests or not self._is_ended:
+                yield from self._surviving_loss(self._serve() if self.requests else self._idle())
+            self._close("")
+            while self._session is not None:
+                yield from self._surviving_loss(self._close_session())
+        except GiveUpError as error:
+            self._fail_all(str(error))
+        self._link.close()
+        self._link.deadline, self.is_done = math.inf, True
+
+    def _surviving_loss(self, steps: Steps[None]) -> Steps[None]:
+        try:
+            yield from steps
+        except NodeLostError as lost:
+            self._on_loss(lost)
+            if lost.cause in {"refused", "unknown"}:
+                yield from self._link.sleep(RETRY_PAUSE_S)
+
+    def _on_loss(self, lost: NodeLostError) -> None:
+        kind, self._in_flight = self._in_flight, None
+        self.failovers += not self._is_ended
+        if kind is not None:
+            attempts = self._history()
+            attempts.is_retry = True
+            if lost.cause == "refused" and self._session is not None:
+                self._in_doubt = 0
+            if kind != "blocking" and lost.cause == "broken":
+                attempts.breaks += 1
+                attempts.suspected.add(self._link.address)
+            elif kind != "blocking" and (lost.cause == "unknown" or "possibly for this command" in str(lost)):
+                attempts.suspected.add(len(attempts.suspected))  # a leader
+        if lost.cause == "silent":
+            self._node.silence_s *= 2
+        self._node.detach(lost)
+
+    def _history(self) -> _Attempts:
+        self._attempts = self._attempts or _Attempts()
+        return self._attempts
+
+    def _idle(self) -> Steps[None]:
+        """Wait for a request. Meanwhile, deliver messages, keep a subscriber attached, and free a stored reply."""
+        link, node, state = self._link, self._node, self._state
+        if link.address is None and state.subscriptions:
+            yield from node.attach()
+        release_at = math.inf
+        if self._session is not None and self._session.stored_bytes > SMALL_REPLY_MAX and link.address is not None:
+            release_at = link.now + RELEASE_AFTER_S
+        node.end_outage()
+        while not self.requests and not self._is_ended:
+            self._check_link()
+            link.deadline = min(release_at, node.position_due)
+            if link.now >= link.deadline:
+                return (yield from self._close_session() if link.now >= release_at else node.update_position())
+            yield
+
+    def _check_link(self) -> None:
+        """Handle what has arrived although no request is in flight."""
+        while (frame := self._link.poll()) is not None:
+            if not self._state.is_monitoring:
+                raise NodeLostError("broken", f"it sent {frame[:60]!r} without a request")
+            self._output.append(frame)
+
+    def _serve(self) -> Steps[None]:
+        """Take one step for the requests at the head of the queue."""
+        request, link, state = self.requests[0], self._link, self._state
+        kind = kind_of(request)
+        if self._is_ended and kind == "blocking" and state.transaction is None:
+            self.requests.clear()
+            self._in_doubt = 0
+            return
+        if kind == "local" and (state.transaction is None or ascii_lower(request[0]) != "client"):
+            return self._handle_locally(request)
+        self._check_link()
+        if link.address != self._nodes.current and not (
+            state.subscriptions or state.is_watching or state.is_monitoring
+        ):
+            self._node.detach()  # another connection has seen this node fail
+        if link.address is None:
+            return (yield from self._node.attach())
+        yield from self._recover() if self._in_doubt else self._dispatch(request, kind)
+        if self._session is not None and self._session.stored_bytes >= LARGE_REPLY_MIN:
+            yield from self._close_session()
+
+    def _dispatch(self, request: Request, kind: Kind) -> Steps[None]:
+        attempts = self._attempts
+        if attempts is not None and (len(attempts.suspected) >= SUSPECTED_MAX or attempts.breaks >= SENDS_MAX):
+            raise GiveUpError("the request is not sent again, because nodes failed each time that it was in flight")
+        if self._state.transaction is not None and ascii_lower(request[0]) not in NOT_QUEUED:
+            yield from self._enqueue()
+        elif kind in {"read", "write"}:
+            yield from self._send_run()
+        elif kind == "blocking":
+            yield from self._block(request)
+        elif kind == "exec":
+            yield from self._execute_transaction(request)
+        elif kind == "subscribe":
+            self._output.append((yield from self._node.subscribe(request)))
+            self._complete(b"")
+        else:
+            yield from self._change_state(request)
+
+    def _complete(self, reply: bytes, count: int = 1) -> None:
+        """Deliver the replies to the first `count` requests."""
+        state = self._state
+        if state.reply_mode == "on":
+            self._output.append(reply)
+        elif state.reply_mode == "skip":
+            state.reply_mode = "on"
+        for _ in range(count):
+            self.requests.popleft()
+        self._in_flight, self._in_doubt, self._attempts = None, 0, None
+        self._node.end_outage()
+
+    def _fail_all(self, reason: str) -> None:
+        for position in range(len(self.requests) if self._state.reply_mode == "on" else 0):
+            if position < self._in_doubt:
+                self._output.append(_error(f"UNKNOWN {reason}; the command may have executed or may still execute"))
+            elif not self._link.was_killed:
+                self._output.append(_error(f"UNAVAILABLE {reason}; the command was not executed"))
+        self.requests.clear()
+        self._close(reason)
+
+    def _close(self, reason: str) -> None:
+        self._state.subscriptions.clear()
+        self._state.end_transaction()
+        self._link.on_message = lambda _: None
+        if not self._is_closed:
+            self._is_ended = self._is_closed = True
+            self._flush()
+            self._transport.close(reason)
+
+    # --- commands without data ---------------------------------------------------------------------------------
+
+    def _handle_locally(self, request: Request) -> None:
+        name = ascii_lower(request[0])
+        if name == "client":
+            mode = ascii_lower(request[2]) if len(request) == 3 else ""
+            if mode == "on":
+                self._state.reply_mode = "on"
+            was_off = self._state.reply_mode == "off"
+            self._complete({"on": b"+OK\r\n", "off": b"", "skip": b""}.get(mode, _error("ERR syntax error")))
+            if mode in {"off", "skip"}:
+                self._state.reply_mode = "off" if mode == "off" or was_off else "skip"
+        elif name in {"quit", "post", "host:"}:  # the latter are HTTP, which a web page may have made a browser send
+            self._complete(b"+OK\r\n" if name == "quit" else b"")
+            self.requests.clear()
+            self._is_ended = True
+        elif name == "session":
+            self._complete(_error("ERR unknown command 'SESSION': this connection already has a session"))
+        else:
+            self._complete(_error(f"ERR {name.upper()} needs a plain connection to a node"))
+
+    def _change_state(self, request: Request) -> Steps[None]:
+        name, state = ascii_lower(request[0]), self._state
+        is_login = name in {"auth", "reset"} or (name == "hello" and "auth" in map(ascii_lower, request[2:]))
+        if is_login and self._session is not None:
+            yield from self._close_session()  # it belongs to the present user
+        self._link.send((request,))
+        reply = yield from self._next_reply()
+        if name == "watch" and state.transaction is None:
+            state.is_watching = True
+        elif reply[:1] != b"-":
+            state.record(request)
+        self._complete(reply)
+        if name == "reset":
+            yield from self._node.update_position()
+        if is_login and reply[:1] != b"-":
+            yield from self._node.refresh_nodes()
+        elif is_login and name == "hello":
+            self._node.detach()  # it may have logged in before it failed
+
+    def _next_reply(self, blocks_s: float = 0.0, *, may_be_outage: bool = True) -> Steps[bytes]:
+        while True:
+            frame = yield from self._node.reply(blocks_s)
+            if not (self._state.is_monitoring and frame[:1] == b"+" and frame[1:2].isdigit()):
+                return check_outage(frame) if may_be_outage else frame
+            self._output.append(frame)
+
+    # --- reads and writes --------------------------------------------------------------------------------------
+
+    def _leading(self, *, are_queued: bool = False) -> tuple[list[Request], bool]:
+        """Return the requests for the next run, and True if any of them may write."""
+        run: list[Request] = []
+        characters, may_write = 0, False
+        for request in islice(self.requests, 1 if self._state.reply_mode == "skip" else RUN_COMMANDS_MAX):
+            kind = kind_of(request)
+            if run:
+                characters += sum(map(len, request))
+                fits = ascii_lower(request[0]) not in NOT_QUEUED and kind != "local"
+                if characters > RUN_CHARACTERS_MAX or not (fits if are_queued else kind in {"read", "write"}):
+                    break
+            elif len(self.requests) > 1:
+                characters = sum(map(len, request))
+            run.append(request)
+            may_write = may_write or kind == "write"
+        return run, may_write
+
+    def _send_run(self) -> Steps[None]:
+        run, may_write = self._leading()
+        if may_write:
+            if (outcome := (yield from self._write(run, "write"))) is not None:
+                self._complete(*outcome)
+            return
+        self._link.send(run)
+        for _ in run:
+            self._in_flight = "read"
+            self._complete((yield from self._next_reply()))
+
+    def _enqueue(self) -> Steps[None]:
+        run, _ = self._leading(are_queued=True)
+        self._link.send(run)
+        for request in run:
+            self._in_flight = "read"
+            reply = yield from self._next_reply()
+            self._state.enqueue(request, is_rejected=reply[:1] == b"-")
+            self._complete(reply)
+
+    def _execute_transaction(self, request: Request) -> Steps[None]:
+        state = self._state
+        if state.transaction is not None and state.has_lost_watch and not state.is_aborted and len(request) == 1:
+            yield from self._node.call(["DISCARD"])
+            reply = state.null_array
+        elif state.is_aborted or all(kind_of(each) == "read" for each in state.transaction or ()):
+            self._in_flight = "read"
+            self._link.send((request,))
+            reply = yield from self._next_reply()
+        elif (outcome := (yield from self._write([request], "exec"))) is not None:
+            reply = outcome[0]
+        else:
+            return
+        if state.transaction is not None:
+            state.record_exec(reply)
+        self._complete(reply)
+
+    def _block(self, request: Request) -> Steps[None]:
+        """Send a blocking command with the rest of its timeout. Only a long wait for a write is split into parts."""
+        timeout, attempts, now = timeout_of(request), self._history(), self._link.now
+        assert timeout is not None
+        is_first, is_read = attempts.blocks_until is None, ascii_lower(request[0]) in BLOCKING_READS
+        if attempts.blocks_until is None:
+            attempts.blocks_until = now + timeout.seconds
+        left_s = attempts.blocks_until - now
+        part_s = left_s if is_read else min(left_s, SESSION_USE_S)
+        is_unchanged = part_s == math.inf or (is_first and part_s == left_s)
+        sent = request if is_unchanged else timeout.shortened(request, part_s)
+        if left_s > 0:
+            self._node.end_outage()  # the wait may see any number of outages
+        if is_read:
+            self._in_flight = "blocking"
+            self._link.send((sent,))
+            reply = yield from self._next_reply(part_s)
+        elif (outcome := (yield from self._write([sent], "blocking", part_s))) is not None:
+            reply = outcome[0]
+        else:
+            return
+        self._in_flight, self._in_doubt = None, 0
+        if reply.startswith(_RESOLVED):  # the IDs that `$` stands for, which hold on every node
+            ids = text_of(reply).split()[1:]
+            self.requests[0] = [*request[: -len(ids)], *ids]
+        elif part_s == left_s or reply != self._state.null_array:
+            self._complete(reply)
+
+    # --- the session -------------------------------------------------------------------------------------------
+
+    def _write(self, run: list[Request], kind: Kind, blocks_s: float = 0.0) -> Steps[tuple[bytes, int] | None]:
+        """Send requests that may write. Return the replies to the first ones and their number; None to try again."""
+        link, session = self._link, self._session
+        if session is None or link.now > session.used_at + SESSION_USE_S:
+            self._session = None
+            if not link.has_notices or link.now < self._nodes.has_no_sessions_until:
+                return (yield from self._write_without_session(run, kind, blocks_s))
+            return (yield from self._open_session())
+        session.number += 1
+        words = ["SESSION", "RUN", session.id, str(session.number)]
+        if self._attempts is not None and self._attempts.is_retry:
+            words.append("RETRY")
+        for request in run:
+            words.append(str(len(request)))
+            words += request
+        self._in_flight, self._in_doubt, sent_at = kind, len(run), link.now
+        link.send((words,))
+        reply = yield from self._next_reply()
+        self._in_flight, self._in_doubt = None, 0
+        if reply.startswith((b"-NOSESSION", b"-SESSIONSFULL")):
+            yield from self._on_refusal(reply, is_exec=kind == "exec")
+            return None
+        count, items = split_array(reply) if reply[:1] == b"*" else (-1, b"")
+        if count < 0:  # the connection's node rejected the first command, or it blocked until its timeout
+            return reply, 1
+        session.used_at, session.stored_bytes = sent_at, max(session.stored_bytes, len(reply))
+        return items, count
+
+    def _on_refusal(self, reply: bytes, *, is_exec: bool = False) -> Steps[None]:
+        self._node.note(text_of(reply).partition(" ")[2])
+        if is_exec:
+            self._node.detach()  # the node has ended the transaction, and a new connection restores it
+        self._node.begin_outage()
+        if reply.startswith(b"-NOSESSION"):
+            self._session = None
+        else:
+            yield from self._link.sleep(RETRY_PAUSE_S)
+
+    def _open_session(self) -> Steps[tuple[bytes, int] | None]:
+        sent_at = self._link.now
+        self._link.send((["SESSION", "OPEN"],))
+        reply = yield from self._next_reply()
+        if reply[:1] == b"$":
+            self._session = _Session(text_of(reply), sent_at)
+        elif reply.startswith(_NO_SESSIONS):
+            self._nodes.has_no_sessions_until = self._link.now + UPGRADE_CHECK_S
+        elif reply.startswith(b"-SESSIONSFULL"):
+            yield from self._on_refusal(reply)
+        elif self._state.transaction is None:
+            return reply, 1  # such as NOAUTH
+        else:
+            raise GiveUpError(text_of(reply))
+        return None
+
+    def _write_without_session(self, run: list[Request], kind: Kind, blocks_s: float) -> Steps[tuple[bytes, int]]:
+        """Send requests once. The replies to all but the last are delivered here."""
+        link, reply = self._link, b""
+        link.send(run)
+        for left in range(len(run), 0, -1):
+            self._in_flight, self._in_doubt = kind, left
+            reply = yield from self._next_reply(blocks_s, may_be_outage=False)
+            if reply.startswith((b"-UNAVAILABLE", b"-UNKNOWN")) and link.address is not None:
+                self._nodes.leave(link.address, link.now)
+            if left > 1:
+                self._complete(reply)
+        return reply, 1
+
+    def _recover(self) -> Steps[None]:
+        """Learn the outcome of the requests that were in flight. If they did not execute, they never will."""
+        session, is_exec = self._session, kind_of(self.requests[0]) == "exec"
+        reply, count, reason = b"", self._in_doubt, "the connection to the node was lost"
+        if session is not None:
+            self._link.send((["SESSION", "RESULT", session.id, str(session.number)],))
+            reply = yield from self._next_reply()
+            reason = text_of(reply).partition(" ")[2] if reply[:1] == b"-" else ""
+        if reason:
+            self._session = None
+            items = _error(f"UNKNOWN {reason}; the command may have executed or may still execute") * count
+        else:
+            count, items = split_array(reply)
+            self.recovered += count
+        self._in_doubt = 0
+        if self._session is not None:
+            self._session.stored_bytes = len(reply)
+        if count:
+            self._complete(items, count)
+        if count and is_exec:
+            self._state.record_exec(items)
+            self._node.detach()  # this connection has restored the transaction, and lacks its effects
+
+    def _close_session(self) -> Steps[None]:
+        assert self._session is not None
+        if self._link.address is None:
+            yield from self._node.attach()
+        self._link.send((["SESSION", "CLOSE", self._session.id],))
+        yield from self._next_reply()
+        self._session = None
+
+
+def _error(text: str) -> bytes:
+    return replies.error(text).encode("latin-1", "replace")

@@ -1,0 +1,61 @@
+"""The bytes between a client and a node: encodes requests, and finds the ends of replies without decoding them."""
+
+from collections.abc import Sequence
+from typing import Final
+
+_STRINGS: Final = b"$=!"
+_LISTS: Final = b"*~>"
+_LINES: Final = b"+-:_#,("
+_MAP: Final = ord("%")
+
+
+def encode(request: Sequence[str]) -> bytes:
+    """Encode a request whose words have one character per byte."""
+    words = "".join([f"${len(word)}\r\n{word}\r\n" for word in request])
+    return f"*{len(request)}\r\n{words}".encode("latin-1")
+
+
+def text_of(frame: bytes) -> str:
+    """Return the text of a simple string, an error or a bulk string."""
+    start = frame.index(b"\r\n") + 2 if frame[:1] == b"$" else 1
+    return frame[start:-2].decode("latin-1")
+
+
+def split_array(frame: bytes) -> tuple[int, bytes]:
+    """Return the length of an array, which is -1 for null, and its encoded items."""
+    header, _, items = frame.partition(b"\r\n")
+    return -1 if header == b"_" else int(header[1:]), items
+
+
+class ReplySplitter:
+    """An incremental splitter of a RESP2 or RESP3 stream into whole replies and pushes."""
+
+    def __init__(self) -> None:
+        self._buffer: Final = bytearray()
+        self._at = 0
+        self._missing = 1
+        """The number of values from `_at` on that belong to the current reply."""
+
+    def feed(self, data: bytes) -> list[bytes]:
+        """Consume received bytes, and return the replies that they complete. Raises ValueError unless they are RESP."""
+        buffer, at, missing = self._buffer, self._at, self._missing
+        buffer += data
+        frames, start, size = [], 0, len(buffer)
+        while (end := buffer.find(b"\r\n", at)) >= 0:
+            kind, after = buffer[at], end + 2
+            if kind in _STRINGS:
+                if (length := int(buffer[at + 1 : end])) >= 0:
+                    after += length + 2
+                if after > size:
+                    break
+            elif kind in _LISTS or kind == _MAP:
+                missing += max(int(buffer[at + 1 : end]), 0) * (2 if kind == _MAP else 1)
+            elif kind not in _LINES:
+                raise ValueError(f"a reply cannot start with {bytes(buffer[at : min(end, at + 20)])!r}")
+            at, missing = after, missing - 1
+            if not missing:
+                frames.append(bytes(buffer[start:at]))
+                start, missing = at, 1
+        del buffer[:start]
+        self._at, self._missing = at - start, missing
+        return frames

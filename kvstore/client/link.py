@@ -1,0 +1,164 @@
+"""One connection to one node, without its socket: requests out, replies in, and the detection of its failure.
+
+The client's logic is written as generators. A `yield` waits for the next event or for `Link.deadline`.
+"""
+
+import math
+from collections import deque
+from collections.abc import Callable, Generator, Iterable
+from typing import Final, Literal, Protocol, TypeAlias, TypeVar
+
+from kvstore.client.frames import ReplySplitter, encode, text_of
+from kvstore.client.nodes import Address, NodeList
+from kvstore.resp import notices
+from kvstore.resp.parser import Request
+
+T = TypeVar("T")
+Steps: TypeAlias = Generator[None, None, T]
+
+SILENCE_S: Final = 2.5 * notices.ALIVE_INTERVAL_S
+"""Seconds without a byte after which a node counts as frozen. A running node sends notices while a request waits."""
+
+SLOWEST_BYTES_PER_S: Final = 2_000_000
+"""The rate at which a node is assumed to receive and parse a request. It sends no notice before that is done."""
+
+_NOTICE: Final = notices.PREFIX.encode()
+_OUTAGES: Final = (b"-UNAVAILABLE", b"-UNKNOWN", b"-LOADING", b"-ERR max number of clients")
+MESSAGES: Final = tuple(
+    kind + rest
+    for kind in (b"*", b">")
+    for rest in (b"3\r\n$7\r\nmessage\r\n", b"4\r\n$8\r\npmessage\r\n", b"3\r\n$8\r\nsmessage\r\n")
+)
+
+
+class Transport(Protocol):
+    """The sockets of a resumable connection: one to the application, and at most one to a node. No method blocks."""
+
+    def connect(self, address: Address, /) -> None:
+        """Start connecting to a node. A failure is reported to `ResumableConnection.disconnected`."""
+
+    def send(self, data: bytes, /) -> None:
+        """Send bytes to the node, as soon as the connection is established."""
+
+    def disconnect(self) -> None:
+        """Drop the connection to the node. Nothing of it may be reported afterwards."""
+
+    def deliver(self, data: bytes, /) -> None:
+        """Send replies or pub/sub messages to the application."""
+
+    def close(self, reason: str, /) -> None:
+        """Close the application's connection after the delivered data. `reason` is empty unless something failed."""
+
+
+Cause: TypeAlias = Literal["broken", "silent", "refused", "unknown", "moved"]
+
+
+class NodeLostError(Exception):
+    """The end of a link. With the cause `refused`, the request in flight is known not to have executed."""
+
+    def __init__(self, cause: Cause, text: str) -> None:
+        super().__init__(text)
+        self.cause: Final = cause
+
+
+class Link:
+    """The connection to the current node. Notices are handled here, and pub/sub messages go to `on_message`."""
+
+    def __init__(self, transport: Transport, nodes: NodeList, now: float) -> None:
+        self._transport: Final = transport
+        self._nodes: Final = nodes
+        self.now = self.heard_at = now
+        self.deadline = math.inf
+        """The time at which the waiting generator must run again, even without an event."""
+        self.address: Address | None = None
+        """The node's address; None while the link is closed."""
+        self.has_notices = False
+        """False if the node has rejected `SESSION ATTACH`, as releases before 0.3.0 do."""
+        self.was_killed = False
+        self.on_message: Callable[[bytes], None] | None = None
+        self.on_replay: Callable[[], None] = lambda: None
+        self._splitter = ReplySplitter()
+        self._frames: Final[deque[bytes]] = deque()
+        self._failure: NodeLostError | None = None
+        self._sending_s = 0.0
+
+    def open(self, address: Address) -> None:
+        """Connect to a node."""
+        self.close()
+        self.address, self.has_notices, self._splitter = address, True, ReplySplitter()
+        self._transport.connect(address)
+
+    def close(self) -> None:
+        """Drop the connection, and all that it has received."""
+        if self.address is not None:
+            self.address, self._failure = None, None
+            self._frames.clear()
+            self._transport.disconnect()
+
+    def feed(self, data: bytes) -> None:
+        """Take bytes from the node."""
+        self.heard_at = self.now
+        try:
+            self._frames.extend(self._splitter.feed(data))
+        except ValueError as error:
+            self.fail("broken", f"it does not speak the Redis protocol: {error}")
+
+    def fail(self, cause: Cause, text: str) -> None:
+        """End the link once the replies that have arrived are consumed."""
+        if self.address is not None and self._failure is None:
+            self._failure = NodeLostError(cause, text)
+
+    def send(self, requests: Iterable[Request]) -> None:
+        """Send requests."""
+        data = b"".join(map(encode, requests))
+        self.heard_at, self._sending_s = self.now, len(data) / SLOWEST_BYTES_PER_S
+        self._transport.send(data)
+
+    def poll(self) -> bytes | None:
+        """Return the next reply, or None if it has not arrived. Raises `NodeLostError` if it never will."""
+        frames = self._frames
+        while frames:
+            frame = frames.popleft()
+            if self.has_notices and frame.startswith(_NOTICE):
+                self._on_notice(frame.decode("latin-1"))
+            elif self.on_message is not None and frame.startswith(MESSAGES):
+                self.on_message(frame)
+            else:
+                return frame
+        if self._failure is not None:
+            raise self._failure
+        return None
+
+    def _on_notice(self, notice: str) -> None:
+        if notice == notices.MOVE:
+            raise NodeLostError("moved", "it is stopping, or has lost its majority")
+        if notice == notices.KILLED:
+            self.was_killed = True
+        elif notice == notices.REPLAY:
+            self.on_replay()
+        elif notice.startswith(notices.NODES):
+            self._nodes.learn(notice.removeprefix(notices.NODES))
+
+    def next_frame(self, silence_s: float, until: float = math.inf) -> Steps[bytes]:
+        """Wait for the next reply, at most `until` that time, and while the node is silent for under `silence_s`."""
+        while (frame := self.poll()) is None:
+            self.deadline = min(self.heard_at + silence_s + self._sending_s, until)
+            if self.now >= self.deadline:
+                cause: Cause = "silent" if self.now < until else "unknown"
+                raise NodeLostError(cause, "no reply in time")
+            yield
+        return frame
+
+    def sleep(self, seconds: float) -> Steps[None]:
+        """Wait for a time."""
+        until = self.now + seconds
+        while self.now < until:
+            self.deadline = until
+            yield
+
+
+def check_outage(frame: bytes) -> bytes:
+    """Return a reply, or raise `NodeLostError` if it is an error that another node or a later attempt may avoid."""
+    if frame.startswith(_OUTAGES):
+        raise NodeLostError("unknown" if frame.startswith(b"-UNKNOWN") else "refused", text_of(frame).partition(" ")[2])
+    return frame

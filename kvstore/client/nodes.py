@@ -1,0 +1,54 @@
+"""The choice of a node, which all connections of one client or proxy share."""
+
+import math
+from collections.abc import Iterable
+from typing import Final, TypeAlias
+
+Address: TypeAlias = tuple[str, int]
+
+AVOID_S: Final = 10.0
+"""Seconds after its failure for which a node is tried last."""
+
+
+def address_text(address: Address) -> str:
+    """Return `host:port`, with an IPv6 host in brackets."""
+    host, port = address
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+class NodeList:
+    """The addresses that the user gave, and those that nodes reported. All connections use `current` until it fails.
+
+    Given addresses are preferred, because a reported one may be unreachable from here. Threads may share the list.
+    """
+
+    def __init__(self, given: Iterable[Address]) -> None:
+        self._given: Final = tuple(dict.fromkeys(given))
+        self.addresses = self._given
+        self.current = self._given[0]
+        self._failed_at: Final[dict[Address, float]] = {}
+        self.has_no_sessions_until = -math.inf
+        """The time before which no session is requested, because the cluster's data version had none."""
+
+    def learn(self, reported: str) -> None:
+        """Adopt the members' addresses, given as `host:port` and separated by spaces."""
+        parts = (each.rpartition(":") for each in reported.split())
+        found = ((host.strip("[]"), int(port)) for host, _, port in parts if port.isdecimal())
+        self.addresses = tuple(dict.fromkeys((*self._given, *found)))
+
+    def leave(self, address: Address, now: float) -> None:
+        """Note the failure of a node, and move on if it is the current one."""
+        self._failed_at[address] = now
+        if address == self.current:
+            self.current = self._ranked(now)[0]
+
+    def candidates(self, now: float) -> list[Address]:
+        """Return all addresses in the order in which to try them."""
+        return list(dict.fromkeys((self.current, *self._ranked(now))))
+
+    def _ranked(self, now: float) -> list[Address]:
+        def rank(address: Address) -> tuple[int, float]:
+            failed_at = self._failed_at.get(address, -math.inf)
+            return 2 if now < failed_at + AVOID_S else int(address not in self._given), failed_at
+
+        return sorted(self.addresses, key=rank)

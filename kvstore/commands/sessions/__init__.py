@@ -1,0 +1,1 @@
+"""`SESSION`, by which a request executes exactly once. `docs/sessions.md` describes the protocol."""

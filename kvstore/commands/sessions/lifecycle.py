@@ -1,0 +1,124 @@
+"""The life of a client session on the leader: `SESSION OPEN`, `RESULT` and `CLOSE`.
+
+A client sends one numbered request at a time, and never sends a number twice. The entry with a request's changes also
+holds its number and reply. After a lost connection, `SESSION RESULT` returns that reply, or makes sure that the request
+never executes.
+"""
+
+from typing import Final
+
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import CommandError, parse_integer
+from kvstore.execution.spec import UNCHANGED, Command, Outcome
+from kvstore.keyspace.records import SESSION
+from kvstore.keyspace.session_table import TTL_MS, SessionRecord
+from kvstore.resp import replies
+from messages.versions import SESSIONS
+
+SESSIONS_MAX: Final = 100_000
+EVICTABLE_AFTER_MS: Final = 60_000
+"""Milliseconds without a change after which a session may be dropped for a new one, once there are `SESSIONS_MAX`."""
+
+REPLIES_BYTES_MAX: Final = 128 * 2**20
+"""Total size of the stored replies from which writes with a reply above `SMALL_REPLY_MAX` are refused."""
+SMALL_REPLY_MAX: Final = 1024
+STORED_REPLY_MAX: Final = 16 * 2**20
+"""Maximum length of a stored reply. For a longer one, the session stores `REPLY_DROPPED`."""
+
+NO_SESSION: Final = "NOSESSION the session has ended, or this request number was used; the request was not executed"
+TOO_MANY_SESSIONS: Final = f"SESSIONSFULL the cluster has {SESSIONS_MAX} active client sessions; try again"
+TOO_MANY_REPLIES: Final = (
+    f"SESSIONSFULL client sessions hold over {REPLIES_BYTES_MAX} bytes of replies; the request was not executed"
+)
+REPLY_DROPPED: Final = "UNKNOWN the request was executed, but its reply was too long to be stored"
+_ENDED: Final = "NOSESSION the session has expired or was closed"
+_SUPERSEDED: Final = "NOSESSION the session has a later request"
+
+
+def find_session(context: ExecutionContext, name: str) -> SessionRecord | None:
+    """Return the session with this record name, unless it is missing, has expired, or belongs to another user."""
+    content = context.overlay.record(name)
+    if content is None:
+        return None
+    session = SessionRecord.decode(content)
+    return session if session.user == context.user and context.now_ms <= session.used_at_ms + TTL_MS else None
+
+
+def parse_number(text: str) -> int:
+    """Parse a request number."""
+    if (number := parse_integer(text)) < 1:
+        raise CommandError("ERR request numbers start at 1")
+    return number
+
+
+def open_(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # noqa: ARG001 - handler signature
+    """SESSION OPEN: reply with the ID of a new session.
+
+    The server chooses the ID, so a delayed copy of this command cannot bring back a closed session. The random part
+    keeps it distinct from the IDs before a restore.
+    """
+    overlay, table = context.overlay, context.overlay.keyspace.sessions
+    session_id = f"{context.index:x}.{context.random.getrandbits(48):x}"
+    changes: list[tuple[str, str | None]] = []
+    if len(table.records) >= SESSIONS_MAX:
+        idle = table.unused_since(context.now_ms - EVICTABLE_AFTER_MS)
+        evicted = next((name for name in idle if name not in overlay.changed), None)
+        if evicted is None:
+            raise CommandError(TOO_MANY_SESSIONS)
+        changes.append((evicted, None))
+    changes.append((SESSION + session_id, SessionRecord(context.now_ms, 0, context.user).encode()))
+    return replies.bulk(session_id), changes
+
+
+def result(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """SESSION RESULT id number: reply as `SESSION RUN` did, or with an empty array if the request changed nothing.
+
+    In that case the number is marked as used, because a frozen node may still forward the request.
+    """
+    name, number = SESSION + arguments[2], parse_number(arguments[3])
+    session = find_session(context, name)
+    if session is None or number < session.number:
+        raise CommandError(_ENDED if session is None else _SUPERSEDED)
+    if number == session.number:
+        return session.reply or replies.array([]), UNCHANGED
+    return replies.array([]), [(name, SessionRecord(context.now_ms, number, session.user).encode())]
+
+
+def close(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """SESSION CLOSE id: free a session. None of its requests executes after this."""
+    name = SESSION + arguments[2]
+    return replies.OK, UNCHANGED if find_session(context, name) is None else [(name, None)]
+
+
+_FLAGS: Final = "noscript skip_monitor"
+_SUBCOMMANDS: Final = (
+    Command("session|attach", 2, f"{_FLAGS} no_auth", "7.0.0", "Make this connection receive notices about its node"),
+    Command("session|close", 3, _FLAGS, "7.0.0", "Free a session", close, may_write=True, needs=SESSIONS, usage="<id>"),
+    Command(
+        "session|messages", -2, _FLAGS, "7.0.0", "Get missed pub/sub messages, and a position", usage="[<position>]"
+    ),
+    Command("session|nodes", 2, _FLAGS, "7.0.0", "List the addresses of the members"),
+    Command("session|open", 2, _FLAGS, "7.0.0", "Open a session", open_, may_write=True, needs=SESSIONS),
+    Command(
+        "session|result",
+        4,
+        _FLAGS,
+        "7.0.0",
+        "Get the reply to a request, or prevent its execution",
+        result,
+        may_write=True,
+        needs=SESSIONS,
+        usage="<id> <number>",
+    ),
+    Command(
+        "session|run",
+        -6,
+        _FLAGS,
+        "7.0.0",
+        "Execute commands at most once, and store their replies",
+        usage="<id> <number> [RETRY] <count> <word> ... [<count> <word> ...] ...",
+    ),
+)
+SESSION_COMMAND: Final = Command("session", -2, "", "7.0.0", "Execute requests exactly once", subcommands=_SUBCOMMANDS)
+SESSION_SUBCOMMANDS: Final = frozenset(command.name for command in _SUBCOMMANDS)
+"""The names of the subcommands. Every user may run them, also inside MULTI; the commands in `RUN` are checked."""

@@ -1,0 +1,87 @@
+"""`SESSION RUN` on the leader: executes a numbered request at most once, and stores its reply in the same entry."""
+
+from collections.abc import Callable
+from typing import Final, Protocol, cast
+
+from kvstore.commands.admin.acl_users import DEFAULT
+from kvstore.commands.sessions import lifecycle
+from kvstore.execution.blocking import BlockedCommand
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.overlay import Overlay
+from kvstore.keyspace.records import SESSION
+from kvstore.keyspace.session_table import TTL_MS, SessionRecord
+from kvstore.resp import replies
+from messages.call import Call
+
+REPLY_CHARACTERS: Final = 500_000
+CHANGE_BYTES: Final = 8_000_000
+WORK_UNITS: Final = 20_000
+"""Sizes of a request's replies, of the entry, and of the request's work, at which it executes no further command."""
+
+REFRESH_AFTER_MS: Final = TTL_MS // 4
+"""Age of a session's record from which even a request that changes nothing renews it."""
+
+_DROPPED: Final = replies.error(lifecycle.REPLY_DROPPED)
+
+
+class Executor(Protocol):
+    """The executor of a batch."""
+
+    blocked: BlockedCommand | None
+
+    @property
+    def work(self) -> int:
+        """The units of work that the batch has done so far."""
+
+    def execute_command(self, call: Call, is_retry: bool) -> str:
+        """Execute one command or transaction, and return its reply."""
+
+
+def execute_in_session(
+    executor: Executor, context: ExecutionContext, call: Call, ticket: tuple[str, int], between: Callable[[], None]
+) -> str:
+    """Execute the first commands of a request, at least one, and return their replies as an array.
+
+    The commands are independent, as in a pipeline, and `between` is called between two of them. A request that changes
+    nothing is not recorded: executing it again is the same as if its first copy had been lost.
+    """
+    name, number, overlay = SESSION + ticket[0], ticket[1], context.overlay
+    context.user = call.user or DEFAULT
+    session = lifecycle.find_session(context, name)
+    if session is None or number <= session.number:
+        context.begin()
+        executor.blocked = None
+        return replies.error(lifecycle.NO_SESSION)
+    pipeline = call.transaction
+    commands = cast("tuple[Call, ...]", pipeline.calls) if pipeline is not None and pipeline.is_pipeline else (call,)
+    work_max = executor.work + WORK_UNITS if len(commands) > 1 else 0
+    is_full = overlay.keyspace.sessions.bytes > lifecycle.REPLIES_BYTES_MAX
+    done: list[str] = []
+    characters, has_changed = 0, False
+    for command in commands:
+        reply = executor.execute_command(command, call.is_retry is True)
+        if executor.blocked is not None:
+            return reply
+        characters += len(reply)
+        if is_full and characters > lifecycle.SMALL_REPLY_MAX and (has_changed or overlay.has_changes):
+            overlay.abandon()
+            break
+        has_changed = has_changed or overlay.has_changes
+        done.append(reply)
+        if len(done) == len(commands) or characters >= REPLY_CHARACTERS:
+            break
+        between()
+        if overlay.bytes >= CHANGE_BYTES or executor.work >= work_max:
+            break
+    reply = replies.array(done) if done else replies.error(lifecycle.TOO_MANY_REPLIES)
+    if has_changed:
+        stored = reply if _fits(characters, overlay) else replies.array([*done[:-1], _DROPPED])
+        overlay.put_session(name, SessionRecord(context.now_ms, number, session.user, stored).encode())
+    elif done and context.now_ms > session.used_at_ms + REFRESH_AFTER_MS:
+        overlay.put_session(name, SessionRecord(context.now_ms, number, session.user).encode())
+    return reply
+
+
+def _fits(characters: int, overlay: Overlay) -> bool:
+    """Return True if a reply of this length can be stored. A short one fits into the margin of a frame."""
+    return characters <= REPLY_CHARACTERS or characters <= min(lifecycle.STORED_REPLY_MAX, overlay.bytes_left)

@@ -1,0 +1,50 @@
+"""The notices to connections that have sent `SESSION ATTACH`, by which their clients choose to stay or to move."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from kvstore.gateway.ports import Connections
+from kvstore.resp import notices
+from kvstore.session.discovery import Discovery
+from kvstore.session.session import Session
+from messages.ids import Instant
+
+
+class AttachedClients:
+    """The sender of notices. They bypass the session, whose output may be held, and fall between whole replies."""
+
+    def __init__(
+        self, attached: dict[int, None], sessions: Mapping[int, Session], connections: Connections, discovery: Discovery
+    ) -> None:
+        self.connections: Final = attached
+        self._sessions: Final = sessions
+        self._sockets: Final = connections
+        self._discovery: Final = discovery
+        self._addresses = discovery.addresses()
+        self._alive_due = Instant(0.0)
+
+    def tick(self, now: Instant) -> None:
+        """Tell the waiting clients that this node is running, if that is due."""
+        if self.connections and now >= self._alive_due:
+            self._alive_due = Instant(now + notices.ALIVE_INTERVAL_S)
+            for connection in self.connections:
+                if self._sessions[connection].is_waiting:
+                    self._sockets.send(connection, notices.ALIVE.encode())
+
+    def on_topology(self, *, is_stopping: bool) -> list[int]:
+        """Announce new addresses, or close the connections of an unhealthy node and return them.
+
+        Replies in flight are not awaited, because the clients fetch them from the next node.
+        """
+        if (addresses := self._discovery.addresses()) != self._addresses:
+            self._addresses = addresses
+            for connection in self.connections:
+                if self._sessions[connection].is_authenticated:
+                    self._sockets.send(connection, notices.nodes(addresses).encode())
+        if self._discovery.is_master:
+            return []
+        moved = [each for each in self.connections if is_stopping or not self._sessions[each].stays_without_majority]
+        for connection in moved:
+            self._sockets.send(connection, notices.MOVE.encode())
+            self._sockets.close(connection)
+        return moved

@@ -1,0 +1,26 @@
+"""Notices: simple strings that a node sends between replies to a connection that has sent `SESSION ATTACH`."""
+
+from collections.abc import Iterable
+from typing import Final
+
+PREFIX: Final = "+NOTICE "
+
+ALIVE: Final = f"{PREFIX}ALIVE\r\n"
+"""The node is running, and the connection's request is still in progress."""
+ALIVE_INTERVAL_S: Final = 0.5
+
+MOVE: Final = f"{PREFIX}MOVE\r\n"
+"""The node is stopping or has lost its majority, and closes the connection."""
+
+KILLED: Final = f"{PREFIX}KILLED\r\n"
+"""The connection is closed by `CLIENT KILL` or a change of its user, and must not be resumed."""
+
+REPLAY: Final = f"{PREFIX}REPLAY\r\n"
+"""The pub/sub messages after the position in `SESSION MESSAGES` follow. They include those sent before this notice."""
+
+NODES: Final = f"{PREFIX}NODES "
+
+
+def nodes(addresses: Iterable[str]) -> str:
+    """Return the notice that the members now have these addresses."""
+    return f"{NODES}{' '.join(addresses)}\r\n"

@@ -1,0 +1,326 @@
+"""Requests through the client core execute once and get their one reply, whatever happens to their connection."""
+
+import pytest
+
+from kvstore.commands.sessions import lifecycle
+from kvstore.keyspace.session_table import TTL_MS
+from messages.store import TimeOfDay
+from messages.versions import STREAMS
+from tests.kvstore.client.application import SessionStage
+from tests.kvstore.stage import UNIX_MS
+
+
+@pytest.fixture
+def stage():
+    return SessionStage()
+
+
+@pytest.fixture
+def app(stage):
+    """An application that has a session."""
+    app = stage.application()
+    assert app.call("SET opened 1") == "OK"
+    return app
+
+
+def advance_cluster_time(stage, milliseconds) -> None:
+    for name, node in stage.cluster.nodes.items():
+        unix_ms = UNIX_MS + int(stage.cluster.now * 1000) + milliseconds
+        stage.stores[name].tell(TimeOfDay(at=node.now(), unix_ms=unix_ms))
+
+
+def code(reply: str) -> str:
+    return reply.split(maxsplit=1)[0]
+
+
+def test_write_whose_reply_was_lost_executes_once(app) -> None:
+    app.lose_reply("INCR n")
+    assert (app.take(1), app.call("GET n"), app.core.recovered) == ([1], "1", 1)
+
+
+def test_write_that_a_frozen_node_forwards_late_is_fenced(stage, app) -> None:
+    app.holds_requests = True
+    assert app.call("INCR n") == 1
+    app.release_held()
+    stage.cluster.run(1.0)
+    assert app.call("GET n") == "1"
+
+
+def test_late_copy_of_a_failed_condition_cannot_succeed_afterwards(stage, app) -> None:
+    other = stage.application()
+    other.call("SET lock other")
+    app.holds_requests = True
+    assert app.call("SETNX lock mine") == 0
+    other.call("DEL lock")
+    app.release_held()
+    stage.cluster.run(1.0)
+    assert other.call("GET lock") is None
+
+
+def test_late_copy_does_not_execute_after_its_session_was_closed(stage, app) -> None:
+    app.holds_requests = True
+    assert app.call("INCR n") == 1
+    app.end()
+    stage.run_until(lambda: app.core.is_done)
+    assert not stage.keyspace.sessions.records
+    app.release_held()
+    stage.cluster.run(1.0)
+    assert stage.application().call("GET n") == "1"
+
+
+def test_reads_and_failed_conditions_before_a_write_keep_their_first_replies(app) -> None:
+    app.lose_reply("GET x", "SETNX opened 2", "SET x 1", "DEL opened")
+    assert app.take(4) == [None, 0, "OK", 1]
+
+
+def test_pipeline_with_errors_and_local_commands_gets_its_replies_in_order(app) -> None:
+    replies = app.call("SET a x", "INCR a", "PING", "NOSUCH", "RPUSH l 1", "GET", "ACL WHOAMI", "LRANGE l 0 -1")
+    codes = [code(each) if isinstance(each, str) else each for each in replies]
+    assert codes == ["OK", "-ERR", "PONG", "-ERR", 1, "-ERR", "default", ["1"]]
+
+
+def test_long_pipeline_executes_once_across_a_leader_kill(stage) -> None:
+    app = stage.application(stage.leader().name)
+    app.submit(*["INCR n"] * 3000)
+    stage.run_until(lambda: len(app.replies) >= 1000)
+    stage.kill(stage.leader().name)
+    assert app.take(3000) == list(range(1, 3001))
+
+
+def test_script_error_that_looks_like_an_outage_is_delivered(app) -> None:
+    assert app.call(["EVAL", "return redis.error_reply('UNKNOWN mine')", "0"]) == "-UNKNOWN mine"
+
+
+def test_reads_write_no_entry_and_open_no_session(stage) -> None:
+    before = stage.leader().store.last_applied
+    app = stage.application()
+    assert app.call("GET a", "MULTI", "GET a", "EXEC", "XREAD BLOCK 1 STREAMS s $") == [
+        None,
+        "OK",
+        "QUEUED",
+        [None],
+        None,
+    ]
+    assert stage.leader().store.last_applied == before
+
+
+def test_write_that_changes_nothing_writes_no_entry(stage, app) -> None:
+    before = stage.leader().store.last_applied
+    assert (app.call("DEL missing"), stage.leader().store.last_applied) == (0, before)
+
+
+def test_sessions_are_not_keys_and_survive_a_flush(app) -> None:
+    assert app.call("DBSIZE", "KEYS *") == [1, ["opened"]]
+    app.lose_reply("INCR n", "FLUSHALL", "INCR n")
+    assert (app.take(3), app.call("GET n")) == ([1, "OK", 1], "1")
+
+
+# --- transactions and connection state -------------------------------------------------------------------------
+
+
+def test_transaction_whose_reply_was_lost_executes_once(app) -> None:
+    assert app.call("WATCH n", "MULTI", "INCR n", "SELECT 2") == ["OK", "OK", "QUEUED", "QUEUED"]
+    app.lose_reply("EXEC")
+    assert app.take(1) == [[1, "OK"]]
+    assert app.call("GET n", "SELECT 0", "GET n") == [None, "OK", "1"]
+
+
+def test_open_transaction_is_restored_on_the_next_node(stage, app) -> None:
+    app.call("MULTI", "INCR n")
+    stage.kill(app.node.name)
+    assert app.call("INCR n", "EXEC") == ["QUEUED", [1, 2]]
+
+
+def test_aborted_transaction_stays_aborted_on_the_next_node(stage, app) -> None:
+    app.call("MULTI", "INCR n", "NOSUCH")
+    stage.kill(app.node.name)
+    assert (code(app.call("EXEC")), app.call("GET n")) == ("-EXECABORT", None)
+
+
+def test_exec_replies_nil_if_its_watch_was_lost_with_the_node(stage, app) -> None:
+    app.call("WATCH n")
+    stage.kill(app.node.name)
+    assert app.call("MULTI", "INCR n", "EXEC", "MULTI", "INCR n", "EXEC") == ["OK", "QUEUED", None, "OK", "QUEUED", [1]]
+
+
+def test_login_protocol_database_and_name_are_restored_on_the_next_node(stage, app) -> None:
+    app.call("ACL SETUSER ann on >secret ~a* +set +hset +hgetall +select +acl|whoami +client|getname")
+    app.call("HELLO 3 AUTH ann secret SETNAME worker", "SELECT 3", "HSET a f v")
+    stage.kill(app.node.name)
+    assert app.call("ACL WHOAMI", "CLIENT GETNAME", "HGETALL a") == ["ann", "worker", {"f": "v"}]
+    assert [code(each) for each in app.call("SET a1 1", "SET b 1", "SET a2 1")] == ["OK", "-NOPERM", "OK"]
+
+
+def test_muted_writes_execute_once_and_stay_muted(app) -> None:
+    app.lose_reply("CLIENT REPLY OFF", "INCR n", "CLIENT REPLY ON", "CLIENT REPLY SKIP", "INCR n", "INCR n")
+    assert app.take(2) == ["OK", 3]
+
+
+def test_http_request_closes_the_connection_before_its_body_executes(stage, app) -> None:
+    app.submit("POST / HTTP/1.1", "SET a 1")
+    stage.run_until(lambda: app.core.is_done)
+    assert (app.replies, stage.application().call("GET a")) == ([], None)
+
+
+def test_connection_that_was_killed_on_purpose_is_not_resumed(stage, app) -> None:
+    stage.application(app.node.name).call(f"CLIENT KILL ID {app.connection}")
+    stage.run_until(lambda: app.close_reason is not None)
+
+
+# --- blocking commands -----------------------------------------------------------------------------------------
+
+
+def test_element_that_was_popped_for_a_lost_connection_is_delivered(stage, app) -> None:
+    element = "x" * 8 * 2**20
+    app.submit("BRPOP q 0")
+    stage.cluster.run(0.5)
+    app.drops_replies = True
+    stage.application().call(["LPUSH", "q", element])
+    stage.kill(app.node.name)
+    assert app.take(1) == [["q", element]]
+    stage.run_until(lambda: stage.keyspace.sessions.bytes < 1000)
+
+
+def test_blocked_request_waits_only_for_the_rest_of_its_timeout(stage, app) -> None:
+    started = stage.cluster.now
+    app.submit("BLPOP q 5")
+    stage.cluster.run(3.0)
+    stage.kill(app.node.name)
+    assert (app.take(1), round(stage.cluster.now - started)) == ([None], 5)
+
+
+def test_blocked_copy_at_the_earlier_node_takes_no_element(stage, app) -> None:
+    app.submit("BLPOP q 0")
+    stage.cluster.run(0.5)
+    app.held.append((app.node.name, app.connection, b""))  # the node does not notice the break
+    app.break_connection()
+    stage.cluster.run(0.5)
+    assert stage.application().call("RPUSH q a b", "LRANGE q 0 -1") == [2, ["b"]]
+    assert app.take(1) == [["q", "a"]]
+
+
+def test_application_that_disconnects_while_blocked_takes_no_element(stage, app) -> None:
+    app.submit("BLPOP q 0")
+    stage.cluster.run(0.5)
+    app.held.append((app.node.name, app.connection, b""))
+    app.end()
+    stage.run_until(lambda: app.core.is_done)
+    assert stage.application().call("RPUSH q a", "LLEN q") == [1, 1]
+
+
+def test_stream_read_keeps_its_position_across_a_failover(stage, app) -> None:
+    app.submit("XREAD BLOCK 0 STREAMS s $")
+    stage.cluster.run(0.5)
+    app.drops_replies = True
+    stage.application().call("XADD s 1-1 f v")
+    stage.kill(app.node.name)
+    assert app.take(1) == [[["s", [["1-1", ["f", "v"]]]]]]
+
+
+def test_wait_longer_than_the_session_ttl_survives_a_failover(stage, app, monkeypatch) -> None:
+    for name in ("kvstore.commands.sessions.lifecycle.TTL_MS", "kvstore.keyspace.session_table.TTL_MS"):
+        monkeypatch.setattr(name, 8000)
+    monkeypatch.setattr("kvstore.client.connection.SESSION_USE_S", 2.0)
+    app.submit("BLPOP q 0")
+    stage.cluster.run(10.0)
+    stage.kill(app.node.name)
+    stage.cluster.run(1.0)
+    stage.application(stage.leader().name).call("RPUSH q a")
+    assert (app.take(1), app.core.failovers) == ([["q", "a"]], 1)
+
+
+def test_frozen_node_is_left_while_a_request_blocks(stage, app) -> None:
+    app.submit("BLPOP q 0")
+    stage.cluster.run(10.0)
+    assert app.core.failovers == 0
+    app.node.paused_until = stage.cluster.now + 100
+    started = stage.cluster.now
+    stage.run_until(lambda: app.core.failovers)
+    assert stage.cluster.now - started < 1.5
+
+
+# --- limits and rights -----------------------------------------------------------------------------------------
+
+
+def test_request_in_doubt_gets_unknown_if_its_session_has_expired(stage, app) -> None:
+    app.drops_replies = True
+    app.submit("INCR n")
+    stage.cluster.run(0.3)
+    advance_cluster_time(stage, TTL_MS + 1000)
+    app.break_connection()
+    assert (code(app.take(1)[0]), app.call("INCR n")) == ("-UNKNOWN", 2)
+
+
+def test_expired_session_is_deleted_and_replaced_unnoticed(stage, app) -> None:
+    app.call("CONFIG SET notify-keyspace-events KEA")
+    advance_cluster_time(stage, TTL_MS + 1000)
+    stage.run_until(lambda: not stage.keyspace.sessions.records)
+    assert app.call("MULTI", "INCR n", "EXEC") == ["OK", "QUEUED", [1]]
+
+
+def test_outage_beyond_the_timeout_gives_unknown_only_to_the_request_in_flight(stage, app) -> None:
+    app.drops_replies = True
+    app.submit("INCR n", "SELECT 1", "INCR n")
+    for name in list(stage.cluster.nodes):
+        stage.kill(name)
+    assert [code(each) for each in app.take(3)] == ["-UNKNOWN", "-UNAVAILABLE", "-UNAVAILABLE"]
+    assert "no node was available for 10 s" in app.close_reason
+
+
+def test_request_is_not_carried_to_a_third_node_after_two_have_failed_with_it(stage) -> None:
+    app = stage.application()
+    cluster = stage.cluster
+
+    def crash_on_poison(data) -> None:
+        if b"poison" in data:
+            node = app.node
+            cluster.at(cluster.now, lambda: stage.kill(node.name))
+            cluster.at(cluster.now + 0.05, lambda: setattr(node, "is_dead", False))
+
+    app.on_send = crash_on_poison
+    assert "not sent again" in app.call("GET poison")
+    assert len([node for node, data in app.sent if b"poison" in data]) == 2
+
+
+def test_resent_script_is_marked_for_isolation(app) -> None:
+    app.holds_requests = True
+    assert app.call(["EVAL", "return 1", "0"]) == 1
+    assert [b"RETRY" in data for _, data in app.sent if b"EVAL" in data] == [False, True]
+
+
+def test_large_reply_is_refused_without_loss_while_stored_replies_are_at_their_limit(stage, app, monkeypatch) -> None:
+    app.call(["RPUSH", "q", "x" * 2000])
+    monkeypatch.setattr(lifecycle, "REPLIES_BYTES_MAX", 0)
+    assert app.call("DEL opened") == 1
+    app.submit("LPOP q")
+    stage.cluster.run(2.0)
+    assert (app.replies, stage.application().call("LLEN q")) == ([], 1)
+    monkeypatch.undo()
+    assert app.take(1) == ["x" * 2000]
+
+
+def test_lost_reply_above_the_stored_size_gives_unknown_and_no_second_execution(app, monkeypatch) -> None:
+    monkeypatch.setattr(lifecycle, "STORED_REPLY_MAX", 600_000)
+    app.call(["RPUSH", "q", "x" * 700_000, "y"])
+    app.lose_reply("INCR n", "LPOP q")
+    first, second = app.take(2)
+    assert (first, code(second), app.call("LLEN q")) == (1, "-UNKNOWN", 1)
+
+
+def test_only_an_idle_session_is_evicted_at_the_session_limit(stage, app, monkeypatch) -> None:
+    monkeypatch.setattr(lifecycle, "SESSIONS_MAX", 1)
+    other = stage.application()
+    other.submit("INCR n")
+    stage.cluster.run(2.0)
+    assert other.replies == []
+    advance_cluster_time(stage, lifecycle.EVICTABLE_AFTER_MS)
+    assert (other.take(1), len(stage.keyspace.sessions.records)) == ([1], 1)
+
+
+def test_cluster_without_sessions_gives_unknown_for_a_lost_write_and_repeats_reads() -> None:
+    app = SessionStage(version=STREAMS).application()
+    assert app.call("INCR n", "INCR n") == [1, 2]
+    app.lose_reply("INCR n")
+    assert code(app.take(1)[0]) == "-UNKNOWN"
+    app.lose_reply("GET n")
+    assert app.take(1) == ["3"]
