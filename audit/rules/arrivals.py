@@ -222,7 +222,7 @@ class Arrivals:
             changes = _changes(_fields(bytes(_value(sent[0]))), said)
             sentence = f"{to} received the {what} from {mismatch.src} with altered content: {changes}; "
             sentence += f"its checksum is valid, so {mismatch.src} sent it that way"
-        self._violations.report(Rule.ARRIVES_AS_SENT, sentence, *sent[:1], mismatch.here)
+        self._violations.report(Rule.MESSAGE_INTEGRITY, sentence, *sent[:1], mismatch.here)
 
 
 def _value(located: Located) -> msgspec.Raw:

@@ -6,7 +6,7 @@ datagram arrived as it was sent, and the client history is linearizable.
 
 import argparse
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -31,6 +31,7 @@ from audit.rules.delivery import DeliveryCheck
 from audit.rules.excerpts import differing, shortened, surroundings
 from audit.rules.history import History
 from audit.rules.invariants import Invariants, Rule, Violation, feed_all, gaps
+from audit.rules.invariants.violations import TITLES
 from recording import source_digest
 from util.json_output import to_json
 
@@ -130,7 +131,7 @@ def verify(trails: Trails) -> Verdict:
             *(() if delivery is None else delivery.violations),
             *history.violations,
         ),
-        unasked=frozenset({Rule.CARRIED_AS_TOLD} if delivery is None or not delivery.can_check else ()),
+        unasked=frozenset({Rule.TRAILS_AGREE} if delivery is None or not delivery.can_check else ()),
         remarks=() if delivery is None else delivery.remarks,
         unchecked=tuple(dict.fromkeys((*invariants.unchecked, *arrivals.unchecked, *history.unchecked))),
         other_code=_other_code(trails),
@@ -274,7 +275,7 @@ def _rule_lines(verdict: Verdict) -> list[str]:
     lines = ["Rules:"]
     broken = {each.rule for each in verdict.violations}
     lines += [f"  BROKEN  {each}" for each in verdict.violations]
-    lines += [f"  held    {rule}" for rule in Rule if rule not in broken | verdict.unasked]
+    lines += [f"  held    {rule.heading}" for rule in Rule if rule not in broken | verdict.unasked]
     lines += [f"  remark  {sentence}" for sentence in verdict.remarks]
     return [*lines, *(f"  not fully checked: {sentence}" for sentence in verdict.unchecked)]
 
@@ -305,7 +306,9 @@ def _as_json(verdict: Verdict) -> str:
             for each in verdict.divergences
         ],
         "failures": [str(each) for each in verdict.failures],
-        "violations": verdict.violations,
+        "violations": [
+            {**asdict(each), "rule_id": each.rule.id, "title": TITLES[each.rule]} for each in verdict.violations
+        ],
         "problems": [str(each) for each in verdict.trails.problems],
         "unchecked": verdict.unchecked,
         "other_code": verdict.other_code,

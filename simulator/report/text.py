@@ -8,6 +8,7 @@ from typing import Final
 
 from simulator.report.explanation import Explanation
 from simulator.report.report import ReplicaStats, Report
+from simulator.report.rule_titles import heading
 from simulator.report.stats import Benchmark, Latency
 from util.program_name import command, quoted
 
@@ -47,7 +48,7 @@ def summary_line(report: Report) -> str:
         f"median {_ms(answers, answers.median_ms, 6)}  p99 {_ms(answers, answers.p99_ms, 8)}"
     )
     line = f"{verdict}  {report.scenario:<26} seed {report.seed:<11}{figures}"
-    broken = [f"{check.name}: {check.detail}" for check in report.checks if not check.held]
+    broken = [f"{heading(check.name)}: {check.detail}" for check in report.checks if not check.held]
     broken += [report.too_busy] if report.too_busy else []
     trail = [f"trail: {report.trail}"] if broken and report.trail else []
     return "\n        ".join([line, *broken, *trail])
@@ -143,7 +144,7 @@ def _section(title: str, lines: Iterable[str]) -> Iterator[str]:
 
 
 def _verdict(report: Report) -> str:
-    broken = [check.name for check in report.checks if not check.held]
+    broken = [heading(check.name) for check in report.checks if not check.held]
     if report.too_busy:
         return f"{report.too_busy} ({', '.join(broken)})"
     return f"DID NOT HOLD ({', '.join(broken)})" if broken else "all held"
@@ -165,7 +166,7 @@ def _journal(report: Report) -> Iterator[str]:
 def _checks(report: Report) -> Iterator[str]:
     explained = {each.check: each for each in report.explanations}
     for check in report.checks:
-        yield f"{'ok    ' if check.held else 'BROKEN'}  {check.name}: {check.detail}"
+        yield f"{'ok    ' if check.held else 'BROKEN'}  {heading(check.name)}: {check.detail}"
         if check.name in explained:
             yield from _explanation(explained[check.name])
 

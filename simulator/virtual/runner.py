@@ -171,7 +171,7 @@ def _with_checks(report: Report, world: World, settled: str) -> Report:
         ("clients get what they are owed", {"answers"}, f"{world.monitor.committed_index:,} entries committed"),
         ("settles, and stays quiet", {"liveness"}, settled),
     ):
-        found = [f"{each.rule}: {each.sentence}" for each in world.monitor.findings if each.checker in checkers]
+        found = [str(each) for each in world.monitor.findings if each.checker in checkers]
         report = with_check(report, Check(name=name, held=not found, detail="; ".join(found) or detail))
     return report
 

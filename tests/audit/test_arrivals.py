@@ -23,7 +23,7 @@ def found(directory: Path, *all_of_them: Replica) -> tuple[list[str], tuple[str,
     for replica in all_of_them:
         replica.write(directory)
     verdict = verify(read(directory))
-    broken = [each.sentence for each in verdict.violations if each.rule is Rule.ARRIVES_AS_SENT]
+    broken = [each.sentence for each in verdict.violations if each.rule is Rule.MESSAGE_INTEGRITY]
     return broken, tuple(each for each in verdict.unchecked if each.startswith("the end of"))
 
 
@@ -127,7 +127,7 @@ def test_codec_that_changes_a_message_while_encoding_is_reported(
     stories.short(tmp_path)
     verdict = verify(read(tmp_path))
     assert verdict.code == BROKEN
-    assert {each.rule for each in verdict.violations} == {Rule.ARRIVES_AS_SENT}
+    assert {each.rule for each in verdict.violations} == {Rule.MESSAGE_INTEGRITY}
     assert not verdict.divergences
     assert all(len(each.places) == 2 and " commit_index " in each.sentence for each in verdict.violations)
 

@@ -49,7 +49,7 @@ def test_trails_before_and_after_a_restart_replay_without_divergence(run: Restar
 
 def test_run_with_snapshots_and_restarts_verifies(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["verify", str(run.directory)]) == 0
-    assert "held    a snapshot says what the log up to its last entry says (Raft §7)" in capsys.readouterr().out
+    assert "held    A snapshot equals the result of applying the log up to its last index" in capsys.readouterr().out
 
 
 def test_replay_of_a_restarted_process_starts_from_its_snapshot_and_log(run: RestartedRun) -> None:

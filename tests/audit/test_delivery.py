@@ -82,7 +82,7 @@ def changed(run: Path, directory: Path, change: Callable[[str], str], marks: str
 def test_changed_network_trail_line_is_a_violation(run: Path, tmp_path: Path, marks: str, old: str, new: str) -> None:
     verdict = changed(run, tmp_path, lambda line: re.sub(old, new, line, count=1), marks)
     assert verdict.code == BROKEN
-    assert {violation.rule for violation in verdict.violations} == {Rule.CARRIED_AS_TOLD}
+    assert {violation.rule for violation in verdict.violations} == {Rule.TRAILS_AGREE}
 
 
 def test_damaged_network_trail_line_is_reported_but_is_no_violation(run: Path, tmp_path: Path) -> None:

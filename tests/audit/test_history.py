@@ -132,7 +132,7 @@ def test_reply_without_a_request_is_a_violation() -> None:
     facts.asks(1, "get", "g1")
     facts.answers(0, "ok", "g1", value="")
     found = facts.history().violations
-    assert [each.rule for each in found] == [Rule.ANSWERED_ONCE]
+    assert [each.rule for each in found] == [Rule.ONE_REPLY]
     assert found[0].sentence == "0000 answers ok to g1 of 0010, which was never requested"
 
 
@@ -142,7 +142,7 @@ def test_second_reply_to_a_request_is_a_violation() -> None:
     facts.answers(0, "redirect", "g1")
     facts.answers(0, "ok", "g1", value="")
     found = facts.history().violations
-    assert [each.rule for each in found] == [Rule.ANSWERED_ONCE]
+    assert [each.rule for each in found] == [Rule.ONE_REPLY]
     assert found[0].sentence == "0000 answers ok to g1 of 0010, which it has answered redirect before"
     assert found[0].places == ("0000.jsonl:3", "0000.jsonl:4")
 
@@ -155,7 +155,7 @@ def test_request_received_twice_before_its_reply_is_one_request() -> None:
     facts.answers(0, "ok", "g1", value="")
     assert facts.history_violations() == []
     facts.answers(0, "ok", "g1", value="")
-    assert facts.history_violations() == [Rule.ANSWERED_ONCE]
+    assert facts.history_violations() == [Rule.ONE_REPLY]
 
 
 def test_request_received_again_after_its_reply_is_a_new_request() -> None:
@@ -171,7 +171,7 @@ def test_put_applied_after_its_rejection_is_a_violation() -> None:
     facts.answers(0, "redirect", "p1")
     facts.applies(1, 1, entry(1, "p1"))
     found = facts.history().violations
-    assert [each.rule for each in found] == [Rule.ANSWER_KEPT]
+    assert [each.rule for each in found] == [Rule.REJECTED_NOT_APPLIED]
     assert found[0].sentence == "0001 applies the put p1 of 0010, which was rejected"
 
 
@@ -180,7 +180,7 @@ def test_put_rejected_after_being_applied_is_a_violation() -> None:
     facts.asks(0, "put", "p1", "v")
     facts.applies(1, 1, entry(1, "p1"))
     facts.answers(0, "fail", "p1")
-    assert facts.history_violations() == [Rule.ANSWER_KEPT]
+    assert facts.history_violations() == [Rule.REJECTED_NOT_APPLIED]
 
 
 def test_put_redirected_by_one_replica_may_succeed_at_another() -> None:
@@ -233,7 +233,7 @@ def test_applying_an_unrequested_put_is_a_violation() -> None:
     facts = Facts()
     facts.applies(0, 1, entry(1, "p1"))
     found = facts.history().violations
-    assert [each.rule for each in found] == [Rule.ASKED_FOR]
+    assert [each.rule for each in found] == [Rule.WRITES_REQUESTED]
     assert found[0].sentence == "0000 applies the put p1 of 0010, which was never requested"
 
 

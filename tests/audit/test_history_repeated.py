@@ -148,11 +148,13 @@ def after_a_kill(*, repeats: bool, later_s: float = 0.0) -> Facts:
 
 def test_repeating_client_may_have_reached_a_replica_just_before_its_kill() -> None:
     assert after_a_kill(repeats=True).history_violations() == []
-    assert after_a_kill(repeats=True, later_s=effects.LAST_REQUESTS_S).history_violations() == [Rule.ANSWER_KEPT]
+    assert after_a_kill(repeats=True, later_s=effects.LAST_REQUESTS_S).history_violations() == [
+        Rule.REJECTED_NOT_APPLIED
+    ]
 
 
 def test_rejected_put_of_a_client_without_repeats_must_not_be_applied() -> None:
-    assert after_a_kill(repeats=False).history_violations() == [Rule.ANSWER_KEPT]
+    assert after_a_kill(repeats=False).history_violations() == [Rule.REJECTED_NOT_APPLIED]
 
 
 def test_rejected_put_must_not_be_applied_if_all_trails_are_complete() -> None:
@@ -160,7 +162,7 @@ def test_rejected_put_must_not_be_applied_if_all_trails_are_complete() -> None:
     facts.asks(1, "put", "p1", "one", since=0)
     facts.answers(1, "fail", "p1")
     facts.applies(1, 1, entry(1, "p1", "one"))
-    assert facts.history_violations() == [Rule.ANSWER_KEPT]
+    assert facts.history_violations() == [Rule.REJECTED_NOT_APPLIED]
 
 
 def test_put_resent_during_its_reply_may_get_a_second_reply() -> None:
@@ -172,7 +174,7 @@ def test_put_resent_during_its_reply_may_get_a_second_reply() -> None:
     facts.answers(0, "redirect", "p1")
     assert facts.history_violations() == []
     facts.answers(0, "redirect", "p1")
-    assert facts.history_violations() == [Rule.ANSWERED_ONCE]
+    assert facts.history_violations() == [Rule.ONE_REPLY]
 
 
 def test_put_resent_during_its_rejection_may_take_effect() -> None:
@@ -193,7 +195,7 @@ def test_put_resent_before_its_reply_gets_only_one_reply() -> None:
     facts.answers(0, "redirect", "p1")
     assert facts.history_violations() == []
     facts.answers(0, "redirect", "p1")
-    assert facts.history_violations() == [Rule.ANSWERED_ONCE]
+    assert facts.history_violations() == [Rule.ONE_REPLY]
 
 
 def test_get_resent_while_the_state_machine_reads_is_a_new_request() -> None:
@@ -210,7 +212,7 @@ def test_get_resent_while_the_state_machine_reads_is_a_new_request() -> None:
     assert facts.history_violations() == []
     assert len(facts.history().operations()) == 2
     facts.answers(0, "ok", "g1", "state_machine", value="")
-    assert facts.history_violations() == [Rule.ANSWERED_ONCE]
+    assert facts.history_violations() == [Rule.ONE_REPLY]
 
 
 def test_put_resent_after_a_trail_gap_may_take_effect_again() -> None:

@@ -109,7 +109,7 @@ def test_initial_snapshots_at_one_index_must_have_equal_content() -> None:
 
 def test_initial_snapshots_must_agree_on_terms() -> None:
     cluster = RestoredCluster(bases=(3, 5, 5), told={1: instead(records(LOG, 5), "t/0000000000000001", "2")})
-    assert cluster.broken[0] == Rule.SNAPSHOT_IS_STATE
+    assert cluster.broken[0] == Rule.SNAPSHOT_MATCHES_LOG
     assert cluster.said[0] == "in the snapshot of 0001 up to 5, the terms differ from the log"
 
 
@@ -204,20 +204,20 @@ def test_unseen_snapshot_may_come_from_a_replica_without_a_trail() -> None:
     cluster.rules.snapshot_installed(cluster.replicas[1], 5, 3, records(LOG, 5), HERE)
     assert cluster.said == []
     cluster.rules.snapshot_installed(cluster.replicas[2], 5, 3, instead(records(LOG, 5), "v/x", "1"), HERE)
-    assert cluster.broken == [Rule.SNAPSHOT_IS_STATE]
+    assert cluster.broken == [Rule.SNAPSHOT_MATCHES_LOG]
 
 
 def test_unseen_snapshot_is_a_violation_if_all_replicas_have_trails() -> None:
     cluster = RestoredCluster(bases=(3, 3, 3), end=3)
     cluster.rules.snapshot_installed(cluster.replicas[1], 5, 3, records(LOG, 5), HERE)
-    assert cluster.broken == [Rule.SNAPSHOT_COVERS]
+    assert cluster.broken == [Rule.SNAPSHOT_COMMITTED]
 
 
 def test_truncating_applied_entries_below_another_base_is_a_violation() -> None:
     cluster = RestoredCluster(bases=(3, 5, 5))
     cluster.applies(0, 4, *LOG[3:5])
     cluster.rules.truncated(cluster.replicas[0], 4, HERE)
-    assert cluster.broken == [Rule.COMMITTED_STAYS]
+    assert cluster.broken == [Rule.COMMITTED_NOT_TRUNCATED]
 
 
 def test_wrong_snapshot_after_a_restored_base_is_found_in_trail_records() -> None:
@@ -232,7 +232,7 @@ def test_wrong_snapshot_after_a_restored_base_is_found_in_trail_records() -> Non
     assert facts.broken() == []
     saved = {"last_included": 3, "changes": [("v/k", "one")], "first": 3}
     facts.did(0, "log_store", "storage", "save_snapshot", saved)
-    assert facts.broken() == [Rule.SNAPSHOT_IS_STATE]
+    assert facts.broken() == [Rule.SNAPSHOT_MATCHES_LOG]
 
 
 # --- the model ---

@@ -16,7 +16,7 @@ def test_granting_an_unsaved_vote_is_a_violation() -> None:
     facts.saves(1, 2, None)
     facts.sends(1, "vote_reply", 0, "log_store", term=2, granted=True)
     found = facts.invariants().violations
-    assert [each.rule for each in found] == [Rule.DURABLE_BEFORE_ANSWER]
+    assert [each.rule for each in found] == [Rule.DURABLE_BEFORE_REPLY]
     assert found[0].sentence == "0001 gives 0000 its vote of term 2, but its storage holds term 2 and no vote"
 
 
@@ -26,7 +26,7 @@ def test_granting_a_vote_saved_for_another_term_or_candidate_is_a_violation(term
     facts.saves(1, term, vote)
     facts.sends(1, "vote_reply", 0, "log_store", term=2, granted=True)
     found = facts.invariants().violations
-    assert [each.rule for each in found] == [Rule.DURABLE_BEFORE_ANSWER]
+    assert [each.rule for each in found] == [Rule.DURABLE_BEFORE_REPLY]
     assert found[0].sentence.endswith(f"its storage holds term {term} and a vote for 000{vote}")
 
 
@@ -48,7 +48,7 @@ def test_requesting_votes_before_saving_the_own_vote_is_a_violation() -> None:
     facts = Facts()
     facts.sends(1, "request_vote", 0, term=1, last_log_index=0, last_log_term=0)
     found = facts.invariants().violations
-    assert [each.rule for each in found] == [Rule.DURABLE_BEFORE_ANSWER]
+    assert [each.rule for each in found] == [Rule.DURABLE_BEFORE_REPLY]
     assert found[0].sentence == "0001 asks 0000 for its vote of term 1, but its storage holds term 0 and no vote"
 
 
@@ -67,7 +67,7 @@ def test_acknowledging_unstored_entries_is_a_violation() -> None:
     assert facts.broken() == []
     acknowledges(facts, 1, 2, term=1)
     found = facts.invariants().violations
-    assert [each.rule for each in found] == [Rule.DURABLE_BEFORE_ANSWER]
+    assert [each.rule for each in found] == [Rule.DURABLE_BEFORE_REPLY]
     assert found[0].sentence == "0001 acknowledges entries up to 2 in term 1, but its storage holds them only up to 1"
 
 
@@ -75,7 +75,7 @@ def test_acknowledging_entries_in_an_unsaved_term_is_a_violation() -> None:
     facts = Facts()
     facts.appends(1, entry(1))
     acknowledges(facts, 1, 1, term=1)
-    assert facts.broken() == [Rule.DURABLE_BEFORE_ANSWER]
+    assert facts.broken() == [Rule.DURABLE_BEFORE_REPLY]
 
 
 def test_acknowledgement_of_a_past_term_is_not_checked() -> None:
@@ -92,7 +92,7 @@ def test_granting_an_unsynced_vote_is_a_violation() -> None:
     facts = Facts(storage="disk")
     facts.saves(1, 1, 0)
     facts.sends(1, "vote_reply", 0, "log_store", term=1, granted=True)
-    assert facts.broken() == [Rule.DURABLE_BEFORE_ANSWER]
+    assert facts.broken() == [Rule.DURABLE_BEFORE_REPLY]
 
 
 def test_synced_vote_and_entries_may_be_acknowledged() -> None:
@@ -111,7 +111,7 @@ def test_acknowledging_unsynced_entries_is_a_violation() -> None:
     facts.syncs(1)
     facts.appends(1, entry(1))
     acknowledges(facts, 1, 1, term=1)
-    assert facts.broken() == [Rule.DURABLE_BEFORE_ANSWER]
+    assert facts.broken() == [Rule.DURABLE_BEFORE_REPLY]
 
 
 def test_acknowledging_entries_rewritten_since_the_sync_is_a_violation() -> None:
@@ -122,7 +122,7 @@ def test_acknowledging_entries_rewritten_since_the_sync_is_a_violation() -> None
     facts.truncates(1, 1)
     facts.appends(1, entry(1, "a"))
     acknowledges(facts, 1, 2, term=1)
-    assert Rule.DURABLE_BEFORE_ANSWER in facts.broken()
+    assert Rule.DURABLE_BEFORE_REPLY in facts.broken()
 
 
 def test_saving_a_lower_term_is_a_violation() -> None:
@@ -131,7 +131,7 @@ def test_saving_a_lower_term_is_a_violation() -> None:
     facts.saves(1, 2, 0)
     assert facts.broken() == []
     facts.saves(1, 1, None)
-    assert facts.broken() == [Rule.TERM_GROWS]
+    assert facts.broken() == [Rule.TERM_MONOTONIC]
 
 
 def test_advancing_to_a_term_that_is_not_newer_is_a_violation() -> None:
@@ -139,9 +139,9 @@ def test_advancing_to_a_term_that_is_not_newer_is_a_violation() -> None:
     facts.says(1, "term.advanced", term=3, previous=0)
     facts.says(1, "term.advanced", term=2, previous=3)
     facts.says(1, "term.advanced", term=4, previous=3)
-    assert facts.broken() == [Rule.TERM_GROWS]
+    assert facts.broken() == [Rule.TERM_MONOTONIC]
     facts.says(1, "term.advanced", term=4, previous=4)
-    assert facts.broken() == [Rule.TERM_GROWS, Rule.TERM_GROWS]
+    assert facts.broken() == [Rule.TERM_MONOTONIC, Rule.TERM_MONOTONIC]
 
 
 def test_actor_sending_a_lower_term_than_before_is_a_violation() -> None:
@@ -149,7 +149,7 @@ def test_actor_sending_a_lower_term_than_before_is_a_violation() -> None:
     facts.sends(1, "pre_vote", 0, term=3, last_log_index=0, last_log_term=0)
     facts.sends(1, "leader_check", 0, term=2)
     found = facts.invariants().violations
-    assert [each.rule for each in found] == [Rule.TERM_GROWS]
+    assert [each.rule for each in found] == [Rule.TERM_MONOTONIC]
     assert found[0].sentence == "consensus of 0001 sends leader_check of term 2 after term 3"
     assert found[0].places == ("0001.jsonl:2", "0001.jsonl:3")
 
@@ -169,4 +169,4 @@ def test_actor_sending_a_lower_commit_index_than_before_is_a_violation() -> None
         acknowledges(facts, 1, 0, term=1, commit_index=commit_index)
     assert facts.broken() == []
     acknowledges(facts, 1, 0, term=1, commit_index=3)
-    assert facts.broken() == [Rule.COMMIT_GROWS]
+    assert facts.broken() == [Rule.COMMIT_INDEX_MONOTONIC]

@@ -77,7 +77,7 @@ def test_truncating_an_applied_entry_is_a_violation() -> None:
     facts.truncates(0, 1)
     assert facts.broken() == []
     facts.truncates(0, 0)
-    assert facts.broken() == [Rule.COMMITTED_STAYS]
+    assert facts.broken() == [Rule.COMMITTED_NOT_TRUNCATED]
 
 
 def test_storage_may_truncate_an_uncommitted_entry_after_a_later_apply() -> None:
@@ -113,7 +113,7 @@ def test_truncating_an_entry_in_the_term_of_its_commit_is_a_violation() -> None:
     facts = of_a_later_term()
     facts.saves(2, 3)
     facts.truncates(2, 1)
-    assert facts.broken() == [Rule.COMMITTED_STAYS]
+    assert facts.broken() == [Rule.COMMITTED_NOT_TRUNCATED]
 
 
 def lagging() -> Facts:
@@ -137,7 +137,7 @@ def test_truncating_an_applied_entry_in_the_term_that_committed_it_is_a_violatio
     facts = lagging()
     facts.saves(2, 3)
     facts.truncates(2, 1)
-    assert facts.broken() == [Rule.COMMITTED_STAYS]
+    assert facts.broken() == [Rule.COMMITTED_NOT_TRUNCATED]
 
 
 def test_decreasing_terms_along_a_log_are_a_violation() -> None:
@@ -145,4 +145,4 @@ def test_decreasing_terms_along_a_log_are_a_violation() -> None:
     facts.appends(0, entry(2), entry(2))
     assert facts.broken() == []
     facts.appends(0, entry(1))
-    assert facts.broken() == [Rule.TERMS_ALONG_A_LOG]
+    assert facts.broken() == [Rule.LOG_TERMS_MONOTONIC]

@@ -52,7 +52,7 @@ def test_promoting_a_newcomer_that_lacks_its_entry_is_a_violation() -> None:
     change(facts, *FOUNDERS, "0003 newcomer")
     change(facts, *FOUNDERS, "0003 voter")
     found = facts.invariants().violations
-    assert [each.rule for each in found] == [Rule.VOTES_BEHIND_THE_LOG]
+    assert [each.rule for each in found] == [Rule.CATCH_UP_BEFORE_VOTING]
     assert found[0].sentence == "0000 promotes 0003 to voter, although it lacks the entry at 2 that added it"
 
 
@@ -62,7 +62,7 @@ def test_two_node_ids_for_one_data_directory_are_a_violation() -> None:
     assert facts.broken() == []
     change(facts, *FOUNDERS, "0003 newcomer disk", "0004 newcomer disk")
     found = facts.invariants().violations
-    assert [each.rule for each in found] == [Rule.ONE_NAME]
+    assert [each.rule for each in found] == [Rule.ONE_ID_PER_DIRECTORY]
     assert found[0].sentence == "0000 gives one data directory the names 0003 and 0004"
 
 
@@ -72,14 +72,14 @@ def test_reusing_a_node_id_is_a_violation() -> None:
     change(facts, *FOUNDERS, named=4)
     assert facts.broken() == []
     change(facts, *FOUNDERS, "0003 learner another")
-    assert facts.broken() == [Rule.NAMES_ONCE]
+    assert facts.broken() == [Rule.NODE_ID_NOT_REUSED]
 
 
 def test_voters_must_change_one_at_a_time_after_the_previous_change_commits() -> None:
     facts = led()
     change(facts, "0000 voter", by=(0,), named=3)
-    assert facts.broken() == [Rule.MEMBERS_ONE_BY_ONE]
+    assert facts.broken() == [Rule.SINGLE_SERVER_CHANGE]
     facts = led()
     change(facts, *FOUNDERS, "0003 learner", by=(0,))
     change(facts, "0000 voter", "0001 voter", "0003 learner", by=(0,), named=4)
-    assert facts.broken() == [Rule.MEMBERS_AFTER_COMMITS]
+    assert facts.broken() == [Rule.CHANGE_AFTER_COMMIT]

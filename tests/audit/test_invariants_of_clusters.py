@@ -144,18 +144,18 @@ def answer_twice(patch: pytest.MonkeyPatch) -> None:
 
 
 FAULTS: Final[dict[Callable[[pytest.MonkeyPatch], None], Rule]] = {
-    save_no_vote: Rule.DURABLE_BEFORE_ANSWER,
+    save_no_vote: Rule.DURABLE_BEFORE_REPLY,
     vote_twice: Rule.ONE_VOTE,
     vote_for_any_log: Rule.LEADER_COMPLETENESS,
     count_a_vote_too_many: Rule.ELECTED_BY_A_MAJORITY,
-    ask_before_saving: Rule.DURABLE_BEFORE_ANSWER,
+    ask_before_saving: Rule.DURABLE_BEFORE_REPLY,
     commit_an_older_term: Rule.COMMIT_OWN_TERM,
     commit_by_minority: Rule.COMMIT_BY_MAJORITY,
-    acknowledge_too_much: Rule.DURABLE_BEFORE_ANSWER,
+    acknowledge_too_much: Rule.DURABLE_BEFORE_REPLY,
     read_without_a_lease: Rule.LINEARIZABLE,
-    redirect_too_early: Rule.ANSWER_KEPT,
+    redirect_too_early: Rule.REJECTED_NOT_APPLIED,
     confirm_too_early: Rule.OK_MEANS_COMMITTED,
-    answer_twice: Rule.ANSWERED_ONCE,
+    answer_twice: Rule.ONE_REPLY,
 }
 """Each injected bug, and the rule that must find it."""
 

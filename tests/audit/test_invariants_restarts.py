@@ -86,14 +86,14 @@ def test_durable_state_lost_in_a_restart_is_a_violation(terms: tuple[int, ...], 
     cluster = Restarting()
     cluster.synced(1, 1, 2, term=3, vote="0002")
     cluster.comes_back(*terms, term=term, vote=vote)
-    assert Rule.RESTORED in cluster.broken
+    assert Rule.RESTORED_AFTER_RESTART in cluster.broken
 
 
 def test_restoring_a_different_log_of_the_same_length_is_a_violation() -> None:
     cluster = Restarting()
     cluster.synced(1, 1, 2, term=3)
     cluster.comes_back(1, 1, 3, term=3)
-    assert cluster.broken == [Rule.RESTORED]
+    assert cluster.broken == [Rule.RESTORED_AFTER_RESTART]
 
 
 def test_unsynced_state_may_be_lost_in_a_restart() -> None:
@@ -148,7 +148,7 @@ def test_state_lost_in_a_restart_is_found_in_trail_records() -> None:
     back = {"term": 3, "voted_for": None, "first": 1, "entries": [entry(1)]}
     facts.opened(1, incarnation=2, storage=DISK)
     facts.comes_back(1, back, incarnation=2)
-    assert set(facts.broken()) == {Rule.RESTORED}
+    assert set(facts.broken()) == {Rule.RESTORED_AFTER_RESTART}
 
 
 def test_replica_starting_from_the_data_of_an_earlier_run_is_no_violation() -> None:

@@ -142,7 +142,7 @@ def test_acknowledging_beyond_the_durable_snapshot_is_a_violation(facts: Snapsho
     if step == "beyond it":
         facts.syncs(2)
     acknowledges(facts, 3 if step == "not synced" else 4)
-    assert Rule.DURABLE_BEFORE_ANSWER in facts.broken()
+    assert Rule.DURABLE_BEFORE_REPLY in facts.broken()
 
 
 @pytest.mark.parametrize(
@@ -193,11 +193,11 @@ def test_restart_may_restore_the_log_with_or_without_compacted_entries(facts: Sn
 @pytest.mark.parametrize(
     ("restored", "snapshot", "rules"),
     [
-        ({"first": 1, "entries": LOG}, None, {Rule.RESTORED}),
-        ({"first": 4, "entries": []}, chunk(3, *RECORDS), {Rule.RESTORED}),
-        ({"first": 5, "entries": []}, chunk(3, *RECORDS), {Rule.RESTORED}),
-        ({"first": 4, "entries": LOG[3:]}, chunk(3, TERMS, ("v/k", "1"), WRITES), {Rule.SNAPSHOT_IS_STATE}),
-        ({"first": 3, "entries": (LOG[1], LOG[3])}, chunk(3, *RECORDS), {Rule.RESTORED}),
+        ({"first": 1, "entries": LOG}, None, {Rule.RESTORED_AFTER_RESTART}),
+        ({"first": 4, "entries": []}, chunk(3, *RECORDS), {Rule.RESTORED_AFTER_RESTART}),
+        ({"first": 5, "entries": []}, chunk(3, *RECORDS), {Rule.RESTORED_AFTER_RESTART}),
+        ({"first": 4, "entries": LOG[3:]}, chunk(3, TERMS, ("v/k", "1"), WRITES), {Rule.SNAPSHOT_MATCHES_LOG}),
+        ({"first": 3, "entries": (LOG[1], LOG[3])}, chunk(3, *RECORDS), {Rule.RESTORED_AFTER_RESTART}),
     ],
 )
 def test_snapshot_or_log_changed_by_a_restart_is_a_violation(

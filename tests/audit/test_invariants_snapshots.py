@@ -50,20 +50,20 @@ def test_correct_incremental_snapshots_violate_no_rule(cluster: Snapshotting) ->
 def test_second_snapshot_at_the_same_index_is_a_violation(cluster: Snapshotting) -> None:
     cluster.saves(3)
     cluster.saves(3, ())
-    assert cluster.broken == [Rule.SNAPSHOT_COVERS]
+    assert cluster.broken == [Rule.SNAPSHOT_COMMITTED]
 
 
 def test_snapshot_of_unapplied_entries_is_a_violation(cluster: Snapshotting) -> None:
     cluster.applies("0002", 1, LOG[:3])
     cluster.saves(4, name="0002")
-    assert cluster.broken == [Rule.SNAPSHOT_COVERS]
+    assert cluster.broken == [Rule.SNAPSHOT_COMMITTED]
     assert cluster.said == "0002 takes a snapshot up to 4, but has applied 3"
 
 
 @pytest.mark.parametrize("first", [0, 5])
 def test_compaction_past_the_snapshot_or_backwards_is_a_violation(cluster: Snapshotting, first: int) -> None:
     cluster.saves(3, first=first)
-    assert cluster.broken == [Rule.SNAPSHOT_COVERS]
+    assert cluster.broken == [Rule.SNAPSHOT_COMMITTED]
 
 
 @pytest.mark.parametrize(
@@ -101,14 +101,14 @@ def test_snapshot_changes_that_differ_from_the_log_are_a_violation(
     cluster: Snapshotting, told: tuple[tuple[str, str | None], ...], complaint: str
 ) -> None:
     cluster.saves(LAST, told)
-    assert set(cluster.broken) == {Rule.SNAPSHOT_IS_STATE}
+    assert set(cluster.broken) == {Rule.SNAPSHOT_MATCHES_LOG}
     assert complaint in cluster.said
 
 
 def test_deleting_a_deduplication_record_too_early_is_a_violation(cluster: Snapshotting) -> None:
     cluster.saves(4)
     cluster.saves(5, (*changes(LOG, 4, 5), (WRITES, None)), after=4)
-    assert cluster.broken == [Rule.SNAPSHOT_IS_STATE]
+    assert cluster.broken == [Rule.SNAPSHOT_MATCHES_LOG]
     assert cluster.said.endswith(f"the deduplication record {WRITES} is deleted too early")
 
 
@@ -143,25 +143,25 @@ def test_installed_snapshot_must_contain_the_whole_state(
     cluster: Snapshotting, told: tuple[tuple[str, str], ...], complaint: str
 ) -> None:
     cluster.installs(LAST, told)
-    assert cluster.broken == [Rule.SNAPSHOT_IS_STATE]
+    assert cluster.broken == [Rule.SNAPSHOT_MATCHES_LOG]
     assert complaint in cluster.said
 
 
 def test_installed_snapshot_must_end_with_the_committed_term(cluster: Snapshotting) -> None:
     cluster.installs(LAST, term=2)
-    assert cluster.broken == [Rule.SNAPSHOT_COVERS]
+    assert cluster.broken == [Rule.SNAPSHOT_COMMITTED]
 
 
 def test_installing_a_snapshot_of_uncommitted_entries_is_a_violation() -> None:
     cluster = Snapshotting(LOG[:4])
     cluster.rules.snapshot_installed(cluster.replicas["0001"], 5, 3, records(LOG, 5), HERE)
-    assert cluster.broken == [Rule.SNAPSHOT_COVERS]
+    assert cluster.broken == [Rule.SNAPSHOT_COMMITTED]
     assert cluster.said.endswith("but the log is committed only up to 4")
 
 
 def test_installing_a_snapshot_behind_the_applied_index_is_a_violation(cluster: Snapshotting) -> None:
     cluster.installs(4, name=ONE)
-    assert Rule.SNAPSHOT_COVERS in cluster.broken
+    assert Rule.SNAPSHOT_COMMITTED in cluster.broken
 
 
 def test_storage_may_install_a_snapshot_after_its_state_machine_moved_on(cluster: Snapshotting) -> None:
@@ -188,7 +188,7 @@ def test_snapshot_install_that_drops_committed_entries_is_a_violation() -> None:
     """A replica that has the snapshot's last entry keeps the entries after it (Raft §7)."""
     cluster = Snapshotting()
     cluster.installs(4, name="0002")
-    assert cluster.broken == [Rule.COMMITTED_STAYS]
+    assert cluster.broken == [Rule.COMMITTED_NOT_TRUNCATED]
 
 
 # --- restarts ---
@@ -212,7 +212,7 @@ def test_durable_snapshot_lost_in_a_restart_is_a_violation(cluster: Snapshotting
     cluster.saves(4)
     cluster.replicas[ONE].synced()
     cluster.comes_back(3, entries=LOG[3:])
-    assert cluster.broken == [Rule.RESTORED]
+    assert cluster.broken == [Rule.RESTORED_AFTER_RESTART]
 
 
 def test_restart_may_restore_the_last_synced_snapshot_instead_of_a_newer_one(cluster: Snapshotting) -> None:
@@ -227,21 +227,21 @@ def test_gap_between_restored_snapshot_and_log_is_a_violation(cluster: Snapshott
     cluster.saves(4)
     cluster.replicas[ONE].synced()
     cluster.comes_back(4, first=6, entries=LOG[5:])
-    assert Rule.RESTORED in cluster.broken
+    assert Rule.RESTORED_AFTER_RESTART in cluster.broken
 
 
 def test_restored_entries_that_differ_from_the_snapshot_are_a_violation(cluster: Snapshotting) -> None:
     cluster.saves(4, first=3)
     cluster.replicas[ONE].synced()
     cluster.comes_back(4, first=3, entries=(written(1, "b", "y", "other"), *LOG[3:]))
-    assert cluster.broken == [Rule.RESTORED]
+    assert cluster.broken == [Rule.RESTORED_AFTER_RESTART]
 
 
 def test_restored_snapshot_with_different_content_is_a_violation(cluster: Snapshotting) -> None:
     cluster.saves(4)
     cluster.replicas[ONE].synced()
     cluster.comes_back(4, instead(records(LOG, 4), "v/x", "2"), entries=LOG[4:])
-    assert cluster.broken == [Rule.SNAPSHOT_IS_STATE]
+    assert cluster.broken == [Rule.SNAPSHOT_MATCHES_LOG]
 
 
 # --- beside the actors' own ---

@@ -85,12 +85,12 @@ def test_store_snapshot_changes_that_differ_from_the_log_are_a_violation(
     cluster: Snapshotting, told: tuple[Change, ...], complaint: str
 ) -> None:
     cluster.saves(LAST, told)
-    assert cluster.broken == [Rule.SNAPSHOT_IS_STATE]
+    assert cluster.broken == [Rule.SNAPSHOT_MATCHES_LOG]
     assert complaint in cluster.said
 
 
 @pytest.mark.parametrize("name", ["k/1.1/c", "m/0.0/6.0/x", "m/0.0/f6.0/x"])
 def test_installed_store_snapshot_with_a_missing_record_is_a_violation(cluster: Snapshotting, name: str) -> None:
     cluster.installs(LAST, without(ALL, name))
-    assert cluster.broken == [Rule.SNAPSHOT_IS_STATE]
+    assert cluster.broken == [Rule.SNAPSHOT_MATCHES_LOG]
     assert f"the record {name} is missing" in cluster.said

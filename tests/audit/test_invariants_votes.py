@@ -101,7 +101,7 @@ def test_a_replica_that_forgot_its_votes_must_not_vote() -> None:
     facts.saves(1, 3, 0, incarnation=2)
     facts.saves(1, 4, 0, incarnation=2)
     found = facts.invariants().violations
-    assert [each.rule for each in found] == [Rule.AMNESIA]
+    assert [each.rule for each in found] == [Rule.NO_VOTE_AFTER_DATA_LOSS]
     assert found[0].places == ("0001.2.jsonl:2",)
 
 

@@ -133,4 +133,4 @@ class DeliveryCheck:
 
     def _report(self, sentence: str, *sightings: Sighting | None) -> None:
         places = (None if each is None else each.place for each in sightings)
-        self._violations.report(Rule.CARRIED_AS_TOLD, sentence, *places)
+        self._violations.report(Rule.TRAILS_AGREE, sentence, *places)

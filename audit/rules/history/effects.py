@@ -102,7 +102,7 @@ class Effects:
         if is_doubtful:
             self._doubtful.append((client, sentence, places))
         else:
-            self._violations.report(Rule.ANSWER_KEPT, sentence, *places)
+            self._violations.report(Rule.REJECTED_NOT_APPLIED, sentence, *places)
 
     def conclude(self) -> None:
         """Report the deferred violations of clients that never retried, and so are assumed to have no unobserved
@@ -110,7 +110,7 @@ class Effects:
         """
         for client, sentence, places in self._doubtful:
             if client not in self._requests.repeating:
-                self._violations.report(Rule.ANSWER_KEPT, sentence, *places)
+                self._violations.report(Rule.REJECTED_NOT_APPLIED, sentence, *places)
 
     def ended(self, here: Located) -> None:
         """Note the time at which a replica's trail ended."""
@@ -168,7 +168,7 @@ class Effects:
         self._requests.unseen(write)
         if self._replicas.are_fully_observed and name not in self._brought:
             sentence = f"{replica.node} applies the put {write.MID} of {write.client}, which was never requested"
-            self._violations.report(Rule.ASKED_FOR, sentence, here)
+            self._violations.report(Rule.WRITES_REQUESTED, sentence, here)
 
     # --- acknowledged puts -------------------------------------------------------------------------------------
 

@@ -139,11 +139,11 @@ class History:
             return
         sentence = f"{replica.node} answers {answer.type} to {answer.MID} of {answer.dst}, "
         if request is None or request.answered_in is None:
-            self._violations.report(Rule.ANSWERED_ONCE, f"{sentence}which was never requested", here)
+            self._violations.report(Rule.ONE_REPLY, f"{sentence}which was never requested", here)
         else:
             before = self._lines.place(request.answered_in)
             sentence += f"which it has answered {request.answer} before"
-            self._violations.report(Rule.ANSWERED_ONCE, sentence, before, here)
+            self._violations.report(Rule.ONE_REPLY, sentence, before, here)
 
     def _answered(
         self, replica: ObservedProcess, request: Request, answer: _Answer, record: Did, here: Located

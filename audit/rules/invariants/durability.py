@@ -42,9 +42,9 @@ class Durability:
             self._report(replica, action, term, voted_for, here)
         elif accepted.match_index > replica.durable_index:
             sentence = f"{replica.node} {action}, but its storage holds them only up to {replica.durable_index}"
-            self._violations.report(Rule.DURABLE_BEFORE_ANSWER, sentence, here)
+            self._violations.report(Rule.DURABLE_BEFORE_REPLY, sentence, here)
 
     def _report(self, replica: Replica, action: str, term: int, voted_for: str | None, here: Place) -> None:
         vote = "no vote" if voted_for is None else f"a vote for {voted_for}"
         sentence = f"{replica.node} {action}, but its storage holds term {term} and {vote}"
-        self._violations.report(Rule.DURABLE_BEFORE_ANSWER, sentence, here)
+        self._violations.report(Rule.DURABLE_BEFORE_REPLY, sentence, here)

@@ -45,19 +45,19 @@ class Logs:
                 self._differs(replica, log.last_index, entry, before, known, here)
             if term < before:
                 sentence = f"{replica.node} writes an entry of term {term} at {log.last_index}, after one of {before}"
-                self._violations.report(Rule.TERMS_ALONG_A_LOG, sentence, here)
+                self._violations.report(Rule.LOG_TERMS_MONOTONIC, sentence, here)
 
     def restored(self, replica: Replica, first: int, entries: tuple[LogEntry, ...], here: Place) -> None:
         """Check the entries that a replica loads at startup, from index `first`. Its snapshot may overlap them."""
         included = replica.log.last_index + 1 - first
         if included < 0:
             sentence = f"{replica.node} restarts with a gap in its log between {replica.log.last_index} and {first}"
-            self._violations.report(Rule.RESTORED, sentence, here)
+            self._violations.report(Rule.RESTORED_AFTER_RESTART, sentence, here)
         for index, entry in enumerate(entries[: max(included, 0)], start=first):
             known = self._ledger.known(index, entry.term)
             if entry.term != replica.log.term_at(index) or (known is not None and known.fingerprint != hash(entry)):
                 sentence = f"{replica.node} restarts with a different entry at {index} than its snapshot includes"
-                self._violations.report(Rule.RESTORED, sentence, here)
+                self._violations.report(Rule.RESTORED_AFTER_RESTART, sentence, here)
         self.appended(replica, entries[max(included, 0) :], here)
 
     def _differs(
@@ -91,4 +91,4 @@ class Logs:
         if is_applied or self._commits.is_committed_in(own_term, after + 1):
             last = committed.last_index
             sentence = f"{replica.node} truncates its log after {after}, but the log is committed up to {last}"
-            self._violations.report(Rule.COMMITTED_STAYS, sentence, here)
+            self._violations.report(Rule.COMMITTED_NOT_TRUNCATED, sentence, here)

@@ -49,21 +49,21 @@ class Members:
         stands_at, old = before
         if len(old.voters ^ new.voters) > 1:
             sentence = f"{replica.node} replaces the voters {_listed(old)} by {_listed(new)} at once"
-            self._violations.report(Rule.MEMBERS_ONE_BY_ONE, sentence, here)
+            self._violations.report(Rule.SINGLE_SERVER_CHANGE, sentence, here)
         self._name(replica, old, new, here)
         for newcomer in sorted(new.voters - old.voters & old.names):
             self._votes(replica, newcomer, here)
         if new.version < old.version:
             sentence = f"{replica.node} lowers the data version from {old.version} to {new.version or 'the first'}"
-            self._violations.report(Rule.VERSION_GROWS, sentence, here)
+            self._violations.report(Rule.DATA_VERSION_MONOTONIC, sentence, here)
         if stands_at and not self._is_stored(stands_at, replica.log.term_at(stands_at), old):
             sentence = f"{replica.node} changes the members at {index}, but the change at {stands_at} is not committed"
-            self._violations.report(Rule.MEMBERS_AFTER_COMMITS, sentence, here)
+            self._violations.report(Rule.CHANGE_AFTER_COMMIT, sentence, here)
         term = replica.leadership.term
         first = next((first for first, begun in replica.log.runs(0, index) if begun == term), index)
         if first == index or not self._is_stored(first, term, old):
             sentence = f"{replica.node} changes the members at {index}, but no entry of term {term} is committed"
-            self._violations.report(Rule.MEMBERS_AFTER_COMMITS, sentence, here)
+            self._violations.report(Rule.CHANGE_AFTER_COMMIT, sentence, here)
 
     def _name(self, replica: Replica, old: Membership, new: Membership, here: Place) -> None:
         """Check that a member name is never reused, and that no data directory has two names."""
@@ -72,10 +72,10 @@ class Members:
             again.append(f"{new.next:04X}")  # the name that the next new member would get
         if again:
             sentence = f"{replica.node} reuses the name {again[0]} for a new member"
-            self._violations.report(Rule.NAMES_ONCE, sentence, here)
+            self._violations.report(Rule.NODE_ID_NOT_REUSED, sentence, here)
         if new.doubles:
             sentence = f"{replica.node} gives one data directory the names {' and '.join(sorted(new.doubles))}"
-            self._violations.report(Rule.ONE_NAME, sentence, here)
+            self._violations.report(Rule.ONE_ID_PER_DIRECTORY, sentence, here)
 
     def _votes(self, replica: Replica, newcomer: str, here: Place) -> None:
         """Check that a learner that is promoted to voter stores the log entry that added it to the cluster.
@@ -92,7 +92,7 @@ class Members:
             sentence = (
                 f"{replica.node} promotes {newcomer} to voter, although it lacks the entry at {since} that added it"
             )
-            self._violations.report(Rule.VOTES_BEHIND_THE_LOG, sentence, here)
+            self._violations.report(Rule.CATCH_UP_BEFORE_VOTING, sentence, here)
 
     def _is_stored(self, index: int, term: int, membership: Membership) -> bool:
         """Return True if a majority may store the entry. Replicas with incomplete trails are assumed to store it."""

@@ -22,23 +22,25 @@ class Monotonicity:
         """Check that a saved term is never replaced by a lower one."""
         term = replica.hard_state[0]
         if state.term < term:
-            self._violations.report(Rule.TERM_GROWS, f"{replica.node} saves term {state.term} after {term}", here)
+            self._violations.report(Rule.TERM_MONOTONIC, f"{replica.node} saves term {state.term} after {term}", here)
 
     def entered(self, replica: Replica, term: int, here: Place) -> None:
         """Check that a replica enters only higher terms."""
         if term <= replica.term:
-            self._violations.report(Rule.TERM_GROWS, f"{replica.node} enters term {term} after {replica.term}", here)
+            self._violations.report(
+                Rule.TERM_MONOTONIC, f"{replica.node} enters term {term} after {replica.term}", here
+            )
 
     def sent(self, replica: Replica, actor: str, message: Sent, here: Place) -> None:
         """Check that the terms and commit indexes in one actor's outgoing messages never decrease."""
         term, commit_index, before = replica.said.get(actor, (0, 0, None))
         if 0 <= message.term < term:
             sentence = f"{actor} of {replica.node} sends {message.type} of term {message.term} after term {term}"
-            self._violations.report(Rule.TERM_GROWS, sentence, before, here)
+            self._violations.report(Rule.TERM_MONOTONIC, sentence, before, here)
         if 0 <= message.commit_index < commit_index:
             sentence = (
                 f"{actor} of {replica.node} sends {message.type} with commit index {message.commit_index} "
                 f"after {commit_index}"
             )
-            self._violations.report(Rule.COMMIT_GROWS, sentence, before, here)
+            self._violations.report(Rule.COMMIT_INDEX_MONOTONIC, sentence, before, here)
         replica.said[actor] = (max(term, message.term), max(commit_index, message.commit_index), here)

@@ -61,7 +61,7 @@ class Restarts:
                 f"{before.node} restarts in term {state.term} with {_vote(state.voted_for)}, "
                 f"but had made term {term} and {_vote(vote)} durable"
             )
-            self._violations.report(Rule.RESTORED, sentence, here)
+            self._violations.report(Rule.RESTORED_AFTER_RESTART, sentence, here)
 
     def _compare_log(self, before: Replica, replica: Replica, here: Place) -> None:
         index = before.durable_index
@@ -70,13 +70,13 @@ class Restarts:
                 f"{before.node} restarts with a log of {replica.log.last_index} entries, "
                 f"but had made {index} durable, the last of term {before.log.term_at(index)}"
             )
-            self._violations.report(Rule.RESTORED, sentence, here)
+            self._violations.report(Rule.RESTORED_AFTER_RESTART, sentence, here)
         if replica.snapshot_index < before.durable_snapshot_index:
             sentence = (
                 f"{before.node} restarts with a snapshot up to {replica.snapshot_index}, "
                 f"but had made one up to {before.durable_snapshot_index} durable"
             )
-            self._violations.report(Rule.RESTORED, sentence, here)
+            self._violations.report(Rule.RESTORED_AFTER_RESTART, sentence, here)
 
 
 def _vote(voted_for: str | None) -> str:

@@ -107,14 +107,14 @@ class Snapshots:
         self._commits.begin(last, read)
 
     def _covers(self, sentence: str, here: Place) -> None:
-        self._violations.report(Rule.SNAPSHOT_COVERS, sentence, here)
+        self._violations.report(Rule.SNAPSHOT_COMMITTED, sentence, here)
 
     def _report(self, replica: Replica, last: int, faults: Iterator[str], here: Place) -> None:
         found = list(faults)
         if found:
             more = f", and {len(found) - SHOWN_MAX} more" if len(found) > SHOWN_MAX else ""
             sentence = f"in the snapshot of {replica.node} up to {last}, {'; '.join(found[:SHOWN_MAX])}{more}"
-            self._violations.report(Rule.SNAPSHOT_IS_STATE, sentence, here)
+            self._violations.report(Rule.SNAPSHOT_MATCHES_LOG, sentence, here)
 
     # --- expected contents -------------------------------------------------------------------------------------
 

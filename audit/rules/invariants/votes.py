@@ -97,7 +97,7 @@ class Votes:
             f"{replica.node} votes in term {term} as its incarnation {replica.incarnation}, "
             "although the previous incarnation's votes were lost with its memory"
         )
-        self._violations.report(Rule.AMNESIA, sentence, here)
+        self._violations.report(Rule.NO_VOTE_AFTER_DATA_LOSS, sentence, here)
 
     def _not_with_another_disk(self, replica: Replica, disk: str, term: int, here: Place) -> None:
         """Report a replica that votes with a different data directory than before: it has lost the record of its
@@ -106,7 +106,7 @@ class Votes:
         first = self._disks.setdefault(replica.node, disk)
         if first != disk:
             sentence = f"{replica.node} votes in term {term} with disk {disk}, but has voted with disk {first} before"
-            self._violations.report(Rule.AMNESIA, sentence, here)
+            self._violations.report(Rule.NO_VOTE_AFTER_DATA_LOSS, sentence, here)
 
     def _elected(self, replica: Replica, term: int, here: Place) -> None:
         """Check that a new leader has a majority. Votes are saved before they are sent, so all of them are known by
@@ -121,7 +121,7 @@ class Votes:
             return
         may_be_needed = replica.memberships.is_removing_voter(replica.node, replica.last_applied or 0)
         if replica.node not in membership.voters and not may_be_needed:
-            self._violations.report(Rule.LEADER_VOTES, f"{replica.node} leads term {term}, but is not a voter", here)
+            self._violations.report(Rule.LEADER_IS_VOTER, f"{replica.node} leads term {term}, but is not a voter", here)
         if len(voters) + len(unseen & membership.voters) < membership.majority:
             names = ", ".join(sorted(voters)) or "no replica"
             sentence = f"{replica.node} leads term {term} with the votes of {names}, but needs {membership.majority}"

@@ -115,7 +115,7 @@ class PlainProgress:
 
 
 def _failure_line(failure: Failure) -> str:
-    return f"FAILED  seed {failure.seed}: {failure.rule}: {failure.sentence}"
+    return f"FAILED  seed {failure.seed}: {failure.title}: {failure.sentence}"
 
 
 def _extent(summary: Summary, seconds: float | None, wall_s: float) -> tuple[float, float]:

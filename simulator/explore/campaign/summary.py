@@ -31,6 +31,8 @@ class Failure:
     checker: str
     """Name of the checker that reported the finding."""
     rule: str
+    rule_id: str
+    title: str
     sentence: str
     at: float
     """Time of the finding, in seconds after the first request."""
@@ -131,11 +133,14 @@ class Summary:
 
     def _failure(self, result: Result) -> Failure:
         first, *others = result.findings
+        rule_id, title = first.id_and_title()
         return Failure(
             seed=result.seed,
             replicas=result.replicas,
             checker=first.checker,
             rule=first.rule,
+            rule_id=rule_id,
+            title=title,
             sentence=first.sentence,
             at=first.at,
             step=first.step,

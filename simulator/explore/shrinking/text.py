@@ -31,7 +31,7 @@ def _lines(shrunk: ShrinkResult) -> Iterator[str]:
     yield ""
     yield from _table([("", "before", "after"), *_figures(before, after)])
     yield ""
-    yield f"{after.finding.rule}: {after.finding.sentence}"
+    yield str(after.finding)
     yield f"at {after.finding.at:.3f} s, step {after.steps:,}, with seed {after.seed}"
     yield ""
     yield "Events (seconds after the first request):"

@@ -63,14 +63,16 @@ class ReplyCheck:
         self._apply(write, index)
         attempt = self._run.clients.attempt(write.MID)
         if attempt is None or not _is_write_of(write, attempt):
-            self._report(Rule.ASKED_FOR, f"{write.MID} of {write.client} at {index} matches no client request")
+            self._report(Rule.WRITES_REQUESTED, f"{write.MID} of {write.client} at {index} matches no client request")
         known = self._committed[write.MID]
         if len(known) >= self._sent(write.MID):
             self._report(COMMITTED_ONCE, f"{write.MID} is committed at {_listed(known)} and at {index}")
         known.append(index)
         if self._is_ruled_out(write.MID):
             answers = _listed(self._answers[write.MID])
-            self._report(Rule.ANSWER_KEPT, f"{write.MID}, which was answered {answers}, is committed at {index}")
+            self._report(
+                Rule.REJECTED_NOT_APPLIED, f"{write.MID}, which was answered {answers}, is committed at {index}"
+            )
 
     def _apply(self, write: Write, index: int) -> None:
         """Apply a write to the model, skipping a duplicate that is within the deduplication window (Raft §8)."""
@@ -102,7 +104,9 @@ class ReplyCheck:
             )
         elif self._committed[answer.MID] and self._is_ruled_out(answer.MID):
             indexes = _listed(self._committed[answer.MID])
-            self._report(Rule.ANSWER_KEPT, f"{answer.MID} is answered {answer.type}, and was committed at {indexes}")
+            self._report(
+                Rule.REJECTED_NOT_APPLIED, f"{answer.MID} is answered {answer.type}, and was committed at {indexes}"
+            )
 
     def check_promised(self) -> None:
         """Check, after a step, that every put acknowledged in that step is committed."""
@@ -141,7 +145,7 @@ class ReplyCheck:
         before = self._answers[mid]
         if len(before) >= self._sent(mid):
             sentence = f"{sender} answers {answer} to {mid}, which was answered {_listed(before)} before"
-            self._report(Rule.ANSWERED_ONCE, sentence)
+            self._report(Rule.ONE_REPLY, sentence)
         before.append(answer)
 
     # --- end of the run ----------------------------------------------------------------------------------------

@@ -6,7 +6,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
+from audit.rules.invariants.violations import TITLES, Rule
 from simulator.report.report import Report
+from simulator.report.rule_titles import NAMES
 from simulator.scenarios.config import Config
 
 Checker: TypeAlias = Literal[
@@ -28,6 +30,15 @@ class Finding:
     step: int
     """The number of messages that actors had handled at the time of the violation."""
     checker: Checker = "Raft's rules"
+
+    def id_and_title(self) -> list[str]:
+        """Return the rule's ID and title. A check of the report, such as `no duplicate answers`, is its own title."""
+        if self.rule in TITLES:
+            return [Rule(self.rule).id, TITLES[Rule(self.rule)]]
+        return NAMES.get(self.rule) or [self.rule.lower().replace(" ", "-"), self.rule]
+
+    def __str__(self) -> str:
+        return "{1} [{0}]: {2}".format(*self.id_and_title(), self.sentence)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -118,7 +118,7 @@ class World(Environment):
 
     def _stop(self, first: Finding) -> None:
         """Log the first finding and end the run, because behaviour after a violation is meaningless."""
-        self.run.journal.add(self.now, f"BROKEN: {first.rule}: {first.sentence}")
+        self.run.journal.add(self.now, f"BROKEN: {first}")
         self.end()
 
     def _step(self) -> None:

@@ -42,7 +42,7 @@ FAULTS: Final = (
         seed=1,
         node="0003",
         guilty=("log_store", "SaveHardState"),
-        breaks=frozenset({Rule.DURABLE_BEFORE_ANSWER, Rule.ELECTED_BY_A_MAJORITY}),
+        breaks=frozenset({Rule.DURABLE_BEFORE_REPLY, Rule.ELECTED_BY_A_MAJORITY}),
     ),
     Fault(
         name="an entry of an older term is committed by counting",
@@ -130,7 +130,7 @@ FAULTS: Final = (
         seed=1,
         node="0002",
         guilty=("consensus", "Inbound"),
-        breaks=frozenset({Rule.COMMITTED_STAYS, Rule.COMMIT_BY_MAJORITY}),
+        breaks=frozenset({Rule.COMMITTED_NOT_TRUNCATED, Rule.COMMIT_BY_MAJORITY}),
     ),
     Fault(
         name="a term begins without a no-op",
@@ -186,7 +186,7 @@ FAULTS: Final = (
         trouble_s=1,
         node="0003",
         guilty=("consensus", "ElectionTimeout"),
-        breaks=frozenset({Rule.ANSWER_KEPT}),
+        breaks=frozenset({Rule.REJECTED_NOT_APPLIED}),
     ),
     Fault(
         name="whoever asks for a vote resets the election timer",
@@ -218,7 +218,7 @@ FAULTS: Final = (
         seed=1,
         node="0003",
         guilty=("log_store", "Append"),
-        breaks=frozenset({Rule.COMMIT_BY_MAJORITY, Rule.DURABLE_BEFORE_ANSWER}),
+        breaks=frozenset({Rule.COMMIT_BY_MAJORITY, Rule.DURABLE_BEFORE_REPLY}),
         fails=True,
     ),
     Fault(
@@ -252,7 +252,7 @@ FAULTS: Final = (
         seed=1,
         node="0003",
         guilty=("state_machine", "Apply"),
-        breaks=frozenset({Rule.SNAPSHOT_IS_STATE}),
+        breaks=frozenset({Rule.SNAPSHOT_MATCHES_LOG}),
         of_snapshots=True,
     ),
     Fault(
@@ -263,7 +263,7 @@ FAULTS: Final = (
         seed=1,
         node="0003",
         guilty=("log_store", "SaveSnapshot"),
-        breaks=frozenset({Rule.SNAPSHOT_COVERS}),
+        breaks=frozenset({Rule.SNAPSHOT_COMMITTED}),
         fails=True,
         of_snapshots=True,
     ),
@@ -275,7 +275,7 @@ FAULTS: Final = (
         seed=1,
         node="0000",
         guilty=("log_store", "StoreChunk"),
-        breaks=frozenset({Rule.SNAPSHOT_IS_STATE}),
+        breaks=frozenset({Rule.SNAPSHOT_MATCHES_LOG}),
         of_snapshots=True,
     ),
     Fault(

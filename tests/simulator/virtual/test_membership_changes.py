@@ -120,7 +120,7 @@ def test_reusable_node_id_is_reported_before_any_node_joins(monkeypatch) -> None
 
     monkeypatch.setattr(changes, "removed", removed)
     found = simulate(config(ChangeMembers(time=2.0, change="remove", replica="follower")), 1).findings
-    assert {finding.rule for finding in found} == {Rule.NAMES_ONCE}
+    assert {finding.rule for finding in found} == {Rule.NODE_ID_NOT_REUSED}
 
 
 def test_recorded_run_with_membership_changes_replays(tmp_path) -> None:

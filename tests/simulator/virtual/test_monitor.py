@@ -52,7 +52,7 @@ def test_monitor_reports_votes_sent_to_two_candidates_in_one_term() -> None:
     scene.saves(THIRD, 1, FIRST)
     scene.sends(THIRD, granted(THIRD, FIRST, 1))
     scene.sends(THIRD, granted(THIRD, SECOND, 1))
-    assert set(scene.found) == {Rule.ONE_VOTE, Rule.DURABLE_BEFORE_ANSWER}
+    assert set(scene.found) == {Rule.ONE_VOTE, Rule.DURABLE_BEFORE_REPLY}
 
 
 def test_monitor_does_not_count_a_refused_vote() -> None:
@@ -86,7 +86,7 @@ def test_monitor_reports_a_term_entered_twice() -> None:
     scene = MonitoredNodes()
     scene.says(FIRST, "term.advanced", term=2)
     scene.says(FIRST, "term.advanced", term=2)
-    assert scene.found == [Rule.TERM_GROWS]
+    assert scene.found == [Rule.TERM_MONOTONIC]
 
 
 def test_monitor_reports_a_vote_after_an_amnesiac_restart() -> None:
@@ -94,7 +94,7 @@ def test_monitor_reports_a_vote_after_an_amnesiac_restart() -> None:
     scene.saves(THIRD, 1, FIRST)
     scene.nodes[THIRD] = scene.enter(THIRD, 2)
     scene.saves(THIRD, 2, SECOND)
-    assert scene.found == [Rule.AMNESIA]
+    assert scene.found == [Rule.NO_VOTE_AFTER_DATA_LOSS]
 
 
 def test_monitor_allows_adopting_a_term_after_an_amnesiac_restart() -> None:

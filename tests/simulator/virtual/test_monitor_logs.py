@@ -89,7 +89,7 @@ def test_monitor_reports_truncation_of_applied_entries() -> None:
     scene.applies(FIRST, 1, no_op(Term(1)))
     scene.steps_down(FIRST, 1)
     scene.truncates(FIRST, 0)
-    assert Rule.COMMITTED_STAYS in scene.found
+    assert Rule.COMMITTED_NOT_TRUNCATED in scene.found
 
 
 def test_the_committed_log_is_what_was_first_committed_at_each_index() -> None:
@@ -105,7 +105,7 @@ def test_the_committed_log_is_what_was_first_committed_at_each_index() -> None:
 # --- promises ----------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("storage", "found"), [("synced", [Rule.DURABLE_BEFORE_ANSWER]), ("memory", [])])
+@pytest.mark.parametrize(("storage", "found"), [("synced", [Rule.DURABLE_BEFORE_REPLY]), ("memory", [])])
 def test_monitor_reports_an_acknowledgement_before_the_sync(
     storage: Literal["memory", "synced"], found: list[str]
 ) -> None:
@@ -123,7 +123,7 @@ def test_monitor_reports_a_vote_sent_before_it_is_durable(message: Outbound) -> 
     scene = MonitoredNodes("synced")
     scene.saves(SECOND, 1, message.dst if isinstance(message, VoteReply) else SECOND)
     scene.sends(SECOND, message)
-    assert scene.found == [Rule.DURABLE_BEFORE_ANSWER]
+    assert scene.found == [Rule.DURABLE_BEFORE_REPLY]
 
 
 def test_monitor_reports_a_decreasing_commit_index_in_appends() -> None:
@@ -131,4 +131,4 @@ def test_monitor_reports_a_decreasing_commit_index_in_appends() -> None:
     scene.elects(FIRST, 1, SECOND)
     scene.sends(FIRST, append(FIRST, SECOND, 1, commit_index=3))
     scene.sends(FIRST, append(FIRST, SECOND, 1, commit_index=2))
-    assert scene.found == [Rule.COMMIT_GROWS]
+    assert scene.found == [Rule.COMMIT_INDEX_MONOTONIC]

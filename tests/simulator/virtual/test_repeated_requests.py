@@ -37,7 +37,7 @@ def test_put_sent_twice_but_committed_three_times_is_a_violation() -> None:
     for index in (1, 2, 3):
         stage.commits(put, index)
         stage.answers.answered(ok(put))
-    assert stage.found == [COMMITTED_ONCE, Rule.ANSWERED_ONCE]
+    assert stage.found == [COMMITTED_ONCE, Rule.ONE_REPLY]
 
 
 def test_second_entry_of_a_repeated_put_must_have_no_effect() -> None:
@@ -82,7 +82,7 @@ def test_commit_of_a_put_redirected_twice_is_a_violation() -> None:
     stage.answers.answered(redirect(put))
     stage.answers.answered(redirect(put))
     stage.commits(put, 1)
-    assert stage.found == [Rule.ANSWER_KEPT]
+    assert stage.found == [Rule.REJECTED_NOT_APPLIED]
 
 
 def test_repeated_read_must_see_commits_before_its_first_send() -> None:

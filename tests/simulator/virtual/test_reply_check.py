@@ -109,7 +109,7 @@ def test_commit_of_a_redirected_put_is_a_violation() -> None:
     put = stage.asks("put")
     stage.answers.answered(redirect(put))
     stage.commits(put, 1)
-    assert stage.found == [Rule.ANSWER_KEPT]
+    assert stage.found == [Rule.REJECTED_NOT_APPLIED]
 
 
 def test_redirect_of_a_committed_put_is_a_violation() -> None:
@@ -117,7 +117,7 @@ def test_redirect_of_a_committed_put_is_a_violation() -> None:
     put = stage.asks("put")
     stage.commits(put, 1)
     stage.answers.answered(redirect(put))
-    assert stage.found == [Rule.ANSWER_KEPT]
+    assert stage.found == [Rule.REJECTED_NOT_APPLIED]
 
 
 def test_two_replies_to_one_request_are_a_violation() -> None:
@@ -126,7 +126,7 @@ def test_two_replies_to_one_request_are_a_violation() -> None:
     stage.commits(put, 1)
     stage.answers.answered(ok(put))
     stage.answers.answered(ok(put))
-    assert stage.found == [Rule.ANSWERED_ONCE]
+    assert stage.found == [Rule.ONE_REPLY]
 
 
 def test_put_committed_twice_is_a_violation() -> None:
@@ -141,7 +141,7 @@ def test_commit_of_an_unrequested_write_is_a_violation() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.commits(put, 1, value="another")
-    assert stage.found == [Rule.ASKED_FOR]
+    assert stage.found == [Rule.WRITES_REQUESTED]
 
 
 @pytest.mark.parametrize(("applied", "found"), [(1, [READS_SEE_COMMITS]), (2, [])])

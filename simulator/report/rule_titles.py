@@ -1,0 +1,81 @@
+"""The stable ID and the title of the simulator's own rules. JSON output keeps each rule's original string."""
+
+from typing import Final
+
+_TABLE: Final = """\
+simulator-crash  The simulator finishes every scenario without crashing
+    the simulator plays every scenario to its end
+actor-assertions  No actor fails an assertion or raises an exception
+    every actor's assertions hold
+no-livelock  Actors do not exchange messages endlessly while no time passes
+    actors come to rest: they do not tell one another for ever at one instant
+no-impossible-messages  No replica receives a message that a correct peer cannot have sent
+    replicas that keep the rules do not find one another's messages impossible
+latest-configuration  A replica uses the latest configuration in its log, committed or not
+    a replica counts by the latest members in its log, committed or not (thesis §4.1)
+entry-data-version  An entry uses only formats that the cluster's data version allows
+    an entry holds only what the cluster's data version allows
+convergence  After the last fault, a leader is elected, all requests get replies, and replicas agree
+    once nothing is wrong, one leads, all is answered, and all agree (liveness)
+stable-term  No new term begins after the cluster has converged
+    while nothing is wrong, nobody begins a term (Raft §5.2)
+stable-leader  A leader keeps its leadership while there is no fault
+    no election without a fault
+idle-traffic  An idle cluster sends only heartbeats
+    while nothing is asked, replicas send heartbeats and no more
+heartbeat-replies  Every reachable follower replies to the leader within a few heartbeats
+    a leader hears from every follower that it can talk to, every few heartbeats
+heartbeats  A leader keeps sending heartbeats to every follower
+    a leader goes on sending to every replica (Raft §5.2)
+log-compaction  The log is compacted after a snapshot, down to the configured margin
+    a replica drops what its snapshot includes, but for what it was told to keep (Raft §7)
+stalled-disk  A leader with a stalled disk steps down
+    a leader whose disk stands still gives up its leadership
+disk-error  A replica stops after a disk error
+    a replica whose disk reports an error stops
+hung-store  A leader whose store hangs is replaced
+    a leader whose store hangs is replaced
+no-stale-reads  A read sees every write that was committed before it was sent
+    a read sees all that was committed when it was asked (Raft §8)
+no-needless-refusal  A request is refused only when a limit is reached
+    nothing is refused but at a bound (contract)
+no-duplicate-commit  A put is committed at most as often as it was sent
+    each put is committed at most as often as it was sent (contract)
+no-command-crash  No Redis command raises an unexpected exception
+    no command of a Redis client raises anything but a refusal
+redis-linearizable  The history of the Redis clients is linearizable
+    Redis clients see one copy of the data
+reply-deadline  A client of a running node gets a reply within 4 s
+    a client whose node runs hears something within 4 s, whatever has happened (docs/clients.md)
+reply-order  A connection gets one valid reply per request, in request order
+    a connection is answered in the order of its requests, once each, and as the protocol has it
+program-order  The requests of one connection take effect in the order sent
+    what one connection asks takes effect in that order (docs/clients.md)
+no-unexpected-error  A valid request gets no error other than UNAVAILABLE or UNKNOWN
+    a request that can be done is answered no error but that nobody leads, or knows (docs/errors.md)
+availability  No request fails while the leader is stable and reachable
+    while the same node leads, and all can talk to it, no request is given up
+script-cache  A cached script survives a change of leader
+    a script that was run, or loaded, stays known, whoever leads (docs/clients.md)
+current-password  A login succeeds with the current password, and fails with a replaced one
+    a login gives access with the current password, and not with a retired one (docs/cluster.md)
+change-feed  The change feed delivers every committed change once, in log order
+    who follows the changes hears of each that was committed, once, in the order of the log
+pubsub-order  A subscriber receives each published message once, in log order
+    who listens to a channel hears what was said there, in the order of the log, each once
+replies  Replies to clients agree with the committed log
+    clients get what they are owed
+liveness  The cluster converges and then stays stable
+    settles, and stays quiet
+"""
+"""For each rule: a line with its ID and title, and an indented line with its original string."""
+
+_LINES: Final = _TABLE.splitlines()
+NAMES: Final = {
+    original.strip(): names.split(maxsplit=1) for names, original in zip(_LINES[::2], _LINES[1::2], strict=True)
+}
+
+
+def heading(rule: str) -> str:
+    """Return `rule` as text output shows it."""
+    return "{1} [{0}]".format(*NAMES[rule]) if rule in NAMES else rule
