@@ -32,9 +32,7 @@ from messages.replicator import ChunkRead, EntriesRead
 from messages.snapshot import Chunk
 
 UNREPORTED_MAX: Final = 1000
-"""Maximum number of reports and acknowledgements queued while the disk is full. Further acknowledgements are
-dropped.
-"""
+"""Maximum reports and acknowledgements queued while the disk is full. Further acknowledgements are dropped."""
 
 
 class LogStore(Actor):

@@ -26,9 +26,7 @@ class Timer(Protocol):
     """A one-shot timer that sends `Rang` to its owner when it fires."""
 
     def set(self, due: Instant, epoch: int) -> None:
-        """Fire at or soon after `due`, with `epoch`. This cancels the previous setting, unless that has already
-        fired.
-        """
+        """Fire at or soon after `due`, with `epoch`. This cancels the previous setting, unless that has fired."""
 
 
 class DiskFullError(OSError):
@@ -97,9 +95,7 @@ class Storage(Protocol):
         """Return the term of a retained entry or of the snapshot's last included entry. Index 0 has term 0."""
 
     def read(self, first: LogIndex, count_max: int) -> tuple[Entry, ...]:
-        """Return up to `count_max` entries from index `first` on, at least one if any exist. `first` must be
-        retained.
-        """
+        """Return up to `count_max` entries from `first` on, at least one if any exist. `first` must be retained."""
 
     def read_snapshot(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
         """Return up to `count_max` snapshot records in name order, skipping the first `offset`.

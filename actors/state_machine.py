@@ -1,6 +1,4 @@
-"""The replicated state machine of `node.py`: a key-value map that every replica computes from the same log
-(Raft §2).
-"""
+"""The state machine of `node.py`: a key-value map that every replica computes from the same log (Raft §2)."""
 
 from collections.abc import Mapping
 from typing import Final, assert_never

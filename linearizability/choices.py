@@ -53,9 +53,7 @@ class Choice:
         return not set(self.timelines).isdisjoint(call.timelines)
 
     def concerned(self) -> set[Timeline]:
-        """Return the keys that determine the chosen request's effect on `blamed`, the keys that caused dead
-        ends here.
-        """
+        """Return the keys that determine the chosen request's effect on `blamed`, the keys of the dead ends here."""
         assert self.call is not None
         return self.call.concerned(self.blamed)
 
@@ -85,9 +83,7 @@ class Choice:
         return self._untried.pop() if self._untried else None
 
     def _is_unproven_on(self, timeline: Timeline) -> bool:
-        """Check whether a request in `unproven` affects only this key, so that overwriting the key would hide its
-        effect.
-        """
+        """Check whether a request in `unproven` affects only this key, so that overwriting it would hide its effect."""
         return any(choice.call is not None and choice.call.timelines == (timeline,) for choice in self.unproven)
 
     def _meets_all_unproven(self, call: Call) -> bool:

@@ -82,9 +82,7 @@ class Contradiction:
         return [each.request for each in answered] + self._context_requests(history, answered)
 
     def _seen_by(self, instant: float) -> list[_Entry]:
-        """Return the history as known at `instant`. Later replies count as unknown: they may depend on later
-        requests.
-        """
+        """Return the history as known at `instant`. Later replies are unknown: they may depend on later requests."""
         history = []
         for request, action in self._group:
             unanswered = self._unanswered(request, action)

@@ -106,9 +106,7 @@ class Lifetimes:
         )
 
     def _drawn(self, request: Request) -> Action:
-        """Model one possible outcome of an SPOP whose reply was lost; a no-op if another outcome has already taken
-        effect.
-        """
+        """Model one possible outcome of an SPOP whose reply was lost; a no-op if another outcome took effect."""
         _, token, commands = request.asked
         assert isinstance(commands, tuple)
         action = self.action(replace(request, asked=commands))

@@ -97,9 +97,7 @@ class Search:
             self._dead[choice.first].setdefault(blamed, set()).add(_state(blamed, choice.first))
 
     def _go_back(self, blamed: set[Timeline]) -> Choice | None:
-        """Backtrack to the latest choice that touched a key in `blamed`, the cause of a dead end; return it, or
-        None.
-        """
+        """Backtrack to the latest choice that touched a key in `blamed`, the cause of a dead end; return it or None."""
         while self._choices:
             choice = self._choices.pop()
             call = choice.take_back()

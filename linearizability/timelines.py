@@ -114,9 +114,7 @@ class Call:
         return self.returned_at == math.inf
 
     def concerned(self, blamed: set[Timeline]) -> set[Timeline]:
-        """Return the keys that determine this call's effect on `blamed`, the keys that caused a dead end of the
-        search.
-        """
+        """Return the keys that determine this call's effect on `blamed`, the keys that caused a dead end."""
         return blamed.intersection(self.timelines) if self.action.is_by_key else set(self.timelines)
 
     def enter(self, head: Link, at: float) -> None:

@@ -10,9 +10,7 @@ from messages.timer import Rang
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reset(Message):
-    """A request to fire once with `epoch`, a randomized election timeout after `since`; replaces any earlier
-    request.
-    """
+    """A request to fire once with `epoch`, a randomized election timeout after `since`; replaces any earlier one."""
 
     epoch: int
     since: Instant

@@ -11,9 +11,7 @@ ENVELOPE_BYTES: Final = 512
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Framing(Message):
-    """The size limit of a transport. A frame is one encoded message: a datagram, or a length-prefixed part of a
-    stream.
-    """
+    """A transport's size limit. A frame is one encoded message: a datagram, or a length-prefixed stream segment."""
 
     frame_bytes_max: int
 

@@ -95,9 +95,7 @@ class SaveSnapshot(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StoreChunk(Message):
-    """A request to store a chunk of the leader's snapshot; with the last chunk, it replaces snapshot and log
-    (Raft §7).
-    """
+    """A request to store a chunk of the leader's snapshot; the last one replaces snapshot and log (Raft §7)."""
 
     chunk: Chunk
 

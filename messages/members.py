@@ -154,18 +154,14 @@ class Known(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Survey(Message):
-    """A request for the replication progress of the other members, which only a leader knows; the reply is
-    `Surveyed`.
-    """
+    """A request for the other members' replication progress, which only a leader knows; the reply is `Surveyed`."""
 
     at: Instant
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Seen(Message):
-    """A member's replication progress: its match index, and the milliseconds since the leader's last contact
-    with it.
-    """
+    """A member's replication progress: its match index, and milliseconds since the leader's last contact with it."""
 
     node: NodeId
     match_index: LogIndex
@@ -181,9 +177,7 @@ class Surveyed(Message):
 
 
 Ruling: TypeAlias = Literal["done", "waits", "refused", "elsewhere"]
-"""The status of a membership change. `elsewhere` means that this replica is not the leader, which alone changes
-members.
-"""
+"""The status of a membership change. `elsewhere` means that this node is not the leader, which alone edits members."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -77,9 +77,7 @@ class Acknowledged(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rejected(Message):
-    """A notice that the peer lacks the entry at `prev_log_index`; the next attempt should append after
-    `next_prev_index`.
-    """
+    """A notice that the peer lacks the entry at `prev_log_index`; the next attempt appends after `next_prev_index`."""
 
     prev_log_index: LogIndex
     next_prev_index: LogIndex

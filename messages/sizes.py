@@ -119,9 +119,7 @@ def _is_bulky(text: str) -> bool:
 
 
 def _json_pieces(text: str) -> Iterator[memoryview]:
-    """Yield the JSON of `text` without quotes, in at least two pieces: a full slice would be `text` itself, not
-    a copy.
-    """
+    """Yield the JSON of `text` without quotes, in two or more pieces: a full slice is `text` itself, not a copy."""
     size = max(min(_PIECE_CHARACTERS, len(text) - 1), 1)
     for start in range(0, len(text), size):
         yield memoryview(_encoder.encode(text[start : start + size]))[1:-1]

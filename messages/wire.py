@@ -36,9 +36,7 @@ class FromClient(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Get(FromClient):
-    """A client's read of `key`. If `since` is given (it may be 0), the reply includes the log index that the
-    read saw.
-    """
+    """A client's read of `key`. If `since` is given (it may be 0), the reply has the log index that the read saw."""
 
     type: Literal["get"] = "get"
     MID: RequestId
@@ -73,9 +71,7 @@ class Answer(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GetOk(Answer):
-    """The reply to a get: the latest value, or "" if the key was never written. `index` is set if the get had
-    `since`.
-    """
+    """The reply to a get: the latest value, or "" if it was never written. `index` is set if the get had `since`."""
 
     type: Literal["ok"] = "ok"
     value: str
@@ -99,9 +95,7 @@ class Redirect(Answer):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fail(Answer):
-    """The reply to a request refused without effect because of a limit. An earlier attempt of a write may have
-    executed.
-    """
+    """The reply to a request that a limit refused without effect. An earlier try of a write may have executed."""
 
     type: Literal["fail"] = "fail"
 

@@ -8,9 +8,7 @@ _RESTORE: Final = "restore the directory from a copy that was made after the rep
 _REMOVE: Final = "remove it: the replica then restarts as a follower that cannot vote"
 _PRIMARY: Final = 0xFF
 _DAMAGE: Final = frozenset({sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
-"""The error codes that mean corruption. `SQLITE_ERROR` is a missing table, since the statements are known to be
-valid.
-"""
+"""The error codes that mean corruption. `SQLITE_ERROR` is a missing table, since the statements are valid."""
 
 _GROWTH: Final = frozenset({sqlite3.SQLITE_IOERR_WRITE, sqlite3.SQLITE_IOERR_SHMSIZE})
 

@@ -63,9 +63,7 @@ def name_mismatch(directory: Path) -> str | None:
 
 
 def owner_mismatch(found: Identity, name: str) -> str | None:
-    """Return a clause that reports that the directory belongs to a replica other than `name`, or None if it
-    does not.
-    """
+    """Return a clause saying that the directory belongs to a replica other than `name`, or None if it does not."""
     if found.replica == name:
         return None
     return (

@@ -14,9 +14,7 @@ _CONTENT_BYTES_MAX: Final = 100
 
 
 class Lock:
-    """An exclusive lock on a data directory, held until `release` or process exit. Raises StorageError if it is
-    taken.
-    """
+    """An exclusive lock on a data directory, held until `release` or exit. Raises StorageError if it is taken."""
 
     def __init__(self, directory: Path, me: NodeId) -> None:
         import fcntl  # noqa: PLC0415  # not on Windows, where this package is imported but takes no lock

@@ -130,9 +130,7 @@ class Log:
 
 
 def _drop(connection: sqlite3.Connection, start: LogIndex, end: LogIndex, pages: int) -> LogIndex:
-    """Delete entries from `start` until about `pages` pages are freed or `end` is reached. Return the new first
-    index.
-    """
+    """Delete entries from `start` until about `pages` are freed or `end` is reached. Return the new first index."""
     most = pages_in_use(connection) - pages
     while start < end and pages_in_use(connection) > most:
         start = min(LogIndex(start + _DROPPED_AT_ONCE), end)

@@ -48,9 +48,7 @@ class RowReader:
         return tuple(found)
 
     def records(self, after: str, count_max: int, bytes_max: int) -> tuple[Record, ...]:
-        """Return up to `count_max` records after the name `after`, limited to about `bytes_max` bytes, but at least
-        one.
-        """
+        """Return up to `count_max` records after the name `after`, of about `bytes_max` bytes, but at least one."""
         found: list[Record] = []
         size = 0
         with self.all_records(after) as records:

@@ -90,9 +90,7 @@ class Snapshot:
         return tuple(records)
 
     def _merged(self, stored: Iterator[Record], after: str) -> Iterator[Record]:
-        """Merge stored records with buffered changes by name. SQLite's UTF-8 byte order equals Python's string
-        order.
-        """
+        """Merge stored records and buffered changes by name. SQLite's UTF-8 byte order equals Python's string order."""
         if self.is_replaced:
             stored = iter(())
         self._names = self._names or sorted(self._changes)

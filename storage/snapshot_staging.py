@@ -40,9 +40,7 @@ class Staging:
         """True if the disk was too full even to drop the staging table."""
 
     def add(self, offset: int, records: tuple[Record, ...]) -> None:
-        """Buffer `records`, which start at record number `offset`. Offset 0 starts a new snapshot and discards
-        the old.
-        """
+        """Buffer `records`, which start at record number `offset`. Offset 0 starts a new snapshot over the old one."""
         if offset == 0:
             self._is_given_up = self._is_stuck = False
             self._begin()
@@ -76,9 +74,7 @@ class Staging:
         self._waiting.clear()
 
     def write(self, connection: sqlite3.Connection) -> int:
-        """Write the buffered rows to the staging table and return the approximate bytes written. Raises
-        sqlite3.Error.
-        """
+        """Write the buffered rows to the staging table and return the approximate size. Raises sqlite3.Error."""
         if self._is_stale:
             connection.execute(_FORGET)
         if not self._waiting:

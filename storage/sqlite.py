@@ -140,9 +140,7 @@ class SqliteStorage:
         self._is_dirty = True
 
     def save_snapshot(self, last_included: LogIndex, changes: tuple[Change, ...], first: LogIndex) -> None:
-        """Apply `changes` to the snapshot, which then ends at `last_included`, and discard the entries before
-        `first`.
-        """
+        """Apply `changes` to the snapshot, which then ends at `last_included`, and discard entries before `first`."""
         if not self._snapshot.index < last_included <= self._log.last:
             raise AssertionError("the new snapshot is not newer than the stored one, or is beyond the log")
         if not self._log.first <= first <= last_included + 1:

@@ -39,9 +39,7 @@ class Transactions:
         self._failure: str | None = None
         self._version = version_of(place.connection)
         self._needed = VERSION_OF_CLUSTERS if self._version in VERSIONS_OF_CLUSTERS else self._version
-        """The schema version that the next commit stores, so that programs that cannot read its data refuse the
-        file.
-        """
+        """The schema version that the next commit stores, so that programs unable to read its data refuse the file."""
         self._bytes_since_checkpoint = 0 if place.is_checkpointed else CHECKPOINT_BYTES
 
     def check(self) -> None:

@@ -26,9 +26,7 @@ class Watermark:
         self._descriptor: Final = os.open(directory / ACKNOWLEDGED, os.O_RDWR | os.O_CREAT, PRIVATE_FILE)
 
     def write(self, transactions: int) -> None:
-        """Record the number of acknowledged transactions. Errors are ignored: the previous count is still a lower
-        bound.
-        """
+        """Record the number of acknowledged transactions. Errors are ignored: the previous count is a lower bound."""
         count = f"{transactions:020d}".encode()
         with contextlib.suppress(OSError):
             os.pwrite(self._descriptor, b"%b %08x\n" % (count, zlib.crc32(count)), 0)

@@ -86,9 +86,7 @@ class Backlog:
         return taken if taken or not self._missing else self.take(count_max)
 
     def drop_traced_records(self) -> None:
-        """Drop and count all traced records from now on, so that a node that is exiting has time to write its
-        events.
-        """
+        """Drop and count all traced records from now on, so that an exiting node has time to write its events."""
         self._drops_traced = True
 
     def _count_dropped(self, record: Traced) -> None:

@@ -63,9 +63,7 @@ class PartWriter:
             self._file.close()
 
     def _begin(self) -> None:
-        """Start a part with its header, which takes the last record's time so that it is never after a queued
-        record.
-        """
+        """Start a part with its header, which takes the last record's time so it is never after a queued record."""
         before = self._lines.checksum if self._part > 1 else ""
         self._lines = LineEncoder()
         self._pending: list[bytes] = []

@@ -21,9 +21,7 @@ MEMBERS_MAX: Final = 50
 
 
 class RefusedError(Exception):
-    """A membership change is invalid, and retrying will not help. The message is a lower-case clause with the
-    reason.
-    """
+    """A membership change is invalid, and a retry will not help. The message is a lower-case clause with the reason."""
 
 
 def changed(configuration: Configuration, change: ChangeMembers) -> Configuration:

@@ -43,9 +43,7 @@ class _Snapshot:
         return (self.leader, self.term) == (message.src, message.term)
 
     def is_possible(self) -> bool:
-        """Return True if the term runs are valid: they start at index 1, increase, and end in the last included
-        term.
-        """
+        """Return True if the term runs are valid: they start at 1, increase, and end in the last included term."""
         indexes, terms = zip(*self.runs, strict=True) if self.runs else ((), ())
         last_index, last_term = self.last_included
         grow = all(list(each) == sorted(set(each)) for each in (indexes, terms))
@@ -68,9 +66,7 @@ class SnapshotReceiver:
         self._restored_configuration: Configuration | None = None
 
     def restore(self, chunk: Chunk) -> None:
-        """Load one chunk of the stored snapshot at startup. After the last chunk, the log continues from it
-        (Raft §7).
-        """
+        """Load a chunk of the stored snapshot at startup. After the last one, the log continues from it (Raft §7)."""
         self._restored_configuration = configuration_in(chunk.records) or self._restored_configuration
         self._restored.extend(terms_in(chunk.records))
         self._state_machine.tell(TakeChunk(chunk=chunk))
@@ -113,9 +109,7 @@ class SnapshotReceiver:
     # --- order -------------------------------------------------------------------------------------------------
 
     def _is_next(self, message: InstallSnapshot) -> bool:
-        """Return True if the chunk is the next one expected. Otherwise send the leader the expected offset, if
-        useful.
-        """
+        """Return True if the chunk is the expected one. Otherwise send the leader the expected offset, if useful."""
         taken = self._taken
         if taken is not None and taken.is_of_leader(message) and message.at < taken.at:
             return self._refuse(message, "stale", restart=False)

@@ -101,9 +101,7 @@ class LeadershipTransfer:
         return self._since < deadline and peer not in self._unresponsive
 
     def _ready_target(self) -> NodeId | None:
-        """Return a target that has replied since the transfer began and has the whole log, once all of it is
-        committed.
-        """
+        """Return a target that replied since the transfer began and has the whole log, once all of it is committed."""
         log = self._core.log
         if log.commit_index < log.last_index:
             return None

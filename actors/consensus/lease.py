@@ -43,9 +43,7 @@ class Lease:
         self._here_since = {peer: self._here_since.get(peer, now) for peer in members.peers}
 
     def confirm(self, peer: NodeId, sent_at: Instant) -> None:
-        """Record a reply from `peer` to a message sent at `sent_at`. Replies may be reordered; the latest time
-        counts.
-        """
+        """Record a reply from `peer` to a message sent at `sent_at`. Replies may be reordered; the latest counts."""
         known = self._confirmed if peer in self._confirmed else self._learners
         known[peer] = max(known[peer], sent_at)
 
@@ -78,7 +76,5 @@ class Lease:
         return max(self._here_since[peer], self.confirmed_by(peer))
 
     def last_contact(self, now: Instant) -> Instant:
-        """Return the time of the last contact with a majority. The election and a membership change count as
-        contact.
-        """
+        """Return the last contact with a majority. The election and a membership change count as contact."""
         return max(self._since, self.confirmed_at(now))

@@ -77,9 +77,7 @@ class Requests:
         """The time of the last LeaderCheck that no AppendEntries has answered yet."""
 
     def admit(self, request: ClientRequest) -> None:
-        """Accept `request` and hold it until a leader is known. Ignore a duplicate; refuse it if too many are
-        pending.
-        """
+        """Accept `request` and hold it until a leader is known. Drop a duplicate; refuse it if too many are pending."""
         if (request.src, request.MID) in self._open:
             self._core.audit.info("request.repeated", mid=request.MID, client=request.src)
         elif len(self._open) >= self._core.settings.requests_open_max:
@@ -199,9 +197,7 @@ class Requests:
             self._redirect(write.request)
 
     def _redirect_overtaken(self, index: LogIndex, term: Term) -> None:
-        """Redirect pending writes of older terms after `index`. They cannot commit: terms never decrease (Raft
-        §5.3).
-        """
+        """Redirect writes of older terms after `index`. They cannot commit, as terms never decrease (Raft §5.3)."""
         overtaken = [at for at, writes in self._writes.items() if at > index and any(w.term < term for w in writes)]
         for at in sorted(overtaken):
             writes = self._writes.pop(at)

@@ -56,9 +56,7 @@ class TermMap:
         self._last_index = after
 
     def install(self, last_index: LogIndex, runs: Iterable[tuple[LogIndex, Term]]) -> None:
-        """Reset to a snapshot that ends at `last_index`; `runs` are the (first index, term) pairs of its log
-        (Raft §7).
-        """
+        """Reset to a snapshot that ends at `last_index`; `runs` are its log's (first index, term) pairs (Raft §7)."""
         self._firsts, self._terms = [LogIndex(0)], [Term(0)]
         for first, term in runs:
             if not self._firsts[-1] < first <= last_index:
@@ -70,9 +68,7 @@ class TermMap:
         self._last_index = last_index
 
     def first_index_of_run(self, index: LogIndex) -> LogIndex:
-        """Return the first index with the same term as the entry at `index`: a rejection's conflict hint (Raft
-        §5.3).
-        """
+        """Return the first index with the term of the entry at `index`: a rejection's conflict hint (Raft §5.3)."""
         return self._firsts[self._run(index)]
 
     def last_index_up_to(self, term: Term, index: LogIndex) -> LogIndex:

@@ -92,9 +92,7 @@ class Progress:
         return self.prev.index + len(entries) >= self.last_log_index
 
     def sent(self, entries: tuple[Entry, ...], at: Instant, *, is_answered: bool = True) -> None:
-        """Record that `entries` were sent, and advance `prev` without waiting for the reply (pipelining, thesis
-        §10.2.1).
-        """
+        """Record that `entries` were sent, and advance `prev` before the reply arrives (pipelining, thesis §10.2.1)."""
         prev = self.prev
         if entries:
             self.prev = Position(LogIndex(prev.index + len(entries)), entries[-1].term)
@@ -140,9 +138,7 @@ class Progress:
             self.is_probing = False
 
     def is_stale(self, prev_index: LogIndex, sent_at: Instant) -> bool:
-        """Return True if a rejection at `prev_index` is outdated: at or below the match index, or of an earlier
-        probe.
-        """
+        """Return True if a rejection at `prev_index` is outdated: at or below the match index, or of an older probe."""
         return prev_index <= self.match.index or sent_at < self._probing_since
 
     def go_back(self, to: Position, now: Instant) -> None:
@@ -198,9 +194,7 @@ class Progress:
 
     @property
     def _more_s(self) -> float:
-        """Extra timeout in seconds for all large in-flight payloads, since the follower writes them one after
-        another.
-        """
+        """Extra timeout in seconds for all large in-flight payloads, since the follower writes them in sequence."""
         return extra_timeout_s(self._more)
 
     def _waiting_since(self) -> Instant:
@@ -208,9 +202,7 @@ class Progress:
         return self._in_flight[0].at if self._waits_since is None else self._waits_since
 
     def _timeout_s(self, now: Instant) -> float:
-        """Return the retransmission timeout in seconds. It doubles with each loss, up to the heartbeat or probe
-        interval.
-        """
+        """Return the retransmission timeout. Each loss doubles it, up to the heartbeat or probe interval."""
         longest_ms = self._settings.probe_max_ms if self._is_given_up(now) else self._settings.heartbeat_ms
         timeout_s = self._round_trip.timeout_s
         if self.is_urgent:

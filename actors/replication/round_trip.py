@@ -28,9 +28,7 @@ class RoundTrip:
 
     @property
     def expected_s(self) -> float:
-        """The smoothed round-trip time plus four deviations, in seconds. Twice the minimum timeout before any
-        sample.
-        """
+        """The smoothed round-trip time plus four deviations, in seconds. Twice the minimum timeout at first."""
         if self._smoothed_s is None:
             return 2 * self._timeout_min_s
         return self._smoothed_s + 4 * self._variation_s

@@ -16,9 +16,7 @@ class Alarm:
         self._epoch = 0
 
     def fire_by(self, due: Instant) -> None:
-        """Make the alarm fire no later than `due`. The timer is reset only if `due` is earlier than its current
-        setting.
-        """
+        """Make the alarm fire no later than `due`. The timer is reset only if `due` is earlier than its setting."""
         if self._due is None or due < self._due:
             self._due = due
             self._epoch += 1

@@ -69,9 +69,7 @@ class CoreInbox(ActorInbox):
             self._intake.wake()
 
     def get(self) -> Envelope[object]:
-        """Return the next message for the core actor. Until there is one, run the network readers and the other
-        actors.
-        """
+        """Return the next message for the core actor. Until there is one, run the network readers and other actors."""
         while True:
             if not self._told:
                 self._read()

@@ -55,9 +55,7 @@ class UdpIntake:
         self._taken_bytes = 0
 
     def look(self) -> bool:
-        """Add the socket's pending datagrams to the batch, up to its limit. Empty datagrams are wake-ups and are
-        skipped.
-        """
+        """Add the socket's pending datagrams to the batch, up to its limit. Empty datagrams only wake the thread."""
         with contextlib.suppress(BlockingIOError):
             while len(self._taken) < DATAGRAMS_AT_ONCE and self._taken_bytes < _TAKEN_BYTES_MAX:
                 self._take(socket.MSG_DONTWAIT)

@@ -93,9 +93,7 @@ class ThreadRuntime:
         self._is_running = False
 
     def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
-        """Create an actor. Its mailbox accepts messages at once; its thread starts in `run`, or now if already
-        running.
-        """
+        """Create an actor. Its mailbox accepts messages at once; its thread starts in `run`, or now if that runs."""
         del name
         built = actor(*args, **kwargs)
         assert isinstance(built, Actor), "an actor with its own thread must be a subclass of Actor"

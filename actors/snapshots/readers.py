@@ -37,17 +37,13 @@ class _IdleTime:
     bytes: int = 0
 
     def exceeds(self, index: LogIndex, count: int, entries: int) -> bool:
-        """Return True if more than `count` snapshots were taken, and `index` is more than `entries` entries past
-        `since`.
-        """
+        """Return True if over `count` snapshots were taken, and `index` is more than `entries` entries past `since`."""
         return self.count > count and index - self.since > entries
 
 
 @dataclass(slots=True)
 class _CatchingUp:
-    """A follower that finished reading the snapshot at applied index `read_at` and needs the entries from
-    `first` on.
-    """
+    """A follower that has read the snapshot at applied index `read_at` and needs the entries from `first` on."""
 
     first: LogIndex
     read_at: LogIndex

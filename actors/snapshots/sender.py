@@ -99,9 +99,7 @@ class SnapshotSender:
     # --- replies -----------------------------------------------------------------------------------------------
 
     def taken(self, message: ChunkTaken, now: Instant) -> None:
-        """Handle the reply to a chunk: continue after a pause, or restart from offset 0 if the follower asks
-        for that.
-        """
+        """Handle the reply to a chunk: continue after a pause, or restart from offset 0 if the follower asks."""
         transfer = self._transfer
         if transfer is None or self._is_reading or self.resumes_at is not None:
             return

@@ -38,9 +38,7 @@ class _Snapshot(msgspec.Struct):
 
 
 def json_of(shown: StoredState, faults: Sequence[str]) -> str:
-    """Format a replica's state as one line of JSON. Damaged values are null or flagged; `faults` describes file
-    damage.
-    """
+    """Format a replica's state as a JSON line. Damaged values are null or flagged; `faults` describes file damage."""
     identity, state = shown.identity, shown.state
     said = {
         "replica": None if identity is None else identity.replica,

@@ -156,9 +156,7 @@ _CALLS: Final[dict[tuple[str, str], Callable[[msgspec.Raw], object]]] = {
     ("timer", "set"): msgspec.json.Decoder(TimerSet).decode,
 }
 CALLS: Final = frozenset({("datagrams", "send"), *_CALLS})
-"""All (port, method) pairs that a trail can record. A port is an actor's interface to the network, storage or a
-timer.
-"""
+"""The (port, method) pairs that a trail records. A port is an actor's interface to the network, storage or a timer."""
 
 
 def content_of(record: Record) -> object:

@@ -83,9 +83,7 @@ class Matching:
         self._ways: Final[list[tuple[str, str]]] = []
         self._numbers: Final[dict[tuple[str, str], int]] = {}
         self._elsewhere: Final[set[tuple[str, int, str]]] = set()
-        """Receipts by a node other than the addressee, such as of broadcasts: (sender, position of the send,
-        receiver).
-        """
+        """Receipts by others than the addressee, such as of broadcasts: (sender, position of the send, receiver)."""
         self._early: Final[list[_Receipt]] = []
         self._last: Final[dict[str, int]] = {}
         """The position of each replica's last record."""

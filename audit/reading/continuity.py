@@ -8,9 +8,7 @@ from audit.reading.records import Event, Located, Record, Took
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Gap:
-    """Messages to `actor` that are missing from the trail: sequence numbers `first` to `last`, noticed at line
-    `place`.
-    """
+    """Messages to `actor` missing from the trail: sequence numbers `first` to `last`, noticed at line `place`."""
 
     place: str
     actor: str
@@ -102,9 +100,7 @@ class Continuity:
         return bool(self._gaps or self._problems)
 
     def problems(self, *, unreadable: int) -> tuple[Problem, ...]:
-        """Return the gaps that dropped records, damaged records and `unreadable` undecodable lines cannot
-        account for.
-        """
+        """Return the gaps that dropped records, damaged records and `unreadable` undecodable lines cannot explain."""
         explained = self.shed + self._damaged + unreadable
         unexplained = list(self._problems)
         for gap in self._gaps:

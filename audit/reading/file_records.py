@@ -44,9 +44,7 @@ class FileRecords(LazyRecords):
         return tuple(dict.fromkeys(block.file for block in self._blocks))
 
     def append(self, located: Located, offset: int, state: LineState) -> None:
-        """Index the next record. Its line starts at byte `offset`, and `state` is the decoder's state before
-        that line.
-        """
+        """Index the next record. Its line starts at byte `offset`, and `state` is the decoder's state before it."""
         if not self._blocks or self._is_full(self._blocks[-1], located.file, offset):
             self._blocks.append(_Block(self._count, located.file, offset, state))
         self._count += 1

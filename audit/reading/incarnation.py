@@ -196,9 +196,7 @@ class IncarnationReader:
 
 
 def _format_problem(first_line: bytes, file: TrailFile) -> Problem | None:
-    """Return a problem if the part has an unsupported format version. A first line with a bad checksum is not
-    trusted.
-    """
+    """Return a problem if the part has an unsupported format. A first line with a bad checksum is not trusted."""
     if is_damaged_beginning(first_line):
         return None
     try:

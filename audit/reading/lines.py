@@ -79,9 +79,7 @@ class LineDecoder:
         return self._record(line)
 
     def is_whole(self, line: bytes) -> bool:
-        """Return True if the file's last line, which lacks a newline, has a valid checksum and is therefore
-        complete.
-        """
+        """Return True if the file's last line, which lacks a newline, has a valid checksum and so is complete."""
         return self._checksum is not None and line.endswith(CHECKSUM % crc32(line[:-_CHECKSUM_BYTES], self._checksum))
 
     def _take_doubtful(self, line: bytes) -> Record | None:
@@ -147,9 +145,7 @@ def _checksum_sentence(written: int | None) -> str:
 
 
 def _in_a_sentence(error: Exception) -> str:
-    """Format a decoder error for use inside a sentence: no full stop, and lower case unless it starts with an
-    acronym.
-    """
+    """Format a decoder error for use in a sentence: no full stop, and lower case unless it starts with an acronym."""
     text = str(error).rstrip(".")
     return text if text[1:2].isupper() else text[:1].lower() + text[1:]
 

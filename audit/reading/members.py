@@ -20,9 +20,7 @@ class View:
     """`stopped` or `failed` once the process has recorded its end, otherwise empty."""
 
     def role_of(self, node: str) -> str:
-        """Return the role of this process, named `node`; a follower is shown as `learner` or `removed` where that
-        applies.
-        """
+        """Return the role of this process, named `node`; a follower is shown as `learner` or `removed` if it is one."""
         if self.role != "follower" or not self.members:
             return self.role
         if node not in self.members:

@@ -49,9 +49,7 @@ def offsets_of(lives: Iterable[Lifetime]) -> dict[Incarnation, float]:
 
 
 def clock_spread_s(offsets: Mapping[Incarnation, float]) -> float:
-    """Return the spread of the clock offsets in seconds. Above `ONE_MACHINE_MAX_S`, the processes are on several
-    machines.
-    """
+    """Return the spread of the clock offsets in seconds. Above `ONE_MACHINE_MAX_S`, there are several machines."""
     return max(offsets.values()) - min(offsets.values()) if offsets else 0.0
 
 
@@ -65,9 +63,7 @@ class Times:
     def __init__(
         self, lives: Iterable[Lifetime], first_records: Iterable[Record], network: NetworkTrail | None = None
     ) -> None:
-        """Choose time zero. If `network` has the time of the first request, that is used, as in the simulator's
-        report.
-        """
+        """Choose time zero. If `network` has the time of the first request, use it, as in the simulator's report."""
         offsets = offsets_of(chain(lives, _network_lifetime(network)))
         self.is_one_clock: Final = clock_spread_s(offsets) <= ONE_MACHINE_MAX_S
         self._offsets: Final = {} if self.is_one_clock else {node: offset for (node, _), offset in offsets.items()}
@@ -127,9 +123,7 @@ def lifetimes_of(trails: Iterable[NodeTrail]) -> list[Lifetime]:
 
 
 def lifetimes_in(records: Iterable[Located], whose: Iterable[Incarnation]) -> list[Lifetime]:
-    """Return the lifetimes of the processes in `records` (in order per process); `whose` gives each record's
-    process.
-    """
+    """Return the lifetimes of the processes in `records` (in order per process); `whose` gives a record's process."""
     opened: dict[Incarnation, Opened] = {}
     ends: dict[Incarnation, float] = {}
     for located, who in zip(records, whose, strict=True):

@@ -59,9 +59,7 @@ def _ranked(turn: int, clocked: Iterable[tuple[int, Located]]) -> _Ranked:
 
 
 def _among(trail: NodeTrail, told: deque[Located]) -> Iterator[tuple[int, Located]]:
-    """Interleave a replica's own records with the network's records about it, by time, and yield their logical
-    clocks.
-    """
+    """Interleave a replica's records with the network's records about it, by time, and yield their logical clocks."""
     clock = 0
     for clock, located in with_clocks(trail):  # the last clock is used after the loop
         while told and told[0].record.at < located.record.at:

@@ -38,15 +38,11 @@ class Caveats:
             yield f"its trail ends at {end:.3f} s, before this point: its last known state is shown"
 
     def clock(self, trail: NodeTrail) -> str:
-        """Describe what the replica's clock read at second 0 of the run, so that timestamps in its state can be
-        interpreted.
-        """
+        """Describe what the replica's clock read at second 0 of the run, to explain the timestamps in its state."""
         return f"its clock was {self._times.at(trail.node, 0):.3f} when {self._times.zero}"
 
     def _at(self, cut: Cut) -> float:
-        """Return the time of the point `cut` in seconds: the time given by the user, or else the latest timestamp up to
-        it.
-        """
+        """Return the time of the point `cut` in seconds: the user's time, or else the latest timestamp up to it."""
         if cut.seconds is not None:
             return cut.seconds
         lasts = (last.record for trail in self._trails.nodes if (last := cut.last(trail)) is not None)

@@ -215,9 +215,7 @@ class _Comparison:
         self._taken[took.actor] = took.n
 
     def _check_sender(self, located: Located, took: Took) -> None:
-        """Check that a recorded delivery equals the oldest undelivered message that its sender produced in the
-        replay.
-        """
+        """Check that a recorded delivery equals the oldest undelivered message that its sender produced in replay."""
         if took.by is None or is_admin_request(took):
             if took.type not in _FROM_OUTSIDE:
                 raise self._diverged(located, None, f"a {took.type} sent by an actor", "one without a sender")

@@ -30,9 +30,7 @@ class ForkedTask(Generic[T]):
         sending.close()
 
     def result(self) -> T:
-        """Wait for the child's result. If the child exits without one, run the work here so that its error is
-        raised.
-        """
+        """Wait for the child's result. If the child exits without one, run the work here to raise its error."""
         try:
             done: T = self._receiving.recv()
         except EOFError:

@@ -111,9 +111,7 @@ class Replay:
         return tuple(self._done)
 
     def restore(self, type_name: str, message: msgspec.Raw) -> None:
-        """Load a recorded `Restored` or `RestoredChunk` message into the storage, without delivering it to
-        Consensus.
-        """
+        """Load a recorded `Restored` or `RestoredChunk` message into the storage, bypassing Consensus."""
         part = decoded(type_name, message)
         assert isinstance(part, RestoredChunk | Restored), "the stored state is neither Restored nor RestoredChunk"
         self.storage.restore(part)

@@ -27,9 +27,7 @@ UNFLUSHED_MAX_S: Final = 1.0
 """Maximum seconds after the end of a killed replica's trail in which its unrecorded last sends may still arrive."""
 
 UNREAD_MAX_S: Final = 0.5
-"""Maximum seconds that a datagram is assumed to wait in a socket, unless the receiver was stalled (wrote no
-records).
-"""
+"""Maximum seconds that a datagram may wait in a socket, unless the receiver was stalled (wrote no records)."""
 
 SHOWN_MAX: Final = 60
 """Maximum number of characters shown of a field's value."""
@@ -114,9 +112,7 @@ class Arrivals:
 
     @property
     def unchecked(self) -> tuple[str, ...]:
-        """One warning for each truncated trail: other replicas received datagrams from the process after its trail
-        ended.
-        """
+        """One warning per truncated trail: other replicas received datagrams from the process after its trail ended."""
         return tuple(
             f"the end of the trail of {name} is missing: others received datagrams from it until {until_s:.3f} s"
             for name, until_s in sorted(self._heard_until_s.items())
@@ -147,9 +143,7 @@ class Arrivals:
                 self._note(located, payload.encode())
 
     def _is_as_sent(self, payload: str) -> bool:
-        """Return True if a received payload, apart from its checksum, equals what its sender recorded at that logical
-        clock.
-        """
+        """Return True if a received payload, checksum aside, equals what its sender recorded at that logical clock."""
         found = _BEGINNING.match(payload)
         if found is None:
             return False
@@ -162,9 +156,7 @@ class Arrivals:
         return [] if sent is None else [self._trails[trail].records[place] for trail, place in sent.places(clock)]
 
     def _note(self, located: Located, payload: bytes) -> None:
-        """Save a mismatch for `conclude`. Datagrams without a valid seal are skipped: they are corrupt or from
-        clients.
-        """
+        """Save a mismatch for `conclude`. Datagrams without a valid seal are skipped: corrupt, or from clients."""
         if not stamp_of(payload):
             return
         seal = _sealed(payload)

@@ -6,9 +6,7 @@ from typing import Final
 
 
 class SentIndex:
-    """One replica's sends by logical clock: the location of each record and a hash of its content, about 30
-    bytes each.
-    """
+    """One replica's sends by logical clock: each record's location and a hash of its content, about 30 bytes each."""
 
     def __init__(self) -> None:
         self._clocks: Final = array("q")

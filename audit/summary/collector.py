@@ -24,9 +24,7 @@ from audit.timeline.text import name_of
 Names: TypeAlias = tuple[str, ...]
 
 _ENDED: Final = {"killed": "killed", "lost": "lost"}
-"""The ways in which a process can end that only the simulator reports, because the replica cannot record them
-itself.
-"""
+"""The ways in which a process can end that only the simulator reports, because the replica cannot record them."""
 
 _FRESH_MAX_S: Final = 5.0
 """Maximum seconds since a trail file was last written for its replica to count as still running.

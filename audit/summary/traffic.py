@@ -77,9 +77,7 @@ class Traffic:
                 pass
 
     def types(self) -> tuple[TypeCount, ...]:
-        """Finish matching and return the counts by message type, most frequent first. Call this after the last
-        record.
-        """
+        """Finish matching and return the counts by message type, most frequent first. Call it after the last record."""
         for message in self._matching.rest():
             self._count(message)
         return tuple(self._of(kind, count) for kind, count in self._sent.most_common() if count)

@@ -20,9 +20,7 @@ _fields: Final = msgspec.json.Decoder(dict[str, object]).decode
 
 
 def describe_observed(message: Carried, *, is_sent: bool) -> str:
-    """Describe a message that the simulator observed: its fields, its peer, and any reason why it was lost or
-    incorrect.
-    """
+    """Describe a message that the simulator observed: its fields, its peer, and why it was lost or incorrect."""
     other = f"→ {message.dst}" if is_sent else f"← {message.src}"
     lost = f", lost: {message.lost}" if message.lost and is_sent else ""
     verdict = f"  {message.verdict}" if message.verdict else ""

@@ -32,9 +32,7 @@ class Filter:
     events_only: bool = False
 
     def matches_header(self, record: Record, at: float) -> bool:
-        """Check the criteria that need no decoding of the payload: replica, actor, the record's time `at`, and
-        `events_only`.
-        """
+        """Check the criteria that need no payload: replica, actor, the record's time `at`, and `events_only`."""
         return (
             (not self.events_only or isinstance(record, Event))
             and (not self.nodes or record.node in self.nodes)

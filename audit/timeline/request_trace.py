@@ -193,9 +193,7 @@ class RequestTrace:
                 return content.chunk.done and self._covers(content.chunk.last_included_index)
 
     def _is_saved(self, node: str, last_included: int, first: int) -> bool:
-        """Return True the first time that a replica's snapshot includes a traced entry or its compacted log
-        drops it.
-        """
+        """Return True the first time a replica's snapshot includes a traced entry or its compacted log drops it."""
         includes = self._covers(last_included) and self._is_first("has a snapshot with it", node)
         drops = self._covers(first - 1) and self._is_first("keeps it no more", node)
         return includes or drops

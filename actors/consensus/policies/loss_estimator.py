@@ -100,9 +100,7 @@ class LossEstimator:
         return self.is_lossy or UNSET
 
     def fan_out(self, needed: int, followers: int) -> FanOut:
-        """Return the cheapest fan-out with which `needed` of `followers` followers probably reply at the first
-        attempt.
-        """
+        """Return the cheapest fan-out with which `needed` of `followers` followers probably reply at the first try."""
         return (
             _cheapest_fan_out(round(self._answered / self._sent, 2), needed, followers)
             if self.is_lossy

@@ -53,9 +53,7 @@ class NetworkFollower:
         return [self._numbered(located) for located in sorted(news, key=lambda located: located.record.at)]
 
     def _numbered(self, located: Located) -> Located:
-        """Assign the logical clock and position, which are known only once events and printed lines have been
-        merged.
-        """
+        """Assign the logical clock and position, known only once events and printed lines have been merged."""
         self._count += 1
         record = msgspec.structs.replace(located.record, clock=self._count)
         return Located(record=record, file=located.file, line=located.line, position=self._count)

@@ -33,7 +33,5 @@ class Losses:
                     self._reasons[sent] = "to nobody"
 
     def reason(self, src: str, clock: int) -> str:
-        """Return why the datagram that `src` sent at `clock` was lost, or an empty string if the network did not lose
-        it.
-        """
+        """Return why the datagram that `src` sent at `clock` was lost, or "" if the network did not lose it."""
         return self._reasons.get((src, clock), "")

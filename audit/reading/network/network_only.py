@@ -112,9 +112,7 @@ class NetworkOnlyConverter:
         )
 
     def _did(self, at: float, message: Carried) -> Did:
-        """Build the record of a message that a replica sent. `n` is 0, since the simulator cannot see which input
-        caused it.
-        """
+        """Build the record of a message that a replica sent. `n` is 0, since the simulator cannot see its cause."""
         node, raw = message.src, msgspec.Raw(msgspec.json.encode(message))
         return Did(at=at, clock=self.clock(), node=node, actor=ACTOR, n=0, port=PORT, call="send", value=raw)
 

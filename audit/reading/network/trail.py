@@ -99,9 +99,7 @@ class NetworkTrail:
             yield _printed(*printed.popleft(), converter, clock_of)
 
     def _printed_at(self) -> Iterator[tuple[float, PrintedLine]]:
-        """Yield the printed lines with their times on the network's clock; none if the first request's time is
-        unknown.
-        """
+        """Yield the printed lines with the network's times; none if the first request's time is unknown."""
         zero = self.zero
         if zero is not None:
             yield from ((zero + line.at_s, line) for line in self.printed)

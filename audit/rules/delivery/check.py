@@ -21,18 +21,14 @@ from audit.rules.invariants.violations import Violations
 
 
 class DeliveryCheck:
-    """Observer that counts the datagrams in the replicas' records; `conclude` compares them with the network's
-    trail.
-    """
+    """Counter of the datagrams in the replicas' records; `conclude` compares them with the network's trail."""
 
     def __init__(self, trails: Trails, network: NetworkTrail) -> None:
         self._trails: Final = trails
         self._network: Final = network
         self._times: Final = times_of(trails)
         self._balance: Final[Counter[int]] = Counter()
-        """The replicas' count minus the network's count for each datagram, keyed by hash because there may be
-        millions.
-        """
+        """The replicas' count minus the network's count per datagram, keyed by hash because there may be millions."""
         self._violations: Final = Violations()
         self._unread: Final[defaultdict[str, Counter[str]]] = defaultdict(Counter)
         whole = {trail.node: True for trail in trails.nodes}
@@ -40,9 +36,7 @@ class DeliveryCheck:
             is_whole = trail.level == "full" and trail.is_complete_from_start and not trail.has_gaps
             whole[trail.node] = whole[trail.node] and is_whole
         self._whole: Final = frozenset(node for node, is_whole in whole.items() if is_whole)
-        """The replicas whose trails are complete and record every message. Only these can be compared with the
-        simulator's.
-        """
+        """Replicas whose trails are complete and record every message. Only these are compared with the network's."""
 
     @property
     def can_check(self) -> bool:

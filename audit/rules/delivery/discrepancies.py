@@ -50,9 +50,7 @@ class Sighting:
 
 
 class _Socket:
-    """The times at which datagrams were delivered to a replica's socket and read from it, which give its queue
-    length.
-    """
+    """The times when datagrams were delivered to a replica's socket and read from it, which give its queue length."""
 
     def __init__(self) -> None:
         self.given_s: Final = array("d")
@@ -107,9 +105,7 @@ class Discrepancies:
             del self.missing_from_network[node, True][:count]
 
     def _explain(self, at_s: float, place: str, datagram: Datagram) -> None:
-        """Determine why a delivered datagram was not read. This needs all deliveries around the same time to be
-        known.
-        """
+        """Determine why a delivered datagram was not read. This needs all deliveries around that time to be known."""
         socket, sightings = self._sockets[datagram.node], self._sightings[datagram]
         reason = socket.why_unread(at_s, self._end_of(datagram.node, at_s))
         sightings.append(Sighting(at_s=at_s, place=place, reason=reason))

@@ -42,9 +42,7 @@ _sent: Final = msgspec.json.Decoder(_Sent).decode
 
 
 def recorded_by_replica(located: Located) -> Iterator[Datagram]:
-    """Yield the datagrams that a replica's record sends or receives, except broadcasts, which only the network
-    reads.
-    """
+    """Yield the datagrams that a record sends or receives, except broadcasts, which only the network reads."""
     record = located.record
     if isinstance(record, Did):
         if record.port == "datagrams" and (ends := _sent(record.value)).dst != EVERYBODY:

@@ -63,9 +63,7 @@ class Effects:
         self._latest_end = -math.inf
         """The time of the last record of the trail that ended most recently, on that replica's clock."""
         self._installed_in: Final[dict[str, int]] = {}
-        """For each replica, the sequence number of the message that Consensus was handling when it last installed a
-        snapshot.
-        """
+        """Per replica, the number of the message that Consensus was handling when it last installed a snapshot."""
 
     def times(self, name: int) -> int:
         """Return the number of times that the put with id `name` was observed to take effect."""
@@ -149,9 +147,7 @@ class Effects:
             self._check_requested(replica, name, write, here)
 
     def _take_effect(self, index: int, name: int) -> None:
-        """Count the put with id `name`, applied at log `index`, as taking effect, unless deduplication
-        suppresses it.
-        """
+        """Count the put with id `name`, applied at log `index`, as effective, unless deduplication suppresses it."""
         self._last_index = index
         while self._in_order and self._in_order[0][0] + DEDUPLICATION_WINDOW < index:
             self._remembered.remove(self._in_order.popleft()[1])

@@ -189,7 +189,5 @@ class History:
 
     @property
     def _has_gaps(self) -> bool:
-        """True if any trail is missing or has a gap. The unflushed last records of a killed replica do not count as a
-        gap.
-        """
+        """True if any trail is missing or has a gap. The unflushed last records of a killed replica are no gap."""
         return bool(self._replicas.unseen) or any(each.gap_reason is not None for each in self._replicas)

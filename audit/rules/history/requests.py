@@ -103,9 +103,7 @@ class Requests:
         """For each replica, the number and time of the socket reads whose requests have not yet reached Consensus."""
 
     def read(self, replica: str, took: Took) -> None:
-        """Note the time of a socket read. It counts as the arrival time of its requests, however late Consensus gets
-        them.
-        """
+        """Note the time of a socket read. It counts as its requests' arrival, however late Consensus gets them."""
         self._read[replica].append((took.n, took.at))
 
     def came(self, replica: str, took: Took, here: Located) -> None:
@@ -119,9 +117,7 @@ class Requests:
                 known.again = (*known.again, arrival)
 
     def _read_at(self, replica: str, took: Took) -> float:
-        """Return when the requests in `took`, a message to Consensus, were read from the socket; if unknown, the time
-        of `took`.
-        """
+        """Return when the requests in `took`, a message to Consensus, were read; if unknown, the time of `took`."""
         waiting = self._read[replica]
         while waiting and took.by is not None:
             n, at = waiting.popleft()
@@ -159,9 +155,7 @@ class Requests:
         return self._times_asked.get(name, 0)
 
     def unseen(self, write: LoggedWrite) -> None:
-        """Register a write that took effect without an observed request, which may therefore have arrived at
-        any time.
-        """
+        """Register a write that took effect without an observed request, which may thus have arrived at any time."""
         self.unasked.append(write)
 
     def bring(self, records: Iterable[tuple[str, str]]) -> None:

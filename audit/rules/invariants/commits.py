@@ -17,9 +17,7 @@ from audit.rules.model.state_model import StateModel
 
 
 class _SuspectCommit(NamedTuple):
-    """An entry that was applied while too few replicas (`holders`) stored it; a pending membership change may explain
-    it.
-    """
+    """An entry applied while too few replicas (`holders`) stored it; a pending membership change may be why."""
 
     holders: frozenset[str]
     sentence: str
@@ -46,16 +44,12 @@ class Commits:
         self._members: Final = members
         self._rolls: Final = MembershipLog()
         self._suspects: Final[dict[int, list[_SuspectCommit]]] = {}
-        """Entries that appear to have been committed without a majority, by the term of the leader that
-        committed them.
-        """
+        """Entries that seem committed without a majority, by the term of the leader that committed them."""
         self._ledger: Final = ledger
         self._places: Final = places
         self._violations: Final = violations
         self.log: Final = LogTerms()
-        """The term of each entry known to be committed: from a snapshot up to `model.base`, then from the applied
-        entries.
-        """
+        """The term of each known committed entry: from a snapshot up to `model.base`, then from the applied entries."""
         self._terms: Final = array("q")
         """For each observed entry, the term of the replica that applied it first. It was committed in that term or
         earlier.
@@ -97,9 +91,7 @@ class Commits:
         return index - self.model.base - 1
 
     def applied(self, replica: Replica, batch: Batch, led: int | None, here: Place) -> None:
-        """Check a batch of applied entries. `led` is the replica's term if it committed them as leader,
-        otherwise None.
-        """
+        """Check a batch of applied entries. `led` is the replica's term if it committed them as leader, else None."""
         self._in_order(replica, batch, here)
         self._own_term(replica, batch, led, here)
         self._safe(replica, batch, here)
@@ -123,9 +115,7 @@ class Commits:
             self._violations.report(Rule.APPLIED_IN_ORDER, sentence, here)
 
     def _own_term(self, replica: Replica, batch: Batch, led: int | None, here: Place) -> None:
-        """Check that a leader's commit ends with an entry of its own term; earlier entries commit only along
-        with it.
-        """
+        """Check that a leader's commit ends with an entry of its own term; earlier entries commit only with it."""
         if led is None or not batch.entries:
             return
         term, last = batch.entries[-1].term, batch.first + len(batch.entries) - 1

@@ -11,9 +11,7 @@ from audit.rules.model.place import Place
 
 @dataclass(slots=True, kw_only=True)
 class _Election:
-    """A leader and its log at election time. `checked` is the index up to which it was compared with the
-    committed log.
-    """
+    """A leader and its log when elected. `checked` is the index up to which it was compared with the committed log."""
 
     term: int
     leader: str
@@ -53,9 +51,7 @@ class Completeness:
                 self._compare(election, index, place)
 
     def applied(self, replica: Replica, here: Place) -> None:
-        """Note that a replica has applied up to `last_applied` in its current term, and check leaders of later
-        terms.
-        """
+        """Note that a replica applied up to `last_applied` in its current term, and check leaders of later terms."""
         if replica.gap_reason is not None or replica.last_applied is None:
             return
         index = replica.last_applied

@@ -11,9 +11,7 @@ _LINE_BITS: Final = 40
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Known:
-    """An entry as first observed: its fingerprint, the term of the preceding entry, and the trail line that
-    shows it.
-    """
+    """An entry as first observed: its fingerprint, the term of the entry before, and the trail line that shows it."""
 
     fingerprint: int
     previous_term: int

@@ -11,9 +11,7 @@ from audit.rules.model.processes import ObservedProcesses
 
 
 class Members:
-    """Checker of membership changes and source of quorums. If the log has no configuration, every replica is a
-    voter.
-    """
+    """Checker of membership changes and source of quorums. If the log has no configuration, every replica votes."""
 
     def __init__(self, replicas: ObservedProcesses[Replica], violations: Violations) -> None:
         self._replicas: Final = replicas

@@ -40,9 +40,7 @@ class Invariants:
 
     @property
     def unchecked(self) -> tuple[str, ...]:
-        """One sentence for each replica with a missing or incomplete trail, stating what could not be checked
-        and why.
-        """
+        """One sentence per replica with a missing or incomplete trail, stating what could not be checked and why."""
         silent = (
             f"{name} left no trail: its actions were not checked, and it was assumed to be part of every majority."
             for name in self._replicas.silent

@@ -11,9 +11,7 @@ from audit.rules.model.snapshot_content import SnapshotContent
 
 
 class Leadership:
-    """A replica's latest period as leader: the term, and the numbers of the Consensus deliveries that began and ended
-    it.
-    """
+    """A replica's latest period as leader: the term, and the Consensus deliveries that began and ended it."""
 
     __slots__ = ("began_in", "ended_in", "term")
 
@@ -23,9 +21,7 @@ class Leadership:
         self.ended_in = ended_in
 
     def covers(self, delivery: int) -> bool:
-        """Return True if the replica was leader both before and after its Consensus actor handled message number
-        `delivery`.
-        """
+        """Return True if the replica was leader both before and after Consensus handled message number `delivery`."""
         return self.began_in < delivery and (self.ended_in is None or delivery < self.ended_in)
 
 
@@ -43,13 +39,9 @@ class Replica(ObservedProcess):
         self.snapshot_index = 0
         """The last index included in the stored snapshot."""
         self.writes: Final[dict[str, int]] = {}
-        """For each snapshot record that lists applied writes for deduplication, by name, the highest log index that it
-        lists.
-        """
+        """For each deduplication record of the snapshot, by name, the highest log index that it lists."""
         self.taken: Final[set[int]] = set()
-        """The last included indexes of snapshots that the state machine has loaded but the storage has not yet
-        installed.
-        """
+        """The last indexes of snapshots that the state machine has loaded but the storage has not installed."""
         self.restoring: Final[list[tuple[str, str]]] = []
         """The snapshot records loaded so far during startup."""
         self.hard_state: tuple[int, str | None] = (0, None)

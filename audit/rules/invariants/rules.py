@@ -52,9 +52,7 @@ class Rules:
         done: bool,
         here: Place,
     ) -> None:
-        """Collect one chunk of the snapshot loaded at startup, before the log; check the snapshot after the
-        last chunk.
-        """
+        """Collect a chunk of the snapshot loaded at startup, before the log; check the snapshot after the last one."""
         replica.restoring.extend(records)
         if done:
             self._snapshots.restored(replica, last_included, term, replica.restoring, here)
@@ -145,9 +143,7 @@ class Rules:
         self._leads(replica, term, here)
 
     def _leads(self, replica: Replica, term: int, here: Place) -> None:
-        """Handle evidence of leadership. A leader's message is enough, since a replica may not record its role
-        change.
-        """
+        """Handle evidence of leadership. A leader's message suffices, since a replica might not log its role change."""
         if term > replica.leadership.term:
             replica.led(term)
         if self._votes.leads(replica, term, here):

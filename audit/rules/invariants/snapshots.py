@@ -119,9 +119,7 @@ class Snapshots:
     # --- expected contents -------------------------------------------------------------------------------------
 
     def _faults_of_changes(self, replica: Replica, last: int, read: SnapshotContent) -> Iterator[str]:
-        """Yield the faults of an incremental snapshot: changes since the previous one that it omits, and wrong
-        records.
-        """
+        """Yield the faults of an incremental snapshot: omitted changes since the previous one, and wrong records."""
         before = replica.snapshot_index
         yield from self._untrue(last, read)
         written = {self._model.key_at(index): index for index in sorted(self._model.writes_between(before, last))}

@@ -100,18 +100,14 @@ class Votes:
         self._violations.report(Rule.NO_VOTE_AFTER_DATA_LOSS, sentence, here)
 
     def _not_with_another_disk(self, replica: Replica, disk: str, term: int, here: Place) -> None:
-        """Report a replica that votes with a different data directory than before: it has lost the record of its
-        earlier votes.
-        """
+        """Report a replica that votes with a different data directory than before: it has lost its earlier votes."""
         first = self._disks.setdefault(replica.node, disk)
         if first != disk:
             sentence = f"{replica.node} votes in term {term} with disk {disk}, but has voted with disk {first} before"
             self._violations.report(Rule.NO_VOTE_AFTER_DATA_LOSS, sentence, here)
 
     def _elected(self, replica: Replica, term: int, here: Place) -> None:
-        """Check that a new leader has a majority. Votes are saved before they are sent, so all of them are known by
-        now.
-        """
+        """Check that a new leader has a majority. Votes are saved before they are sent, so all are known by now."""
         membership = self._members.of(replica)
         voters = self._voters[term, replica.node] & membership.voters
         unseen = {each.node for each in self._replicas if not each.is_fully_observed}.union(

@@ -114,9 +114,7 @@ class LoggedBatch(msgspec.Struct, frozen=True, gc=False):
 
 
 class Member(msgspec.Struct, frozen=True, gc=False):
-    """A member in a cluster configuration. It must encode back to the same JSON, since snapshots are compared
-    as text.
-    """
+    """A member in a cluster configuration. It must encode to the same JSON, since snapshots are compared as text."""
 
     node: str
     disk: str

@@ -67,9 +67,7 @@ class LogTerms:
         return copied
 
     def first_difference(self, other: LogTerms, up_to: int) -> int | None:
-        """Return the first index, at most `up_to`, at which the logs differ in term or only one has an entry,
-        or None.
-        """
+        """Return the first index, at most `up_to`, where the logs differ in term or only one has an entry, or None."""
         ends = {self.last_index + 1, other.last_index + 1}
         candidates = sorted(ends.union(self._firsts, other._firsts))
         return next((i for i in candidates if 0 < i <= up_to and self.term_at(i) != other.term_at(i)), None)

@@ -87,9 +87,7 @@ class MembershipLog:
             self._known.pop()
 
     def newcomer_since(self, name: str) -> int | None:
-        """Return the index of the entry that added the member `name`, or None if it is in the oldest known
-        configuration.
-        """
+        """Return the index of the entry that added `name`, or None if it is in the oldest known configuration."""
         begun, *later = self._known
         return None if name in begun[1].names else next(index for index, known in later if name in known.names)
 
@@ -99,13 +97,9 @@ class MembershipLog:
 
     @property
     def latest(self) -> tuple[int, Membership] | None:
-        """The index and value of the configuration in effect, or None if membership is static and not kept in
-        the log.
-        """
+        """The index and value of the configuration in effect, or None if membership is static, outside the log."""
         return self._known[-1] if self._known else None
 
     def at(self, index: int) -> tuple[int, Membership] | None:
-        """Return the configuration in effect at `index` with its own index, or the latest if none is known that
-        early.
-        """
+        """Return the configuration in effect at `index` with its index, or the latest if none is known that early."""
         return next((known for known in reversed(self._known) if known[0] <= index), self.latest)

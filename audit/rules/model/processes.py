@@ -56,9 +56,7 @@ class ObservedProcess:
             self.gap_reason = reason
 
     def open(self, opened: Opened) -> None:
-        """Process the header of a trail file. Mark a gap if the preceding file is missing or messages were not
-        recorded.
-        """
+        """Process the header of a trail file. Mark a gap if the previous file is missing or messages are unrecorded."""
         if opened.part != self._part + 1:
             self.mark_gap(f"part {self._part + 1} of its trail is missing")
         if opened.level != "full":
@@ -106,9 +104,7 @@ class ObservedProcesses(Generic[W]):
         return self._meet(located) if observed is None else observed
 
     def _meet(self, located: Located) -> W:
-        """Register a file seen for the first time, which is either a new part of a known trail or a new process's
-        trail.
-        """
+        """Register a file seen for the first time, either a new part of a known trail or a new process's trail."""
         record = located.record
         named = trail_file(located.file)
         incarnation = record.incarnation if isinstance(record, Opened) else (named.incarnation if named else 1)
@@ -140,9 +136,7 @@ class ObservedProcesses(Generic[W]):
 
     @property
     def majority(self) -> int:
-        """The smallest number of members that is more than half, computed here because the actors' value may be
-        wrong.
-        """
+        """The size of the smallest majority, computed here because the actors' value may be wrong."""
         return len(self.cluster) // 2 + 1
 
     @property

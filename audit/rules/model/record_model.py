@@ -38,9 +38,7 @@ _EDITED_MIN: Final = 32 * 1024
 
 
 class RecordModel:
-    """The history of each record's content by log index. Contents are kept as hashes, so that a long log fits in
-    memory.
-    """
+    """The history of each record's content by log index. Only hashes are kept, so that a long log fits in memory."""
 
     def __init__(self) -> None:
         self._written: Final[dict[str, tuple[array[int], array[int]]]] = {}
@@ -95,9 +93,7 @@ class RecordModel:
         return self._is_over(name, index) or self._at(name, index) == _hash(content)
 
     def changed(self, after: int, up_to: int) -> set[str]:
-        """Return the records changed by entries after `after` and up to `up_to`, except those that are garbage
-        by then.
-        """
+        """Return the records changed by entries after `after` and up to `up_to`, unless they are garbage by then."""
         first = bisect_right(self._changed, after, key=lambda change: change[0])
         last = bisect_right(self._changed, up_to, key=lambda change: change[0])
         return {name for _, name in self._changed[first:last] if not self._is_over(name, up_to)}
@@ -112,9 +108,7 @@ class RecordModel:
         return hashes[count - 1] if count else _GONE
 
     def _is_over(self, name: str, index: int) -> bool:
-        """Return True if the record is garbage at `index`: its database was flushed, or no key refers to its
-        collection.
-        """
+        """Return True if the record is garbage at `index`: its database was flushed, or no key has its collection."""
         if not name.startswith((KEY, MEMBER)):
             return False
         _, place, rest = name.split("/", 2)
