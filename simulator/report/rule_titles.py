@@ -53,6 +53,8 @@ program-order  The requests of one connection take effect in the order sent
     what one connection asks takes effect in that order (docs/clients.md)
 no-unexpected-error  A valid request gets no error other than UNAVAILABLE or UNKNOWN
     a request that can be done is answered no error but that nobody leads, or knows (docs/errors.md)
+failed-watch  A transaction does not execute after its WATCH has failed
+    a transaction does not execute after its WATCH has failed (docs/errors.md)
 availability  No request fails while the leader is stable and reachable
     while the same node leads, and all can talk to it, no request is given up
 script-cache  A cached script survives a change of leader

@@ -87,7 +87,7 @@ def test_shrink_prints_the_gain_the_violation_and_next_commands(
     for part in (
         "times fewer steps",
         "replicas              7      3",
-        f"{SAFE}: 0001 and 0002",
+        f"{SAFE} [at-most-one-leader-in-a-term]: 0001 and 0002",
         "0.000 s  kill_leader",
         "typed-raft simulate --virtual shrunk-mine-5.json",
         "typed-raft audit summary runs/shrunk-mine-5",
