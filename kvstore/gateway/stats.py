@@ -51,6 +51,11 @@ class ClientStats:
             "pubsub_clients": sum(session.is_subscribed for session in sessions),
         }
 
+    def is_blocked(self, connection: int) -> bool:
+        """Return True if the client waits in a blocking command. Any thread may call this."""
+        session = self._sessions.get(connection)
+        return session is not None and session.is_blocked
+
     def is_no_evict(self, connection: int) -> bool:
         """Return True if the client has sent CLIENT NO-EVICT ON. Any thread may call this."""
         session = self._sessions.get(connection)

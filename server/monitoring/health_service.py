@@ -1,6 +1,7 @@
 """The periodic exchange of health reports between nodes, and the current assessment of the cluster."""
 
 import contextlib
+import math
 import threading
 import time
 from collections.abc import Callable, Mapping
@@ -20,10 +21,15 @@ from server.monitoring.health import NodeChecker, NodeHealth, NodeSample
 from server.monitoring.history import History
 from server.monitoring.journal import Journal
 from server.monitoring.metrics import MetricSources
-from server.monitoring.report import REPORT_INTERVAL_S, NodeReport, Traffic, Usage, decode_report
+from server.monitoring.report import REPORT_INTERVAL_S, NodeReport, State, Traffic, Usage, decode_report
 from server.net.hello import HEALTH, PeerInfo
 from server.peers.transport import Network
 from util.version import VERSION
+
+PAUSE_S: Final = 2.0
+"""Seconds between two reports from which this node counts as paused. After a pause or a start, it gives the others as
+long to be heard before it records them as unreachable.
+"""
 
 
 class HealthService:
@@ -59,6 +65,8 @@ class HealthService:
         self.history: Final = History(self._started_at)
         self.console_url = ""
         self._is_stopping = False
+        self._round_at = math.inf
+        self._informed_at = self._started_at + PAUSE_S * settings.wait_scale
         self.disk_outage = ""
         """The cause of an outage in which a disk is full or stalled, or else empty. Any thread may read it."""
         network.on_health_report = self._receive
@@ -83,11 +91,23 @@ class HealthService:
         health = self.cluster()
         self.disk_outage = health.reason if any(each.state in DISK_TROUBLE for each in health.members) else ""
         self._network.send_health_report(msgspec.json.encode(self._reports[NodeId(self._me.node)]))
-        self.journal.record(health, now())
-        self.history.record(health, now())
+        self._record(health, now())
+        self._sources.requests.discard_blocked(self._sources.serving.gateway.stats.is_blocked)
         for node in [node for node in self._contact_at if health.member(node) is None]:
             del self._contact_at[node]
             self._reports.pop(node, None)
+
+    def _record(self, health: ClusterHealth, at: Instant) -> None:
+        """Record the health, unless this node has just started or resumed, and cannot know the others' state yet."""
+        if at - self._round_at > PAUSE_S * self._wait_scale:
+            self.history.record_pause(self._me.node, self._round_at)
+            self._informed_at = at + PAUSE_S * self._wait_scale
+        elif health.available and all(each.state != State.UNREACHABLE for each in health.members):
+            self._informed_at = at
+        self._round_at = at
+        if at >= self._informed_at:
+            self.journal.record(health, at)
+            self.history.record(health, at)
 
     def node(self) -> NodeHealth:
         """Check this node."""
@@ -97,8 +117,9 @@ class HealthService:
         """Assess the cluster from a new report of this node, and the latest reports of the others."""
         sample, me = self._sample(), NodeId(self._me.node)
         self._store(self._own_report(sample), sample.at)
-        met, silent = self._network.met(), self._network.silent()
-        members = self._configuration().members
+        met, members = self._network.met(), self._configuration().members
+        unlinked = {each.node for each in members}.difference(self._network.linked(), [me])  # not committed yet
+        silent = unlinked.union(self._network.silent())
         return assess(
             ClusterView(
                 cluster=self._me.cluster,

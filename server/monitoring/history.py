@@ -45,7 +45,8 @@ class Change(msgspec.Struct, frozen=True, kw_only=True):
     """The cluster's availability and each member's state from the instant `at` on. The leader's state is `leader`."""
 
     at: float
-    available: bool
+    available: bool | None
+    """None while this node was paused, and could observe nothing."""
     states: Mapping[str, str]
 
 
@@ -88,6 +89,10 @@ class History:
         while self._pruned < at - KEPT_S - 60:
             self._seconds.pop(self._pruned, None)
             self._pruned += 1
+
+    def record_pause(self, node: str, since: float) -> None:
+        """Record that `node`, which keeps this history, has not run from `since` until now."""
+        self.changes.append(Change(at=since, available=None, states={node: "paused"}))
 
     def _record_lost_leader(self, health: ClusterHealth, at: float) -> None:
         """Record an outage from the last contact with a leader that has just been lost or replaced.

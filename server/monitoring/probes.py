@@ -128,6 +128,11 @@ class RequestProbe:
                 since.pop(event.connection, None)
         self._gateway.tell(traffic)
 
+    def discard_blocked(self, is_blocked: Callable[[int], bool]) -> None:
+        """Stop measuring the clients that wait in a blocking command, since that wait is not latency."""
+        for connection in filter(is_blocked, tuple(self._since)):
+            self._since.pop(connection, None)
+
     def send(self, connection: int, data: bytes, /) -> None:
         """Record the latency of the connection's pending request, if any, and send `data` to the client."""
         since = self._since.pop(connection, None)

@@ -118,9 +118,10 @@ def members_of(address: Address, access: Access) -> Mapping[str, Any]:
     found = raft_command(address, access, "MEMBERS")
     if found["leader_address"] and found["leader_address"] != str(address):
         try:
-            return raft_command(Address.parse(found["leader_address"]), access, "MEMBERS")
+            of_leader = raft_command(Address.parse(found["leader_address"]), access, "MEMBERS")
         except ClusterError:
             return found
+        return {**found, **of_leader}  # a leader of an older release gives no `health`
     return found
 
 

@@ -20,7 +20,7 @@ export function picture(timeline, seconds, width, chosen) {
 
   const nodes = [...new Set(timeline.changes.flatMap(({ states }) => Object.keys(states)))].sort();
   for (const node of [...nodes, null]) {
-    const stateOf = (change) => (node ? change.states[node] : change.available ? "available" : "unavailable");
+    const stateOf = (change) => (node ? change.states[node] : { true: "available", false: "unavailable" }[change.available]);
     shapes.push(h("text.axis", { x: LEFT - 8, y: y + 10, "text-anchor": "end" }, node ?? "Cluster"), lane(timeline, stateOf, x, y));
     y += LANE;
   }

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks.support.nodes import Nodes, endpoints_with_metrics
+from benchmarks.support.scraping import http_get
 from server.net.address import Address
 from tests.audit.browser import PATIENCE_S, browser, chromium
 from tests.server.monitoring.conftest import fill_disk, metrics_of, name_of, on_small_disk
@@ -146,6 +147,8 @@ def test_the_page_says_when_its_node_stops_responding_and_links_to_the_others(no
     finally:
         viewer.signal(signal.SIGCONT)
     page.shows("Available", "h1")
+    changes = json.loads(http_get(metrics_of(viewer), "/api/timeline")[1])["changes"]
+    assert {name_of(viewer): "paused"} in [each["states"] for each in changes], "its pause is no outage of the others"
 
 
 def test_markup_in_keys_and_values_stays_text_and_the_keyboard_reaches_it(nodes, page) -> None:

@@ -225,7 +225,7 @@ def test_locks_show_their_holder_and_their_waiters(console) -> None:
     assert (row["name"]["text"], hidden) == ("scheduler", [])
     assert (row["holder"]["value"], row["holder"]["token"]) == ("host one", str(lease.token))
     assert 0 < row["holder"]["lease_ms"] <= 61_000
-    assert [int(each["token"]) > lease.token for each in row["waiters"]] == [True]
+    assert [each["value"] for each in row["waiters"]] == ["host two"]
     assert console.rows("locks") == []
 
 

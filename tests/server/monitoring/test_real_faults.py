@@ -90,3 +90,13 @@ def test_a_full_disk_is_named_and_a_learner_is_not_counted(tmp_path, capsys) -> 
         assert "unavailable: the disk of node 0001 is full" in capsys.readouterr().out
         filler.unlink()
         until(lambda: is_ready(node), "the node does not recover")
+
+
+def test_the_wait_of_a_blocked_client_is_not_latency(nodes) -> None:
+    node = nodes.leader()
+    with node.endpoint.connect() as client:
+        client.ping()
+        before = Scrape.of(metrics_of(node))
+        assert client.blpop(["nothing"], timeout=2) is None
+        after = Scrape.of(metrics_of(node)).since(before)
+    assert (after["clients_requests_total"], after["clients_request_duration_seconds_count"]) == (1, 0)
