@@ -16,6 +16,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+import redis
+
 from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Node, Nodes, endpoints_with_metrics
 from benchmarks.support.scraping import http_get
@@ -24,6 +26,19 @@ SHARE_MAX: Final = 0.05
 PERIOD_S: Final = 10
 POLLED: Final = ("/api/overview", "/api/timeline?seconds=3600")
 BATCH: Final = 2000
+
+
+def fill(node: Node, count: int) -> None:
+    """Write `count` small keys. A batch that fails, as in an election on a busy machine, is sent again."""
+    first = 0
+    with node.endpoint.connect(retries=True) as client:
+        while first < count:
+            try:
+                client.mset({f"key:{number}": number for number in range(first, min(first + BATCH, count))})
+                first += BATCH
+            except redis.ResponseError as error:
+                if not str(error).startswith(("UNAVAILABLE", "UNKNOWN")):
+                    raise
 
 
 def get(address: str, path: str) -> str:
@@ -59,9 +74,7 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory), endpoints_with_metrics()) as nodes:
         nodes.elections.end()
-        with nodes.leader().endpoint.connect(retries=True) as client:
-            for first in range(0, options.keys, BATCH):
-                client.mset({f"key:{number}": number for number in range(first, min(first + BATCH, options.keys))})
+        fill(nodes.leader(), options.keys)
         address = nodes.all[0].endpoint.options[1]
         cpu_share(nodes.all, address, ())  # until the snapshots are written
         rounds = [[cpu_share(nodes.all, address, paths) for paths in ((), POLLED)] for _ in range(options.rounds)]
