@@ -100,10 +100,11 @@ class MasterSelection:
             return 0.0 if is_stopping else None
         if (report := seen.reports.get(master)) is not None:
             self._may_pause = report.may_pause
-            return None if report.is_candidate else DOWN_AFTER_S
-        if any(master in report.hears.get(node, ()) for node, report in seen.reports.items()):
+            if report.is_candidate:
+                return None
+        elif any(master in report.hears.get(node, ()) for node, report in seen.reports.items()):
             return None
-        if master in seen.disconnected or all(each.node != master for each in seen.others):
+        elif master in seen.disconnected or all(each.node != master for each in seen.others):
             return 0.0  # its clients have lost their connections too
         return PAUSE_S if self._may_pause else DOWN_AFTER_S
 

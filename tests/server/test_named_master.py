@@ -166,6 +166,16 @@ def test_a_pause_of_the_master_changes_nothing(may_pause: bool, seconds: float) 
         assert named | cluster.run(3.0) == {master.number}
 
 
+def test_a_master_that_reports_but_reads_nothing_is_kept_only_for_an_announced_pause() -> None:
+    cluster = Cluster(1)
+    master = cluster.nodes[cluster.master()]
+    master.may_pause = True
+    master.router.receive = lambda *_: None
+    assert cluster.run(PAUSE_S) == {master.number}
+    cluster.run(1.0)
+    assert cluster.master(without=[master.number]) != master.number
+
+
 def test_a_removed_master_is_replaced_before_it_stops() -> None:
     cluster = Cluster(1)
     removed = cluster.master()
