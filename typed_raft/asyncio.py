@@ -101,8 +101,8 @@ class _Tasks:
         if inspect.isawaitable(result := callback()):
             await result
 
-    async def shield(self, work: Coroutine[object, None, None]) -> None:
-        await asyncio.shield(_start(work))
+    async def shield(self, work: Callable[[], Coroutine[object, None, None]]) -> None:
+        await asyncio.shield(_start(work()))
 
 
 class Lease:

@@ -49,8 +49,8 @@ class Blocks(Generic[L]):
     def enter(self, worker: object, lease: L) -> L:
         """Record a block, and return its lease."""
         block = _Block(os.getpid(), worker, _statement())
-        self._leases[block] = lease
         _entered.set((block, *(each for each in _entered.get() if each.is_open)))
+        self._leases[block] = lease  # last, so that after an interrupt the lease is garbage-collected
         return lease
 
     def exit(self, worker: object) -> L:

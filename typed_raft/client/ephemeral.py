@@ -8,9 +8,10 @@ from typing import Final
 import redis
 
 from typed_raft.client.errors import KeyConflictError, is_transient
+from typed_raft.client.failures import Failures
 from typed_raft.client.lock_scripts import READ_STRING
 from typed_raft.client.registry import Registry
-from typed_raft.client.renewed import REQUEST_TIMEOUT_S_MIN, Failures, Renewed
+from typed_raft.client.renewed import REQUEST_TIMEOUT_S_MIN, Renewed
 from typed_raft.client.runtime import Word, log
 
 _COMMON: Final = f"""{READ_STRING}

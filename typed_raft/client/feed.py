@@ -6,9 +6,9 @@ from typing import Any, AnyStr, Final, Generic, NamedTuple
 import redis
 
 from typed_raft.client.errors import KeyConflictError, is_transient
-from typed_raft.client.failover import RETRY_PAUSE_S
+from typed_raft.client.failures import Failures
 from typed_raft.client.mirror import Change, Mirror, Update
-from typed_raft.client.runtime import Runtime, Word, log
+from typed_raft.client.runtime import Runtime, Word
 
 BLOCK_MS: Final = 2000
 
@@ -25,7 +25,7 @@ class _Reader:
 
     def __init__(self, runtime: Runtime) -> None:
         self._runtime: Final = runtime
-        self._is_failing = False
+        self._failures: Final = Failures(runtime, "read the change feed")
         self.refusals = 0
         """The number of `RESYNC` replies since the last success. The client moves to the next node after each."""
 
@@ -38,12 +38,10 @@ class _Reader:
                 return None
             if not is_transient(error):
                 raise
-            if not self._is_failing:
-                log.warning("The change feed is interrupted, and will be resumed: %s", error)
-            self._is_failing = True
-            await self._runtime.sleep(RETRY_PAUSE_S)
+            await self._runtime.sleep(self._failures.add(error))
             return None
-        self._is_failing, self.refusals = False, 0
+        self._failures.clear()
+        self.refusals = 0
         return reply
 
 

@@ -19,9 +19,10 @@ from typed_raft.client.errors import (
     is_transient,
 )
 from typed_raft.client.failover import RETRY_PAUSE_S
+from typed_raft.client.failures import Failures
 from typed_raft.client.lock_scripts import JOIN, LEAVE, PROCLAIM, RENEW, STAY, WAITERS
 from typed_raft.client.registry import Registry
-from typed_raft.client.renewed import REQUEST_TIMEOUT_S_MIN, Failures, Renewed
+from typed_raft.client.renewed import REQUEST_TIMEOUT_S_MIN, Renewed
 from typed_raft.client.runtime import Runtime, Word, log
 
 CLOCK_ERROR_S: Final = 0.2

@@ -86,10 +86,12 @@ class Registry:
         self._wakeup.set()
 
     def _start(self) -> None:
-        if self._running.acquire(blocking=False):
+        if not self._running.locked():
             self.runtime.spawn(self._run())
 
     async def _run(self) -> None:
+        if not self._running.acquire(blocking=False):
+            return
         try:
             while self._members or self._counters:
                 self._wakeup = self.runtime.signal()

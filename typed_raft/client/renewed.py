@@ -9,15 +9,13 @@ from typing import Final
 import redis
 
 from typed_raft.client.errors import is_transient
-from typed_raft.client.failover import RETRY_PAUSE_S
+from typed_raft.client.failures import Failures
 from typed_raft.client.registry import Registry
-from typed_raft.client.runtime import Runtime, log
+from typed_raft.client.runtime import log
 
 TTL_S: Final = 10.0
 REQUEST_TIMEOUT_S_MIN: Final = 2.0
 """Minimum timeout of a request that is not urgent. A timeout closes connections, which adds to an overload."""
-RETRY_PAUSE_S_MAX: Final = 1.0
-WARNING_INTERVAL_S: Final = 60.0
 
 
 def check_arguments(name: str, ttl_s: float) -> None:
@@ -26,30 +24,6 @@ def check_arguments(name: str, ttl_s: float) -> None:
         raise ValueError(f"name must be a string that is not empty, not {name!r}.")
     if not 1 <= ttl_s <= 86_400:
         raise ValueError(f"ttl_s must be between 1 and 86400, not {ttl_s}.")
-
-
-class Failures:
-    """The consecutive failures of one activity: their warnings, and the growing pause and timeout of its retries."""
-
-    def __init__(self, runtime: Runtime, activity: str) -> None:
-        self._runtime: Final = runtime
-        self._activity: Final = activity
-        self._warned_at = -math.inf
-        self.factor = 1
-        """The factor for the pause and the timeout, which doubles with each failure."""
-
-    def add(self, error: Exception) -> float:
-        """Record a failure, and return the seconds to pause. The jitter keeps many clients from retrying together."""
-        if (now := self._runtime.now()) >= self._warned_at + WARNING_INTERVAL_S:
-            self._warned_at = now
-            log.warning("Could not %s: %s", self._activity, error)
-        pause_s = min(RETRY_PAUSE_S * self.factor, RETRY_PAUSE_S_MAX)
-        self.factor = min(2 * self.factor, 16)
-        return pause_s * (1 - self._runtime.random() / 2)
-
-    def clear(self) -> None:
-        """Record a success."""
-        self.factor, self._warned_at = 1, -math.inf
 
 
 class Renewed(ABC):
@@ -93,7 +67,7 @@ class Renewed(ABC):
         self.end(is_released=True)
         self.is_in_block = False
         if not (self.is_inherited or self._has_left):
-            await self._runtime.shield(self._leave_or_expire())
+            await self._runtime.shield(self._leave_or_expire)
 
     async def leave(self, timeout_s: float) -> bool:
         """Delete the keys; return False if the cluster was not reached within `timeout_s`."""
@@ -151,7 +125,7 @@ class Renewed(ABC):
         """Like `release`, but only the first attempt delays the caller."""
         self.end(is_released=True)
         if not self.is_inherited:
-            await self._runtime.shield(self._leave_soon())
+            await self._runtime.shield(self._leave_soon)
 
     async def _leave_soon(self) -> None:
         if not await self.leave(0):

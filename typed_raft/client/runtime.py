@@ -45,8 +45,8 @@ class Runtime(Protocol):
     async def call(self, callback: Callable[[], object]) -> None:
         """Call a function of the application; with asyncio, await its result if that is awaitable."""
 
-    async def shield(self, work: Coroutine[object, None, None]) -> None:
-        """Run `work` to its end, even if the caller is cancelled."""
+    async def shield(self, work: Callable[[], Coroutine[object, None, None]]) -> None:
+        """Run `work`, which must be repeatable, to its end, even if the caller is cancelled or interrupted."""
 
 
 def monotonic() -> float:

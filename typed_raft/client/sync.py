@@ -115,8 +115,12 @@ class _Threads:
     async def call(self, callback: Callable[[], object]) -> None:
         callback()
 
-    async def shield(self, work: Coroutine[object, None, None]) -> None:
-        await work
+    async def shield(self, work: Callable[[], Coroutine[object, None, None]]) -> None:
+        try:
+            await work()
+        except BaseException:
+            self.spawn(work())
+            raise
 
 
 class Lease:

@@ -137,7 +137,7 @@ async def test_a_waiter_in_an_outage_backs_off_and_warns_once_a_minute(server, c
     await waiting(client)
     await asyncio.sleep(90)
     assert client.requests < 2 * 90
-    assert caplog.messages == ["Could not wait for 'job': UNAVAILABLE"] * 2
+    assert caplog.messages == ["An attempt to wait for 'job' has failed: UNAVAILABLE"] * 2
 
 
 @virtual

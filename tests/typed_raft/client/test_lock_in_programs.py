@@ -122,6 +122,18 @@ def test_a_dropped_lease_and_a_dropped_ephemeral_key_are_released_with_a_warning
     assert caplog.text.count("garbage-collected") == 2
 
 
+def test_an_interrupted_release_is_completed_in_the_background(store, lock):
+    def interrupt_once(*_, **__):
+        del store.execute_command
+        raise KeyboardInterrupt
+
+    lease = lock.acquire()
+    store.execute_command = interrupt_once
+    with pytest.raises(KeyboardInterrupt):
+        lease.release()
+    wait_until(lambda: lock.holder() is None)
+
+
 def test_a_timed_out_attempt_keeps_no_reference_to_its_client(address, lock):
     with lock, typed_raft.connect(address) as other, pytest.raises(LockTimeoutError):
         Lock(other, "job").acquire(timeout_s=0)
@@ -269,4 +281,5 @@ def test_a_program_ends_without_an_error_and_leaves_nothing_held(address, store,
     command = sys.executable, "-W", "ignore::DeprecationWarning", "-c", PRELUDE + PROGRAMS[name], address
     ended = subprocess.run(command, cwd=ROOT, text=True, capture_output=True, check=False, timeout=PATIENCE_S)
     assert (ended.returncode, ended.stderr) == (0, "")
-    assert [key for key in store.keys() if not (":wake:" in key or key.endswith(":last-token"))] == []  # noqa: SIM118  # a command
+    lasting = [key for key in store.scan_iter() if not (":wake:" in key or key.endswith(":last-token"))]
+    assert [key for key in lasting if ":lease:" not in key or store.get(key) != "left"] == []
