@@ -1,6 +1,7 @@
-"""The checks of the benchmark `coordination` report wrong histories."""
+"""The checks of the benchmarks `coordination` and `locks` report wrong histories."""
 
 from benchmarks.support.contention import Hold, shared_tokens, violations
+from benchmarks.support.lock_programs import journal_violations
 from benchmarks.support.watched_prefix import STEP, WatchedPrefix
 from typed_raft.client.mirror import Mirror, Update
 
@@ -35,3 +36,11 @@ def test_a_missed_step_a_repeated_step_and_a_missing_key_are_violations():
         "watch reported step 10 after step 1",
         "after step 10, k is ('set', None, {'m'}), but watch has None",
     ]
+
+
+def test_a_journal_shows_overlapping_holders_and_tokens_that_do_not_grow():
+    assert list(journal_violations(["begin 1 a", "end 1 a", "begin 2 b", "end 2 b"])) == []
+    assert list(journal_violations(["begin 1 a", "begin 2 b", "end 2 b"])) == [
+        "the holders of the tokens 1 and 2 overlapped"
+    ]
+    assert list(journal_violations(["begin 2 a", "end 2 a", "begin 1 b"])) == ["token 1 was held after token 2"]

@@ -1,15 +1,21 @@
 """The example programs run as processes, and a watch resyncs, on one shared cluster."""
 
+import importlib.util
+import json
+import os
 import signal
 import subprocess
 import sys
 import threading
+import time
+import urllib.request
 from contextlib import contextmanager
 
 import pytest
 
 import typed_raft
 from benchmarks.coordination import discard_history
+from benchmarks.support.lock_programs import gunicorn
 from benchmarks.support.nodes import ROOT
 from benchmarks.support.watched_prefix import PREFIX, WatchedPrefix
 from typed_raft.testing import LocalCluster
@@ -73,6 +79,45 @@ def test_the_live_configuration_follows_changes(cluster):
         store.delete("config:mode")
         assert service.stdout.readline() == "{'mode': 'safe', 'workers': '8'}\n"
         assert interrupt(service) == 0
+
+
+def test_service_discovery_notices_a_start_an_exit_and_a_crash(cluster):
+    with example("service_discovery", *cluster.addresses, "a:1") as first:
+        assert first.stdout.readline() == "a:1\n"
+        for end in (interrupt, subprocess.Popen.kill):
+            with example("service_discovery", *cluster.addresses, "b:2") as second:
+                assert first.stdout.readline() == second.stdout.readline() == "a:1 b:2\n"
+                end(second)
+            assert first.stdout.readline() == "a:1\n"
+        assert interrupt(first) == 0
+
+
+@pytest.mark.skipif(
+    not all(map(importlib.util.find_spec, ("fastapi", "gunicorn", "uvicorn_worker"))),
+    reason="needs: pip install fastapi gunicorn uvicorn-worker",
+)
+def test_the_web_service_locks_orders_and_moves_its_singleton_task_to_another_worker(cluster):
+    def request(path, data=None):
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(f"http://127.0.0.1:{port}{path}", data, PATIENCE_S) as response:
+            return json.load(response)
+
+    def first(produce, is_wanted):
+        deadline = time.monotonic() + PATIENCE_S
+        while not is_wanted(found := produce()):
+            assert time.monotonic() < deadline
+        return found
+
+    with typed_raft.connect(cluster.addresses) as store:
+        election, environment = typed_raft.Election(store, "lock:scheduler"), {"STORE": cluster.addresses[0]}
+        with gunicorn(sys.executable, "--workers", "2", "examples.web_service:app", environment=environment) as port:
+            assert request("/orders/7/payment", b"")["token"] < request("/orders/7/payment", b"")["token"]
+            before = first(lambda: request("/scheduler"), lambda found: found["leader"] and found["standby"])
+            os.kill(int(before["leader"]), signal.SIGTERM)
+            leader = first(election.leader, lambda found: found and found.value != before["leader"])
+            assert [leader.value] == before["standby"]
+            first(election.waiters, bool)  # the new worker has started
+        assert (election.leader(), election.waiters()) == (None, [])
 
 
 def test_watch_older_than_a_snapshot_resyncs_and_continues(cluster):
