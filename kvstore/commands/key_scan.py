@@ -1,6 +1,6 @@
 """Iteration over the keys of the selected database, for `KEYS`, `SCAN`, `RANDOMKEY` and `DBSIZE`."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
 from typing import Final
 
@@ -25,11 +25,11 @@ def count_keys(overlay: Overlay) -> int:
     return count
 
 
-def all_keys(context: ExecutionContext) -> Iterator[tuple[str, str]]:
-    """Iterate over all (key, type) pairs. Nothing but lazy expiry may change the database during the iteration."""
-    committed = context.overlay.committed
+def all_keys(context: ExecutionContext, matches: Callable[[str], object] | None = None) -> Iterator[tuple[str, str]]:
+    """Iterate over all (key, type) pairs, or those that match. Only lazy expiry may change the database meanwhile."""
+    committed, prefix = context.overlay.committed, context.overlay.prefix
     new = [name for name in _changed_names(context.overlay) if committed.get(name) is None]
-    return _live_keys(context, chain(committed.names() if committed.prefix == context.overlay.prefix else (), new))
+    return _live_keys(context, chain(committed.names() if committed.prefix == prefix else (), new), matches)
 
 
 def scan_keys(context: ExecutionContext, start: int, count: int) -> tuple[Iterator[tuple[str, str]], int]:
@@ -58,13 +58,18 @@ def _changed_names(overlay: Overlay) -> list[str]:
     return [name for name in overlay.changed if name.startswith(overlay.prefix)]
 
 
-def _live_keys(context: ExecutionContext, names: Iterable[str]) -> Iterator[tuple[str, str]]:
+def _live_keys(
+    context: ExecutionContext, names: Iterable[str], matches: Callable[[str], object] | None = None
+) -> Iterator[tuple[str, str]]:
     before = len(context.expired)
     for name in names:
         WORK.units += 1
+        key = name[len(context.overlay.prefix) :]
+        if matches is not None and not matches(key):  # expired keys that the reply would not list need no deletion
+            continue
         content = context.live(name)
         if content is not None:
-            yield name[len(context.overlay.prefix) :], TYPES[content[0]]
+            yield key, TYPES[content[0]]
         else:
             _check_expired_limit(context, before)
 

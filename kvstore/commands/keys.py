@@ -61,8 +61,8 @@ def type_(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 def keys(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """KEYS pattern."""
-    matches = matcher(arguments[1])
-    return replies.bounded_array(replies.bulk(key) for key, _ in key_scan.all_keys(context) if matches(key)), UNCHANGED
+    found = key_scan.all_keys(context, matcher(arguments[1]))
+    return replies.bounded_array(replies.bulk(key) for key, _ in found), UNCHANGED
 
 
 def rename(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

@@ -161,3 +161,9 @@ def test_keys_deleted_earlier_in_the_batch_do_not_count_as_expired(command: str,
     names = [str(number) for number in range(20_000)]
     keyspace.apply([(f"k/0.0/{name}", "s1::x") for name in names])
     assert work(keyspace, 2, f"DEL {' '.join(names)}", "SET new x", command)[-1] == answer
+
+
+def test_keys_with_a_pattern_is_not_refused_because_other_keys_have_expired() -> None:
+    keyspace = Keyspace()
+    keyspace.apply([(f"k/0.0/hit:{number}", f"s1:{NOW_MS}:x") for number in range(11_000)])
+    assert work(keyspace, 2, "SET other 1", "KEYS other*")[-1] == "*1\r\n$5\r\nother\r\n"
