@@ -17,11 +17,12 @@ from kvstore.commands.table import find, quoted
 from kvstore.execution import field_expiry
 from kvstore.execution.blocking import RESOLVED, BlockedCommand
 from kvstore.execution.context import ExecutionContext, ScriptCallsFactory
-from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, parse_integer, wrong_arity
+from kvstore.execution.errors import OUT_OF_MEMORY, TOO_NEW, CommandError, parse_integer, wrong_arity
 from kvstore.execution.missing_keys import MissingKeys
 from kvstore.execution.notifications import events, messages
 from kvstore.execution.spec import Command
 from kvstore.execution.subscriber_counts import NO_SUBSCRIBERS, REPORT, SubscriberCounts
+from kvstore.keyspace import bulk_deletions
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.memory_limit import hard_limit
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, database_of
@@ -34,7 +35,7 @@ from messages.call import Call, Transaction
 from messages.leadership import Usable
 from messages.sizes import PART_BYTES_MAX
 from messages.snapshot import Change
-from messages.versions import EDITS, FIRST
+from messages.versions import BULK_DELETIONS, EDITS, FIRST
 
 _NOT_ALLOWED: Final = "ERR This Redis command is not allowed from script"
 _READ_ONLY: Final = "ERR Write commands are not allowed from read-only scripts."
@@ -47,9 +48,6 @@ _COMMAND_WORK: Final = 2
 
 _REPLY_MAX: Final = PART_BYTES_MAX + 2 * KEY_BYTES_MAX
 """Maximum length of any reply: what `replies.bounded` allows, with headers and a key around it."""
-
-TOO_NEW: Final = "ERR '{}' is too new for a node of this cluster: {}"
-"""The error for a command that a node's release lacks. Trails record the text, so a change breaks their replay."""
 
 
 class ScriptCalls:
@@ -188,6 +186,7 @@ class BatchExecutor:
         if memory_max is not None and keyspace.bytes > memory_max:
             self._is_full, self._context.headroom = True, hard_limit(memory_max) - keyspace.bytes
         self._usable: Final = usable
+        self._context.overlay.may_pack = usable.version >= BULK_DELETIONS
         self._work = -WORK.units
         """The units of work that the executor counts itself, minus the initial `WORK.units`."""
         self.needs = FIRST
@@ -206,10 +205,12 @@ class BatchExecutor:
 
         Large strings are logged as deltas (see `keyspace.edits`) if all nodes support that.
         """
-        edits = self._context.overlay.edits() if self._usable.version >= EDITS else None
-        if not edits:
-            return self.changes, self.needs
-        return tuple((name, edits.get(name, content)) for name, content in self.changes), max(self.needs, EDITS)
+        overlay, changes, needs = self._context.overlay, self.changes, self.needs
+        if self._usable.version >= EDITS and (edits := overlay.edits()):
+            changes, needs = tuple((name, edits.get(name, content)) for name, content in changes), max(needs, EDITS)
+        if overlay.needs_packing:
+            changes, needs = bulk_deletions.pack(changes, overlay.keyspace), max(needs, BULK_DELETIONS)
+        return changes, needs
 
     @property
     def bytes(self) -> int:
@@ -272,9 +273,9 @@ class BatchExecutor:
             return self._context.subscribers.take(call.arguments)
         try:
             self._permissions = permissions_of(call.user or DEFAULT, self._users) if self._users or call.user else None
-            if call.transaction is not None:
-                return self._execute_all(call, call.transaction)
-            reply = self._execute(call)
+            reply = self._execute(call) if call.transaction is None else self._execute_all(call, call.transaction)
+            if self._context.overlay.saved_bytes:
+                self._context.overlay.finish_oversized()
             waits = self._context.blocked
             if waits is not None and waits.arguments is call.arguments:
                 if waits.resolved:

@@ -16,6 +16,12 @@ EDITS: Final = 11
 STREAMS: Final = 12
 """The data version that adds streams, TTLs of hash fields, functions and messages to shard channels."""
 
+BULK_DELETIONS: Final = 13
+"""The data version from which an entry may delete many records by one change (`kvstore.keyspace.bulk_deletions`)."""
+
+MEMORY_SETTING: Final = 13
+"""The data version that adds the cluster-wide setting `maxmemory`, which an older leader would ignore."""
+
 ENTRY_TIMES: Final = 13
 """The data version that all members must support before the leader adds the time to its entries (`Batch.unix_ms`).
 

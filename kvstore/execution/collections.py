@@ -9,15 +9,18 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, WRONG_TYPE, CommandError
 from kvstore.execution.spec import UNCHANGED, Outcome
 from kvstore.keyspace.collection_view import CollectionView
-from kvstore.keyspace.records import HASH, Value
+from kvstore.keyspace.records import HASH, STREAM, Value
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower, integer
 from kvstore.work import interruptible
+from messages.sizes import change_bytes
 from messages.snapshot import Change
 
 _EMPTY: Final = CollectionView()
 REWRITE_MIN: Final = 1000
 """Minimum number of removed members at which a command may rebuild the collection instead of deleting each of them."""
+_PREFIX_BYTES: Final = 24
+"""Approximate length of a member's record name without the member's own name."""
 
 
 class CollectionHandle(NamedTuple):
@@ -47,11 +50,26 @@ class CollectionHandle(NamedTuple):
         """Return the changes that remove these members. If most of a large collection goes, rewrite the rest."""
         if not removed:
             return UNCHANGED
-        if len(removed) < REWRITE_MIN or 2 * len(removed) < self.members.count:
-            return self.change(dict.fromkeys(interruptible(removed)))
-        without = frozenset(interruptible(removed))
-        kept = {name: content for name, content in self.members.items() if name not in without}
+        removals = dict.fromkeys(interruptible(removed))
+        return self.rewrite(removals) or self.change(removals)
+
+    def rewrite(self, changes: Mapping[str, str | None]) -> list[Change] | None:
+        """Return the changes that replace the collection by what `changes` leave of it; None unless that is cheaper."""
+        members = self.members
+        if len(changes) < REWRITE_MIN or not 0 < members.count <= 2 * sum(each is None for each in changes.values()):
+            return None
+        names = members.order.between(0, members.count) if self.type == STREAM else members  # in ID order
+        kept = {name: members.get(name) or "" for name in names if name not in changes}
+        kept.update((name, content) for name, content in changes.items() if content is not None)
+        size = _logged_bytes(kept)
+        if not self.context.overlay.may_rewrite(size) or size > _logged_bytes(changes):
+            return None
         return replace(self.context, self.key, self.type, kept, self.value and self.value.expires_at_ms)
+
+
+def _logged_bytes(changes: Mapping[str, str | None]) -> int:
+    """Estimate the size of changes to members in a log entry."""
+    return sum(change_bytes(change) + _PREFIX_BYTES for change in changes.items())
 
 
 def _removes_all(members: CollectionView, changes: Mapping[str, str | None]) -> bool:

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
+from itertools import chain
 from typing import Final, TypeAlias
 
 from msgspec import UNSET, UnsetType
@@ -9,7 +10,7 @@ from msgspec import UNSET, UnsetType
 from kvstore.execution.errors import WRITE_TOO_LARGE
 from kvstore.execution.missing_keys import MissingKeys
 from kvstore.execution.notifications import EVENTS
-from kvstore.keyspace import records
+from kvstore.keyspace import bulk_deletions, records
 from kvstore.keyspace.collection import COLLECTION_BYTES
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.database import RECORD_BYTES
@@ -35,6 +36,9 @@ from messages.snapshot import Change
 UNCHANGED: Final = ""
 """Sentinel for a record that the batch has not changed; no key, script, user or setting has empty content."""
 
+
+_PACKED_BYTES_MAX: Final = PART_BYTES_MAX * 3 // 4
+"""Maximum size of a request's changes with bulk deletions. It leaves a margin, so that the size is rarely computed."""
 
 Savepoint: TypeAlias = tuple[int, int]
 """A point to roll back to: the length of the undo log, and the size of the changes in bytes."""
@@ -62,6 +66,12 @@ class Overlay:
         self.bytes = 0
         """The size in bytes that the batch's changes take in a message between nodes."""
         self.bytes_before = 0
+        self.may_pack = False
+        """True if all nodes support bulk deletions, so that deletions by name may exceed the size of a request."""
+        self.needs_packing = False
+        """True if the changes fit into a log entry only with bulk deletions."""
+        self.saved_bytes = 0
+        """The bytes that bulk deletions saved the current request when last computed; 0 if it has not needed them."""
         self.messages = 0
         """The number of pub/sub messages that this batch has numbered."""
         self.events = keyspace.settings.get(EVENTS, "")
@@ -79,7 +89,7 @@ class Overlay:
 
     def begin(self) -> None:
         """Start the next request, with an empty undo log and its own allowance for the size of changes."""
-        self.bytes_before = self.bytes
+        self.bytes_before, self.saved_bytes = self.bytes, 0
         self._undo_log.clear()
         self._undoable.clear()
 
@@ -186,7 +196,7 @@ class Overlay:
             size += change_bytes((name, content))
             if name in self.changed:
                 size -= change_bytes((name, self.changed[name]))
-        self._check_change(size)
+        self._check_size(size, last)
         self.bytes = size
         if self.missing_keys.versions:
             self.missing_keys.note_writes(interruptible(last.items()))
@@ -209,7 +219,8 @@ class Overlay:
         size = self.bytes + change_bytes((name, content))
         if before is not UNSET:
             size -= change_bytes((name, before))
-        self._check_change(size)
+        if size - self.bytes_before - self.saved_bytes > PART_BYTES_MAX:
+            self._check_size(size, {name: content})
         self.bytes = size
         self.changed[name] = content
         if self.missing_keys.versions:
@@ -220,9 +231,25 @@ class Overlay:
             self._undoable.add(name)
         self._undo_log.append((name, before))
 
-    def _check_change(self, size: int) -> None:
-        if size - self.bytes_before > PART_BYTES_MAX:
+    def _check_size(self, size: int, added: Mapping[str, str | None]) -> None:
+        """Raise `TooLargeError` if the batch's changes, `size` bytes with those `added`, exceed the request's limit."""
+        if size - self.bytes_before - self.saved_bytes <= PART_BYTES_MAX:
+            return
+        changes = chain((each for each in self.changed.items() if each[0] not in added), added.items())
+        saved = bulk_deletions.saved_bytes(changes, self.keyspace) if self.may_pack else 0
+        if size - self.bytes_before - saved > _PACKED_BYTES_MAX:
             raise TooLargeError(WRITE_TOO_LARGE)
+        self.saved_bytes = saved
+
+    def finish_oversized(self) -> None:
+        """Check the size of a request that has relied on bulk deletions anew: it may have restored deleted records."""
+        self.saved_bytes = 0
+        self._check_size(self.bytes, {})
+        self.needs_packing |= self.saved_bytes > 0
+
+    def may_rewrite(self, size: int) -> bool:
+        """Return False if a removal should not rewrite `size` bytes, because only deletions fit in any number."""
+        return not self.may_pack or self.bytes - self.bytes_before + size <= PART_BYTES_MAX // 2
 
     def savepoint(self) -> Savepoint:
         """Return the current position in the undo log, for `rollback_to`."""

@@ -4,6 +4,7 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
+from kvstore.keyspace.collection import CommittedCollection
 from kvstore.keyspace.collection_table import CollectionTable
 from kvstore.keyspace.database import RECORD_BYTES, Database
 from kvstore.keyspace.lazy_free import GarbageQueue, StaleNames
@@ -18,6 +19,7 @@ from kvstore.keyspace.records import (
     SETTING,
     USER,
     generation_name,
+    member_of,
 )
 from kvstore.keyspace.session_table import SessionTable
 from messages.snapshot import Change
@@ -133,6 +135,19 @@ class Keyspace:
             if each.generation and name == generation_name(each.db):
                 return str(each.generation)
         return None
+
+    def names_with(self, prefix: str) -> Iterator[str]:
+        """Iterate over the record names of a database's keys or of a collection's members, given their prefix."""
+        found = self._holder(prefix)
+        return found.names() if isinstance(found, Database) else (prefix + member for member, _ in found.items())
+
+    def count_with(self, prefix: str) -> int:
+        """Count the names that `names_with` yields."""
+        return self._holder(prefix).count
+
+    def _holder(self, prefix: str) -> Database | CommittedCollection:
+        table = self._by_prefix[prefix[: prefix.index("/", 2) + 1]]
+        return table if isinstance(table, Database) else table.of(member_of(prefix)[0]) or CommittedCollection()
 
     def records(self) -> Iterator[tuple[str, str]]:
         """Iterate over all records that a snapshot needs, unordered. The keyspace must not change meanwhile."""

@@ -70,6 +70,8 @@ FIELD_EXPIRY_MAX: Final = 2**46 - 1
 """The latest expiry time of a hash field in Unix milliseconds, as in Redis."""
 EDIT: Final = "e"
 """The first character of an edit, which a log entry may hold instead of a string's record: see `edits.py`."""
+BULK_DELETION: Final = "d/"
+"""The name prefix of a change that deletes many records, which only log entries hold: see `bulk_deletions.py`."""
 TYPES: Final = {STRING: "string", HASH: "hash", SET: "set", SORTED_SET: "zset", LIST: "list", STREAM: "stream"}
 """The type names that `TYPE` replies with, by type code."""
 

@@ -180,7 +180,7 @@ class Store(Actor):
             raise AssertionError("entries must be applied in log order, without gaps")
         if self._leading is not None and message.entries[-1].term > self._leading.term:
             self._leading = None  # a later leader has decided the entry in flight, so outcomes come from the log
-        for entry in message.entries:
+        for entry in map(records.unpacked, message.entries):
             before = records.changed_bytes
             changes = () if entry.batch is UNSET else entry.batch.changes
             expanded = expand(changes, records.keyspace)

@@ -1,11 +1,13 @@
 """The applied state: the keyspace that results from the committed log, and its changes since the last snapshot."""
 
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import Final
 
-from msgspec import UNSET
+from msgspec import UNSET, structs
 
 from actors.snapshots.records import configuration_in, configuration_record, term_record, terms_in
+from kvstore.keyspace.bulk_deletions import is_packed, unpack
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import EDIT, KEY, MESSAGE
 from messages.entry import Entry
@@ -71,6 +73,13 @@ class AppliedState:
         """Number of changes since the last snapshot that went to a record that had already changed."""
         return self._writes - len(self._changed)
 
+    def unpacked(self, entry: Entry) -> Entry:
+        """Return the next log entry with deletions by name in place of its bulk deletions."""
+        if entry.batch is UNSET or not is_packed(entry.batch.changes):
+            return entry
+        changes = unpack(entry.batch.changes, self.keyspace.names_with)
+        return structs.replace(entry, batch=replace(entry.batch, changes=changes))
+
     def apply(self, entry: Entry) -> None:
         """Apply the next log entry."""
         index = self.last_applied = LogIndex(self.last_applied + 1)
@@ -82,7 +91,7 @@ class AppliedState:
             self.replicas = _implied_replicas(entry.configuration)
         if entry.batch is UNSET:
             return
-        changes = entry.batch.changes
+        changes = unpack(entry.batch.changes, self.keyspace.names_with)
         self.keyspace.apply(changes)
         self._writes += len(changes)
         for name, content in changes:

@@ -5,7 +5,7 @@ Access is read-only, so the replica may keep running; its write-ahead log grows 
 
 import sqlite3
 import time
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
+from collections.abc import Generator, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -16,6 +16,7 @@ from typing import Final
 from msgspec import UNSET
 
 from actors.snapshots.records import CONFIGURATION, configuration_in, term_record
+from kvstore.keyspace.bulk_deletions import unpack
 from kvstore.keyspace.edits import apply_edit
 from kvstore.keyspace.records import EDIT, KEY, is_transient
 from messages.entry import Entry
@@ -40,6 +41,7 @@ ENTRY_TIMEOUT_S: Final = 10.0
 """Maximum wait in seconds for a committed entry to reach this node's disk, which may lag behind the majority."""
 
 _TERM_AT: Final = "SELECT term FROM entries WHERE log_index = ?"
+_NAMES_BETWEEN: Final = "SELECT name FROM records WHERE name >= ? AND name < ?"
 _CONTENT: Final = "SELECT content FROM records WHERE name = ?"
 
 
@@ -125,7 +127,7 @@ def _image(
     if version in VERSIONS_OF_CLUSTERS:
         try:
             with closing(entries):
-                changes, term, configuration = _changes(entries, state, partial(_stored, connection))
+                changes, term, configuration = _changes(entries, state, connection)
         except ValueError as error:
             raise BackupError(f"{directory} is damaged: {error}.") from None
         configuration = configuration or _configuration(connection, directory)
@@ -171,12 +173,20 @@ def _stored(connection: sqlite3.Connection, name: str) -> str | None:
     return None if row is None else _bytes_of(row[0]).decode("latin-1")
 
 
+def _names_with(connection: sqlite3.Connection, changes: Mapping[str, str | None], prefix: str) -> Iterator[str]:
+    """Yield the names of the records with a prefix, which ends in a slash, in the snapshot with `changes` applied."""
+    for (stored,) in connection.execute(_NAMES_BETWEEN, (prefix, f"{prefix[:-1]}0")):  # "0" follows "/"
+        if (name := stored.decode()) not in changes:
+            yield name
+    yield from (name for name, content in changes.items() if content is not None and name.startswith(prefix))
+
+
 def _changes(
-    entries: Iterable[Entry], state: State, stored: Callable[[str], str | None]
+    entries: Iterable[Entry], state: State, connection: sqlite3.Connection
 ) -> tuple[dict[str, str | None], Term, Configuration | None]:
     """Return the record changes since the snapshot, the last term, and the latest configuration.
 
-    The changes fit in memory, because snapshots are frequent. `stored` reads the record that an edit applies to.
+    The changes fit in memory, because snapshots are frequent.
     """
     changes: dict[str, str | None] = {CONFIGURATION: None}  # a restored cluster has its own membership
     configuration = None
@@ -186,9 +196,9 @@ def _changes(
             term = entry.term
             changes.update((term_record(LogIndex(index), term),))
         if entry.batch is not UNSET:
-            for name, content in entry.batch.changes:
+            for name, content in unpack(entry.batch.changes, partial(_names_with, connection, changes)):
                 if content and content[0] == EDIT and name.startswith(KEY):
-                    changes[name] = apply_edit(changes[name] if name in changes else stored(name), content)
+                    changes[name] = apply_edit(changes[name] if name in changes else _stored(connection, name), content)
                 else:
                     changes[name] = content
         if isinstance(entry.configuration, Configuration):

@@ -73,8 +73,8 @@ EXPIRY: Final = (
     Mutant(
         name="edit-without-raising-the-version",
         file="kvstore/executor.py",
-        right="for name, content in self.changes), max(self.needs, EDITS)\n",
-        wrong="for name, content in self.changes), self.needs\n",
+        right="for name, content in changes), max(needs, EDITS)\n",
+        wrong="for name, content in changes), needs\n",
         bug="An entry holds an edit although the cluster's data version was not raised.",
         shows="An older release could be started on data that it misreads.",
         situation="large_strings",

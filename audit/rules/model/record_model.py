@@ -9,7 +9,8 @@ elements are stored (`m/DATABASE.GENERATION/ID/MEMBER`). Elements whose id no ke
 The expiry times of a hash's fields are stored under its id with the prefix `f`.
 
 An entry may change a large string by an edit (`eVERSION:EXPIRY:BASE:OFFSET+LENGTH,...:TEXTS`), so the latest content of
-each large string is kept.
+each large string is kept. It may delete many records by one change (`d/PREFIX`), whose content is a hexadecimal bitmap
+over the sorted names with that prefix.
 """
 
 import re
@@ -31,6 +32,8 @@ MESSAGE: Final = "p/"
 
 _COLLECTION_TYPES: Final = ("h", "u", "z", "l", "x")
 _GONE: Final = 0
+_BULK: Final = "d/"
+_BITMAP: Final = re.compile(r"(?:[0-9a-f]{2})+")
 _EDIT: Final = "e"
 _EDIT_FORMAT: Final = re.compile(r"e(?P<head>\d+:\d*:)(?P<base>\d+):(?P<ranges>(?:\d{1,9}\+\d{1,9}(?:,|(?=:)))*):")
 _EDITED_MIN: Final = 32 * 1024
@@ -58,7 +61,7 @@ class RecordModel:
 
     def commit(self, index: int, changes: Iterable[tuple[str, str | None]]) -> None:
         """Apply the record changes of the committed entry at `index`."""
-        for name, logged in changes:
+        for name, logged in self._by_name(index, changes):
             if name.startswith(MESSAGE):
                 continue
             content = logged
@@ -74,6 +77,16 @@ class RecordModel:
                 since.append(index)
                 generations.append(content or "0")
         self._owners.commit(index)
+
+    def _by_name(self, index: int, changes: Iterable[tuple[str, str | None]]) -> Iterator[tuple[str, str | None]]:
+        """Yield an entry's changes, with a bulk deletion as single ones. If malformed, it matches no snapshot."""
+        for name, content in changes:
+            if name.startswith(_BULK) and content and _BITMAP.fullmatch(content):
+                prefix, bits = name.removeprefix(_BULK), "".join(f"{byte:08b}"[::-1] for byte in bytes.fromhex(content))
+                names = sorted(each for each in self._written if each.startswith(prefix) and self._at(each, index - 1))
+                yield from ((each, None) for each, bit in zip(names, bits, strict=False) if bit == "1")
+            else:
+                yield name, content
 
     def _whole(self, name: str, content: str | None) -> str | None:
         """Return the full content of a key's record after a change, which may be a partial update (an edit) of a large

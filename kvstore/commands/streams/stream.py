@@ -14,7 +14,6 @@ from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import STREAM
 from kvstore.keyspace.sorted_index import MAX_SUFFIX
 from kvstore.keyspace.stream_records import ENTRY, GROUP, HEADER, ID_MAX, NAME_BYTES_MAX, id_in, name_with
-from kvstore.work import interruptible
 from messages.snapshot import Change
 
 UNKNOWN: Final = -1
@@ -107,8 +106,8 @@ class Stream:
         context, value = self.context, self._handle.value
         if self._is_modified:
             self.put(HEADER, f"{self.length} {self.last_id} {self.max_deleted_id} {self.entries_added}")
-        if (kept := self._kept_if_few()) is not None:
-            changes = collections.replace(context, self.key, STREAM, kept, value and value.expires_at_ms)
+        if (rewritten := self._handle.rewrite(self._writes)) is not None:
+            changes = rewritten
         elif self._is_modified:
             changes = self._handle.change(self._writes)
         else:
@@ -119,14 +118,6 @@ class Stream:
                 notifications.messages((("t", event, key) for event in self._events), context.overlay.events)
             )
         return changes
-
-    def _kept_if_few(self) -> dict[str, str] | None:
-        """Return the remaining records if most of a large stream is removed, as writing those is cheaper."""
-        writes, members = self._writes, self._handle.members
-        if len(writes) < collections.REWRITE_MIN or 2 * sum(each is None for each in writes.values()) < members.count:
-            return None
-        kept = {name: members.get(name) or "" for name in self.names("") if name not in writes}
-        return kept | {name: content for name, content in interruptible(writes.items()) if content is not None}
 
     # --- entries -----------------------------------------------------------------------------------------------
 
