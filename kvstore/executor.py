@@ -24,7 +24,7 @@ from kvstore.execution.spec import Command
 from kvstore.execution.subscriber_counts import NO_SUBSCRIBERS, REPORT, SubscriberCounts
 from kvstore.keyspace import bulk_deletions
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.keyspace.memory_limit import hard_limit
+from kvstore.keyspace.memory_limit import MAXMEMORY, hard_limit, limit_of
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, database_of
 from kvstore.lua.engine import ACL_CHECK
 from kvstore.lua.runner import SIMULATED, ScriptRunner
@@ -35,7 +35,7 @@ from messages.call import Call, Transaction
 from messages.leadership import Usable
 from messages.sizes import PART_BYTES_MAX
 from messages.snapshot import Change
-from messages.versions import BULK_DELETIONS, EDITS, FIRST
+from messages.versions import BULK_DELETIONS, EDITS, FIRST, MEMORY_SETTING
 
 _NOT_ALLOWED: Final = "ERR This Redis command is not allowed from script"
 _READ_ONLY: Final = "ERR Write commands are not allowed from read-only scripts."
@@ -183,9 +183,11 @@ class BatchExecutor:
         self._permissions: Permissions | None = None
         """The permissions of the current call's user, also inside transactions and scripts; None if unrestricted."""
         self._is_full = False
+        memory_max = limit_of(keyspace, memory_max)
         if memory_max is not None and keyspace.bytes > memory_max:
             self._is_full, self._context.headroom = True, hard_limit(memory_max) - keyspace.bytes
         self._usable: Final = usable
+        self._context.usable = usable
         self._context.overlay.may_pack = usable.version >= BULK_DELETIONS
         self._work = -WORK.units
         """The units of work that the executor counts itself, minus the initial `WORK.units`."""
@@ -210,6 +212,8 @@ class BatchExecutor:
             changes, needs = tuple((name, edits.get(name, content)) for name, content in changes), max(needs, EDITS)
         if overlay.needs_packing:
             changes, needs = bulk_deletions.pack(changes, overlay.keyspace), max(needs, BULK_DELETIONS)
+        if MAXMEMORY in overlay.changed:
+            needs = max(needs, MEMORY_SETTING)
         return changes, needs
 
     @property

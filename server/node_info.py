@@ -14,6 +14,7 @@ from actors.runtime.clock import now
 from actors.runtime.standby import DetachableActor
 from actors.settings import Settings
 from kvstore.execution.notifications import EVENTS
+from kvstore.keyspace.memory_limit import limit_of
 from kvstore.keyspace.records import DATABASES
 from kvstore.session.node_port import SocketState
 from kvstore.wiring import ServingActors
@@ -97,7 +98,7 @@ class NodeInfo:
                 **stats.client_states(),
             },
             "memory": {
-                **memory_info(keyspace.bytes, self._memory_max or 0),
+                **memory_info(keyspace.bytes, limit_of(keyspace, self._memory_max) or 0),
                 "maxmemory_policy": "noeviction",
                 "mem_clients_normal": connections.buffered_bytes,
                 "lazyfree_pending_objects": keyspace.garbage.records,
@@ -148,7 +149,7 @@ class NodeInfo:
     def config(self) -> Mapping[str, str]:
         """Return the `CONFIG GET` parameters, with Redis' names and units."""
         return {
-            "maxmemory": str(self._memory_max or 0),
+            "maxmemory": str(limit_of(self.serving.store.records.keyspace, self._memory_max) or 0),
             "maxmemory-policy": "noeviction",
             "databases": str(DATABASES),
             "port": str(self._address.port),

@@ -39,8 +39,8 @@ DIFFERENCES: Final = {
         "`READONLY` enables [stale reads](clients.md#stale-reads) without cluster mode; writes still work.",
         "`CONFIG GET` knows only the few settings that clients ask for. A user that may run `CLUSTER NODES` may also "
         "run `CONFIG GET databases`.",
-        "`CONFIG SET` changes `notify-keyspace-events`, durably and for all nodes, or else the two `slowlog-*` "
-        "settings, on one node until it restarts.",
+        "`CONFIG SET` changes `maxmemory` and `notify-keyspace-events`, durably and for all nodes, or else the two "
+        "`slowlog-*` settings, on one node until it restarts. `maxmemory 0` returns to the limit of `--memory`.",
         "`SYNC` and `REPLCONF` serve only `redis-cli --rdb`, for a user with all permissions.",
         "`COMMAND` has no tips; `COMMAND DOCS` has no arguments or complexity.",
         "`TIME` returns [cluster time](guarantees.md), in whole milliseconds.",
@@ -196,7 +196,7 @@ def text() -> str:
         "Bytes per value": VALUE_BYTES_MAX,
         "Arguments per request": Limits().arguments_max,
         "Bytes per request": Limits().request_bytes_max,
-        "Encoded bytes of a request or transaction, its changes, or its reply": PART_BYTES_MAX,
+        "Encoded bytes of a request or transaction, its changes other than deletions, or its reply": PART_BYTES_MAX,
         "`BITOP`: sources times bytes of the longest": BITOP_BYTES_MAX,
         "`LCS`: bytes per string": LCS_BYTES_MAX,
         "`LCS`: product of both lengths": LCS_CELLS_MAX,

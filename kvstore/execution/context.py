@@ -30,6 +30,7 @@ from kvstore.lua.engine import CommandCallback
 from kvstore.lua.runner import RequestScripts, ScriptRunner
 from kvstore.resp.replies import Protocol as Version
 from kvstore.work import BYTES_PER_UNIT, WORK
+from messages.leadership import Usable
 from messages.snapshot import Change
 
 
@@ -66,6 +67,7 @@ class ExecutionContext:
         self._index: Final = str(index)
         self.calls: ScriptCallsFactory
         self.script_runner: ScriptRunner
+        self.usable: Usable
         self.is_retry = False
         """True if an earlier leader may have begun the current request."""
         self.headroom: int | None = None

@@ -12,6 +12,7 @@ import msgspec
 from actors.consensus.role import Role
 from actors.runtime.clock import now
 from actors.settings import Settings
+from kvstore.keyspace.memory_limit import limit_of
 from kvstore.keyspace.records import DATABASES
 from messages.ids import Instant, NodeId
 from messages.members import Configuration, Member
@@ -195,7 +196,7 @@ class HealthService:
                 clients=counts.clients,
                 uptime_s=int(sample.at - self._started_at),
                 memory_bytes=keyspace.bytes,
-                memory_max_bytes=sources.memory_max,
+                memory_max_bytes=limit_of(keyspace, sources.memory_max) or 0,
                 disk_data_bytes=sources.space.data_bytes,
                 disk_free_bytes=sources.space.free_bytes,
                 disk_total_bytes=sources.space.total_bytes,

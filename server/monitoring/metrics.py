@@ -6,6 +6,7 @@ from typing import Final, Literal, TypeAlias
 
 from actors.consensus.role import Role
 from actors.consensus.status import RaftStatus
+from kvstore.keyspace.memory_limit import limit_of
 from kvstore.keyspace.records import DATABASES
 from kvstore.wiring import ServingActors
 from messages.ids import NodeId
@@ -225,8 +226,8 @@ def _of_storage(sources: MetricSources) -> tuple[NodeMetric, ...]:
         NodeMetric(name="memory_records_bytes", help="Memory used by stored data", value=keyspace.bytes),
         NodeMetric(
             name="memory_max_bytes",
-            help="Memory limit for data (--memory); above it, writes that add data fail with OOM",
-            value=sources.memory_max,
+            help="Memory limit for data (--memory, maxmemory); above it, writes that add data fail with OOM",
+            value=limit_of(keyspace, sources.memory_max) or 0,
         ),
         NodeMetric(name="keys", help="Number of keys per database", value=counts, label="db"),
     )

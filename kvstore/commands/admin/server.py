@@ -1,42 +1,19 @@
 """Connection, pub/sub and server commands.
 
-Only `CONFIG SET`, `PUBLISH` and `PUBSUB` have handlers here, because they need the leader. Rows without a handler are
+Only `CONFIG SET`, `PUBLISH` and `PUBSUB` have handlers, because they need the leader. Rows without a handler are
 handled locally by the node that the client is connected to.
 """
 
 from typing import Final
 
+from kvstore.commands.admin.config import config_set
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import CommandError, wrong_arity
-from kvstore.execution.notifications import EVENTS, normalize_flags
+from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.execution.subscriber_counts import SHARD, pubsub_reply
-from kvstore.keyspace.records import SETTING
-from kvstore.resp.replies import OK, integer
-from kvstore.resp.text import ascii_lower
+from kvstore.resp.replies import integer
 from messages.call import OLD_MAX_S
 from messages.versions import STREAMS
-
-
-def config_set(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """CONFIG SET notify-keyspace-events flags: change this setting on all nodes."""
-    _, _, *words = arguments
-    if len(words) % 2:
-        raise wrong_arity("config|set")
-    flags = context.record(EVENTS) or ""
-    for name, value in zip(words[::2], words[1::2], strict=True):
-        if SETTING + ascii_lower(name) != EVENTS:
-            raise CommandError(
-                f"ERR CONFIG SET failed (possibly related to argument '{name}') - this setting cannot be changed"
-            )
-        found = normalize_flags(value)
-        if found is None:
-            raise CommandError(
-                f"ERR CONFIG SET failed (possibly related to argument '{name}') - "
-                "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
-            )
-        flags = found
-    return OK, [(EVENTS, flags or None)] if flags != (context.record(EVENTS) or "") else UNCHANGED
 
 
 def publish(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -179,7 +156,7 @@ _CONFIG: Final = (
         -4,
         _ADMIN,
         "2.0.0",
-        "Configure keyspace notifications or the slow log",
+        "Set the memory limit, keyspace notifications or the slow log",
         config_set,
         may_write=True,
         usage="<name> <value> ...",

@@ -3,10 +3,13 @@
 import pytest
 
 from kvstore.execution.errors import OUT_OF_MEMORY
-from kvstore.keyspace.memory_limit import hard_limit
+from kvstore.executor import BatchExecutor
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.keyspace.memory_limit import hard_limit, limit_of
 from messages.leadership import Usable
-from messages.versions import NEWEST
+from messages.versions import MEMORY_SETTING, NEWEST, STREAMS
 from tests.kvstore.commands.test_scripts import Store
+from tests.kvstore.single_leader import call
 
 USABLE = Usable(version=NEWEST)
 OOM = f"-{OUT_OF_MEMORY}"
@@ -75,3 +78,60 @@ def test_beyond_the_hard_limit_only_scripts_that_free_more_than_they_add_succeed
     before = store.keyspace.bytes
     assert evaluate(store, first + ADD).startswith(reply)
     assert store.keyspace.bytes <= before
+
+
+def configure(store: Store, *words: str) -> str:
+    return store(("CONFIG", "SET", *words), usable=USABLE, memory_max=1)[0]
+
+
+def test_maxmemory_replaces_the_limit_of_the_node_until_it_is_set_to_zero(store) -> None:
+    def write(memory_max: int) -> str:
+        return store(("SET", "a", "1"), memory_max=memory_max)[0]
+
+    assert configure(store, "maxmemory", "1mb") == write(1) == "+OK\r\n"
+    configure(store, "maxmemory", "1kb")
+    assert write(10**9).startswith(OOM)
+    configure(store, "maxmemory", "0")
+    assert (write(10**9), write(1)) == ("+OK\r\n", f"{OOM}\r\n")
+
+
+@pytest.mark.parametrize(
+    ("text", "limit"),
+    [
+        ("7", 7),
+        ("7B", 7),
+        ("2k", 2000),
+        ("2Kb", 2048),
+        ("3m", 3 * 10**6),
+        ("3MB", 3 << 20),
+        ("1g", 10**9),
+        ("1gb", 1 << 30),
+    ],
+)
+def test_maxmemory_takes_the_units_of_redis_and_is_part_of_a_snapshot(store, text, limit) -> None:
+    configure(store, "MaxMemory", text, "maxmemory-policy", "noeviction")
+    restored = Keyspace()
+    restored.apply(sorted(store.keyspace.records()))
+    assert limit_of(restored, 1) == limit
+
+
+@pytest.mark.parametrize(
+    "setting",
+    [
+        *(("maxmemory", text) for text in ("", "-1", "1.5gb", "1 mb", "1tb", "mb", "\xb2", "9" * 5000)),
+        ("maxmemory-policy", "allkeys-lru"),
+    ],
+    ids=lambda setting: setting[1][:12],
+)
+def test_config_set_with_an_invalid_value_changes_no_setting(store, setting) -> None:
+    reply = configure(store, "notify-keyspace-events", "KA", *setting)
+    assert reply.startswith(f"-ERR CONFIG SET failed (possibly related to argument '{setting[0]}')")
+    assert store.changes == ()
+
+
+def test_maxmemory_needs_a_data_version_at_which_every_leader_enforces_it(store) -> None:
+    words = ("CONFIG", "SET", "maxmemory", "1gb")
+    assert "too new" in store(words, usable=Usable(version=STREAMS))[0]
+    batch = BatchExecutor(store.keyspace, index=2, now_ms=1, usable=USABLE)
+    batch.execute(call(*words))
+    assert batch.for_log()[1] == MEMORY_SETTING
