@@ -25,7 +25,7 @@ from kvstore.execution.subscriber_counts import NO_SUBSCRIBERS, REPORT, Subscrib
 from kvstore.keyspace import bulk_deletions
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.memory_limit import MAXMEMORY, hard_limit, limit_of
-from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, database_of
+from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, STRING, database_of
 from kvstore.lua.engine import ACL_CHECK
 from kvstore.lua.runner import SIMULATED, ScriptRunner
 from kvstore.resp import replies
@@ -39,6 +39,8 @@ from messages.versions import BULK_DELETIONS, EDITS, FIRST, MEMORY_SETTING
 
 _NOT_ALLOWED: Final = "ERR This Redis command is not allowed from script"
 _READ_ONLY: Final = "ERR Write commands are not allowed from read-only scripts."
+
+_MOVES: Final = frozenset({"lmove", "blmove", "rpoplpush", "brpoplpush"})
 
 BATCH_WORK: Final = 20_000
 """Units of work (see `kvstore.work`) after which a batch ends, so that other clients get their turn."""
@@ -85,9 +87,10 @@ class ScriptCalls:
                 return self._execute_locally(command, arguments)
         except CommandError as error:
             return replies.error(str(error))
-        if not self._has_flags and "write" in command.flags and "denyoom" not in command.flags:
-            self._allows_oom = True
-        return self._execute(Call(db=self._db, protocol=protocol, arguments=arguments), self._allows_oom)
+        reply = self._execute(Call(db=self._db, protocol=protocol, arguments=arguments), self._allows_oom)
+        if not (self._allows_oom or self._has_flags) and "write" in command.flags:
+            self._allows_oom = not reply.startswith(("-OOM", "-NOPERM"))
+        return reply
 
     def _check_acl(self, arguments: tuple[str, ...]) -> str:
         """Reply to `redis.acl_check_cmd`: 1 if the script's user may run the command, otherwise 0."""
@@ -327,7 +330,7 @@ class BatchExecutor:
             self._permissions.check(command, call.arguments)
             self._context.may_read_all_keys = self._permissions.may_read_all_keys
         if self._is_full and "denyoom" in command.flags:
-            if not allows_oom:
+            if not allows_oom and not _adds_no_data(self._context, command, call.arguments):
                 raise CommandError(OUT_OF_MEMORY)
             self._context.uses_headroom = True
         if command.needs > self._usable.version:
@@ -335,15 +338,18 @@ class BatchExecutor:
 
     def _execute_all(self, call: Call, transaction: Transaction) -> str:
         """Execute a transaction or a batched pipeline. It is all-or-nothing, even at the memory limit or on a bug."""
-        if self._is_full and any(
-            "denyoom" in find(each.arguments).flags for each in transaction.calls if type(each) is Call
-        ):
+        if self._is_full and any(self._is_refused(each) for each in transaction.calls if type(each) is Call):
             return replies.error(f"EXECABORT Transaction discarded because of: {OUT_OF_MEMORY}")
         context = self._context
         context.use(call.db, call.protocol)
         if transaction.is_pipeline is True:
             return replies.bounded_array(self._execute_pipeline(transaction))
         return transactions.execute_transaction(context, transaction, self._execute)
+
+    def _is_refused(self, call: Call) -> bool:
+        """Return True if a command makes its transaction fail above the memory limit."""
+        command = find(call.arguments)
+        return "denyoom" in command.flags and not (command.name in _MOVES and (self._context.headroom or 0) > 0)
 
     def _execute_pipeline(self, pipeline: Transaction) -> Iterator[str]:
         """Execute a pipeline's calls and yield their replies, stopping early once they have used `BATCH_WORK`."""
@@ -352,6 +358,17 @@ class BatchExecutor:
             yield call if isinstance(call, str) else self._execute(call)
             if self._work + WORK.units >= work_max:
                 return
+
+
+def _adds_no_data(context: ExecutionContext, command: Command, arguments: tuple[str, ...]) -> bool:
+    """Return True for a `denyoom` command that only moves a list element, or renews a lease.
+
+    Redis refuses these above the memory limit, so its workers cannot take or keep the jobs that fill it.
+    """
+    if command.name in _MOVES:
+        return (context.headroom or 0) > 0 or context.has(arguments[2])  # a new list takes some memory
+    old = context.value(arguments[1]) if command.name == "set" and len(arguments) > 3 else None
+    return old is not None and old.expires_at_ms is not None and (old.type, old.data) == (STRING, arguments[2])
 
 
 def _script_calls_factory(batch: "ref[BatchExecutor]") -> ScriptCallsFactory:

@@ -41,6 +41,8 @@ DIFFERENCES: Final = {
         "run `CONFIG GET databases`.",
         "`CONFIG SET` changes `maxmemory` and `notify-keyspace-events`, durably and for all nodes, or else the two "
         "`slowlog-*` settings, on one node until it restarts. `maxmemory 0` returns to the limit of `--memory`.",
+        "Above the memory limit, `LMOVE` and its variants work, and so does a `SET` that only changes a TTL. So "
+        "workers can empty a queue that has filled the store.",
         "`SYNC` and `REPLCONF` serve only `redis-cli --rdb`, for a user with all permissions.",
         "`COMMAND` has no tips; `COMMAND DOCS` has no arguments or complexity.",
         "`TIME` returns [cluster time](guarantees.md), in whole milliseconds.",

@@ -101,6 +101,7 @@ class LeaderState:
         """The requests of the latest batch, in order, and those of them that blocked."""
         self._unconfirmed: Final[deque[tuple[int, list[Executed]]]] = deque()
         self._confirmations = 0
+        self._settings = records.keyspace.settings.copy()
         self._now = (Instant(0.0), 0, 0)
         """Monotonic time, cluster time, and its uncertainty in milliseconds."""
         self._expiry: Final = KeyExpiry(records.keyspace)
@@ -405,7 +406,9 @@ class LeaderState:
             self._in_flight, self._proposed = None, ()
             busy_before = len(self._waiting.busy)
             self._waiting.release(done)
-            self._reply(done)
+            # After a change of settings, other nodes reply when they apply the entry, so that CONFIG GET shows it.
+            self._reply(done, only_locally=self._settings != self._records.keyspace.settings)
+            self._settings = self._records.keyspace.settings.copy()
             if not self._turns.is_paused:
                 self._batch_wait.begin(answered=busy_before - len(self._waiting.busy), waiting=len(self._waiting.busy))
             if self._expiry.is_behind:
@@ -423,7 +426,7 @@ class LeaderState:
         if self._turns.is_paused:
             self._wake_by(self._now[0])
 
-    def _reply(self, done: list[Executed]) -> None:
+    def _reply(self, done: list[Executed], *, only_locally: bool = False) -> None:
         """Send each gateway its replies, and cache them until they are acknowledged."""
         by_gateway: defaultdict[RequestDeduplicator, list[Reply]] = defaultdict(list)
         blocked = self._blocked
@@ -432,7 +435,7 @@ class LeaderState:
                 request.gateway.cache_reply(request.number, reply)
             by_gateway[request.gateway].append((request.number, reply))
         for gateway, replies in by_gateway.items():
-            for chunk in chunk_replies(replies):
+            for chunk in () if only_locally and gateway.node != self._sender.me else chunk_replies(replies):
                 self._sender.send(gateway, chunk, self._records.last_applied)
 
 

@@ -10,6 +10,7 @@ from messages.leadership import Usable
 from messages.versions import MEMORY_SETTING, NEWEST, STREAMS
 from tests.kvstore.commands.test_scripts import Store
 from tests.kvstore.single_leader import call
+from tests.kvstore.test_subscriber_counts import cluster, until_reply
 
 USABLE = Usable(version=NEWEST)
 OOM = f"-{OUT_OF_MEMORY}"
@@ -78,6 +79,35 @@ def test_beyond_the_hard_limit_only_scripts_that_free_more_than_they_add_succeed
     before = store.keyspace.bytes
     assert evaluate(store, first + ADD).startswith(reply)
     assert store.keyspace.bytes <= before
+
+
+@pytest.mark.parametrize(
+    ("line", "is_allowed"),
+    [
+        ("RPOPLPUSH waiting active", True),
+        ("BLMOVE waiting active LEFT LEFT 1", True),
+        ("SET lock token PX 9000", True),
+        ("SET lock other PX 9000", False),
+        ("SET new token PX 9000", False),
+        ("SET job token PX 9000", False),
+    ],
+)
+def test_worker_may_take_a_job_and_renew_its_lease_above_the_limit(store, line, is_allowed) -> None:
+    store(("RPUSH", "waiting", "1", "2"), ("SET", "lock", "token", "PX", "5000"))
+    assert store(tuple(line.split()), memory_max=1)[0].startswith(OOM) != is_allowed
+    assert evaluate(store, "redis.call(unpack(ARGV)) " + ADD, *line.split()).startswith(OOM) != is_allowed
+
+
+def test_beyond_the_hard_limit_an_element_moves_only_to_an_existing_list(store) -> None:
+    store(("RPUSH", "a", "1", "2"), ("RPUSH", "b", "3"), *[("SET", key, "x" * 8_000_000) for key in "xyz"])
+    assert store(("RPOPLPUSH", "a", "b"), ("RPOPLPUSH", "a", "c"), memory_max=1) == ["$1\r\n2\r\n", f"{OOM}\r\n"]
+
+
+def test_follower_has_applied_a_setting_when_it_replies_to_config_set() -> None:
+    stage, _, client, _ = cluster()
+    client.ask("GET a")
+    assert until_reply(stage, client, "CONFIG SET notify-keyspace-events KA") == b"+OK\r\n"
+    assert client.node.store.records.keyspace.settings
 
 
 def configure(store: Store, *words: str) -> str:
