@@ -11,7 +11,6 @@ from actors.ports import Datagrams, Timer
 from actors.runtime.alarm import Alarm
 from actors.settings import Settings
 from actors.snapshots.log_compaction import is_snapshot_due
-from kvstore.cluster_clock import ANNOUNCE_STEP_MS, step_ms
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.keyspace.records import MESSAGE
 from kvstore.lua.runner import ScriptRunner
@@ -47,6 +46,9 @@ from messages.wire import Answers
 
 CLOCKS_WAIT_S: Final = 1.5
 """Maximum seconds that a new leader waits for the clock readings of a majority before it uses those it has."""
+
+CORRECTION_MS: Final = 20
+"""Milliseconds from which a step back of the cluster clock corrects an error, so that the leader must follow it."""
 
 SNAPSHOT_RECORDS: Final = 500
 """Number of changed records that triggers a snapshot. It is small because no log entry can be persisted while the
@@ -387,7 +389,7 @@ class Store(Actor):
     # --- cluster time ------------------------------------------------------------------------------------------
 
     def _set_time(self, message: TimeOfDay) -> None:
-        if step_ms(self._time, message) <= -ANNOUNCE_STEP_MS:  # the cluster clock has corrected an error
+        if message.unix_ms <= self._unix_ms(message.at) - CORRECTION_MS:
             self._latest = self._latest[0], 0
         self._time = message
         if self._clocks_due is not None:
