@@ -1,282 +1,217 @@
-"""A cluster of whole replicas on one thread, in virtual time: a seed decides who runs next, and what the network does.
+"""A cluster in virtual time that a test controls directly: its links, its pauses, its requests and its clock.
 
-The actors are the real ones, wired by the real wiring; only the runtime, the network and the clock are the test's.
+The nodes, mailboxes, timers and event queue are the simulator's. `simulator.virtual.simulate` runs them from a
+scenario; here the test is the scenario, and can inspect the actors between two calls of `run`.
 """
 
 import heapq
-from collections import deque
 from collections.abc import Callable
-from itertools import count
 from random import Random
-from typing import Final, Generic, ParamSpec, Protocol, TypeVar
+from typing import Final
 
 import structlog
 
 from actors.consensus import Consensus
-from actors.ports import Timer
-from actors.runtime.threads import Receives
 from actors.settings import Settings
-from actors.state_machine import StateMachine
-from actors.storage import MemoryStorage
+from actors.storage import MemoryStorage, SyncedMemoryStorage
 from actors.wiring import Replica, wire
-from messages.address import Address
-from messages.codec import encode, stamped
+from messages.codec import encode, stamp_of, stamped
 from messages.ids import NOBODY, Instant, NodeId
 from messages.socket_reader import Datagrams
-from messages.timer import Rang
 from messages.wire import Outbound
-
-P = ParamSpec("P")
-M = TypeVar("M")
-
-
-class Waiting(Protocol):
-    """A mailbox, whatever it holds."""
-
-    node: "Node"
-
-    def deliver(self) -> None:
-        """Let the actor handle the oldest message."""
+from simulator.run.run import Run
+from simulator.scenarios.config import Config
+from simulator.virtual.factory import WiredFactory
+from simulator.virtual.world import node as simulated
+from simulator.virtual.world.disturbances import Disturbances
+from simulator.virtual.world.monitor import InvariantMonitor
+from simulator.virtual.world.schedule import Schedule
 
 
-class Wiring(Protocol):
-    """Builds the actors of a node, as `wire` does."""
+class Node(simulated.Node):
+    """A simulated process that exposes its actors: `consensus`, and `state_machine` or, for Redis clients, `store`.
 
-    def __call__(self, runtime: "Node", replica: Replica, /, *, started_at: Instant) -> object:
-        """Build all actors of `replica`."""
+    It is paused while `paused_until` is in the future.
+    """
 
-
-class Mailbox(Generic[M]):
-    """An actor's messages; the cluster delivers them one at a time, when it likes."""
-
-    def __init__(self, node: "Node", actor: Receives[M]) -> None:
-        self.node = node
-        self._actor: Final = actor
-        self._waiting: Final[deque[M]] = deque()
-
-    def tell(self, message: M, /) -> None:
-        """Queue `message`."""
-        self._waiting.append(message)
-        self.node.cluster.ready.append(self)
-
-    def deliver(self) -> None:
-        """Let the actor handle the oldest message."""
-        self._actor.on_receive(self._waiting.popleft())
-
-
-class Node:
-    """One replica as the cluster sees it: its clock, its socket, its life. It is its own runtime and its own wire."""
-
-    def __init__(self, cluster: "Cluster", name: NodeId, storage: MemoryStorage) -> None:
+    def __init__(self, cluster: "Cluster", name: NodeId) -> None:
+        start, error = cluster.random.uniform(0, 1e6), cluster.random.uniform(-1, 1)
+        rate = 1 + error * cluster.settings.clock_error_percent / 100
+        super().__init__(cluster, name, 1, clock_start=start, clock_rate=rate)
         self.cluster: Final = cluster
-        self.name: Final = name
-        self.storage: Final = storage
-        self.is_dead = False
         self.paused_until = 0.0
-        self.hear: Callable[[tuple[bytes, ...]], None] = lambda payloads: None
-        """Called with what the socket held, before the reader is told of it."""
-        self._clock_started_at: Final = cluster.random.uniform(0, 1e6)
-        self._clock_rate: Final = 1 + cluster.random.uniform(-1, 1) * cluster.settings.clock_error_percent / 100
-        self._socket: Final[deque[bytes]] = deque()
-        self._stamps: Final = count(1)
-        self._reader: Address[Datagrams]
-        self.consensus: Consensus
-        self.state_machine: StateMachine
-        self.store: object
-        """Of a node that serves clients of the Redis protocol."""
+        self._received: Final[list[bytes]] = []
 
-    def now(self) -> Instant:
-        """What this node's own clock says: it began anywhere, and goes a little wrong."""
-        return Instant(self._clock_started_at + self.cluster.now * self._clock_rate)
+    @property
+    def is_paused(self) -> bool:
+        return self.paused_until > self.cluster.now
 
-    def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
-        """Build an actor with a mailbox of the cluster."""
+    @is_paused.setter
+    def is_paused(self, _: bool) -> None: ...
+
+    def when_resumed(self, task: Callable[[], None]) -> None:
+        self.cluster.at(self.paused_until, task)
+
+    def time_of(self, due: Instant) -> float:
+        """Return when a timer fires: always slightly late."""
+        return super().time_of(due + self.cluster.random.uniform(1e-6, 1e-3))
+
+    def spawn(self, name, actor, /, *args, **kwargs):
         built = actor(*args, **kwargs)
-        named: object = built
-        if isinstance(named, StateMachine):
-            self.state_machine = named
-        elif isinstance(named, Consensus):
-            self.consensus = named
+        if isinstance(built, Consensus):
+            self.consensus = built
         elif name == "store":
-            self.store = named
-        return Mailbox(self, built)
+            self.store = built
+        return super().spawn(name, lambda: built)
 
-    def spawn_beside(
-        self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Address[M]:
-        """The same: here everybody runs by himself."""
-        return self.spawn(name, actor, *args, **kwargs)
-
-    def spawn_core(
-        self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Address[M]:
-        """The same for Consensus."""
-        return self.spawn(name, actor, *args, **kwargs)
-
-    def spawn_reader(
-        self, name: str, reader: Callable[P, Receives[Datagrams | M]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Address[M]:
-        """The same for who decodes what the socket holds."""
-        del name
-        mailbox = Mailbox(self, reader(*args, **kwargs))
-        self._reader = mailbox
-        return mailbox
-
-    def timer(self, owner: Address[Rang], /) -> Timer:
-        """A timer on this node's clock."""
-        return VirtualTimer(self, owner)
-
-    def ring_at(self, due: Instant, ring: Callable[[], None]) -> None:
-        """Call `ring` when this node's clock says `due`; later, when it is paused then."""
-
-        def ring_unless_paused() -> None:
-            if self.paused_until > self.cluster.now:
-                self.cluster.at(self.paused_until, ring_unless_paused)
-            else:
-                ring()
-
-        self.cluster.at((due - self._clock_started_at) / self._clock_rate, ring_unless_paused)
+    def spawn_reader(self, name, reader, /, *args, **kwargs):
+        self._reader = super().spawn_reader(name, reader, *args, **kwargs)
+        return self._reader
 
     def receive(self, datagram: bytes) -> None:
-        """It lies in the socket until the reader runs, which takes all that is there."""
-        if not self._socket:
-            self.ring_at(self.now(), self._read)
-        self._socket.append(datagram)
+        """Queue a datagram. The reader gets all that have arrived by then as one batch."""
+        if not self._received:
+            self.cluster.at(super().time_of(self.now()), self._read)
+        self._received.append(datagram)
 
     def _read(self) -> None:
-        payloads = tuple(self._socket)
-        self._socket.clear()
-        self.hear(payloads)
+        if self.is_paused:
+            self.when_resumed(self._read)
+            return
+        payloads = tuple(self._received)
+        self._received.clear()
+        self.clock.heard(map(stamp_of, payloads))
         self._reader.tell(Datagrams(payloads=payloads, at=self.now()))
 
-    def send(self, message: Outbound, /) -> None:
-        """The Datagrams port."""
-        self.transmit(message, next(self._stamps))
-
     def transmit(self, message: Outbound, stamp: int) -> None:
-        """What is behind the Datagrams port of a node that is recorded."""
+        self.cluster.monitor.sent(self, message)
         self.cluster.sent(self, message, stamped(encode(message), stamp))
 
 
-class VirtualTimer:
-    """The Timer port on a node's clock; like any timer, it rings a little late."""
+class NoMonitor:
+    """Replaces the invariant monitor where a test forges messages, injects bugs or has its own checks."""
 
-    def __init__(self, node: Node, owner: Address[Rang]) -> None:
-        self._node: Final = node
-        self._owner: Final = owner
-        self._serial = 0
-
-    def set(self, due: Instant, epoch: int) -> None:
-        """Replace the alarm."""
-        self._serial += 1
-        serial = self._serial
-
-        def ring() -> None:
-            if serial == self._serial and not self._node.is_dead:
-                self._owner.tell(Rang(epoch=epoch, at=self._node.now()))
-
-        self._node.ring_at(Instant(due + self._node.cluster.random.uniform(1e-6, 1e-3)), ring)
+    def told(self, node: Node, message: object) -> None: ...
+    def sent(self, node: Node, message: Outbound) -> None: ...
 
 
-class Cluster:
-    """All nodes, the network between them, and the time.
+class Cluster(Schedule):
+    """The nodes, the network between them, and the time. One seed decides every random choice.
 
-    `loss` and `duplication` are shares of datagrams; `cut` holds the directed links that carry nothing; `haste` is how
-    likely time passes although somebody has something to do. `to_client` gets every answer, `watch` every datagram
-    that leaves, before anything happens to it, and `stepped` the node after each message that an actor has handled.
-    `failed` gets what an actor raises. Nodes are wired by `wiring`, if not as usual.
+    `loss` and `duplication` are fractions of the datagrams, and `cut` holds the directed links that are down. `haste`
+    is the probability that time advances although an actor has a message to handle. `to_client` gets every reply to a
+    client, and `watch` every message before the network does. `wiring` replaces `wire`.
     """
 
-    def __init__(
-        self,
-        size: int,
-        seed: int,
-        settings: Settings,
-        storage: Callable[[], MemoryStorage] = MemoryStorage,
-        wiring: Wiring | None = None,
-    ) -> None:
+    syncs = False
+
+    def __init__(self, size: int, seed: int, settings: Settings, wiring: Callable[..., object] | None = None) -> None:
+        super().__init__()
         self.random: Final = Random(seed)
         self.settings: Final = settings
-        self.now = 0.0
-        self.ready: list[Waiting] = []
+        self.disturbances: Final = Disturbances(lambda: 0.0)
         self.loss, self.duplication, self.haste, self.delay_max_s = 0.0, 0.0, 0.0, 0.001
         self.cut: set[tuple[NodeId, NodeId]] = set()
-        self.to_client: Callable[[Outbound], None] = lambda answer: None
+        self.to_client: Callable[[Outbound], None] = lambda reply: None
         self.watch: Callable[[Node, Outbound], None] = lambda node, message: None
-        self.stepped: Callable[[Node], None] = lambda node: None
-        self.failed: Callable[[Node, Exception], None] = _raise
-        self._events: list[tuple[float, int, Callable[[], None]]] = []
-        self._order: Final = count()
-        names = [NodeId(f"{number:04X}") for number in range(size)]
-        self.nodes: Final = {name: Node(self, name, storage()) for name in names}
+        self.nodes: Final = {name: Node(self, name) for name in (NodeId(f"{number:04X}") for number in range(size))}
+        self._start(seed, wiring or wire)
+
+    def _start(self, seed: int, wiring: Callable[..., object]) -> None:
+        self.monitor = NoMonitor()
         audit = structlog.wrap_logger(None, wrapper_class=structlog.make_filtering_bound_logger(50))
         for name, node in self.nodes.items():
+            node.storage = SyncedMemoryStorage() if self.syncs else MemoryStorage()
             replica = Replica(
                 me=name,
-                peers=tuple(peer for peer in names if peer != name),
-                settings=settings,
+                peers=tuple(peer for peer in self.nodes if peer != name),
+                settings=self.settings,
                 seed=str(seed),
                 audit=audit,
                 datagrams=node,
                 storage=node.storage,
             )
-            (wiring or wire)(node, replica, started_at=node.now())
+            wiring(node, replica, started_at=node.now())
 
-    def at(self, time: float, event: Callable[[], None]) -> None:
-        """Let `event` happen at `time`, or now if that is past."""
-        heapq.heappush(self._events, (max(time, self.now), next(self._order), event))
+    def at(self, time: float, event: Callable[..., object], *value: object) -> None:
+        """Schedule the call `event(*value)` for `time`, or for now if that is past."""
+        super().at(time, lambda _: event(*value), None)
 
     def run(self, seconds: float) -> None:
-        """Let so much time pass."""
-        end = self.now + seconds
+        """Advance the time by `seconds`."""
+        end, ready = self.now + seconds, self.ready
         while self.now < end:
-            self._step(end)
+            if ready and self.random.random() >= self.haste:
+                chosen = self.random.randrange(len(ready))
+                ready[chosen], ready[-1] = ready[-1], ready[chosen]
+                mailbox = ready.pop()
+                if mailbox.node.is_paused:
+                    self.at(mailbox.node.paused_until, ready.append, mailbox)
+                elif not mailbox.node.is_dead:
+                    self._step(mailbox)
+            elif self._events and self._events[0][0] <= end:
+                self.now, _, event, value = heapq.heappop(self._events)
+                event(value)
+            elif not ready:
+                self.now = end
 
-    def _step(self, end: float) -> None:
-        """Somebody handles a message; or time passes, up to the next event."""
-        if self.ready and self.random.random() >= self.haste:
-            self._deliver(self.random.randrange(len(self.ready)))
-        elif self._events and self._events[0][0] <= end:
-            self.now, _, event = heapq.heappop(self._events)
-            event()
-        elif not self.ready:
-            self.now = end
-
-    def _deliver(self, chosen: int) -> None:
-        self.ready[chosen], self.ready[-1] = self.ready[-1], self.ready[chosen]
-        mailbox = self.ready.pop()
-        node = mailbox.node
-        if node.paused_until > self.now:
-            self.at(node.paused_until, lambda: self.ready.append(mailbox))
-        elif not node.is_dead:
-            try:
-                mailbox.deliver()
-            except Exception as error:  # noqa: BLE001  # whatever it is, it is given to who wants to know
-                self.failed(node, error)
-            self.stepped(node)
+    def _step(self, mailbox) -> None:
+        """Let an actor handle one message. Its exception reaches the test."""
+        mailbox.take()
 
     def sent(self, node: Node, message: Outbound, datagram: bytes) -> None:
-        """What a node sends, and its bytes: to a client for certain, to others as the network likes."""
+        """Deliver a message: reliably to a client, and with loss, duplication and delay to peers."""
         self.watch(node, message)
         if message.dst not in self.nodes and message.dst != NOBODY:
             self.to_client(message)
             return
-        for name in self.nodes if message.dst == NOBODY else (NodeId(message.dst),):
-            if (node.name, name) not in self.cut:
-                for _ in range(self._copies()):
-                    self._carry(self.nodes[name], datagram)
+        for name in self.nodes if message.dst == NOBODY else (message.dst,):
+            if (node.name, name) not in self.cut and self.random.random() >= self.loss:
+                for _ in range(2 if self.random.random() < self.duplication else 1):
+                    self.at(self.now + self.delay_max_s * self.random.random() ** 6, self.nodes[name].receive, datagram)
 
-    def _copies(self) -> int:
-        if self.random.random() < self.loss:
-            return 0
-        return 2 if self.random.random() < self.duplication else 1
+    def leader(self) -> Node:
+        """Return the running leader of the highest term or, if there is none, the running node with that term."""
+        running = [node for node in self.nodes.values() if not node.is_dead]
+        return max(running, key=lambda node: (node.consensus._core.role == "leader", node.consensus._core.term))
 
-    def _carry(self, node: Node, datagram: bytes) -> None:
-        """Some datagrams are much slower than others, and so arrive behind later ones."""
-        delay_s = self.delay_max_s * self.random.random() ** 6
-        self.at(self.now + delay_s, lambda: node.receive(datagram))
+    def isolate(self, node: Node) -> None:
+        """Cut all links from and to `node`."""
+        self.cut |= {link for other in self.nodes for link in ((node.name, other), (other, node.name))}
 
 
-def _raise(_node: Node, error: Exception) -> None:
-    """What an actor raises, its test gets."""
-    raise error
+class SyncedCluster(Cluster):
+    """A cluster whose writes are durable only after a sync."""
+
+    syncs = True
+
+
+class Factory(WiredFactory):
+    """The simulator's factory, without the parts that need a scenario."""
+
+    def wire(self, node: Node, replica: Replica) -> None:
+        wire(node, replica, started_at=node.now())
+
+    def _impossible(self, node: Node, record: object) -> None: ...
+
+
+class CheckedCluster(SyncedCluster):
+    """A cluster on which the simulator's monitor checks Raft's invariants after every step."""
+
+    def _start(self, seed: int, wiring: Callable[..., object]) -> None:
+        run = Run(Config(lifetime=0, replicas=len(self.nodes), requests=0), seed)
+        self.monitor = InvariantMonitor(run, self.nodes, open_max=self.settings.requests_open_max)
+        self.factory: Final = Factory(tuple(self.nodes), self.settings, seed)
+        for node in self.nodes.values():
+            self.monitor.enter(node)
+            self.factory.build(node)
+
+    def _step(self, mailbox) -> None:
+        monitor = self.monitor
+        monitor.now, monitor.acting = self.now, mailbox.name
+        mailbox.take()
+        monitor.check()
+        # The monitor knows only a scenario's requests, so the test's clients check their replies themselves.
+        violations = [finding for finding in monitor.findings if finding.checker != "answers"]
+        monitor.findings.clear()
+        assert not violations, f"{violations[0].rule}: {violations[0].sentence}"

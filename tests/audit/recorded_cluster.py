@@ -10,10 +10,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from actors.runtime.logical_clock import LogicalClock
 from actors.settings import Settings
 from actors.wiring import Replica
-from messages.codec import stamp_of
 from messages.ids import Instant, NodeId
 from recording import Recorder, source_digest, wire_recorded
 from tests.actors.cluster import Cluster, Node
@@ -33,7 +31,7 @@ class NodeTrailWriter:
         self._cluster: Final = node.cluster
         self._node: Final = node
         self.level: Final = level
-        self.clock: Final = LogicalClock()
+        self.clock: Final = node.clock
         opening = Opening(
             node=replica.me,
             peers=replica.peers,
@@ -61,10 +59,6 @@ class NodeTrailWriter:
         """What an actor took or did."""
         if self.level == "full":
             self._trail.record(record, weight_bytes)
-
-    def hear(self, payloads: tuple[bytes, ...]) -> None:
-        """What was received moves the node's logical clock."""
-        self.clock.heard(map(stamp_of, payloads))
 
     def failed(self, error: Exception) -> None:
         """Record that an actor has raised `error`."""
@@ -100,20 +94,21 @@ class RecordedCluster(Cluster):
         self._quiet: Final = quiet
         self.notebooks: Final[dict[NodeId, NodeTrailWriter]] = {}
         super().__init__(size, seed, settings, wiring=self._wire)
-        self.failed = self._fail
 
     def _wire(self, node: Node, replica: Replica, /, *, started_at: Instant) -> None:
         level: Level = "events" if replica.me in self._quiet else "full"
         writer = NodeTrailWriter(self._directory, node, replica, self._rotation, level)
         self.notebooks[replica.me] = writer
-        node.hear = writer.hear
         writer.audit.info("node.started", actor="node", version="0", port=0)
         told = replace(replica, audit=writer.audit)
         wire_recorded(node, told, node, writer.recorder, started_at=started_at)
 
-    def _fail(self, node: Node, error: Exception) -> None:
-        self.notebooks[node.name].failed(error)
-        node.is_dead = True
+    def _step(self, mailbox) -> None:
+        try:
+            mailbox.take()
+        except Exception as error:  # noqa: BLE001 # any exception stops the node
+            self.notebooks[mailbox.node.name].failed(error)
+            mailbox.node.is_dead = True
 
     def close(self) -> None:
         """Close all trails."""

@@ -16,7 +16,7 @@ from messages.election_timer import Reset
 from messages.log_store import Append, SaveHardState
 from messages.replicator import Acknowledged
 from messages.state_machine import Apply
-from tests.actors.cluster import Mailbox
+from simulator.virtual.world.mailbox import Mailbox
 from tests.audit import stories
 from tests.audit.altered import diverging, is_done, is_told, last, of, of_a_leader, place_of, records, took
 
@@ -164,7 +164,7 @@ def test_message_lost_between_two_actors_is_a_divergence(
 def lose_the_first(kind: type[object], patch: pytest.MonkeyPatch) -> list[tuple[str, int]]:
     """Make the runtime lose a message; return its sender and that sender's delivery number."""
     lost: list[tuple[str, int]] = []
-    deliver = Mailbox.deliver
+    deliver = Mailbox.take
 
     def lossy(mailbox: Mailbox[tuple[tuple[str, int] | None, object]]) -> None:
         match mailbox._waiting[0]:
@@ -174,5 +174,5 @@ def lose_the_first(kind: type[object], patch: pytest.MonkeyPatch) -> list[tuple[
             case _:
                 deliver(mailbox)
 
-    patch.setattr(Mailbox, "deliver", lossy)
+    patch.setattr(Mailbox, "take", lossy)
     return lost

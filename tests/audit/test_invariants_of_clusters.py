@@ -18,7 +18,8 @@ from actors.consensus.requests import Requests
 from audit.rules.invariants import Rule
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.wire import Put
-from tests.actors.consensus.test_cluster import Story
+from tests.actors.cluster import SyncedCluster
+from tests.actors.consensus.test_cluster import RandomRun
 from tests.audit.recorded import Watch
 from tests.sizes import sampled, sized
 
@@ -26,18 +27,18 @@ SEEDS: Final = range(int(os.environ.get("CLUSTER_SEEDS", sized(8))))
 FAULTY_SEEDS_MAX: Final = 30
 
 
-def story(patch: pytest.MonkeyPatch, seed: int) -> tuple[Story, Watch]:
+def story(patch: pytest.MonkeyPatch, seed: int) -> tuple[RandomRun, Watch]:
     """Create one seed's story, with the rule checkers attached."""
-    size: Final = len(Story(seed).cluster.nodes)
+    size: Final = len(RandomRun(seed, SyncedCluster).cluster.nodes)
     watch = Watch(patch, size)
-    return Story(seed), watch
+    return RandomRun(seed, SyncedCluster), watch
 
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_correct_cluster_under_faults_violates_no_rule(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     told, watch = story(monkeypatch, seed)
-    told.trouble()
-    told.calm()
+    told.inject_faults()
+    told.settle()
     watch.history.conclude()
     assert watch.broken == {}
     assert watch.invariants.unchecked == watch.history.unchecked == ()
@@ -166,10 +167,8 @@ FIRST_SEEDS: Final[dict[Callable[[pytest.MonkeyPatch], None], int]] = {vote_twic
 def broken_in(patch: pytest.MonkeyPatch, seed: int) -> Mapping[Rule, int]:
     """Return the rules that a story violates; an assertion of an actor may end it early."""
     told, watch = story(patch, seed)
-    told.cluster.watch = lambda node, message: None
-    told.cluster.stepped = lambda node: None
     with contextlib.suppress(AssertionError):
-        told.trouble()
+        told.inject_faults()
     watch.history.conclude()
     return watch.broken
 

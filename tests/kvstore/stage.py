@@ -90,8 +90,7 @@ class Stage:
 
     def leader(self):
         """Return the running node that leads the highest term."""
-        alive = [node for node in self.cluster.nodes.values() if not node.is_dead]
-        return max(alive, key=lambda node: (node.consensus._core.role == "leader", node.consensus._core.term))
+        return self.cluster.leader()
 
 
 class Client:

@@ -1,4 +1,4 @@
-"""Whole clusters under a random scheduler and a hostile network: safe at every step, and live when it is over."""
+"""Whole clusters under a random scheduler and an unreliable network: safe at every step, and live afterwards."""
 
 import os
 from random import Random
@@ -7,18 +7,17 @@ from typing import Final
 import pytest
 
 from actors.settings import Settings
-from tests.actors.cluster import Cluster, Node
-from tests.actors.consensus.clients import Crowd
-from tests.actors.consensus.referee import Ledger, Referee, WatchedStorage
+from tests.actors.cluster import CheckedCluster, Cluster, Node
+from tests.actors.consensus.clients import Clients
 from tests.sizes import sized
 
 SEEDS: Final = range(int(os.environ.get("CLUSTER_SEEDS", sized(40))))
-TROUBLE_S: Final = 30.0
-CALM_S_MAX: Final = 12.0
+FAULTS_S: Final = 30.0
+SETTLE_S_MAX: Final = 12.0
 
 
 def settings(random: Random) -> Settings:
-    """Small batches and windows split what would travel together, snapshots too; narrow timeouts split votes."""
+    """Return random settings. Small batches and windows split appends and snapshots; narrow timeouts split votes."""
     return Settings(
         start_wait_ms=0,
         start_wait_per_peer_ms=0,
@@ -35,25 +34,23 @@ def settings(random: Random) -> Settings:
     )
 
 
-class Story:
-    """One seed's cluster, its clients, its referee, and what happens to it."""
+class RandomRun:
+    """One seed's cluster, its clients, and its faults."""
 
-    def __init__(self, seed: int) -> None:
+    def __init__(self, seed: int, cluster: type[Cluster] = CheckedCluster) -> None:
         self.random: Final = Random(f"story {seed}")
-        ledger = Ledger()
         size = self.random.choice([3, 5, 5])
-        self.cluster: Final = Cluster(size, seed, settings(self.random), lambda: WatchedStorage(ledger))
-        self.referee: Final = Referee(self.cluster, ledger)
-        self.crowd: Final = Crowd(self.cluster, size=6)
+        self.cluster: Final = cluster(size, seed, settings(self.random))
+        self.clients: Final = Clients(self.cluster, size=6)
 
-    def trouble(self) -> None:
-        """Partitions, one-way links, loss, duplication, long delays, slow threads and disks, pauses, a kill."""
+    def inject_faults(self) -> None:
+        """Inject partitions, one-way links, loss, duplication, delays, slow threads and disks, pauses and a kill."""
         cluster = self.cluster
         cluster.haste = self.random.choice([0.0, 0.001, 0.01])
         cluster.delay_max_s = self.random.choice([0.002, 0.1, 2.0])
         cluster.duplication = self.random.choice([0.0, 0.1, 0.5])
         cluster.run(1.0)
-        while cluster.now < TROUBLE_S:
+        while cluster.now < FAULTS_S:
             faults = [
                 self.partition,
                 self.isolate,
@@ -68,94 +65,109 @@ class Story:
             cluster.run(self.random.uniform(0.02, 2.0))
 
     def partition(self) -> None:
-        """A random group hears nothing from the others; perhaps neither the other way round."""
+        """Cut the links to a random group, and usually those from it."""
         names = list(self.cluster.nodes)
         group = set(self.random.sample(names, self.random.randrange(1, len(names))))
         both = self.random.random() < 0.7
-        self.cluster.cut = {(a, b) for a in names for b in names if (a in group) < (b in group) or both}
-        self.cluster.cut = {(a, b) for a, b in self.cluster.cut if (a in group) != (b in group)}
+        links = {(a, b) for a in names for b in names if a not in group and b in group}
+        self.cluster.cut = links | {(b, a) for a, b in links if both}
 
     def isolate(self) -> None:
-        """Whoever leads is cut off; it may not know yet."""
-        leaders = [node.name for node in self.cluster.nodes.values() if node.consensus._core.leader == node.name]
-        self.cluster.cut = {
-            link for one in leaders for other in self.cluster.nodes for link in ((one, other), (other, one))
-        }
+        """Cut off every node that considers itself the leader."""
+        self.cluster.cut = set()
+        for node in self.cluster.nodes.values():
+            if node.consensus._core.leader == node.name:
+                self.cluster.isolate(node)
 
     def lose(self) -> None:
-        """From now on a share of all datagrams is lost."""
+        """Set a random loss rate."""
         self.cluster.loss = self.random.choice([0.0, 0.1, 0.3, 0.6])
 
     def pause(self) -> None:
-        """A node stands still, and then goes on as if nothing had been."""
-        self._anyone().paused_until = self.cluster.now + self.random.uniform(0.05, 3.0)
+        """Pause a node for a random time."""
+        self.random.choice(self._running()).paused_until = self.cluster.now + self.random.uniform(0.05, 3.0)
 
     def kill(self) -> None:
-        """A node is gone for good, as long as a majority is left; not often."""
+        """Occasionally kill a node permanently, if a majority remains."""
         dead = sum(node.is_dead for node in self.cluster.nodes.values())
         if 2 * (dead + 1) < len(self.cluster.nodes) and self.random.random() < 0.2:
-            self._anyone().is_dead = True
+            self.random.choice(self._running()).is_dead = True
 
     def heal(self) -> None:
-        """All links carry again."""
+        """Restore all links, and end the loss."""
         self.cluster.cut = set()
         self.cluster.loss = 0.0
 
-    def _anyone(self) -> Node:
-        return self.random.choice([node for node in self.cluster.nodes.values() if not node.is_dead])
+    def _running(self) -> list[Node]:
+        return [node for node in self.cluster.nodes.values() if not node.is_dead]
 
-    def calm(self) -> None:
-        """Faults are over: the clients finish what they have asked for, and nothing more is asked."""
+    def settle(self) -> None:
+        """End the faults, stop the clients, and run until their requests are complete and the cluster has converged."""
         self.heal()
         self.cluster.haste, self.cluster.duplication, self.cluster.delay_max_s = 0.0, 0.0, 0.002
-        self.crowd.has_gone_home = True
-        end = self.cluster.now + CALM_S_MAX
-        while self.cluster.now < end and (self.crowd.waiting() or not self.referee.all_agree()):
+        self.clients.is_stopped = True
+        end = self.cluster.now + SETTLE_S_MAX
+        while self.cluster.now < end and (self.clients.waiting() or not self.has_converged()):
             self.cluster.run(0.1)
+
+    def has_converged(self) -> bool:
+        """Return whether all running nodes follow one leader, and have the same, fully committed log."""
+        cores = [node.consensus._core for node in self._running()]
+        states = {(core.leader, core.log.last_index, core.log.last_term) for core in cores}
+        return len(states) == 1 and all(core.leader and core.log.commit_index == core.log.last_index for core in cores)
+
+    def check_final_state(self) -> None:
+        """Check that every running node has applied the whole committed log, and each write once (Raft §2, §8)."""
+        self.cluster.run(1.0)
+        assert self.has_converged()
+        entries = self.cluster.monitor.entries
+        first_writes = {}
+        for write in (entry.write for entry in entries if entry.write is not None):
+            first_writes.setdefault((write.client, write.MID), write)
+        values = {write.key: write.value for write in first_writes.values()}
+        for node in self._running():
+            assert (node.last_applied, node.state_machine.values) == (len(entries), values)
 
 
 EVENTS: Final[dict[int, tuple[int, int]]] = {}
-"""Of each story that was told: how many terms it had, and how many answers its clients know."""
+"""For each seed that was run: the number of terms with a committed entry, and of writes known to be applied."""
 
 
-def troubled(seed: int) -> Story:
-    """The story of a seed, up to the end of its faults."""
-    story = Story(seed)
-    story.trouble()
-    EVENTS[seed] = (story.referee.terms, story.crowd.known())
-    return story
+def run_with_faults(seed: int) -> RandomRun:
+    """Return the run of a seed, up to the end of its faults."""
+    run = RandomRun(seed)
+    run.inject_faults()
+    EVENTS[seed] = (len({entry.term for entry in run.cluster.monitor.entries}), run.clients.known())
+    return run
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_cluster_is_safe_at_every_step_and_live_when_faults_are_over(seed: int) -> None:
-    """Scenarios 3 to 17, 35 to 37 and 40 as they come: Raft Figure 3 always holds, and every request is answered."""
-    story = troubled(seed)
-    story.calm()
-    assert story.crowd.waiting() == []
-    assert story.referee.all_agree()
-    story.cluster.run(1.0)
-    living = [node for node in story.cluster.nodes.values() if not node.is_dead]
-    assert all(story.referee.has_applied_all(node.state_machine) for node in living)
+def test_cluster_is_safe_at_every_step_and_live_once_faults_end(seed: int) -> None:
+    """Scenarios 3 to 17, 35 to 37 and 40, at random: Raft Figure 3 always holds, and every request gets a reply."""
+    run = run_with_faults(seed)
+    run.settle()
+    assert run.clients.waiting() == []
+    run.check_final_state()
 
 
 @pytest.mark.sweep
-def test_the_stories_are_eventful() -> None:
-    """A test that nothing happens in could not fail: leaders change, and clients get somewhere all the same."""
+def test_random_cluster_runs_include_leader_changes_and_completed_writes() -> None:
+    """A run in which nothing happens could not fail."""
     for seed in range(10):
         if seed not in EVENTS:
-            troubled(seed)
+            run_with_faults(seed)
     assert sum(EVENTS[seed][0] for seed in range(10)) >= 30
     assert sum(EVENTS[seed][1] for seed in range(10)) >= 300
 
 
 @pytest.mark.sweep
-def test_the_same_seed_tells_the_same_story() -> None:
-    """A failure is a seed."""
+def test_random_cluster_run_is_determined_by_its_seed() -> None:
+    """A failure can be reproduced from its seed."""
 
-    def told(seed: int) -> object:
-        story = Story(seed)
-        story.trouble()
-        cores = [node.consensus._core for node in story.cluster.nodes.values()]
+    def final_state(seed: int) -> object:
+        run = RandomRun(seed)
+        run.inject_faults()
+        cores = [node.consensus._core for node in run.cluster.nodes.values()]
         return [(core.term, core.role, core.log.last_index, core.log.commit_index, core.now) for core in cores]
 
-    assert told(7) == told(7) != told(8)
+    assert final_state(7) == final_state(7) != final_state(8)

@@ -35,7 +35,7 @@ from tests.actors.consensus.builders import get, put
 from tests.actors.consensus.clients import encode_request
 from tests.sizes import sized
 
-LIES: Final = 1500
+FORGERIES: Final = 1500
 SETTINGS: Final = Settings(start_wait_ms=0, start_wait_per_peer_ms=0, requests_open_max=50)
 
 
@@ -49,7 +49,7 @@ class Forger:
         self._patience = 0
         self._plays_leader = False
 
-    def lie(self) -> bytes:
+    def forge(self) -> bytes:
         """Return the datagram of one message that the codec accepts."""
         while True:
             datagram = stamped(encode(self._message()), next(self._stamps))
@@ -240,13 +240,13 @@ def test_forged_peer_messages_never_crash_a_replica(seed: int) -> None:
     random = Random(f"liar {seed}")
     cluster = Cluster(3, seed, SETTINGS)
     victim = random.choice(list(cluster.nodes.values()))
-    liar = Forger(random, victim)
+    forger = Forger(random, victim)
     for node in cluster.nodes.values():
         node.is_dead = node is not victim and random.random() < 0.7
     cluster.run(1.8)
-    for number in range(LIES):
+    for number in range(FORGERIES):
         before = victim.consensus._core.term, victim.consensus._core.log.commit_index
-        victim.receive(liar.lie())
+        victim.receive(forger.forge())
         if random.random() < 0.3:
             mid = str(number % 200)
             is_read = random.random() < 0.5

@@ -1,4 +1,4 @@
-"""Whole clusters through faults that are known to break Raft implementations, one story each, in virtual time."""
+"""Whole clusters in virtual time, under the faults that are known to break Raft implementations."""
 
 from typing import Final
 
@@ -8,20 +8,20 @@ from actors.consensus.role import Role
 from actors.settings import Settings
 from messages.ids import Instant, NodeId
 from messages.wire import Fail, GetOk, Outbound, PutOk, Redirect
-from tests.actors.cluster import Cluster, Node
+from tests.actors.cluster import CheckedCluster, Cluster, Node
 from tests.actors.consensus.builders import get, put
 from tests.actors.consensus.clients import encode_request
 from tests.sizes import sized
 
-IMPATIENT: Final = Settings(start_wait_ms=0, start_wait_per_peer_ms=0)
+NO_START_WAIT: Final = Settings(start_wait_ms=0, start_wait_per_peer_ms=0)
 SEEDS: Final = range(sized(5, sample=2))
 
 
 class Stage:
-    """A cluster with a leader, and a client without patience: it sends what it likes and collects what it hears."""
+    """A cluster with a leader, and a client that sends requests without waiting and collects the replies."""
 
-    def __init__(self, size: int, seed: int, settings: Settings = IMPATIENT) -> None:
-        self.cluster: Final = Cluster(size, seed, settings)
+    def __init__(self, size: int, seed: int, settings: Settings = NO_START_WAIT) -> None:
+        self.cluster: Final = CheckedCluster(size, seed, settings)
         self.answers: list[Outbound] = []
         self.cluster.to_client = self.answers.append
         self.cluster.run(3.0)
@@ -30,7 +30,7 @@ class Stage:
         self.term: Final = self.leader.consensus._core.term
 
     def leads(self) -> Node:
-        """The node that leads the latest term; another one may not know yet that it leads no more."""
+        """Return the leader of the highest term. A deposed one may still consider itself the leader."""
         leaders = [node for node in self.cluster.nodes.values() if node.consensus._core.role is Role.LEADER]
         return max(leaders, key=lambda node: node.consensus._core.term)
 
@@ -39,14 +39,8 @@ class Stage:
         return {node.consensus._core.term for node in self.cluster.nodes.values()}
 
     def cut(self, one: Node, other: Node) -> None:
-        """Nothing goes from `one` to `other`."""
+        """Cut the link from `one` to `other`."""
         self.cluster.cut.add((one.name, other.name))
-
-    def isolate(self, node: Node) -> None:
-        """Nothing goes from or to `node`."""
-        for other in self.cluster.nodes.values():
-            self.cut(node, other)
-            self.cut(other, node)
 
     def write(self, node: Node, mid: str, value: str = "value") -> None:
         """A put arrives at `node`."""
@@ -57,14 +51,14 @@ class Stage:
         node.receive(encode_request(get(mid, dst=node.name)))
 
     def heard(self, mid: str) -> list[PutOk | GetOk | Redirect | Fail]:
-        """The answers to `mid`."""
+        """Return the replies to `mid`."""
         answers = [answer for answer in self.answers if isinstance(answer, PutOk | GetOk | Redirect | Fail)]
         return [answer for answer in answers if mid == answer.MID]
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_two_half_connected_nodes_do_not_inflate_the_term(seed: int) -> None:
-    """Scenario 11: the leader and one follower do not hear each other, all others hear both, for a minute."""
+def test_broken_link_between_the_leader_and_one_follower_does_not_raise_the_term(seed: int) -> None:
+    """Scenario 11: for a minute, these two cannot reach each other, while all others reach both."""
     stage = Stage(5, seed)
     stage.cut(stage.leader, stage.others[0])
     stage.cut(stage.others[0], stage.leader)
@@ -74,11 +68,11 @@ def test_two_half_connected_nodes_do_not_inflate_the_term(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_leader_that_can_send_but_not_receive_steps_down_within_an_election_timeout(seed: int) -> None:
-    """Scenario 13: and then somebody else is elected, who can do both."""
+    """Scenario 13: a node that can do both is then elected."""
     stage = Stage(3, seed)
     for other in stage.others:
         stage.cut(other, stage.leader)
-    stage.cluster.run(IMPATIENT.election_timeout_max_ms / 1000 + 0.1)
+    stage.cluster.run(NO_START_WAIT.election_timeout_max_ms / 1000 + 0.1)
     assert stage.leader.consensus._core.role is not Role.LEADER
     stage.cluster.run(5.0)
     assert stage.leads() in stage.others
@@ -86,9 +80,9 @@ def test_a_leader_that_can_send_but_not_receive_steps_down_within_an_election_ti
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_partitioned_node_rejoins_without_disturbing_the_leader(seed: int) -> None:
-    """Scenario 14: it has asked in vain for ten seconds, and begun no term."""
+    """Scenario 14: it has requested pre-votes for ten seconds, and started no term."""
     stage = Stage(5, seed)
-    stage.isolate(stage.others[0])
+    stage.cluster.isolate(stage.others[0])
     stage.write(stage.leader, "1")
     stage.cluster.run(10.0)
     stage.cluster.cut.clear()
@@ -99,7 +93,7 @@ def test_a_partitioned_node_rejoins_without_disturbing_the_leader(seed: int) -> 
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_leader_that_was_paused_beyond_its_lease_serves_no_stale_read(seed: int) -> None:
-    """Scenario 15: what was asked of it before it knows of its successor is redirected, not answered from the past."""
+    """Scenario 15: a read that arrives before it learns of its successor is redirected."""
     stage = Stage(3, seed)
     stage.write(stage.leader, "old", "old")
     stage.cluster.run(0.5)
@@ -117,10 +111,10 @@ def test_a_leader_that_was_paused_beyond_its_lease_serves_no_stale_read(seed: in
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_write_that_was_cut_off_with_its_leader_is_redirected_exactly_once(seed: int) -> None:
+def test_write_to_a_partitioned_leader_is_redirected_exactly_once(seed: int) -> None:
     """Scenario 35: when the partition has healed, and the successor's entry has committed in its place."""
     stage = Stage(5, seed)
-    stage.isolate(stage.leader)
+    stage.cluster.isolate(stage.leader)
     stage.write(stage.leader, "lost")
     stage.cluster.run(5.0)
     assert stage.heard("lost") == []
@@ -132,8 +126,8 @@ def test_a_write_that_was_cut_off_with_its_leader_is_redirected_exactly_once(see
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_write_that_had_left_before_its_leader_was_cut_off_is_answered_ok_exactly_once(seed: int) -> None:
-    """Scenario 36: its entry is on a majority, its commit was not known; by the leader that took it."""
+def test_write_replicated_before_its_leader_was_partitioned_is_acknowledged_exactly_once(seed: int) -> None:
+    """Scenario 36: its entry is on a majority, but the leader did not know. That leader sends the reply."""
     stage = Stage(3, seed)
     for other in stage.others:
         stage.cut(other, stage.leader)
@@ -148,8 +142,8 @@ def test_a_write_that_had_left_before_its_leader_was_cut_off_is_answered_ok_exac
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_flood_of_requests_is_bounded_and_costs_nobody_the_leadership(seed: int) -> None:
-    """Scenario 34: what exceeds the bound is refused at once, the rest is served."""
+def test_flood_of_requests_is_bounded_and_causes_no_leader_change(seed: int) -> None:
+    """Scenario 34: requests beyond the limit are refused at once, and the rest are served."""
     stage = Stage(3, seed, Settings(start_wait_ms=0, start_wait_per_peer_ms=0, requests_open_max=100))
     for number in range(2000):
         stage.write(stage.leader, str(number))
@@ -162,8 +156,8 @@ def test_a_flood_of_requests_is_bounded_and_costs_nobody_the_leadership(seed: in
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_process_that_starts_two_seconds_late_is_not_talked_to_before(seed: int) -> None:
-    """Scenario 38: a strict network would give it up; and it follows like all the others then."""
+def test_replica_that_starts_two_seconds_late_is_sent_nothing_before_its_hello(seed: int) -> None:
+    """Scenario 38: a strict network would drop it otherwise. It then follows like the others."""
     cluster = Cluster(5, seed, Settings())
     late = list(cluster.nodes.values())[-1]
     late.paused_until = 2.0

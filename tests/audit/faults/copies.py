@@ -1,5 +1,6 @@
 """Injecting a bug into a copy of the code, and running a story with that copy."""
 
+import os
 import shutil
 import subprocess
 import sys
@@ -12,31 +13,14 @@ from tests.audit.faults.table import Fault
 
 ROOT: Final = Path(__file__).resolve().parents[3]
 
-_NEEDED: Final = (
-    "messages",
-    "actors",
-    "trail",
-    "recording",
-    "util",
-    "tests/__init__.py",
-    "tests/actors/__init__.py",
-    "tests/actors/cluster.py",
-    "tests/audit/__init__.py",
-    "tests/audit/recorded_cluster.py",
-    "tests/audit/stories.py",
-)
-"""What a recorded cluster runs on."""
+_COPIED: Final = ("messages", "actors")
+"""The packages that faults change. All others are imported from `ROOT`."""
 
 
 def copied(to: Path) -> Path:
     """Copy the code to the directory `to`, and compile it there, so that a fault costs no more than its own module."""
-    for name in _NEEDED:
-        source, target = ROOT / name, to / name
-        target.parent.mkdir(parents=True, exist_ok=True)
-        if source.is_dir():
-            shutil.copytree(source, target, ignore=shutil.ignore_patterns("__pycache__"))
-        else:
-            shutil.copy2(source, target)
+    for name in _COPIED:
+        shutil.copytree(ROOT / name, to / name, ignore=shutil.ignore_patterns("__pycache__"))
     subprocess.run([sys.executable, "-m", "compileall", "-q", str(to)], env={}, check=True)
     return to
 
@@ -58,7 +42,7 @@ def told(fault: Fault, seed: int, code: Path, trails: Path) -> Path:
     """Run the story `seed` with the faulty code, and return the directory `trails`."""
     of_snapshots = ["snapshots"] if fault.of_snapshots else []
     command = [sys.executable, "-m", "tests.audit.stories", str(trails), str(seed), str(fault.trouble_s), *of_snapshots]
-    environment = {"PYTHONPATH": str(code), "PYTHONDONTWRITEBYTECODE": "1"}
+    environment = {"PYTHONPATH": f"{code}{os.pathsep}{ROOT}", "PYTHONDONTWRITEBYTECODE": "1"}
     with put(fault, code):
         subprocess.run(command, cwd=code, env=environment, check=True, timeout=60)
     return trails
