@@ -96,6 +96,8 @@ class NodeInfo:
                 "connected_clients": stats.counts().clients,
                 "maxclients": connections.clients_max,
                 **stats.client_states(),
+                "client_sessions": len(keyspace.sessions.records),
+                "client_sessions_bytes": keyspace.sessions.bytes,
             },
             "memory": {
                 **memory_info(keyspace.bytes, limit_of(keyspace, self._memory_max) or 0),

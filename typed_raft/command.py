@@ -28,6 +28,7 @@ class Subcommand(NamedTuple):
 SUBCOMMANDS = (
     Subcommand("start", "typed_raft.cli.start", "main", "start or restart a node"),
     Subcommand("demo", "typed_raft.cli.demo", "main", "run a local three-node cluster and show a failover"),
+    Subcommand("proxy", "typed_raft.cli.proxy", "main", "serve any Redis client, and hide failovers from it"),
     Subcommand("status", "typed_raft.cli.status", "main", "show the leader, each node's progress and cluster health"),
     Subcommand("watch", "typed_raft.cli.watch", "main", "stream key changes in log order"),
     Subcommand("backup", "typed_raft.cli.backup", "main", "write a backup of a running cluster to a file"),
@@ -61,7 +62,7 @@ SUBCOMMANDS = (
 """All subcommands. Each module is given by its name in the source tree, and imported only when its subcommand runs."""
 
 _NODES = frozenset({"start", "node"})
-_POSIX_ONLY = _NODES | {"demo", "restore", "recover"}
+_POSIX_ONLY = _NODES | {"demo", "proxy", "restore", "recover"}
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

@@ -10,7 +10,7 @@ from typing import Final, Literal, NamedTuple, TypeAlias
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower, integer
 
-Kind: TypeAlias = Literal["read", "write", "blocking", "state", "subscribe", "exec", "client", "local"]
+Kind: TypeAlias = Literal["read", "write", "blocking", "state", "subscribe", "exec", "client", "local", "attach"]
 """`read` may be repeated, and `write` needs a session. `state` changes the connection. `local` never reaches a node."""
 
 _NAMES: Final[dict[Kind, str]] = {
@@ -34,6 +34,11 @@ KINDS: Final[dict[str, Kind]] = {
     spelling: kind for kind, names in _NAMES.items() for name in names.split() for spelling in (name, name.upper())
 }
 
+_REFUSED: Final = "\u0100refused"
+ATTACH: Final[Request] = ["\u0100attach"]
+"""A request without a reply, which makes a connection find a node. No byte decodes to its first character."""
+KINDS.update({_REFUSED: "local", ATTACH[0]: "attach"})
+
 BLOCKING_READS: Final = frozenset({"changes", "wait", "waitaof", "xread"})
 NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "watch"})
 """The commands that run at once inside MULTI."""
@@ -44,6 +49,20 @@ _CLIENT: Final[dict[str, Kind]] = {
 }
 _OPTIONS_FROM: Final = {"xread": 1, "xreadgroup": 1, "changes": 2}
 _OPTION_WORDS: Final = {"group": 3, "count": 2, "prefix": 2}
+
+
+def refusal(error: str) -> Request:
+    """Return a request that gets `error` as its reply, in its turn."""
+    return [_REFUSED, error]
+
+
+def local_error(request: Request) -> str:
+    """Return the reply to a `local` request that is refused."""
+    if request[0] == _REFUSED:
+        return request[1]
+    if ascii_lower(request[0]) == "session":
+        return "ERR unknown command 'SESSION': this connection already has a session"
+    return f"ERR {request[0].upper()} needs a plain connection to a node"
 
 
 def kind_of(request: Request) -> Kind:

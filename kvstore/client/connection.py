@@ -6,13 +6,12 @@ Reads are simply sent again after a failure. For a numbered run, the next node i
 
 import math
 from collections import deque
-from collections.abc import Iterable
 from dataclasses import dataclass, field
 from itertools import islice
 from typing import Final
 
 from kvstore.client.attachment import RETRY_PAUSE_S, Attachment, GiveUpError
-from kvstore.client.commands import BLOCKING_READS, NOT_QUEUED, Kind, kind_of, timeout_of
+from kvstore.client.commands import ATTACH, BLOCKING_READS, NOT_QUEUED, Kind, kind_of, local_error, timeout_of
 from kvstore.client.frames import split_array, text_of
 from kvstore.client.link import Link, NodeLostError, Steps, Transport, check_outage
 from kvstore.client.nodes import NodeList
@@ -85,6 +84,7 @@ class ResumableConnection:
         self._state: Final = self._node.state
         self.requests: Final[deque[Request]] = deque()
         """The requests without a reply, in order."""
+        self.submitted = 0
         self._session: _Session | None = None
         self._attempts: _Attempts | None = None
         self._in_flight: Kind | None = None
@@ -114,11 +114,39 @@ class ResumableConnection:
         """True while a blocking command is in flight."""
         return self._in_flight == "blocking"
 
-    def submit(self, requests: Iterable[Request], now: float) -> None:
+    @property
+    def is_attached(self) -> bool:
+        """True if the connection has a node, or is trying one."""
+        return self._link.address is not None
+
+    @property
+    def is_in_transaction(self) -> bool:
+        """True between WATCH or MULTI and EXEC."""
+        return self._state.transaction is not None or self._state.is_watching
+
+    @property
+    def buffered_bytes(self) -> int:
+        """The size of an incomplete reply, and of the commands of an open transaction."""
+        return self._link.buffered_bytes + self._state.transaction_bytes
+
+    def submit(self, requests: list[Request], now: float) -> None:
         """Take the application's next requests."""
         if not self._is_ended:
+            self.submitted += len(requests) - (ATTACH in requests[:1])
             self.requests.extend(requests)
             self.tick(now)
+
+    def abandon(self) -> None:
+        """Drop both connections and all requests at once. The session is left to expire."""
+        self._steps.close()
+        self.requests.clear()
+        self._state.end_transaction()
+        self._finish()
+
+    def set_paused(self, is_paused: bool, now: float) -> None:
+        """Note that the driver stops or continues reading from the node. No time limit applies meanwhile."""
+        self._link.is_paused, self._link.heard_at = is_paused, now
+        self._node.gives_up_at = math.inf
 
     def end(self, now: float) -> None:
         """Note the end of the application's input. Its requests still execute, up to the first blocking one."""
@@ -128,7 +156,7 @@ class ResumableConnection:
         self.tick(now)
 
     def received(self, data: bytes, now: float) -> None:
-        """Take bytes from the node. Empty `data` restarts the silence limit, as needed after a pause in reading."""
+        """Take bytes from the node."""
         self._link.now = now
         self._link.feed(data)
         self.tick(now)
@@ -161,6 +189,9 @@ class ResumableConnection:
                 yield from self._surviving_loss(self._close_session())
         except GiveUpError as error:
             self._fail_all(str(error))
+        self._finish()
+
+    def _finish(self) -> None:
         self._link.close()
         self._link.deadline, self.is_done = math.inf, True
 
@@ -220,10 +251,8 @@ class ResumableConnection:
         """Take one step for the requests at the head of the queue."""
         request, link, state = self.requests[0], self._link, self._state
         kind = kind_of(request)
-        if self._is_ended and kind == "blocking" and state.transaction is None:
-            self.requests.clear()
-            self._in_doubt = 0
-            return
+        if self._is_ended and kind == "blocking" and state.transaction is None and not self._in_doubt:
+            return self.requests.clear()
         if kind == "local" and (state.transaction is None or ascii_lower(request[0]) != "client"):
             return self._handle_locally(request)
         self._check_link()
@@ -241,7 +270,9 @@ class ResumableConnection:
         attempts = self._attempts
         if attempts is not None and (len(attempts.suspected) >= SUSPECTED_MAX or attempts.breaks >= SENDS_MAX):
             raise GiveUpError("the request is not sent again, because nodes failed each time that it was in flight")
-        if self._state.transaction is not None and ascii_lower(request[0]) not in NOT_QUEUED:
+        if kind == "attach":
+            self.requests.popleft()
+        elif self._state.transaction is not None and ascii_lower(request[0]) not in NOT_QUEUED:
             yield from self._enqueue()
         elif kind in {"read", "write"}:
             yield from self._send_run()
@@ -269,6 +300,8 @@ class ResumableConnection:
 
     def _fail_all(self, reason: str) -> None:
         for position in range(len(self.requests) if self._state.reply_mode == "on" else 0):
+            if self.requests[position] is ATTACH:
+                continue
             if position < self._in_doubt:
                 self._output.append(_error(f"UNKNOWN {reason}; the command may have executed or may still execute"))
             elif not self._link.was_killed:
@@ -301,10 +334,8 @@ class ResumableConnection:
             self._complete(b"+OK\r\n" if name == "quit" else b"")
             self.requests.clear()
             self._is_ended = True
-        elif name == "session":
-            self._complete(_error("ERR unknown command 'SESSION': this connection already has a session"))
         else:
-            self._complete(_error(f"ERR {name.upper()} needs a plain connection to a node"))
+            self._complete(_error(local_error(request)))
 
     def _change_state(self, request: Request) -> Steps[None]:
         name, state = ascii_lower(request[0]), self._state
@@ -317,6 +348,7 @@ class ResumableConnection:
             state.is_watching = True
         elif reply[:1] != b"-":
             state.record(request)
+            self._node.is_authenticated |= is_login
         self._complete(reply)
         if name == "reset":
             yield from self._node.update_position()

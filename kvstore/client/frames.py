@@ -31,14 +31,14 @@ class ReplySplitter:
     """An incremental splitter of a RESP2 or RESP3 stream into whole replies and pushes."""
 
     def __init__(self) -> None:
-        self._buffer: Final = bytearray()
+        self.buffer: Final = bytearray()
         self._at = 0
         self._missing = 1
         """The number of values from `_at` on that belong to the current reply."""
 
     def feed(self, data: bytes) -> list[bytes]:
         """Consume received bytes, and return the replies that they complete. Raises ValueError unless they are RESP."""
-        buffer, at, missing = self._buffer, self._at, self._missing
+        buffer, at, missing = self.buffer, self._at, self._missing
         buffer += data
         frames, start, size = [], 0, len(buffer)
         while (end := buffer.find(b"\r\n", at)) >= 0:

@@ -74,7 +74,7 @@ class Link:
         """The node's address; None while the link is closed."""
         self.has_notices = False
         """False if the node has rejected `SESSION ATTACH`, as releases before 0.3.0 do."""
-        self.was_killed = False
+        self.was_killed = self.is_paused = False
         self.on_message: Callable[[bytes], None] | None = None
         self.on_replay: Callable[[], None] = lambda: None
         self._splitter = ReplySplitter()
@@ -82,16 +82,21 @@ class Link:
         self._failure: NodeLostError | None = None
         self._sending_s = 0.0
 
+    @property
+    def buffered_bytes(self) -> int:
+        """The size of an incomplete reply."""
+        return len(self._splitter.buffer)
+
     def open(self, address: Address) -> None:
         """Connect to a node."""
         self.close()
-        self.address, self.has_notices, self._splitter = address, True, ReplySplitter()
+        self.address, self.has_notices = address, True
         self._transport.connect(address)
 
     def close(self) -> None:
         """Drop the connection, and all that it has received."""
         if self.address is not None:
-            self.address, self._failure = None, None
+            self.address, self._failure, self._splitter = None, None, ReplySplitter()
             self._frames.clear()
             self._transport.disconnect()
 
@@ -142,7 +147,7 @@ class Link:
     def next_frame(self, silence_s: float, until: float = math.inf) -> Steps[bytes]:
         """Wait for the next reply, at most `until` that time, and while the node is silent for under `silence_s`."""
         while (frame := self.poll()) is None:
-            self.deadline = min(self.heard_at + silence_s + self._sending_s, until)
+            self.deadline = math.inf if self.is_paused else min(self.heard_at + silence_s + self._sending_s, until)
             if self.now >= self.deadline:
                 cause: Cause = "silent" if self.now < until else "unknown"
                 raise NodeLostError(cause, "no reply in time")

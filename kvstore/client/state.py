@@ -12,6 +12,9 @@ REQUIRED: Final = frozenset({"AUTH", "HELLO", "SELECT"})
 
 _SUBSCRIBING: Final = {b"message": "subscribe", b"pmessage": "psubscribe", b"smessage": "ssubscribe"}
 
+_WORD_BYTES: Final = 64
+"""Estimated memory of a word, beyond its characters."""
+
 _REJECTED: Final = ["REJECTED"]
 """An unknown command. It aborts a restored transaction, as a rejected command has aborted the original."""
 
@@ -23,6 +26,7 @@ class ConnectionState:
         self._settings: Final[dict[str, Request]] = {}
         self.transaction: list[Request] | None = None
         """The commands queued since MULTI; None outside a transaction."""
+        self.transaction_bytes = 0
         self.is_watching = False
         self.has_lost_watch = False
         """True if keys were watched on an earlier connection to a node, so that EXEC must reply nil."""
@@ -84,6 +88,7 @@ class ConnectionState:
             self.transaction[:] = [_REJECTED]
         elif not self.is_aborted:
             self.transaction.append(request)
+            self.transaction_bytes += sum(len(word) + _WORD_BYTES for word in request)
 
     @property
     def is_aborted(self) -> bool:
@@ -103,6 +108,7 @@ class ConnectionState:
     def end_transaction(self) -> None:
         """Forget the queued commands and the watched keys."""
         self.transaction, self.is_watching, self.has_lost_watch = None, False, False
+        self.transaction_bytes = 0
 
 
 class Subscriptions:

@@ -223,6 +223,8 @@ def _of_storage(sources: MetricSources) -> tuple[NodeMetric, ...]:
             help="Free space on the file system of the data directory",
             value=sources.space.free_bytes,
         ),
+        NodeMetric(name="sessions", help="Client sessions in the cluster", value=len(keyspace.sessions.records)),
+        NodeMetric(name="sessions_bytes", help="Replies that client sessions store", value=keyspace.sessions.bytes),
         NodeMetric(name="memory_records_bytes", help="Memory used by stored data", value=keyspace.bytes),
         NodeMetric(
             name="memory_max_bytes",

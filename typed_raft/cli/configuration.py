@@ -23,7 +23,7 @@ CONFIG: Final = "config"
 CLIENT_OPTIONS: Final = ("tls", "user", "password-file")
 """The options of the administrative commands that have a variable, besides the address."""
 
-_ADDRESS_LISTS: Final = frozenset({"cluster", "join"})
+_ADDRESS_LISTS: Final = frozenset({"cluster", "join", "nodes"})
 _BOOLEANS: Final = dict.fromkeys(("true", "yes", "on", "1"), True) | dict.fromkeys(("false", "no", "off", "0"), False)
 _SERVICE_LINK: Final = re.compile(r".*_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)\w*)?)")
 """The variables that Kubernetes injects for a service whose name begins with `typed-raft`."""
@@ -149,7 +149,7 @@ def _from_file(path: Path, names: Sequence[str]) -> Iterator[Setting]:
         if isinstance(value, dict):
             raise ClusterError(f"{origin}: {key!r} is a section; write all options at the top level, without sections.")
         if name not in names:
-            hint = _suggestion(name.removeprefix("typed-raft-"), names) or " 'typed-raft start --help' lists them."
+            hint = _suggestion(name.removeprefix("typed-raft-"), names) or " The command's --help lists them."
             raise ClusterError(f"{origin}: unknown option {key!r}.{hint}")
         if name in seen:
             raise ClusterError(f"{origin}: {name} is already set at {seen[name]}.")

@@ -12,6 +12,7 @@ __all__ = [
     "LocalCluster",
     "LocalClusterError",
     "LocalNode",
+    "LocalProxy",
     "ManualTimer",
     "MemoryStorage",
     "NetworkProbe",
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from actors.storage import MemoryStorage
     from typed_raft.testing.cluster import LocalCluster, LocalClusterError, LocalNode
     from typed_raft.testing.probes import AuditProbe, ManualTimer, NetworkProbe, Probe
+    from typed_raft.testing.proxy import LocalProxy
 else:
     __getattr__ = lazy_attributes(
         __name__,
@@ -29,5 +31,6 @@ else:
             "actors.storage": ("MemoryStorage",),
             "typed_raft.testing.cluster": ("LocalCluster", "LocalClusterError", "LocalNode"),
             "typed_raft.testing.probes": ("AuditProbe", "ManualTimer", "NetworkProbe", "Probe"),
+            "typed_raft.testing.proxy": ("LocalProxy",),
         },
     )

@@ -1,0 +1,211 @@
+"""`typed-raft proxy` as a process, with real nodes and unmodified redis-py."""
+
+import socket
+import threading
+import time
+import urllib.error
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import redis
+
+from tests.server.certificates import Authority
+from typed_raft.cli import proxy as proxy_command
+from typed_raft.testing import LocalCluster, LocalProxy
+from typed_raft.testing.ports import free_ports
+
+pytestmark = pytest.mark.processes
+
+HANG_S = 120
+
+
+@pytest.fixture(scope="module")
+def single():
+    with LocalCluster(1) as cluster:
+        yield cluster
+
+
+@pytest.fixture(scope="module")
+def proxy(single):
+    with LocalProxy(single.addresses) as proxy:
+        yield proxy
+
+
+def client_of(proxy, **options) -> redis.Redis:
+    """Return a client that would report any hiccup, instead of hiding it by a retry."""
+    return redis.Redis(proxy.host, proxy.port, retry=None, socket_timeout=HANG_S, **options)
+
+
+def exchange(proxy, data: bytes) -> bytes:
+    """Send bytes, close the sending side, and return all that arrives."""
+    with socket.create_connection((proxy.host, proxy.port), timeout=HANG_S) as stream:
+        stream.sendall(data)
+        stream.shutdown(socket.SHUT_WR)
+        return stream.makefile("rb").read()
+
+
+def wait_until(condition) -> None:
+    deadline = time.monotonic() + HANG_S
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+
+
+def get(port: int, path: str) -> tuple[int, str]:
+    try:
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=HANG_S) as response:
+            return response.status, response.read().decode()
+    except urllib.error.HTTPError as error:
+        with error:
+            return error.code, error.read().decode()
+
+
+def test_counts_and_messages_are_exact_while_each_node_is_killed_frozen_or_stopped() -> None:
+    with LocalCluster(3) as cluster, LocalProxy(cluster.addresses[:1], ("--timeout", "120s")) as proxy:
+        subscriber = client_of(proxy).pubsub(ignore_subscribe_messages=True)
+        subscriber.subscribe("counts")
+        subscriber.get_message(timeout=HANG_S)
+        counts, is_over = [], threading.Event()
+
+        def count() -> None:
+            with client_of(proxy) as store:
+                while not is_over.is_set():
+                    counts.append(store.incr("n"))
+                    store.publish("counts", counts[-1])
+
+        with ThreadPoolExecutor() as pool:
+            counting = pool.submit(count)
+            try:
+                for node, fault in zip(cluster.nodes, ("kill", "pause", "stop"), strict=True):
+                    for step in (lambda: None, getattr(node, fault)):
+                        step()
+                        wait_until(lambda before=len(counts): len(counts) > before + 20 or counting.done())  # noqa: B008
+                    (node.resume if fault == "pause" else node.restart)()
+                    cluster.wait_until_serving()
+            finally:
+                is_over.set()
+            counting.result()
+        assert counts == list(range(1, len(counts) + 1))
+        assert [int(subscriber.get_message(timeout=HANG_S)["data"]) for _ in counts] == counts
+        subscriber.close()
+
+
+def test_inline_commands_and_a_half_closed_connection_get_their_replies(proxy) -> None:
+    assert exchange(proxy, b"set a 1\nINCR a\r\nGET a\r\n") == b"+OK\r\n:2\r\n$1\r\n2\r\n"
+
+
+def test_protocol_error_follows_the_earlier_replies_and_ends_the_connection(proxy) -> None:
+    replies = exchange(proxy, b"PING\r\n*1\r\n$x\r\nPING\r\n")
+    assert replies == b"+PONG\r\n-ERR Protocol error: invalid bulk length\r\n"
+
+
+def test_clients_cannot_discover_the_nodes_behind_the_proxy(proxy) -> None:
+    replies = exchange(proxy, b"cluster SLOTS\r\nSENTINEL masters\r\nROLE\r\n").splitlines()
+    assert (b"cluster support disabled" in replies[0], replies[1][:4], replies[4]) == (True, b"-ERR", b"master")
+
+
+def test_largest_value_as_the_first_request_is_stored_and_popped(proxy) -> None:
+    value = bytes(range(256)) * 32_768
+    request = b"*3\r\n$5\r\nLPUSH\r\n$3\r\nbig\r\n$%d\r\n%s\r\n" % (len(value), value)
+    assert exchange(proxy, request) == b":1\r\n"
+    with client_of(proxy) as store:
+        assert store.brpop(["big"]) == (b"big", value)
+
+
+def test_pipeline_that_is_sent_whole_before_any_read_does_not_deadlock(proxy) -> None:
+    with client_of(proxy) as store:
+        pipeline = store.pipeline(transaction=False)
+        for _ in range(300):
+            pipeline.echo("x" * 50_000)
+        assert len(pipeline.execute()) == 300
+
+
+def test_client_that_disconnects_while_blocked_takes_no_element_and_frees_its_session(single, proxy) -> None:
+    with redis.Redis(single.nodes[0].host, single.nodes[0].port) as direct:
+        with socket.create_connection((proxy.host, proxy.port)) as stream:
+            stream.sendall(b"BLPOP abandoned 0\r\n")
+            wait_until(lambda: direct.info("clients")["blocked_clients"] == 1)
+        wait_until(lambda: direct.info("clients")["client_sessions"] == 0)
+        assert (direct.rpush("abandoned", "a"), direct.llen("abandoned")) == (1, 1)
+
+
+def test_client_that_never_reads_is_closed_at_the_buffer_limit_and_others_go_on(single) -> None:
+    with LocalProxy(single.addresses, ("--buffers", "5")) as proxy, client_of(proxy) as store:
+        store.set("page", "x" * 100_000)
+        with socket.create_connection((proxy.host, proxy.port), HANG_S) as stream, pytest.raises(ConnectionError):
+            stream.sendall(b"GET page\r\n" * 5_000_000)
+        assert (store.strlen("page"), "--buffers is reached" in proxy.log) == (100_000, True)
+
+
+def test_sigterm_finishes_an_open_transaction_and_removes_the_unix_socket(single, tmp_path_factory) -> None:
+    path, (port,) = tmp_path_factory.mktemp("s") / "s", free_ports(1)
+    options = ("--socket", str(path), "--socket-mode", "600", "--metrics", f"127.0.0.1:{port}")
+    with LocalProxy(single.addresses, options) as proxy, socket.socket(socket.AF_UNIX) as stream:
+        stream.connect(str(path))
+        replies = stream.makefile("rb")
+        stream.sendall(b"MULTI\r\nINCR drained\r\n")
+        assert [replies.readline(), replies.readline()] == [b"+OK\r\n", b"+QUEUED\r\n"]
+        wait_until(lambda: get(port, "/readyz")[0] == 200)
+        assert ("proxy_requests_total 2.0" in get(port, "/metrics")[1], path.stat().st_mode & 0o777) == (True, 0o600)
+        with ThreadPoolExecutor() as pool:
+            stopping = pool.submit(proxy.stop)
+            wait_until(lambda: get(port, "/readyz") == (503, "the proxy is stopping\n"))
+            stream.sendall(b"EXEC\r\n")
+            assert (replies.read(), stopping.result(), path.exists()) == (b"*1\r\n:1\r\n", 0, False)
+        replies.close()
+
+
+def test_unreachable_cluster_is_named_in_the_reply_the_log_and_the_probe() -> None:
+    node, port = free_ports(2)
+    with LocalProxy([f"127.0.0.1:{node}"], ("--timeout", "1s", "--metrics", f"127.0.0.1:{port}")) as proxy:
+        reason = f"127.0.0.1:{node}: connection refused"
+        assert exchange(proxy, b"INCR a\r\n").startswith(
+            f"-UNAVAILABLE no node was available for 1 s ({reason})".encode()
+        )
+        wait_until(lambda: reason in proxy.log)
+        assert (get(port, "/readyz"), get(port, "/livez")[0]) == ((503, f"{reason}\n"), 200)
+
+
+def test_logins_pass_through_tls_and_the_proxys_own_password_grants_nothing(tmp_path) -> None:
+    certificates = Authority().directory(tmp_path / "tls", names=("localhost",))
+    (tmp_path / "password").write_text("secret\n")
+    options = ("--listen-tls", str(certificates), "--password-file", str(tmp_path / "password"))
+    with LocalCluster(1, password="secret") as cluster, LocalProxy(cluster.addresses, options) as proxy:
+
+        def connect(**login):
+            tls = {"ssl": True, "ssl_ca_certs": certificates / "authority.pem"}
+            return redis.Redis("localhost", proxy.port, retry=None, **tls, **login)
+
+        with connect() as stranger, pytest.raises(redis.AuthenticationError):
+            stranger.get("a")
+        with connect(password="secret") as admin:
+            admin.execute_command("ACL SETUSER ann on >pw ~ann:* +incrby")
+        with connect(username="ann", password="pw") as ann:
+            assert ann.incr("ann:n") == 1
+            with pytest.raises(redis.exceptions.NoPermissionError):
+                ann.incr("bob:n")
+
+
+def test_large_request_before_the_login_is_refused() -> None:
+    value = b"x" * 100_000
+    large = b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$%d\r\n%s" % (10 * len(value), value)
+    with LocalCluster(1, password="secret") as cluster, LocalProxy(cluster.addresses) as proxy:
+        with socket.create_connection((proxy.host, proxy.port), timeout=HANG_S) as stream:
+            stream.sendall(large)
+            assert stream.recv(100) == b"-ERR Protocol error: unauthenticated bulk length\r\n"
+        assert exchange(proxy, b"AUTH secret\r\n" + large + value * 9 + b"\r\n") == b"+OK\r\n+OK\r\n"
+
+
+@pytest.mark.parametrize(
+    ("arguments", "cause"),
+    [
+        ("db1", "'db1' is not a valid address"),
+        ("127.0.0.1:7001 --listen 0.0.0.0:6379", "pass --listen-tls"),
+        ("127.0.0.1:6379", "both --listen and a node's address"),
+        ("127.0.0.1:7001 --tls /missing.pem", "Cannot read /missing.pem"),
+        ("127.0.0.1:7001 --socket /missing/redis.sock", "Cannot listen on /missing/redis.sock"),
+    ],
+)
+def test_invalid_options_end_with_exit_code_2_and_their_cause(arguments, cause, capfd) -> None:
+    assert (proxy_command.main(arguments.split()), cause in capfd.readouterr().err) == (2, True)

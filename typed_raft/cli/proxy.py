@@ -1,0 +1,228 @@
+"""`typed-raft proxy`: its options, its listeners, and its shutdown."""
+
+import argparse
+import asyncio
+import contextlib
+import re
+import signal
+import socket
+import sys
+from pathlib import Path
+from typing import Final
+
+from kvstore.client.nodes import NodeList
+from server.log import Log, process_log
+from server.net.address import Address
+from server.net.bind import BACKLOG, is_loopback, listen
+from server.net.errors import ClusterError
+from server.net.tls import Tls, tls_from
+from server.security.cert_renewal import CertificateReloader
+from typed_raft.cli.client import tls_context
+from typed_raft.cli.configuration import parse_settings, unknown_variables, with_origins
+from typed_raft.cli.start_options import addresses, megabytes, milliseconds
+from typed_raft.cli.status import access_from, add_access
+from typed_raft.proxy.clients import Client, Clients, ProxySettings
+from typed_raft.proxy.listeners import listen_unix
+from typed_raft.proxy.monitoring import serve_metrics
+from typed_raft.proxy.watcher import Watcher
+from util.log_message import LogMessage
+from util.log_stream import open_standard_streams
+from util.program_name import command
+from util.systems import raise_file_limit
+from util.version import VERSION
+
+DEFAULT_LISTEN: Final = "127.0.0.1:6379"
+TIMEOUT_MS_MAX: Final = 150_000
+"""The longest outage that a session is sure to outlast."""
+DRAIN_S: Final = 10.0
+CLIENTS_MAX: Final = 10_000
+RESERVED_FILES: Final = 64
+TLS_HANDSHAKE_S: Final = 10.0
+
+_OPEN_CLUSTER: Final = "DENIED the proxy is reachable from other machines, and the cluster has no password"
+_EPILOG: Final = """\
+examples:
+  typed-raft proxy db1:7001,db2:7001,db3:7001 --tls authority.pem    serve applications at 127.0.0.1:6379
+  typed-raft proxy 127.0.0.1:7001 --socket /run/redis.sock           serve them at a Unix socket
+
+Clients log in as they would at a node. The proxy's own login only lets it find new members before a client logs in.
+Every option can also be a key in the --config file (listen = "127.0.0.1:6380") or a variable (TYPED_RAFT_NODES).
+Exit codes: 0 after SIGTERM or Ctrl-C, 1 after a failure, 2 if the proxy could not start.
+"""
+
+
+def parser() -> argparse.ArgumentParser:
+    """Return the parser of the options."""
+    options = argparse.ArgumentParser(
+        prog=f"{command()} proxy",
+        description="Serve any Redis client as one Redis that never fails: when a node does, each request still\n"
+        "executes once and gets its reply. Run it beside the application; it holds no data.",
+        epilog=_EPILOG,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    add = options.add_argument
+    add("nodes", metavar="A,B,C", nargs="?", help="addresses of the nodes; the proxy learns those of other members")
+    add("--config", metavar="FILE", help="read options from this TOML file")
+    add("--listen", metavar="HOST:PORT", help=f"address for clients (default without --socket: {DEFAULT_LISTEN})")
+    add("--socket", metavar="FILE", type=Path, help="Unix socket for clients")
+    add("--socket-mode", metavar="OCTAL", type=_mode, default=0o660, help="its permissions (default: 660)")
+    add(
+        "--listen-tls",
+        metavar="DIR",
+        type=Path,
+        help="serve --listen with TLS, as any address but loopback must be; DIR is as for 'start --tls'",
+    )
+    add_access(options)
+    add(
+        "--timeout",
+        metavar="TIME",
+        type=_timeout,
+        default=30_000,
+        help="how long a request waits for an available node before it gets an error (default: 30s)",
+    )
+    add(
+        "--buffers",
+        metavar="MB",
+        type=megabytes,
+        default=256_000_000,
+        help="memory for unanswered requests and unread replies; then the largest client is closed (default: 256)",
+    )
+    add("--metrics", metavar="HOST:PORT", help="serve /livez, /readyz and /metrics over HTTP")
+    add("--log-format", choices=("text", "json"), default="text", help="format of the log on stderr (default: text)")
+    return options
+
+
+def _mode(text: str) -> int:
+    if not re.fullmatch(r"0?[0-7]{3}", text):
+        raise argparse.ArgumentTypeError(f"{text!r} is not a file mode, such as 660")
+    return int(text, 8)
+
+
+def _timeout(text: str) -> int:
+    if not 1000 <= (timeout_ms := milliseconds(text)) <= TIMEOUT_MS_MAX:
+        raise argparse.ArgumentTypeError(f"{text!r} must be a duration from 1s to {TIMEOUT_MS_MAX // 1000}s")
+    return timeout_ms
+
+
+def main(arguments: list[str]) -> int:
+    """Run the proxy until a signal stops it."""
+    open_standard_streams()
+    options = parser()
+    try:
+        parsed, settings = parse_settings(options, arguments)
+    except ClusterError as error:
+        sys.stderr.write(f"{error}\n")
+        return 2
+    if not (parsed.nodes or "").strip(", "):
+        options.error("the nodes' addresses are required: A,B,C, $TYPED_RAFT_NODES, or `nodes` in the --config file")
+    with process_log(parsed.log_format) as log, contextlib.ExitStack() as cleanup:
+        for remark in unknown_variables(options):
+            log.say(LogMessage("warning", "start.notice", remark))
+        try:
+            asyncio.run(_run(parsed, log, cleanup))
+        except ClusterError as error:
+            log.say(LogMessage("error", "start.failed", with_origins(str(error), settings)))
+            return 2
+    return 0
+
+
+async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitStack) -> None:
+    loop, stop = asyncio.get_running_loop(), asyncio.Event()
+    loop.set_exception_handler(lambda _, context: _on_error(context, log))
+    for number in (signal.SIGTERM, signal.SIGINT):
+        loop.add_signal_handler(number, stop.set)
+    given, access = addresses(parsed.nodes), access_from(parsed)
+    address = Address.parse(parsed.listen or DEFAULT_LISTEN) if parsed.listen or not parsed.socket else None
+    if address in given:
+        raise ClusterError(f"{address} is both --listen and a node's address; choose another port with --listen.")
+    is_exposed = address is not None and not is_loopback(address.host)
+    tls = _listener_tls(parsed.listen_tls, address if is_exposed else None, log)
+    nodes = NodeList((each.host, each.port) for each in given)
+    node_tls = None if access.authority is None else tls_context(access.authority)
+    login = None if access.password is None else (_as_bytes(access.user), _as_bytes(access.password))
+    watcher = Watcher(nodes, node_tls, login, log.say)
+    limits = ProxySettings(
+        timeout_s=parsed.timeout / 1000, clients_max=_clients_max(), buffers_bytes_max=parsed.buffers, node_tls=node_tls
+    )
+    clients = Clients(nodes, limits, log.say, lambda: _denial(watcher) if is_exposed else "")
+
+    tcp = None if address is None else listen(address, address, option="--listen")
+    unix = None if parsed.socket is None else listen_unix(parsed.socket, parsed.socket_mode)
+    if unix is not None:
+        cleanup.callback(parsed.socket.unlink, missing_ok=True)
+    if parsed.metrics:
+        serve_metrics(listen(Address.parse(parsed.metrics), option="--metrics"), clients, watcher)
+    watching = asyncio.create_task(watcher.run())
+    watching.add_done_callback(lambda task: task.cancelled() or log.fail(task.exception() or AssertionError()))
+    if is_exposed:
+        await watcher.has_checked.wait()
+    servers = await _serve(clients, tcp, tls, unix)
+    places = " and ".join(str(each) for each in (address, parsed.socket) if each is not None)
+    log.say(LogMessage("info", "proxy.listening", f"typed-raft {VERSION} proxy serves clients at {places}."))
+
+    await stop.wait()
+    log.say(LogMessage("info", "proxy.stopping", f"Stopping: finishing the requests of {len(clients.open)} clients."))
+    for server in servers:
+        server.close()
+    try:
+        await asyncio.wait_for(clients.drain(), DRAIN_S)
+    except TimeoutError:
+        text = f"{len(clients.open)} clients did not finish within {DRAIN_S:g} s."
+        log.say(LogMessage("warning", "proxy.drain_failed", text))
+
+
+async def _serve(
+    clients: Clients, tcp: socket.socket | None, tls: Tls | None, unix: socket.socket | None
+) -> list[asyncio.Server]:
+    loop, servers = asyncio.get_running_loop(), []
+    if tcp is not None:
+        tcp.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        tcp.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # accepted sockets inherit both
+        context, handshake_s = (None, None) if tls is None else (tls.accepting, TLS_HANDSHAKE_S)
+        servers.append(
+            await loop.create_server(
+                lambda: Client(clients), sock=tcp, backlog=BACKLOG, ssl=context, ssl_handshake_timeout=handshake_s
+            )
+        )
+    if unix is not None:
+        servers.append(await loop.create_unix_server(lambda: Client(clients), sock=unix, backlog=BACKLOG))
+    return servers
+
+
+def _listener_tls(folder: Path | None, exposed: Address | None, log: Log) -> Tls | None:
+    if folder is None:
+        if exposed is not None:
+            raise ClusterError(
+                f"{exposed} is reachable from other machines, and traffic would be unencrypted; pass --listen-tls a "
+                "directory with certificates, or use an address such as 127.0.0.1."
+            )
+        return None
+    tls = tls_from(folder)
+    CertificateReloader(folder, tls, log.say).start()
+    return tls
+
+
+def _denial(watcher: Watcher) -> str:
+    if watcher.needs_password is None:
+        return f"UNAVAILABLE {watcher.trouble}"
+    return "" if watcher.needs_password else _OPEN_CLUSTER
+
+
+def _clients_max() -> int:
+    """Return the number of clients that fit the limit on open files; each needs two."""
+    import resource  # noqa: PLC0415  # not on Windows
+
+    raise_file_limit()
+    files_max, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    return CLIENTS_MAX if files_max == resource.RLIM_INFINITY else min(CLIENTS_MAX, (files_max - RESERVED_FILES) // 2)
+
+
+def _as_bytes(text: str) -> str:
+    return text.encode(errors="surrogateescape").decode("latin-1")
+
+
+def _on_error(context: dict[str, object], log: Log) -> None:
+    """Stop after a bug, as a node does. A failed socket or TLS handshake concerns only one client."""
+    error = context.get("exception")
+    if isinstance(error, BaseException) and not isinstance(error, OSError):
+        log.fail(error)

@@ -1,0 +1,253 @@
+"""The proxy's client connections: parses their requests, and bounds their number and their buffers."""
+
+import asyncio
+import ssl
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Final, cast
+
+from kvstore.client.commands import ATTACH, refusal
+from kvstore.client.nodes import NodeList
+from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, RequestParser
+from typed_raft.proxy.driver import Driver
+from util.log_message import LogMessage
+
+QUEUED_BYTES: Final = 2**20
+"""Size of a client's unanswered requests at which its socket is not read, while its requests make progress."""
+QUEUED_BYTES_MAX: Final = 64 * 2**20
+"""That size for a client that is blocked or reads no replies. It may send a whole pipeline before it reads."""
+UNREAD_BYTES: Final = 2**20
+"""Size of a client's unread replies at which nothing more is read from its node."""
+REQUEST_OVERHEAD_BYTES: Final = 300
+"""Estimated memory of a parsed request, beyond its encoded size."""
+
+_LIMITS: Final = Limits()
+_REFUSED: Final = {
+    "cluster": "ERR This instance has cluster support disabled",
+    "sentinel": "ERR unknown command 'SENTINEL': connect to the proxy as to a single Redis",
+}
+"""Commands whose replies would lead a client past the proxy."""
+_REFUSED_INITIALS: Final = frozenset("cCsS")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProxySettings:
+    """The proxy's limits. `node_tls` verifies the nodes' certificates."""
+
+    timeout_s: float
+    clients_max: int
+    buffers_bytes_max: int
+    node_tls: ssl.SSLContext | None = None
+
+
+@dataclass(slots=True)
+class Counters:
+    """Totals since the proxy started."""
+
+    connections: int = 0
+    requests: int = 0
+    failovers: int = 0
+    recovered: int = 0
+    failed: int = 0
+    rejected: int = 0
+    evicted: int = 0
+
+
+class Clients:
+    """All client connections, including those that are closed and still free their session.
+
+    `denial` returns the reason why no client is served at present, if there is one.
+    """
+
+    def __init__(
+        self, nodes: NodeList, settings: ProxySettings, log: Callable[[str], None], denial: Callable[[], str]
+    ) -> None:
+        self.nodes: Final = nodes
+        self.settings: Final = settings
+        self.log: Final = log
+        self.denial: Final = denial
+        self.open: Final[set[Client]] = set()
+        self.counters: Final = Counters()
+        self.buffered_bytes = 0
+        self.is_draining = False
+        self._drained: Final = asyncio.Event()
+
+    def resize(self, change: int) -> None:
+        """Note a change of a client's buffers. Above the limit for all, disconnect the client with the largest."""
+        self.buffered_bytes += change
+        if change > 0 and self.buffered_bytes > self.settings.buffers_bytes_max:
+            largest = max(self.open, key=lambda client: client.buffered_bytes)
+            self.counters.evicted += 1
+            text = f"Disconnected {largest.peer}, which held {largest.buffered_bytes} bytes: --buffers is reached."
+            self.log(LogMessage("warning", "client.evicted", text, client=largest.peer))
+            largest.abort()
+
+    def remove(self, client: "Client") -> None:
+        """Forget a client that has finished."""
+        self.open.discard(client)
+        if self.is_draining and not self.open:
+            self._drained.set()
+
+    async def drain(self) -> None:
+        """Close each connection after its last reply, and return when all have freed their sessions."""
+        self.is_draining = True
+        for client in tuple(self.open):
+            client.on_progress()
+        if self.open:
+            await self._drained.wait()
+
+
+class Client(asyncio.Protocol):
+    """One client's connection to the proxy."""
+
+    def __init__(self, clients: Clients) -> None:
+        self._clients: Final = clients
+        self._counters: Final = clients.counters
+        self._driver: Final = Driver(self, clients.nodes, clients.settings.node_tls, clients.settings.timeout_s)
+        self._core: Final = self._driver.core
+        self._parser = RequestParser()
+        self._transport: asyncio.Transport
+        self.peer = ""
+        self._chunks: Final[deque[tuple[int, int]]] = deque()
+        """The sizes of the reads that are still in memory, each after the number of requests that frees it."""
+        self._queued_bytes = self.buffered_bytes = 0
+        self._failovers = self._recovered = 0
+        self._is_reading = self._is_connected = True
+        self._is_ended = False
+
+    # --- the client's socket -----------------------------------------------------------------------------------
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Accept the client, or reply with the reason why not."""
+        self._transport = cast("asyncio.Transport", transport)
+        address = transport.get_extra_info("peername")
+        self.peer = f"{address[0]}:{address[1]}" if isinstance(address, tuple) else "a client of the Unix socket"
+        clients = self._clients
+        is_full = len(clients.open) >= clients.settings.clients_max
+        if error := "ERR max number of clients reached" if is_full else clients.denial():
+            self._counters.rejected += 1
+            self._is_ended = True
+            self._transport.write(f"-{error}\r\n".encode())
+            self._transport.close()
+        else:
+            self._counters.connections += 1
+            clients.open.add(self)
+            self._transport.set_write_buffer_limits(UNREAD_BYTES)
+            self.on_progress()
+
+    def data_received(self, data: bytes) -> None:
+        """Parse requests, and pass them to the client's session."""
+        if self._is_ended:
+            return
+        error = ""
+        try:
+            requests = self._parser.receive(data, _LIMITS)
+        except ProtocolError as failure:
+            requests, error = failure.found, str(failure)
+        for position, request in enumerate(requests):
+            if request[0][:1] in _REFUSED_INITIALS and len(request[0]) > 6 and request[0].lower() in _REFUSED:
+                requests[position] = refusal(_REFUSED[request[0].lower()])
+        self._counters.requests += len(requests)
+        size = len(data) + REQUEST_OVERHEAD_BYTES * len(requests)
+        self._chunks.append((self._core.submitted + max(len(requests), 1), size))
+        self._queued_bytes += size
+        self._driver.submit(requests)
+        if error:
+            self._reject(error)
+
+    def _reject(self, error: str) -> None:
+        self._is_ended = True
+        self._driver.submit([refusal(f"ERR Protocol error: {error}")])
+        self._driver.end()
+
+    def eof_received(self) -> bool:
+        """Finish the requests of a client that has closed its sending side. TLS cannot reply after that."""
+        self._end()
+        return self._transport.get_extra_info("ssl_object") is None
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        """Finish the requests of a client that is gone, as Redis does, and free its session."""
+        del exc
+        self._is_connected = False
+        self._driver.set_paused(False)
+        self._end()
+        self.on_progress()
+
+    def pause_writing(self) -> None:
+        """Stop reading from the node while the client does not read."""
+        self._driver.set_paused(True)
+
+    def resume_writing(self) -> None:
+        """Continue reading from the node."""
+        self._driver.set_paused(False)
+
+    def abort(self) -> None:
+        """Drop the connection and its buffers. Requests that have not started are not executed."""
+        self._is_ended, self._is_connected, self._parser = True, False, RequestParser()
+        self._chunks.clear()
+        self._queued_bytes = 0
+        self._transport.abort()
+        self._core.abandon()
+        self._driver.end()
+
+    def _end(self) -> None:
+        if not self._is_ended:
+            self._is_ended = True
+            self._driver.end()
+
+    # --- the session -------------------------------------------------------------------------------------------
+
+    def deliver(self, data: bytes, /) -> None:
+        """Send replies to the client."""
+        if not self._transport.is_closing():
+            self._transport.write(data)
+
+    def close(self, reason: str, /) -> None:
+        """Close the connection after its replies."""
+        if reason and self._is_connected:
+            self._counters.failed += 1
+            text = f"Disconnected {self.peer}: {reason}."
+            self._clients.log(LogMessage("warning", "client.failed", text, client=self.peer, reason=reason))
+        self._is_ended = True
+        self._transport.close()
+
+    def on_progress(self) -> None:
+        """Update the buffer sizes and the counters, and apply backpressure."""
+        core, chunks = self._core, self._chunks
+        waiting = len(core.requests)
+        while chunks and chunks[0][0] <= core.submitted - waiting:
+            self._queued_bytes -= chunks.popleft()[1]
+        if core.failovers != self._failovers or core.recovered != self._recovered:
+            self._counters.failovers += core.failovers - self._failovers
+            self._counters.recovered += core.recovered - self._recovered
+            self._failovers, self._recovered = core.failovers, core.recovered
+        if self._queued_bytes > UNAUTHENTICATED_LIMITS.request_bytes_max or not self._is_reading:
+            self._limit_input(waiting)
+        if self._clients.is_draining and (not waiting or core.is_blocked) and not core.is_in_transaction:
+            self._end()
+        is_gone = core.is_done and not self._is_connected
+        size = self._queued_bytes + core.buffered_bytes + self._is_connected * self._transport.get_write_buffer_size()
+        change, self.buffered_bytes = (0 if is_gone else size) - self.buffered_bytes, 0 if is_gone else size
+        if change:
+            self._clients.resize(change)
+        if is_gone:
+            self._clients.remove(self)
+
+    def _limit_input(self, waiting: int) -> None:
+        """Pause or continue reading. A single request is always read to its end, unless its client needs a login."""
+        core = self._core
+        if not core.is_authenticated:
+            limit = UNAUTHENTICATED_LIMITS.request_bytes_max
+        else:
+            limit = QUEUED_BYTES_MAX if self._driver.is_paused or core.is_blocked else QUEUED_BYTES
+        is_over = self._queued_bytes > limit
+        if is_over and not waiting and not core.is_authenticated and not self._is_ended:
+            if core.is_attached:
+                self._reject("unauthenticated bulk length")
+            else:
+                self._driver.submit([ATTACH])  # to learn whether a login is needed
+        should_read = not is_over or (core.is_authenticated and not waiting)
+        if should_read != self._is_reading and not self._transport.is_closing():
+            self._is_reading = should_read
+            (self._transport.resume_reading if should_read else self._transport.pause_reading)()

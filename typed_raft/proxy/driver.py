@@ -1,0 +1,174 @@
+"""A resumable connection in an asyncio event loop: its sockets to nodes, and its timer."""
+
+import asyncio
+import math
+import ssl
+from collections.abc import Callable
+from typing import Final, Protocol, cast
+
+from kvstore.client.connection import ResumableConnection
+from kvstore.client.nodes import Address, NodeList
+from kvstore.resp.parser import Request
+
+
+class Application(Protocol):
+    """The receiver of a connection's replies."""
+
+    def deliver(self, data: bytes, /) -> None:
+        """Take replies or pub/sub messages."""
+
+    def close(self, reason: str, /) -> None:
+        """Take note that nothing more is delivered. `reason` is empty unless something failed."""
+
+    def on_progress(self) -> None:
+        """React to the state of the connection, after each event."""
+
+
+class Driver:
+    """The `Transport` of one `ResumableConnection`, `core`. All methods must be called in the running loop."""
+
+    def __init__(self, application: Application, nodes: NodeList, tls: ssl.SSLContext | None, timeout_s: float) -> None:
+        self._loop: Final = asyncio.get_running_loop()
+        self._application: Final = application
+        self.deliver: Final[Callable[[bytes], None]] = application.deliver
+        self.close: Final[Callable[[str], None]] = application.close
+        self._tls: Final = tls
+        self._socket: _NodeSocket | None = None
+        self._timer: asyncio.TimerHandle | None = None
+        self._timer_at = math.inf
+        self.is_paused = False
+        self.core: Final = ResumableConnection(self, nodes, self._loop.time(), timeout_s=timeout_s)
+
+    def submit(self, requests: list[Request]) -> None:
+        """Take the application's next requests."""
+        self.core.submit(requests, self._loop.time())
+        self._after_event()
+
+    def end(self) -> None:
+        """Note the end of the application's input."""
+        self.core.end(self._loop.time())
+        self._after_event()
+
+    def set_paused(self, is_paused: bool) -> None:
+        """Stop or continue reading from the node (backpressure). Its silence meanwhile is no failure."""
+        if is_paused != self.is_paused:
+            self.is_paused = is_paused
+            self.core.set_paused(is_paused, self._loop.time())
+            if self._socket is not None:
+                self._socket.set_paused(is_paused)
+            if not is_paused:
+                self._loop.call_soon(self._tick)
+
+    # --- the core's transport ----------------------------------------------------------------------------------
+
+    def connect(self, address: Address, /) -> None:
+        """Start connecting to a node."""
+        self._socket = _NodeSocket(self, address, self._tls)
+
+    def send(self, data: bytes, /) -> None:
+        """Send bytes to the node."""
+        assert self._socket is not None
+        self._socket.write(data)
+
+    def disconnect(self) -> None:
+        """Drop the connection to the node."""
+        if self._socket is not None:
+            self._socket.abort()
+            self._socket = None
+
+    # --- events ------------------------------------------------------------------------------------------------
+
+    def on_data(self, data: bytes) -> None:
+        """Take bytes from the node."""
+        self.core.received(data, self._loop.time())
+        self._after_event()
+
+    def on_loss(self, reason: str) -> None:
+        """Note the end of the connection to the node."""
+        self.core.disconnected(reason, self._loop.time())
+        self._after_event()
+
+    def _on_timer(self) -> None:
+        self._timer, self._timer_at = None, math.inf
+        self._tick()
+
+    def _tick(self) -> None:
+        self.core.tick(self._loop.time())
+        self._after_event()
+
+    def _after_event(self) -> None:
+        """Set the timer. One that is early stays, because nearly every request moves the deadline."""
+        deadline = self.core.deadline
+        if deadline < self._timer_at or self.core.is_done:
+            if self._timer is not None:
+                self._timer.cancel()
+            self._timer_at = deadline
+            self._timer = None if deadline == math.inf else self._loop.call_at(deadline, self._on_timer)
+        self._application.on_progress()
+
+
+class _NodeSocket(asyncio.Protocol):
+    """One connection to a node. It reports nothing after `abort`."""
+
+    def __init__(self, driver: Driver, address: Address, tls: ssl.SSLContext | None) -> None:
+        self._driver: Driver | None = driver
+        self._transport: asyncio.Transport | None = None
+        self._unsent: Final[list[bytes]] = []
+        self._connecting: Final = asyncio.ensure_future(self._connect(address, tls))
+
+    async def _connect(self, address: Address, tls: ssl.SSLContext | None) -> None:
+        try:
+            await asyncio.get_running_loop().create_connection(lambda: self, *address, ssl=tls)
+        except (OSError, UnicodeError) as error:
+            self._report(describe(error))
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast("asyncio.Transport", transport)
+        if self._driver is None:
+            self._transport.abort()
+        else:
+            self._transport.write(b"".join(self._unsent))
+            self._unsent.clear()
+            self.set_paused(self._driver.is_paused)
+
+    def data_received(self, data: bytes) -> None:
+        if self._driver is not None:
+            self._driver.on_data(data)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._report("it closed the connection" if exc is None else describe(exc))
+
+    def _report(self, reason: str) -> None:
+        driver, self._driver = self._driver, None
+        if driver is not None:
+            driver.on_loss(reason)
+
+    def write(self, data: bytes) -> None:
+        if self._transport is None:
+            self._unsent.append(data)
+        elif not self._transport.is_closing():
+            self._transport.write(data)
+
+    def set_paused(self, is_paused: bool) -> None:
+        if self._transport is not None and self._driver is not None:
+            (self._transport.pause_reading if is_paused else self._transport.resume_reading)()
+
+    def abort(self) -> None:
+        self._driver = None
+        if self._transport is not None:
+            self._transport.abort()
+        elif self._connecting is not asyncio.current_task():
+            self._connecting.cancel()
+
+
+def describe(error: BaseException) -> str:
+    """Return the reason why a connection failed, in a few words."""
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return f"its TLS certificate was rejected: {error.verify_message}"
+    if isinstance(error, ssl.SSLError):
+        return "it does not use TLS" if error.reason == "WRONG_VERSION_NUMBER" else f"TLS failed: {error.reason}"
+    if isinstance(error, ConnectionRefusedError):
+        return "connection refused"
+    if isinstance(error, TimeoutError):
+        return "no reply in time"
+    return (getattr(error, "strerror", None) or str(error) or type(error).__name__).lower()

@@ -1,0 +1,66 @@
+"""The proxy's probes and metrics. They hold only counts, so they need no login."""
+
+import asyncio
+import socket
+import threading
+from http import HTTPStatus
+from typing import Final
+
+from server.monitoring.http_server import MetricsServer, Request, Response
+from server.monitoring.metrics import NodeMetric
+from server.monitoring.prometheus import Exposition
+from typed_raft.proxy.clients import Clients
+from typed_raft.proxy.watcher import Watcher
+from util.version import VERSION
+
+LIVE_WITHIN_S: Final = 2.0
+
+
+def serve_metrics(listener: socket.socket, clients: Clients, watcher: Watcher) -> None:
+    """Serve `/livez`, `/readyz` and `/metrics` on a thread of their own. Call this in the proxy's event loop."""
+    loop = asyncio.get_running_loop()
+    exposition = Exposition(lambda: _metrics(clients, watcher), {"version": VERSION})
+
+    def live(_: Request) -> Response:
+        has_run = threading.Event()
+        loop.call_soon_threadsafe(has_run.set)
+        return _probe("" if has_run.wait(LIVE_WITHIN_S) else "the event loop is stuck")
+
+    def metrics(request: Request) -> Response:
+        body, kind = exposition.written(request.header("Accept"))
+        return Response(body=body, kind=kind)
+
+    routes = {"/livez": live, "/readyz": lambda _: _probe(_trouble(clients, watcher)), "/metrics": metrics}
+    MetricsServer(listener, routes).start()
+
+
+def _trouble(clients: Clients, watcher: Watcher) -> str:
+    return "the proxy is stopping" if clients.is_draining else watcher.trouble or clients.denial()
+
+
+def _probe(trouble: str) -> Response:
+    status = HTTPStatus.SERVICE_UNAVAILABLE if trouble else HTTPStatus.OK
+    return Response(body=f"{trouble or 'ok'}\n".encode(), status=status)
+
+
+def _metrics(clients: Clients, watcher: Watcher) -> list[NodeMetric]:
+    counters = clients.counters
+    gauges = (
+        ("ready", "1 if a node with a majority is reachable", not _trouble(clients, watcher)),
+        ("sessions_enabled", "1 if the cluster has client sessions", watcher.has_sessions),
+        ("clients", "Client connections", len(clients.open)),
+        ("buffered_bytes", "Unanswered requests and unread replies of all clients", clients.buffered_bytes),
+    )
+    totals = (
+        ("connections", "Client connections accepted", counters.connections),
+        ("requests", "Requests received", counters.requests),
+        ("failovers", "Connections to nodes that were lost", counters.failovers),
+        ("recovered_replies", "Replies that were fetched from a session after a failover", counters.recovered),
+        ("failed_clients", "Clients disconnected by an outage, or by a gap in their messages", counters.failed),
+        ("rejected_clients", "Clients that were not accepted", counters.rejected),
+        ("evicted_clients", "Clients disconnected at the limit of --buffers", counters.evicted),
+    )
+    return [
+        *(NodeMetric(name=f"proxy_{name}", help=text, value=int(value)) for name, text, value in gauges),
+        *(NodeMetric(name=f"proxy_{name}", help=text, value=value, kind="counter") for name, text, value in totals),
+    ]

@@ -1,0 +1,145 @@
+"""The proxy's own connection to the cluster, for its readiness, its log, and the members' addresses."""
+
+import asyncio
+import ssl
+from collections import deque
+from collections.abc import Callable
+from typing import Final, Never
+
+from kvstore.client.frames import ReplySplitter, encode, text_of
+from kvstore.client.nodes import Address, NodeList, address_text
+from kvstore.resp import notices
+from server.net.tls_handshake import ONLY_TLS
+from typed_raft.proxy.driver import describe
+from util.log_message import Level, LogMessage
+
+CHECK_INTERVAL_S: Final = 1.0
+CHECK_TIMEOUT_S: Final = 4.0
+RETRY_PAUSE_S: Final = 0.1
+
+_NO_SESSIONS: Final = (
+    "The cluster has no client sessions: some node runs a release before 0.3.0. Until all are upgraded, a write that "
+    "is in flight when its node fails gets UNKNOWN."
+)
+
+
+class _UnfitError(Exception):
+    """A node cannot serve clients."""
+
+
+class Watcher:
+    """The periodic check of the current node. `login` is used only to learn the members' addresses."""
+
+    def __init__(
+        self, nodes: NodeList, tls: ssl.SSLContext | None, login: tuple[str, str] | None, log: Callable[[str], None]
+    ) -> None:
+        self._nodes: Final = nodes
+        self._tls: Final = tls
+        self._login: Final = login
+        self._log: Final = log
+        self.trouble = "no node has been reached yet"
+        """The reason why the proxy is not ready; empty if it is."""
+        self.needs_password: bool | None = None
+        """True if the cluster rejects clients without a password; None until a node was reached."""
+        self.has_sessions = True
+        self.has_checked: Final = asyncio.Event()
+        """Set once a node was reached, or all have failed."""
+        self._said: Final[dict[str, str]] = {}
+
+    async def run(self) -> Never:
+        """Check one node after another, for as long as the proxy runs."""
+        loop, reasons = asyncio.get_running_loop(), dict[Address, str]()
+        while True:
+            address = self._nodes.current
+            try:
+                await self._follow(address, reasons.clear)
+            except (OSError, ValueError, _UnfitError) as error:
+                reasons[address] = str(error) if isinstance(error, _UnfitError) else describe(error)
+                self._nodes.leave(address, loop.time())
+                if reasons.keys() >= set(self._nodes.addresses):
+                    self.trouble = "; ".join(f"{address_text(each)}: {text}" for each, text in sorted(reasons.items()))
+                    self._say("node", "error", "cluster.unavailable", f"No node is available ({self.trouble}).")
+                    self.has_checked.set()
+                await asyncio.sleep(RETRY_PAUSE_S)
+
+    async def _follow(self, address: Address, on_success: Callable[[], None]) -> None:
+        """Check a node until it fails or is no longer the current one."""
+        async with asyncio.timeout(CHECK_TIMEOUT_S):
+            node = _Node(*await asyncio.open_connection(*address, ssl=self._tls), self._nodes)
+        try:
+            await self._greet(node)
+            while address == self._nodes.current:
+                on_success()
+                self.trouble = ""
+                self._say("node", "info", "node.chosen", f"Clients use the node at {address_text(address)}.")
+                is_upgrading = asyncio.get_running_loop().time() < self._nodes.has_no_sessions_until
+                self.has_sessions = node.is_attached and not is_upgrading
+                if not self.has_sessions:
+                    self._say("sessions", "warning", "sessions.missing", _NO_SESSIONS)
+                self.has_checked.set()
+                await asyncio.sleep(CHECK_INTERVAL_S)
+                await node.check()
+        finally:
+            node.close()
+
+    async def _greet(self, node: "_Node") -> None:
+        await node.attach()
+        request = ("SESSION", "NODES") if node.is_attached else ("PING",)
+        reply = await node.call(*request)
+        self.needs_password = reply.startswith(b"-NOAUTH")
+        if self._login is not None and self.needs_password:
+            if (reply := await node.call("AUTH", *self._login))[:1] == b"-":
+                text = f"The cluster rejected the proxy's own login: {text_of(reply)} Check --user and --password-file."
+                self._say("login", "warning", "login.failed", text)
+            else:
+                reply = await node.call(*request)
+        if node.is_attached and reply[:1] == b"$":
+            self._nodes.learn(text_of(reply))
+        await node.check()
+
+    def _say(self, subject: str, level: Level, event: str, text: str) -> None:
+        """Log a line, unless it is the last one on its subject."""
+        if self._said.get(subject) != text:
+            self._said[subject] = text
+            self._log(LogMessage(level, event, text))
+
+
+class _Node:
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, nodes: NodeList) -> None:
+        self._reader: Final = reader
+        self._writer: Final = writer
+        self._nodes: Final = nodes
+        self._splitter: Final = ReplySplitter()
+        self._frames: Final[deque[bytes]] = deque()
+        self.is_attached = False
+
+    async def attach(self) -> None:
+        self.is_attached = await self.call("SESSION", "ATTACH") == b"+OK\r\n"
+
+    async def check(self) -> None:
+        if self.is_attached:
+            await self.call("SESSION", "ATTACH")
+        elif (await self.call("ROLE")).startswith(b"*5\r\n$5\r\nslave"):
+            raise _UnfitError("it does not reach a majority")
+
+    async def call(self, *words: str) -> bytes:
+        self._writer.write(encode(words))
+        async with asyncio.timeout(CHECK_TIMEOUT_S):
+            while (reply := await self._next_frame()).startswith(notices.PREFIX.encode()):
+                if (notice := reply.decode("latin-1")).startswith(notices.NODES):
+                    self._nodes.learn(notice.removeprefix(notices.NODES))
+        if reply[:1] == b"-" and text_of(reply).endswith(ONLY_TLS):
+            raise _UnfitError("it requires TLS: use --tls with the cluster's authority.pem")
+        if reply.startswith((b"-UNAVAILABLE", b"-LOADING")):
+            raise _UnfitError(text_of(reply).partition(" ")[2])
+        return reply
+
+    async def _next_frame(self) -> bytes:
+        while not self._frames:
+            if not (data := await self._reader.read(65_536)):
+                raise _UnfitError("it closed the connection")
+            self._frames.extend(self._splitter.feed(data))
+        return self._frames.popleft()
+
+    def close(self) -> None:
+        self._writer.transport.abort()
