@@ -79,7 +79,7 @@ def test_verify_names_the_actor_and_message_of_an_injected_bug(fault: Fault, out
 def test_verify_names_the_rules_that_an_injected_bug_violates(fault: Fault, output_of: Verified) -> None:
     result = output_of(fault)
     for rule in fault.breaks:
-        assert result.has(rf"  BROKEN  {re.escape(rule)}: .+"), result.output
+        assert result.has(rf"  BROKEN  {re.escape(rule.heading)}: .+"), result.output
 
 
 @pytest.mark.processes
