@@ -16,7 +16,7 @@ def put(term: int, mid: str, *, key: str = "k", value: str = "v") -> Entry:
 
 
 def puts(term: int, count: int, *, first: int = 1) -> tuple[Entry, ...]:
-    """So many entries of `term`; each names its index as MID."""
+    """Return that many entries of `term`, each with its index as its MID."""
     return tuple(put(term, str(index)) for index in range(first, first + count))
 
 

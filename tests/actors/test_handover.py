@@ -166,7 +166,7 @@ def test_an_endless_series_of_short_handlers_does_not_keep_the_network_unread(st
     stage.check_network()
 
 
-def test_a_detached_handler_can_call_on_the_loop_and_gets_its_exception(start: Start) -> None:
+def test_detached_handler_runs_a_call_on_the_core_loop_and_gets_its_result_or_exception(start: Start) -> None:
     stage = start(NEVER_STUCK)
     gateway = stage.runtime.detachable["gateway"]
 
@@ -184,7 +184,7 @@ def test_a_detached_handler_can_call_on_the_loop_and_gets_its_exception(start: S
     assert isinstance(failure, ZeroDivisionError)
 
 
-def test_a_handler_keeps_the_loop_during_a_call_on_it(start: Start) -> None:
+def test_watchdog_does_not_detach_a_handler_during_its_call_on_the_core_loop(start: Start) -> None:
     stage = start(replace(NEVER_STUCK, tick_s=0.005))
     gateway = stage.runtime.detachable["gateway"]
 

@@ -24,7 +24,7 @@ class Client:
     def __init__(self, stage, name) -> None:
         self._stage, self._name, self.heard = stage, name, b""
         self.connection = stage.connect(self, name)
-        self.ask(*["PING"] * 5)  # from then on, several requests are worked out at once
+        self.ask(*["PING"] * 5)  # short replies open the window for pipelining
 
     def hears(self, connection, data) -> None:
         self.heard += data

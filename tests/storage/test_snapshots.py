@@ -250,7 +250,7 @@ def test_intermittently_full_disk_only_delays_durability(
                 connected.last.fail("COMMIT", sqlite3.SQLITE_FULL)
                 with suppress(DiskFullError):
                     storage.sync()
-                    model.sync()  # there was nothing to write, or only what is aside
+                    model.sync()  # there was nothing to write, or only staged records
                 connected.last.failures = 0
             elif operation == "restart":
                 storage.close()

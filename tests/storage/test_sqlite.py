@@ -270,13 +270,13 @@ def test_two_replicas_keep_separate_storages_in_one_data_directory(storage: Sqli
     assert storage.last_index() == 0
 
 
-def test_the_directory_of_another_replica_is_refused(place: Path) -> None:
+def test_data_directory_of_another_replica_is_refused(place: Path) -> None:
     kept(place).rename(place / PEER)
     with pytest.raises(StorageError, match=rf"{PEER} is the directory of replica {ME}, not of {PEER}; "):
         SqliteStorage.open(place, me=PEER, cluster=[ME, *PEERS])
 
 
-def test_the_directory_of_another_cluster_is_refused(place: Path) -> None:
+def test_data_directory_of_another_cluster_is_refused(place: Path) -> None:
     kept(place)
     with pytest.raises(StorageError, match="belongs to the cluster 0000, 0001, 0002, not to 0000, 0007; "):
         SqliteStorage.open(place, me=ME, cluster=[NodeId("0007")])

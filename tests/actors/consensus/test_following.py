@@ -208,7 +208,7 @@ def test_follower_applies_committed_entries_in_order() -> None:
 @pytest.mark.parametrize(
     ("message", "commit_index"),
     [
-        (append(C, term=2, prev=(1, 1), commit=3), 1),  # what is behind is not the new leader's, perhaps
+        (append(C, term=2, prev=(1, 1), commit=3), 1),  # later entries may differ from the new leader's
         (append(C, term=2, prev=(1, 1), entries=entries(1), commit=3), 2),
         (append(C, term=2, prev=NOWHERE, commit=3), 0),
         (append(C, term=2, prev=(3, 2), commit=3), 0),  # rejected: nothing was validated

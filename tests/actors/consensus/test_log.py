@@ -107,7 +107,7 @@ def test_commit_after_a_snapshot_returns_no_entry_from_before_it() -> None:
     assert log.commit(LogIndex(6)) == new
 
 
-def test_installed_snapshot_is_durable_once_the_log_mark_durable_it() -> None:
+def test_installed_snapshot_is_durable_once_the_log_store_reports_it() -> None:
     log = log_of(1)
     log.install(LogIndex(4), RUNS)
     log.mark_durable(LogIndex(4), Term(2))

@@ -55,7 +55,7 @@ def test_read_is_not_retried_after_a_later_write_of_the_same_client_committed() 
     gateway.on_receive(Serving(term=Term(1), leader=LEADER, is_certain=True))
     greeting = (Connected(connection=1, address=""), Received(connection=1, data=b"PING\r\nPING\r\n"))
     gateway.on_receive(Traffic(events=greeting, at=Instant(0.0)))
-    connections.sent.clear()  # who was answered briefly may ask several things at once
+    connections.sent.clear()  # short replies open the window for pipelining
     data = b"GET one\r\nCOPY two one\r\nGET one\r\n"
     gateway.on_receive(Traffic(events=(Received(connection=1, data=data),), at=Instant(0.0)))
     gateway.on_receive(Settled(term=Term(1), answered=(Answered(asker="p", number=2, answer=None),)))

@@ -30,7 +30,7 @@ def test_pipeline_of_simple_commands_is_forwarded_as_one_call_with_a_reply_for_e
     ((number, call),) = session.calls()
     assert call.transaction is not None
     assert len(call.transaction.calls) == 4
-    assert session.calls() == []  # what comes next waits for the answer
+    assert session.calls() == []  # the next request waits for the reply
     session.answer(number, answer_to(call, keyspace))
     said = session.outgoing().split(b"\r\n")
     assert said[:2] == [b"+OK", b":2"]

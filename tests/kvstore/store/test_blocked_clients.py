@@ -37,7 +37,7 @@ class Nodes:
         self.leader.commit()
         told: dict[tuple[str, int], str] = {}
         for message in self.leader.wire.take():
-            for number, text in message.answers:  # a gateway believes the first that says anything
+            for number, text in message.answers:  # a gateway keeps the first reply that is not empty
                 told[message.dst, number] = told.get((message.dst, number)) or text
         return told
 

@@ -60,7 +60,7 @@ def test_expired_keys_are_deleted_in_bounded_entries_alongside_client_writes() -
         led.take([Forward(**names, term=1, first=number, settled=0, asked=asked)], Instant(1.0), 5_000)
 
     def commit() -> int:
-        """How many records the entry under way removes."""
+        """Return the number of records that the entry in flight deletes."""
         (proposed,) = consensus.take()
         records.apply(Entry(term=1, batch=proposed.batch))
         led.applied(records.last_applied)
