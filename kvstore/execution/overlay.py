@@ -37,8 +37,10 @@ UNCHANGED: Final = ""
 """Sentinel for a record that the batch has not changed; no key, script, user or setting has empty content."""
 
 
-_PACKED_BYTES_MAX: Final = PART_BYTES_MAX * 3 // 4
-"""Maximum size of a request's changes with bulk deletions. It leaves a margin, so that the size is rarely computed."""
+_PACKED_SHARE: Final = 0.75
+"""The share of a request's size limit that its changes may take with bulk deletions. The rest is a margin, so that the
+size is not computed anew for every further deletion.
+"""
 
 Savepoint: TypeAlias = tuple[int, int]
 """A point to roll back to: the length of the undo log, and the size of the changes in bytes."""
@@ -237,7 +239,7 @@ class Overlay:
             return
         changes = chain((each for each in self.changed.items() if each[0] not in added), added.items())
         saved = bulk_deletions.saved_bytes(changes, self.keyspace) if self.may_pack else 0
-        if size - self.bytes_before - saved > _PACKED_BYTES_MAX:
+        if size - self.bytes_before - saved > _PACKED_SHARE * PART_BYTES_MAX:
             raise TooLargeError(WRITE_TOO_LARGE)
         self.saved_bytes = saved
 

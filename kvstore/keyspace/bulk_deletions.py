@@ -9,9 +9,8 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from heapq import merge
 from itertools import chain, islice, takewhile
-from typing import Final
+from typing import Final, Protocol
 
-from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import BULK_DELETION, KEY, MEMBER
 from kvstore.work import interruptible
 from messages.sizes import change_bytes
@@ -24,12 +23,25 @@ _OVERHEAD_BYTES: Final = 100
 """Upper bound on the bytes of a bulk deletion in a message, without its bitmap."""
 
 
-def saved_bytes(changes: Iterable[Change], keyspace: Keyspace) -> int:
+class Records(Protocol):
+    """The committed records, as `Keyspace` offers them."""
+
+    def content(self, name: str) -> str | None:
+        """Return the content of a record, if it exists."""
+
+    def names_with(self, prefix: str) -> Iterator[str]:
+        """Iterate over the record names with the prefix of a database's keys or of a collection's members."""
+
+    def count_with(self, prefix: str) -> int:
+        """Count these names."""
+
+
+def saved_bytes(changes: Iterable[Change], keyspace: Records) -> int:
     """Return a lower bound on the bytes by which `pack` shrinks these changes."""
     return sum(saved for _, _, saved in _groups(changes, keyspace))
 
 
-def pack(changes: tuple[Change, ...], keyspace: Keyspace) -> tuple[Change, ...]:
+def pack(changes: tuple[Change, ...], keyspace: Records) -> tuple[Change, ...]:
     """Return the same changes with bulk deletions wherever those are smaller. `keyspace` is the state before them."""
     packed: list[Change] = []
     covered: set[str] = set()
@@ -60,7 +72,7 @@ def unpack(changes: tuple[Change, ...], names_with: Callable[[str], Iterable[str
     return tuple(chain(deleted, changes[len(packed) :]))
 
 
-def _groups(changes: Iterable[Change], keyspace: Keyspace) -> Iterator[tuple[str, list[str], int]]:
+def _groups(changes: Iterable[Change], keyspace: Records) -> Iterator[tuple[str, list[str], int]]:
     """Yield each prefix for which a bulk deletion is smaller, with the deleted names and the bytes saved."""
     deleted = defaultdict[str, list[str]](list)
     for name, content in changes:

@@ -4,6 +4,7 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
+from kvstore.keyspace.bulk_deletions import unpack
 from kvstore.keyspace.collection import CommittedCollection
 from kvstore.keyspace.collection_table import CollectionTable
 from kvstore.keyspace.database import RECORD_BYTES, Database
@@ -69,7 +70,7 @@ class Keyspace:
         by_prefix = self._by_prefix
         stale: list[str] = []
         stale_bytes = 0
-        for name, content in changes:
+        for name, content in unpack(tuple(changes), self.names_with):
             table = by_prefix.get(name[: name.find("/", 2) + 1])
             if table is not None:
                 table.put(name, content)

@@ -1,6 +1,7 @@
 """A leader's state and a store, with test doubles for the log, the network and the clients."""
 
 from actors.settings import CLUSTER, Settings
+from kvstore.keyspace.records import SETTING
 from kvstore.store.actor import Store
 from kvstore.store.leader import LeaderState
 from kvstore.store.state import AppliedState
@@ -41,7 +42,7 @@ class Leader:
 
     def ask(self, *calls: Call) -> list[str]:
         """Send these calls as one pipeline, commit them, and return the replies."""
-        first = self._asked + 1
+        first, entries_before = self._asked + 1, len(self.entries)
         self.take(*calls)
         self.commit()
         while self.alarms:
@@ -50,6 +51,9 @@ class Leader:
         said = self.wire.take()
         self.said += said
         answers = dict(answer for message in said for answer in message.answers)
+        for entry in self.entries[entries_before:]:  # a gateway finds these replies when it applies their entry
+            if any(name.startswith(SETTING) for name, _ in entry.batch.changes):
+                answers.update((each.number, each.answer) for each in entry.batch.answers)
         return [answers[number] for number in range(first, self._asked + 1)]
 
     def take(self, *calls: Call, connection: int = 1) -> None:

@@ -105,7 +105,6 @@ class Log:
 
 def lower_limit(monkeypatch) -> None:
     monkeypatch.setattr(overlay, "PART_BYTES_MAX", LIMIT)
-    monkeypatch.setattr(overlay, "_PACKED_BYTES_MAX", LIMIT * 3 // 4)
     monkeypatch.setattr(bulk_deletions, "_SORTED_AT_ONCE", 500)
 
 
@@ -165,9 +164,11 @@ def test_store_backup_and_audit_model_apply_bulk_deletions_alike(seed, monkeypat
     saved = dict(snapshot) | dict(log.state.take_changes())
     assert {name: content for name, content in saved.items() if content is not None and name[0] != "t"} == expected
 
-    model = RecordModel()
+    model, keyspace = RecordModel(), Keyspace()
     for index, entry in enumerate(log.entries, 1):
         model.commit(index, entry.batch.changes)
+        keyspace.apply(entry.batch.changes)
+    assert dict(keyspace.records()) == expected
     assert set(model.there(3)) == set(expected)
 
     with closing(SqliteStorage.open(tmp_path, me="0001", cluster=(), version=VERSION_OF_CLUSTERS)) as storage:
