@@ -406,9 +406,9 @@ class LeaderState:
             self._in_flight, self._proposed = None, ()
             busy_before = len(self._waiting.busy)
             self._waiting.release(done)
-            # After a change of settings, other nodes reply when they apply the entry, so that CONFIG GET shows it.
-            self._reply(done, only_locally=self._settings != self._records.keyspace.settings)
-            self._settings = self._records.keyspace.settings.copy()
+            if has_new_settings := self._settings != self._records.keyspace.settings:
+                self._settings = self._records.keyspace.settings.copy()
+            self._reply(done, only_locally=has_new_settings)
             if not self._turns.is_paused:
                 self._batch_wait.begin(answered=busy_before - len(self._waiting.busy), waiting=len(self._waiting.busy))
             if self._expiry.is_behind:
@@ -427,7 +427,10 @@ class LeaderState:
             self._wake_by(self._now[0])
 
     def _reply(self, done: list[Executed], *, only_locally: bool = False) -> None:
-        """Send each gateway its replies, and cache them until they are acknowledged."""
+        """Send each gateway its replies, and cache them until they are acknowledged.
+
+        With `only_locally`, other nodes find theirs when they apply the entry, so their `CONFIG GET` shows its effect.
+        """
         by_gateway: defaultdict[RequestDeduplicator, list[Reply]] = defaultdict(list)
         blocked = self._blocked
         for request, reply in done:
