@@ -23,6 +23,9 @@ CONFIG: Final = "config"
 CLIENT_OPTIONS: Final = ("tls", "user", "password-file")
 """The options of the administrative commands that have a variable, besides the address."""
 
+_OF_OTHER_COMMANDS: Final = ("address", "directory", "nodes")
+"""Options whose variables may be set for another command in the same environment, as the image does."""
+
 _ADDRESS_LISTS: Final = frozenset({"cluster", "join", "nodes"})
 _BOOLEANS: Final = dict.fromkeys(("true", "yes", "on", "1"), True) | dict.fromkeys(("false", "no", "off", "0"), False)
 _SERVICE_LINK: Final = re.compile(r".*_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)\w*)?)")
@@ -91,7 +94,7 @@ def with_origins(message: str, settings: Sequence[Setting]) -> str:
 
 def unknown_variables(parser: argparse.ArgumentParser) -> Iterator[str]:
     """Yield a warning for each `TYPED_RAFT_*` variable that is neither an option nor injected by Kubernetes."""
-    known = [variable(name) for name in (*options_of(parser), *CLIENT_OPTIONS)]
+    known = [variable(name) for name in (*options_of(parser), *CLIENT_OPTIONS, *_OF_OTHER_COMMANDS)]
     for name in sorted(os.environ):
         if name.upper().startswith(VARIABLE_PREFIX) and name not in known and not _SERVICE_LINK.fullmatch(name):
             names = [each.removeprefix(VARIABLE_PREFIX) for each in known]

@@ -2,18 +2,14 @@
 
 from collections.abc import Iterable
 
-from kvstore.session.discovery import SERVICE
 from server.net.address import Address
+from util.program_name import COMMAND
 
 
 def failover_hint(addresses: Iterable[Address], *, is_protected: bool = False) -> str:
-    """Return a line with a redis-py expression that connects to any of these nodes.
-
-    With `is_protected`, the expression takes the password and TLS options from a dictionary `access`, as in
-    `docs/connecting.md`.
-    """
-    nodes = [(address.host, address.port) for address in addresses]
-    access = ", **access" if is_protected else ""
-    options = f"sentinel_kwargs=dict(socket_timeout=1, retry=None{access}), socket_timeout=6{access}"
-    note = "  # access: password and TLS options, see docs/connecting.md" if is_protected else ""
-    return f"Connect with failover: redis.Sentinel({nodes}, {options}).master_for({SERVICE!r}){note}"
+    """Return a line with the two ways to use these nodes so that a failover goes unnoticed."""
+    nodes = ",".join(map(str, addresses))
+    note = " (with a password and TLS: see docs/connecting.md)" if is_protected else ""
+    return (
+        f"Connect with failover: typed_raft.connect({nodes!r}), or any client through '{COMMAND} proxy {nodes}'{note}"
+    )

@@ -1,4 +1,4 @@
-"""`typed-raft demo`: run a local cluster under load, kill its leader, and verify that no write is lost."""
+"""`typed-raft demo`: run a local cluster under load, kill its leader, and verify that no client notices."""
 
 import argparse
 import contextlib
@@ -21,8 +21,10 @@ from typed_raft.cli.client import Access, NodeClient
 from typed_raft.cli.connecting import failover_hint
 from typed_raft.cli.members import members_of, request_change
 from typed_raft.cli.status import status_of
+from typed_raft.testing.cluster import LocalClusterError
 from typed_raft.testing.ports import HOST, free_ports
 from typed_raft.testing.process import NodeProcess
+from typed_raft.testing.proxy import LocalProxy
 from util.program_name import COMMAND, quoted
 
 NODES: Final = 3
@@ -46,6 +48,8 @@ class Nodes:
         self.directory: Final = directory
         self.addresses: Final = addresses
         self._processes: Final[dict[Address, NodeProcess]] = {}
+        self._proxy: Final = contextlib.ExitStack()
+        self.proxy_port = 0
 
     def start(self, address: Address, *how: str) -> None:
         """Start or restart a node with the bootstrap options `how`; by default, `--cluster` with all addresses."""
@@ -53,6 +57,15 @@ class Nodes:
         process = self._processes[address] = NodeProcess(self.directory / f"node{self.addresses.index(address) + 1}")
         console = ("--metrics", str(self.consoles[address])) if self.consoles else ()
         process.run(*how, "--address", str(address), *console)
+
+    def start_proxy(self, addresses: list[Address]) -> Address:
+        """Start a proxy for these nodes, and return its address."""
+        try:
+            proxy = self._proxy.enter_context(LocalProxy(map(str, addresses), ("--timeout", f"{STEP_TIMEOUT_S:.0f}s")))
+        except LocalClusterError as error:
+            raise ClusterError(str(error)) from None
+        self.proxy_port = proxy.port
+        return Address(host=proxy.host, port=proxy.port)
 
     def one(self) -> Address:
         """Return the address of the node that has been running longest."""
@@ -83,6 +96,7 @@ class Nodes:
 
     def stop(self) -> None:
         """Stop all nodes with SIGTERM, and kill any that is still running after 5 seconds."""
+        self._proxy.close()
         for process in self._processes.values():
             process.signal(signal.SIGTERM)
         for process in self._processes.values():
@@ -92,32 +106,27 @@ class Nodes:
 
 
 class CounterClient(threading.Thread):
-    """A client thread that sends `INCR` in a loop, and counts acknowledged increments and unknown outcomes."""
+    """A client thread that sends `INCR` in a loop on one connection, and stops at the first error."""
 
     def __init__(self, address: Address, is_over: threading.Event) -> None:
         super().__init__(daemon=True)
-        self.address = address
-        """The node to use for the next connection."""
+        self._address: Final = address
         self._is_over: Final = is_over
         self.acknowledged = 0
-        self.unknown = 0
+        self.error = ""
         self.longest_s = 0.0
 
     def run(self) -> None:
-        """Increment the counter until `is_over` is set, reconnecting after errors."""
-        last = time.monotonic()
-        while not self._is_over.is_set():
-            with contextlib.suppress(ClusterError), contextlib.closing(NodeClient(self.address, Access())) as asking:
-                while not self._is_over.is_set():
-                    self.unknown += 1  # until a reply settles the outcome
-                    answer = asking.ask("INCR", COUNTER)
-                    now = time.monotonic()
-                    self.longest_s, last = max(self.longest_s, now - last), now
-                    if isinstance(answer, int):
-                        self.acknowledged += 1
-                    if isinstance(answer, int) or str(answer).startswith("UNAVAILABLE"):
-                        self.unknown -= 1
-            self._is_over.wait(0.02)
+        """Increment the counter until `is_over` is set."""
+        try:
+            with contextlib.closing(NodeClient(self._address, Access())) as asking:
+                while not (self._is_over.is_set() or self.error):
+                    sent_at, reply = time.monotonic(), asking.ask("INCR", COUNTER)
+                    self.longest_s = max(self.longest_s, time.monotonic() - sent_at)
+                    self.acknowledged += isinstance(reply, int)
+                    self.error = "" if isinstance(reply, int) else str(reply)
+        except ClusterError as error:
+            self.error = str(error)
 
 
 def main(arguments: list[str]) -> int:
@@ -166,18 +175,14 @@ def _failover_demo(nodes: Nodes) -> bool:
         nodes.start(address)
     nodes.until(lambda: _highest_applied(first), "all nodes to start")
     leader = nodes.until(lambda: _leader(nodes, first), "a leader")
-    _say(f"{leader} was elected leader. {CLIENTS} clients are incrementing a counter through the followers.")
+    _say(f"{leader} was elected leader.")
     watched = next(address for address in nodes.addresses if address != leader)
     _say(f"Watch the cluster in its console: http://{nodes.consoles[watched]}/")
     ends = threading.Event()
-    clients = [CounterClient(leader, ends) for _ in range(CLIENTS)]
-    _direct(clients, [address for address in nodes.addresses if address != leader])
-    for client in clients:
-        client.start()
+    clients = _start_clients(nodes, sorted(nodes.addresses, key=lambda address: address != leader), ends)
     _count_on(nodes, clients, 2)
     leader = _current_leader(nodes, first, leader)
     others = [address for address in nodes.addresses if address != leader]
-    _direct(clients, others)
     nodes.kill(leader)
     _say(f"Killed the leader {leader} with SIGKILL after {_counted(clients)} increments.")
     successor = nodes.until(lambda: _leader(nodes, others[0], but=leader), "a new leader")
@@ -194,16 +199,13 @@ def _growth_demo(nodes: Nodes) -> bool:
     first, second, third, *others, last = nodes.addresses
     nodes.start(first, "--cluster", str(first))
     nodes.until(lambda: _leader(nodes, first), "a leader")
-    _say(f"Started a one-node cluster on {first}. {CLIENTS} clients are incrementing a counter.")
+    _say(f"Started a one-node cluster on {first}.")
     ends = threading.Event()
-    clients = [CounterClient(first, ends) for _ in range(CLIENTS)]
-    for client in clients:
-        client.start()
+    clients = _start_clients(nodes, [first], ends)
     for address in (second, third, *others):
         nodes.start(address, "--join", str(first))
     nodes.until(lambda: _has_voters(first, GROWN - 1), "four nodes to join")
     _say(f"Four more nodes joined, caught up and became voters after {_counted(clients)} increments.")
-    _direct(clients, [second, second, *others])
     has_led = _current_leader(nodes, second, first) == first
     nodes.until(lambda: _remove(first, second), f"the removal of {first}")
     nodes.until(lambda: nodes.exit_code(first), f"{first} to stop")
@@ -219,17 +221,22 @@ def _growth_demo(nodes: Nodes) -> bool:
     return _conclude(nodes, clients, ends, last)
 
 
-def _direct(clients: list[CounterClient], addresses: list[Address]) -> None:
-    """Spread the next connections of the clients over these nodes."""
-    for number, client in enumerate(clients):
-        client.address = addresses[number % len(addresses)]
+def _start_clients(nodes: Nodes, addresses: list[Address], ends: threading.Event) -> list[CounterClient]:
+    """Start a proxy that uses the first of `addresses`, and the clients behind it."""
+    proxy = nodes.start_proxy(addresses)
+    clients = [CounterClient(proxy, ends) for _ in range(CLIENTS)]
+    for client in clients:
+        client.start()
+    _say(f"{CLIENTS} plain Redis clients are incrementing a counter through a proxy at {proxy}.")
+    return clients
 
 
 def _count_on(nodes: Nodes, clients: list[CounterClient], seconds: float) -> None:
     """Wait for at least `seconds`, and until each client has had another increment acknowledged."""
     before = [(client, client.acknowledged) for client in clients]
     time.sleep(seconds)
-    nodes.until(lambda: all(client.acknowledged > count for client, count in before) or None, "increments")
+    nodes.until(lambda: all(each.acknowledged > count or each.error for each, count in before) or None, "increments")
+    _check_clients(clients)
 
 
 def _current_leader(nodes: Nodes, asked: Address, earlier: Address) -> Address:
@@ -283,6 +290,7 @@ def _conclude(nodes: Nodes, clients: list[CounterClient], ends: threading.Event,
     """Stop the clients, and check the counter against their acknowledged increments. A failed read is retried."""
     ends.set()
     nodes.until(lambda: not any(client.is_alive() for client in clients) or None, "the clients to stop")
+    _check_clients(clients)
 
     def read() -> tuple[object] | None:
         with contextlib.closing(NodeClient(asked, Access())) as asking:
@@ -293,13 +301,19 @@ def _conclude(nodes: Nodes, clients: list[CounterClient], ends: threading.Event,
 
 
 def _check_counter(clients: list[CounterClient], value: object) -> bool:
-    acknowledged, unknown = _counted(clients), sum(client.unknown for client in clients)
-    held = isinstance(value, str) and acknowledged <= int(value) <= acknowledged + unknown
+    acknowledged = _counted(clients)
+    held = value == str(acknowledged)
     longest_ms = 1000 * max(client.longest_s for client in clients)
-    of_unknown = f", and {unknown} had an unknown outcome" if unknown else ""
-    _say(f"{acknowledged} increments were acknowledged{of_unknown}; the counter is {value}.")
-    _say(f"The longest client wait was {longest_ms:.0f} ms. {'Nothing was lost.' if held else 'WRONG counter value.'}")
+    _say(f"{acknowledged} increments were acknowledged; the counter is {value}.")
+    verdict = "No client saw an error. Nothing was lost or repeated." if held else "WRONG counter value."
+    _say(f"The longest client wait was {longest_ms:.0f} ms. {verdict}")
     return held
+
+
+def _check_clients(clients: list[CounterClient]) -> None:
+    for client in clients:
+        if client.error:
+            raise ClusterError(f"A client failed: {client.error.rstrip('.')}.")
 
 
 def _counted(clients: list[CounterClient]) -> int:
@@ -308,7 +322,7 @@ def _counted(clients: list[CounterClient]) -> int:
 
 def _keep_running(nodes: Nodes) -> None:
     port = nodes.one().port
-    _say(f"The nodes stay up until Ctrl-C. Try:  redis-cli -p {port} set greeting hello")
+    _say(f"The nodes stay up until Ctrl-C. Try:  redis-cli -p {nodes.proxy_port} set greeting hello")
     _say(f"                             and:  {_command()} status 127.0.0.1:{port}")
     _say(f"The console shows what has happened: http://{nodes.consoles[nodes.one()]}/")
     _say(failover_hint(nodes.addresses))

@@ -32,7 +32,7 @@ def test_demo_kills_the_leader_and_loses_no_increment(capfd) -> None:
     assert re.search(r"console: http://127.0.0.1:\d+/\n", said)
     assert "; it has caught up" in said
     acknowledged, value = re.search(r"(\d+) increments were acknowledged.*; the counter is (\d+)", said).groups()
-    assert 0 < int(acknowledged) <= int(value)
+    assert 0 < int(acknowledged) == int(value)
 
 
 ADDRESSES = tuple(Address(host="127.0.0.1", port=port) for port in (1, 2, 3))
@@ -55,7 +55,7 @@ def test_demo_waits_until_the_restarted_node_replies_and_has_caught_up(tmp_path,
     assert seen == []
 
 
-@pytest.mark.parametrize(("value", "held"), [("7", True), ("6", False), (None, False)])
+@pytest.mark.parametrize(("value", "held"), [("7", True), ("6", False), ("8", False), (None, False)])
 def test_demo_retries_an_error_reply_before_judging_the_counter(value, held, tmp_path, monkeypatch) -> None:
     replies = [hiredis.ReplyError("UNAVAILABLE no leader"), value]
     monkeypatch.setattr(
