@@ -34,8 +34,8 @@ from messages.sizes import PART_BYTES_MAX
 DIFFERENCES: Final = {
     "Connections and server": (
         "`HELLO` and `INFO` report version 7.2.4 and mode standalone, since clients check. Followers report role "
-        "master too, [while they reach a majority](connecting.md#what-a-node-tells-its-clients).",
-        "`SENTINEL`, `CLUSTER` and `ROLE` serve [failover](connecting.md), and are in the ACL category `@connection`.",
+        "master too, [while they reach a majority](sentinel.md#what-a-node-tells-its-clients).",
+        "`SENTINEL`, `CLUSTER` and `ROLE` serve [failover](sentinel.md), and are in the ACL category `@connection`.",
         "`READONLY` enables [stale reads](clients.md#stale-reads) without cluster mode; writes still work.",
         "`CONFIG GET` knows only the few settings that clients ask for. A user that may run `CLUSTER NODES` may also "
         "run `CONFIG GET databases`.",
