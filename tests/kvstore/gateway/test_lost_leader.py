@@ -134,7 +134,7 @@ def test_new_leader_gets_no_cancellation_of_a_request_blocked_at_the_old_leader(
     assert [arguments for arguments, _ in node.asked] == [("BLPOP", "l", "0")]
 
 
-def test_mark_durable_to_its_gateway_whether_the_leader_is_reachable() -> None:
+def test_store_reports_to_its_gateway_whether_the_leader_is_reachable() -> None:
     store, gateway = store_of(("k/0.0/one", "s::1"))
     for term, leader in ((1, LEADER), (1, None), (1, None), (1, LEADER), (2, LEADER)):
         store.on_receive(Leadership(term=Term(term), leader=leader))
