@@ -41,7 +41,7 @@ def main() -> None:
             leader.kill()
             time.sleep(AFTER_S)
             url = f"http://{followers[0].endpoint.options[1]}/#overview?seconds=60"
-            screenshot(url, PICTURE, WINDOW_SIZE, "--timeout=3000", "--hide-scrollbars")
+            screenshot(url, PICTURE, WINDOW_SIZE, "--virtual-time-budget=900", "--hide-scrollbars")
 
 
 if __name__ == "__main__":

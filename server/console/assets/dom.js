@@ -56,9 +56,9 @@ export async function api(path, signal) {
   return response.json();
 }
 
-/** Call `step` now and `pauseMs()` after each call has ended, until `signal` aborts. A hidden tab makes no calls. */
-export async function repeat(step, pauseMs, signal) {
-  while (!signal?.aborted) {
+/** Call `step` now and `pauseMs` after each call has ended. A hidden tab makes no calls. */
+export async function repeat(step, pauseMs) {
+  for (;;) {
     if (!document.hidden) await step();
     await new Promise((resolve) => {
       const wake = () => {
@@ -66,7 +66,7 @@ export async function repeat(step, pauseMs, signal) {
         document.removeEventListener("visibilitychange", wake);
         resolve();
       };
-      const timer = setTimeout(wake, pauseMs());
+      const timer = setTimeout(wake, pauseMs);
       document.addEventListener("visibilitychange", wake);
     });
   }

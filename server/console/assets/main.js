@@ -76,4 +76,4 @@ element("theme").onclick = () => {
 };
 window.addEventListener("hashchange", navigate);
 navigate();
-repeat(poll, () => POLL_MS);
+repeat(poll, POLL_MS);

@@ -1,6 +1,6 @@
 // The overview page: key figures, members, and the timeline with its events.
 
-import { api, h, link, repeat, update } from "./dom.js";
+import { api, h, link, update } from "./dom.js";
 import { amount, clock, count, latency } from "./format.js";
 import { figures, members } from "./health.js";
 import { LEFT, RIGHT, marked, picture } from "./plots.js";
@@ -20,7 +20,7 @@ export function overviewPage(page, parameters, signal) {
       h("section.card", { id: "events" }, h("h2", "Events"), events)));
 
   const asked = Number(parameters.get("seconds"));
-  let seconds = null, timeline = null, shownSeconds = null, chosen = null, latest = null, loadedAt = -Infinity, loadedFor = "", failures = 0;
+  let seconds = null, timeline = null, shownSeconds = null, chosen = null, loadedAt = -Infinity, loadedFor = "", isLoading = false;
 
   function draw() {
     if (!timeline) return;
@@ -34,17 +34,19 @@ export function overviewPage(page, parameters, signal) {
   }
 
   /** Load the timeline once per point, and more often while the cluster's state changes. */
-  async function load() {
-    if (!latest) return;
-    const state = JSON.stringify([seconds, latest.term, latest.problems.map(({ kind, node }) => kind + node), latest.members.length]);
-    if (state === loadedFor && performance.now() - loadedAt < Math.min(5000, 1000 * timeline.step) - 100) return;
+  async function load(health) {
+    const state = JSON.stringify([seconds, health.term, health.problems.map(({ kind, node }) => kind + node), health.members.length]);
+    const isFresh = state === loadedFor && performance.now() - loadedAt < Math.min(5000, 1000 * timeline.step) - 500;
+    if (isFresh || isLoading) return;
+    isLoading = true;
     try {
       const period = seconds;
       timeline = await api(`timeline?seconds=${period}`, AbortSignal.timeout(3000));
       [shownSeconds, loadedAt, loadedFor] = [period, performance.now(), state];
     } catch {
-      failures += 1;
       return; // the verdict reports that the node does not respond
+    } finally {
+      isLoading = false;
     }
     update(events, eventItems(timeline));
     draw();
@@ -69,12 +71,12 @@ export function overviewPage(page, parameters, signal) {
     choose(Math.max(0, Math.min(last, to)));
   };
   window.addEventListener("resize", draw, { signal });
-  repeat(load, () => (loadedFor || failures ? 1000 : 50), signal);
 
   return (overview) => {
-    const health = latest = overview.health;
+    const { health } = overview;
     const uptime = health.members.find(({ node }) => node === health.node)?.usage?.uptime_s ?? Infinity;
     seconds = PERIODS.has(asked) ? asked : [...PERIODS.keys()].find((each) => each > uptime) ?? 3600;
+    load(health);
     update(tiles, figures(overview));
     update(memberTable, members(health));
     update(periods, [...PERIODS].map(([each, name]) =>
