@@ -66,3 +66,12 @@ groups:
         expr: sum by (job, instance) (typed_raft_server_problem{problem=~"certificate_.+"}) > 0
         labels: {severity: warning}
         annotations: {summary: "The certificate of {{ $labels.instance }} expires soon, or has expired."}
+      - alert: ArchiveIsBehind
+        # Restarted nodes know of no archive, so an age that has disappeared within a day counts too.
+        expr: >-
+          min by (job) (typed_raft_archive_age_seconds) > 60
+          or max by (job) (max_over_time(typed_raft_archive_age_seconds[1d]))
+          unless min by (job) (typed_raft_archive_age_seconds)
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The archive of {{ $labels.job }} lacks recent writes."}

@@ -39,3 +39,18 @@ tests:
         exp_alerts:
           - exp_labels: {job: single, instance: db9, severity: warning}
             exp_annotations: {summary: "The certificate of db9 expires soon, or has expired."}
+  - name: one archiver runs, one stops, and one stops while its nodes restart
+    interval: 1m
+    input_series:
+      - {series: 'typed_raft_archive_age_seconds{job="current", instance="db1"}', values: 1x10}
+      - {series: 'typed_raft_archive_age_seconds{job="stopped", instance="db2"}', values: 1+60x10}
+      - {series: 'typed_raft_archive_age_seconds{job="restarted", instance="db3"}', values: 1 stale}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ArchiveIsBehind, exp_alerts: []}
+      - eval_time: 8m
+        alertname: ArchiveIsBehind
+        exp_alerts:
+          - exp_labels: {job: stopped, severity: warning}
+            exp_annotations: {summary: "The archive of stopped lacks recent writes."}
+          - exp_labels: {job: restarted, severity: warning}
+            exp_annotations: {summary: "The archive of restarted lacks recent writes."}

@@ -1,4 +1,4 @@
-"""Server side of backups and of `SYNC`: a child process reads the data, and a worker thread sends it."""
+"""Server side of backups, `SYNC` and archiving. Worker threads serve them; a child process reads the snapshot."""
 
 import contextlib
 import fcntl
@@ -18,14 +18,19 @@ from actors.runtime.clock import now
 from kvstore.resp import replies
 from kvstore.wiring import ServingActors
 from messages.gateway import ConfirmUsers
-from messages.ids import LogIndex
+from messages.ids import Instant, LogIndex
+from server.backup import log_protocol
 from server.backup.dump import command
 from server.backup.image import LogPosition
+from server.backup.log_protocol import ArchiveAge, LogRefusal
+from server.backup.log_sender import LogSender
 from server.monitoring.core_query import CoreQuery
 from server.net.errors import ClusterError
-from server.net.hello import BackupReady, BackupRequest, encode_hello
+from server.net.hello import NO_ACCESS, BackupReady, BackupRequest, encode_hello
 from server.net.streams import SLICE_BYTES
 from server.net.worker_threads import SOCKET_TIMEOUT_S, WorkerThreads
+from storage import StorageError
+from storage.stored_log import StoredLog
 from util.installation import child_environment
 from util.version import VERSION
 
@@ -35,13 +40,23 @@ AUTH_DELAY_S: Final = 1.0
 CATCH_UP_S: Final = 10.0
 PIPE_BYTES: Final = 1024 * 1024
 
+ARCHIVERS_MAX: Final = 4
+"""Maximum number of archivers per node. Each occupies a worker thread, and backups need the others."""
+
 
 class BackupService:
     """Serves backup requests. `take` is called on the core thread; everything else runs on worker threads."""
 
-    def __init__(self, *, directory: Path, cluster: str, serving: ServingActors, core_query: CoreQuery) -> None:
-        """Serve backups of the replica whose data is in `directory`."""
+    def __init__(
+        self, *, directory: Path, log: StoredLog, cluster: str, node: str, serving: ServingActors, core_query: CoreQuery
+    ) -> None:
+        """Serve backups of the replica `node`, whose data is in `directory`."""
         self._directory: Final = directory
+        self._log: Final = log
+        self._node: Final = node
+        self._archivers: Final = threading.Semaphore(ARCHIVERS_MAX)
+        self.archived_at: Instant | None = None
+        """The instant up to which an archive has all writes, as last reported to this node. Any thread may read it."""
         self._cluster: Final = cluster
         self._serving: Final = serving
         self._core_query: Final = core_query
@@ -62,25 +77,57 @@ class BackupService:
             stream.sendall(replies.error(f"ERR {error}").encode())
 
     def _serve(self, stream: socket.socket, asked: BackupRequest) -> None:
+        self._confirm_users()
         self._check(asked)
-        self._send(stream)
+        if not asked.log:
+            self._send(stream)
+        elif self._archivers.acquire(blocking=False):
+            try:
+                self._serve_archiver(stream, asked)
+            finally:
+                self._archivers.release()
+        else:
+            raise ClusterError(f"the node already serves {ARCHIVERS_MAX} archivers")
 
-    def _check(self, asked: BackupRequest) -> None:
-        """Raise ClusterError unless the credentials are valid and grant access to all data. A wrong password is
-        delayed.
-        """
+    def _serve_archiver(self, stream: socket.socket, asked: BackupRequest) -> None:
+        """Reply to an archiver's requests until it disconnects, or loses its permissions."""
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        stream.sendall(encode_hello(BackupReady(node=self._node)))
+        sender = LogSender(self._log)
+        try:
+            with stream.makefile("rb") as source:
+                while True:
+                    request = log_protocol.read_request(source)
+                    if isinstance(request, ArchiveAge):
+                        archived_at = Instant(now() - request.age_ms / 1000)
+                        self.archived_at = max(archived_at, self.archived_at or archived_at)
+                        continue
+                    applied = self._caught_up()
+                    self._check(asked)
+                    for reply in sender.reply(request.after, applied):
+                        log_protocol.send(stream, reply)
+        except (ClusterError, StorageError) as error:
+            log_protocol.send(stream, LogRefusal(reason=str(error)))
+
+    def _confirm_users(self) -> None:
         users, asked_at = self._serving.gateway.users, now()
         self._serving.to_gateway.tell(ConfirmUsers(at=asked_at))
         while users.confirmed_at < asked_at:
             if now() > asked_at + self._serving.gateway.time.reply_timeout_s:
                 raise ClusterError("the node cannot confirm the current users with a leader")
             time.sleep(0.01)
+
+    def _check(self, asked: BackupRequest) -> None:
+        """Raise ClusterError unless the credentials are valid and grant access to all data. A wrong password is
+        delayed.
+        """
+        users = self._serving.gateway.users
         name = asked.user.encode().decode("latin-1")  # the password already arrives as one character per byte
         if not users.admits(name, asked.password):
             time.sleep(AUTH_DELAY_S)
             raise ClusterError(f"invalid user name or password for user {asked.user}")
         if not users.may_all(name):
-            raise ClusterError(f"user {asked.user} does not have access to all data")
+            raise ClusterError(f"user {asked.user} {NO_ACCESS}")
 
     def _send(self, stream: socket.socket) -> None:
         with self._exclusively():

@@ -457,7 +457,9 @@ class NodeProcess:
 
         backups = BackupService(
             directory=self._options.directory / self._identity.node,
+            log=self._storage.stored_log,
             cluster=self._identity.cluster,
+            node=self._identity.node,
             serving=sources.serving,
             core_query=core_query,
         )
@@ -478,6 +480,7 @@ class NodeProcess:
             self._log.say,
         )
         admin.health = health.cluster
+        health.archived_at = lambda: backups.archived_at
         self._info.monitor = Monitor(sources, health, core_query, build, lambda: runtime.stuck)
 
     def fail(self, error: BaseException) -> None:

@@ -25,6 +25,7 @@ from storage.rows import State
 from storage.schema import VERSION
 from storage.snapshot import Snapshot
 from storage.snapshot_staging import Staging
+from storage.stored_log import StoredLog
 from storage.transactions import Transactions
 
 _IDENTIFY: Final = "UPDATE identity SET replica = ?, members = ?, disk = ?, checksum = ?"
@@ -52,7 +53,8 @@ class SqliteStorage:
         self._disks: Final = dict(place.state.disks)
         self._identity = self._durable_identity = place.identity
         self._lock: Final = threading.Lock()
-        """Guards the connection against `reclaim_space`, the only method that another thread may call."""
+        """Guards the connection against `reclaim_space` and `stored_log`, which other threads may use."""
+        self.stored_log: Final = StoredLog(place.connection, self._lock, lambda: self._transactions.durable)
         self._is_dirty = False
         self._has_staged = False
         self._entries_committed = 0

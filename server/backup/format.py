@@ -8,16 +8,17 @@ typed-raft backup 1\\n
 The first block (`h`) is the `Head` as JSON, and the last (`e`) is the `End`. The blocks between them (`r`) hold
 records: the lengths of name and content in 4 bytes each, then both in Latin-1. If the backup fails, an error block
 (`!`) with the message as text replaces the end. All integers are big-endian.
+
+The log segments of an archive have the same layout, with another word than `backup` and another header.
 """
 
 import struct
 import zlib
 from collections.abc import Callable, Iterable, Iterator
-from typing import Final, Protocol, TypeAlias, TypeVar
+from typing import Final, Generic, Protocol, TypeAlias, TypeVar
 
 import msgspec
 
-MAGIC: Final = b"typed-raft backup "
 FORMAT: Final = 1
 
 BLOCK_BYTES: Final = 64 * 1024
@@ -31,6 +32,7 @@ BLOCK_BYTES_MAX: Final = 64 * 1024 * 1024
 _BLOCK: Final = struct.Struct(">II")
 _LENGTHS: Final = struct.Struct(">II")
 
+S = TypeVar("S")
 T = TypeVar("T")
 
 Row: TypeAlias = tuple[bytes, bytes]
@@ -66,23 +68,37 @@ class Readable(Protocol):
         """Read `size` bytes; fewer only at the end of the stream."""
 
 
+def _magic(kind: str) -> bytes:
+    return f"typed-raft {kind} ".encode()
+
+
+MAGIC: Final = _magic("backup")
+
+
 def encode_backup(head: Head, rows: Iterable[Row]) -> Iterator[bytes]:
     """Encode a backup in chunks. If `rows` raises BackupError, an error block replaces the trailer."""
-    yield MAGIC + b"%d\n" % FORMAT
+    number = -1  # the format line is no block
+    try:
+        for piece in encode_blocks("backup", head, rows):
+            yield piece
+            number += 1
+    except BackupError as error:
+        yield _block(number, b"!" + str(error).encode())
+
+
+def encode_blocks(kind: str, head: msgspec.Struct, rows: Iterable[Row]) -> Iterator[bytes]:
+    """Encode a file of this kind in chunks: the format line, then one block each."""
+    yield _magic(kind) + b"%d\n" % FORMAT
     yield _block(0, b"h" + msgspec.json.encode(head))
     number, records, size = 1, 0, 0
     parts: list[bytes] = [b"r"]
-    try:
-        for name, content in rows:
-            parts += (_LENGTHS.pack(len(name), len(content)), name, content)
-            records += 1
-            size += len(name) + len(content) + _LENGTHS.size
-            if size >= BLOCK_BYTES:
-                yield _block(number, b"".join(parts))
-                number, size, parts = number + 1, 0, [b"r"]
-    except BackupError as error:
-        yield _block(number, b"!" + str(error).encode())
-        return
+    for name, content in rows:
+        parts += (_LENGTHS.pack(len(name), len(content)), name, content)
+        records += 1
+        size += len(name) + len(content) + _LENGTHS.size
+        if size >= BLOCK_BYTES:
+            yield _block(number, b"".join(parts))
+            number, size, parts = number + 1, 0, [b"r"]
     if size:
         yield _block(number, b"".join(parts))
         number += 1
@@ -103,36 +119,39 @@ def _checksum(number: int, content: bytes) -> int:
     return zlib.crc32(content, zlib.crc32(number.to_bytes(8, "big")))
 
 
-class BackupReader:
-    """Reads and verifies a backup sequentially. Any defect raises BackupError, with `name` in the message.
+class BlockReader(Generic[T]):
+    """Reads and verifies a file sequentially. Any defect raises BackupError, with `name` in the message.
 
     If `keep` is given, it receives the raw bytes of each block, including its framing, once the checksum is verified.
     """
 
-    def __init__(self, file: Readable, name: str, keep: Callable[[bytes], object] | None = None) -> None:
+    def __init__(
+        self, kind: str, head: type[T], file: Readable, name: str, keep: Callable[[bytes], object] | None = None
+    ) -> None:
         self._file: Final = file
         self._name: Final = name
         self._keep: Final = keep
         self._number = 0
         self.bytes = 0
         """Number of bytes read and verified so far."""
-        self._begin()
-        kind, content = self._next()
-        if kind == b"!":
+        self._begin(kind)
+        block, content = self._next()
+        if block == b"!":
             raise BackupError(content.decode("utf-8", "replace"))
-        if kind != b"h":
+        if block != b"h":
             raise self._damage()
-        self.head: Final = self._decoded(content, Head)
+        self.head: Final[T] = self._decoded(content, head)
 
-    def _begin(self) -> None:
-        begin = self._file.read(len(MAGIC))
-        if begin != MAGIC:
-            raise BackupError(f"{self._name} is not a typed-raft backup{'' if begin else ': it is empty'}.")
+    def _begin(self, kind: str) -> None:
+        magic = _magic(kind)
+        begin = self._file.read(len(magic))
+        if begin != magic:
+            raise BackupError(f"{self._name} is not a typed-raft {kind}{'' if begin else ': it is empty'}.")
         line = begin
-        while not line.endswith(b"\n") and len(line) < len(MAGIC) + 10:
+        while not line.endswith(b"\n") and len(line) < len(magic) + 10:
             line += self._file.read(1) or b"\n"
-        if line[len(MAGIC) :] != b"%d\n" % FORMAT:
-            said = line[len(MAGIC) :].strip().decode("ascii", "replace")
+        if line[len(magic) :] != b"%d\n" % FORMAT:
+            said = line[len(magic) :].strip().decode("ascii", "replace")
             raise BackupError(
                 f"{self._name} has format {said!r}, but this release reads only format {FORMAT}; use a newer release."
             )
@@ -198,8 +217,15 @@ class BackupReader:
     def _damage(self) -> BackupError:
         return BackupError(f"{self._name} is damaged after byte {self.bytes}: checksum mismatch.")
 
-    def _decoded(self, content: bytes, kind: type[T]) -> T:
+    def _decoded(self, content: bytes, kind: type[S]) -> S:
         try:
             return msgspec.json.decode(content, type=kind)
         except (msgspec.DecodeError, UnicodeDecodeError):
             raise self._damage() from None
+
+
+class BackupReader(BlockReader[Head]):
+    """Reads and verifies a backup."""
+
+    def __init__(self, file: Readable, name: str, keep: Callable[[bytes], object] | None = None) -> None:
+        super().__init__("backup", Head, file, name, keep)

@@ -32,15 +32,19 @@ MEMORY_FULL: Final = 0.99
 DISK_RESERVE_BYTES: Final = 10**9
 """Free disk space that a node should have in addition to twice the size of its data."""
 
+ARCHIVE_AGE_MAX_S: Final = 60
+"""Maximum age in seconds of an archive that counts as up to date."""
+
 
 class Shortage(StrEnum):
-    """A problem with a member's resources that does not keep the member from voting."""
+    """A problem with the archive or a member's resources that does not keep the member from voting."""
 
     DISK_LOW = "disk_low"
     MEMORY_LOW = "memory_low"
     MEMORY_FULL = "memory_full"
     CERTIFICATE_EXPIRING = "certificate_expiring"
     CERTIFICATE_EXPIRED = "certificate_expired"
+    ARCHIVE_BEHIND = "archive_behind"
 
 
 class Problem(msgspec.Struct, frozen=True, kw_only=True):
@@ -83,7 +87,7 @@ class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
     summary: str
     """A sentence on the healthy voters and the failure tolerance."""
     archive_age_s: int | None = None
-    """The lowest `NodeReport.archive_age_s` of the members."""
+    """Seconds since the latest moment that an archive can restore; None if no archiver is known."""
     members: tuple[MemberHealth, ...]
     problems: tuple[Problem, ...]
 
@@ -123,6 +127,8 @@ class ClusterView:
     missing: str = ""
     """The loss of quorum, as `MembershipAdmin.missing` describes it."""
     wait_scale: float = 1.0
+    archive_age_s: int | None = None
+    """The age of the most recent archive that any member has reported, even one that has failed since."""
 
 
 _ROLES: Final = {"voter": "follower", "newcomer": "joining", "learner": "learner"}
@@ -149,7 +155,6 @@ def assess(view: ClusterView) -> ClusterHealth:
     reason = view.missing or _outage(voters, has_leader=leader is not None)
     healthy = sum(each.state == State.HEALTHY for each in voters)
     spare = healthy - majority(len(voters))
-    ages = (each.report.archive_age_s for each in reachable.values() if each.report is not None)
     return ClusterHealth(
         cluster=view.cluster,
         node=view.node,
@@ -161,7 +166,7 @@ def assess(view: ClusterView) -> ClusterHealth:
         healthy_voters=healthy,
         failure_tolerance=0 if reason else max(0, spare),
         summary=_summary(voters, healthy, spare, is_available=not reason),
-        archive_age_s=min((age for age in ages if age is not None), default=None),
+        archive_age_s=view.archive_age_s,
         members=members,
         problems=tuple(_problems(view, members, has_leader=leader is not None)),
     )
@@ -245,6 +250,9 @@ def _problems(view: ClusterView, members: Sequence[MemberHealth], *, has_leader:
         if member.usage is not None:
             for kind, text in _shortages(member, member.usage):
                 yield Problem(kind=kind, node=member.node, text=text)
+    if view.archive_age_s is not None and view.archive_age_s > ARCHIVE_AGE_MAX_S:
+        text = f"The archive is {duration_text(view.archive_age_s)} behind: check 'typed-raft archive' and its disk."
+        yield Problem(kind=Shortage.ARCHIVE_BEHIND, node=view.node, text=text)
 
 
 def _describe_unreachable(member: Observed) -> str:

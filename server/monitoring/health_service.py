@@ -65,6 +65,10 @@ class HealthService:
         self.journal: Final = Journal(log)
         self.history: Final = History(self._started_at)
         self.console_url = ""
+        self.archived_at: Callable[[], Instant | None] = lambda: None
+        """Returns the instant up to which an archiver has told this node that it has all writes."""
+        self._heard_archived_at: float | None = None
+        """The latest such instant of any member. It is not passed on, since each hop would make it later."""
         self._is_stopping = False
         self._round_at = math.inf
         self._informed_at = self._started_at + PAUSE_S * settings.wait_scale
@@ -121,6 +125,7 @@ class HealthService:
         met, members = self._network.met(), self._configuration().members
         unlinked = {each.node for each in members}.difference(self._network.linked(), [me])  # not committed yet
         silent = unlinked.union(self._network.silent())
+        archived_at = self._heard_archived_at
         return assess(
             ClusterView(
                 cluster=self._me.cluster,
@@ -130,6 +135,7 @@ class HealthService:
                 members=[self._observe(each, met, sample.at, is_silent=each.node in silent) for each in members],
                 missing=self._missing(),
                 wait_scale=self._wait_scale,
+                archive_age_s=None if archived_at is None else max(0, round(sample.at - archived_at)),
             )
         )
 
@@ -143,6 +149,9 @@ class HealthService:
         if node in self._reports:
             self.history.count(self._reports[node], self._contact_at[node], report, at)
         self._reports[node], self._contact_at[node] = report, at
+        if report.archive_age_s is not None:
+            archived_at = at - report.archive_age_s
+            self._heard_archived_at = max(archived_at, self._heard_archived_at or archived_at)
 
     def _observe(self, member: Member, met: Mapping[NodeId, PeerInfo], at: Instant, *, is_silent: bool) -> Observed:
         node = NodeId(member.node)
@@ -180,7 +189,7 @@ class HealthService:
     def _own_report(self, sample: NodeSample) -> NodeReport:
         sources, health = self._sources, self._checker.check(sample)
         keyspace, counts = sources.serving.store.records.keyspace, sources.serving.gateway.stats.counts()
-        validity = sources.certificate()
+        validity, archived_at = sources.certificate(), self.archived_at()
         return NodeReport(
             node=self._me.node,
             process=self._me.process,
@@ -191,6 +200,7 @@ class HealthService:
             is_leader=sample.raft.role is Role.LEADER,
             lag=health.lag,
             lags=dict(sample.raft.lags),
+            archive_age_s=None if archived_at is None else max(0, math.ceil(sample.at - archived_at)),
             usage=Usage(
                 keys=sum(keyspace.database(db).count for db in range(DATABASES)),
                 clients=counts.clients,

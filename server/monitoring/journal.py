@@ -27,6 +27,7 @@ _RESOLVED: Final[Mapping[str, str]] = {
     Shortage.DISK_LOW: "Node {} has enough free disk space again.",
     Shortage.MEMORY_LOW: "The data is well below the memory limit again.",
     Shortage.MEMORY_FULL: "The data is below the memory limit again.",
+    Shortage.ARCHIVE_BEHIND: "The archive is up to date again.",
     Shortage.CERTIFICATE_EXPIRING: "The certificate of node {} was renewed.",
     Shortage.CERTIFICATE_EXPIRED: "The certificate of node {} was renewed.",
 }

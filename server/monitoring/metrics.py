@@ -71,6 +71,7 @@ def collect_metrics(sources: MetricSources, health: ClusterHealth) -> tuple[Node
         *_of_consensus(sources),
         dropped,
         *_of_health(sources, health),
+        *_of_archive(health),
         *_of_clients(sources),
         *_of_storage(sources),
     )
@@ -163,6 +164,12 @@ def _of_health(sources: MetricSources, health: ClusterHealth) -> tuple[NodeMetri
             value=0 if validity is None else validity.expires_at,
         ),
     )
+
+
+def _of_archive(health: ClusterHealth) -> tuple[NodeMetric, ...]:
+    text = "Time since the latest moment that an archive can restore; absent if no archiver is known"
+    age_s = health.archive_age_s
+    return () if age_s is None else (NodeMetric(name="archive_age_seconds", help=text, value=age_s),)
 
 
 def _of_clients(sources: MetricSources) -> tuple[NodeMetric, ...]:

@@ -70,7 +70,7 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     lags: dict[WireNodeId, Count] = {}
     """On the leader, the number of its entries that each peer has not acknowledged."""
     archive_age_s: Count | None = None
-    """Seconds since an archiver last confirmed to this node that it was up to date; None if none has."""
+    """The archive's age in seconds, from an archiver's own reports to this node; None if there was none."""
     usage: Usage = Usage()
     traffic: Traffic = Traffic()
 

@@ -52,6 +52,9 @@ DISCOVERY: Final = "discovery"
 HEALTH: Final = "health"
 """Feature flag: the node sends and accepts health reports (`server.monitoring.report`)."""
 
+NO_ACCESS: Final = "does not have access to all data"
+"""The end of the refusal of a `BackupRequest` whose user lacks permissions."""
+
 HELLO_BYTES_MAX: Final = 64 * 1024
 """Maximum size of a hello frame in bytes; it bounds the memory that an unauthenticated connection can use."""
 
@@ -121,16 +124,20 @@ class BootstrapRequest(msgspec.Struct, frozen=True, kw_only=True, tag="founder")
 
 class BackupRequest(msgspec.Struct, frozen=True, kw_only=True, tag="backup"):
     """A client's request for a backup, with its credentials. The node replies `BackupReady`, and starts sending the
-    backup when the client has sent one more byte.
+    backup when the client has sent one more byte. With `log`, `server.backup.log_protocol` follows instead.
     """
 
     protocol: tuple[int, int] = PROTOCOL
     user: str = "default"
     password: str = ""
+    log: bool = False
 
 
 class BackupReady(msgspec.Struct, frozen=True, kw_only=True, tag="ready"):
     """Reply that accepts a `BackupRequest`: the node sends the backup when it receives one more byte."""
+
+    node: str = ""
+    """The node's ID, if it accepts a request with `log`. Release 0.2.0 ignores that field, and omits this one."""
 
 
 class MemberInfo(msgspec.Struct, frozen=True, kw_only=True):

@@ -13,7 +13,7 @@ from typing import Final
 import hiredis
 import msgspec
 
-from server.monitoring.cluster_health import ClusterHealth
+from server.monitoring.cluster_health import ARCHIVE_AGE_MAX_S, ClusterHealth
 from server.monitoring.report import State
 from server.net.address import Address
 from server.net.errors import ClusterError
@@ -241,8 +241,12 @@ def _table(status: ClusterStatus, *, is_protected: bool = False) -> str:
 
 
 def health_lines(health: ClusterHealth | None) -> tuple[str, ...]:
-    """Return the failure tolerance and the problems, for the lines below a table of members."""
-    return () if health is None else (health.summary, *(each.text for each in health.problems))
+    """Return the failure tolerance, the problems and the archive's age, for the lines below a table of members."""
+    if health is None:
+        return ()
+    age_s = health.archive_age_s
+    archive = () if age_s is None or age_s > ARCHIVE_AGE_MAX_S else (f"The archive is {age_s} s behind.",)
+    return health.summary, *(each.text for each in health.problems), *archive
 
 
 def state_text(health: ClusterHealth | None, node: str) -> str:

@@ -96,3 +96,11 @@ def test_the_brief_states_of_a_returning_member_are_not_logged() -> None:
     returning = [(0.5, health_of(member(2, state))) for state in (State.NO_LEADER, State.CATCHING_UP)]
     _, events = play((5, health_of(member(2, **KILLED))), *returning, (5, HEALTHY))
     assert events == ["Node 0002 is unreachable: there is no connection to it.", "Node 0002 is healthy again."]
+
+
+def test_an_archive_that_falls_behind_is_logged_and_so_is_its_recovery() -> None:
+    log, _ = play((5, health_of(archive_age_s=60)), (5, health_of(archive_age_s=300)), (5, health_of(archive_age_s=1)))
+    assert log == [
+        "warning health.problem: The archive is 5 minutes behind: check 'typed-raft archive' and its disk.",
+        "info health.resolved: The archive is up to date again.",
+    ]

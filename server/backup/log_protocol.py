@@ -1,0 +1,105 @@
+"""The protocol by which the archiver reads the committed log, after a `BackupRequest` with `log`.
+
+Each message is a frame of MessagePack. The archiver sends a `LogRequest`, and the node replies with any number of
+`LogRows` and one `LogEnd`. The node keeps nothing for an archiver, so a slow one cannot hold back log compaction.
+"""
+
+import socket
+from typing import Annotated, Final, Literal, TypeAlias, TypeVar
+
+import msgspec
+
+from server.backup.format import Readable
+from server.net.errors import ClusterError
+from server.net.streams import LENGTH_BYTES, SLICE_BYTES, frame
+from storage.rows import EntryRow
+
+REQUEST_BYTES_MAX: Final = 1024
+REPLY_BYTES_MAX: Final = 2**30
+
+T = TypeVar("T")
+Count: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
+
+
+class Position(msgspec.Struct, frozen=True, kw_only=True):
+    """A log entry's index and term, and its time if it has one. The time tells apart histories with equal terms."""
+
+    index: Count
+    term: Count
+    unix_ms: int | None = None
+
+
+class LogRequest(msgspec.Struct, frozen=True, kw_only=True, tag="log"):
+    """Request for the committed entries after `after`. Without it, only the latest position is requested."""
+
+    after: Position | None
+
+
+class ArchiveAge(msgspec.Struct, frozen=True, kw_only=True, tag="age"):
+    """Notice that the archive has all writes up to `age_ms` milliseconds ago. It has no reply."""
+
+    age_ms: Count
+
+
+class LogRows(msgspec.Struct, frozen=True, kw_only=True, tag="rows"):
+    """Consecutive entries as the node stores them, with their checksums."""
+
+    rows: list[EntryRow]
+
+
+class LogEnd(msgspec.Struct, frozen=True, kw_only=True, tag="end"):
+    """The end of a reply. `latest` covers everything that the node's clients had seen when the request arrived.
+
+    `sent` means that the rows reach `latest`, or the maximum size of a reply. `compacted` means that the node no longer
+    has the next entry, and `diverged` that its log never had the requested position.
+    """
+
+    status: Literal["sent", "compacted", "diverged"]
+    latest: Position
+
+
+class LogRefusal(msgspec.Struct, frozen=True, kw_only=True, tag="refusal"):
+    """The last message before the node closes the connection."""
+
+    reason: str
+
+
+Request: TypeAlias = LogRequest | ArchiveAge
+Reply: TypeAlias = LogRows | LogEnd | LogRefusal
+
+_requests: Final[msgspec.msgpack.Decoder[Request]] = msgspec.msgpack.Decoder(Request)
+_replies: Final[msgspec.msgpack.Decoder[Reply]] = msgspec.msgpack.Decoder(Reply)
+
+
+def send(stream: socket.socket, message: Request | Reply) -> None:
+    """Send a message. The socket's timeout applies to each slice. Raises OSError."""
+    data = memoryview(frame(msgspec.msgpack.encode(message)))
+    for start in range(0, len(data), SLICE_BYTES):
+        stream.sendall(data[start : start + SLICE_BYTES])
+
+
+def read_request(source: Readable) -> Request:
+    """Read the archiver's next message. Raises ClusterError or OSError."""
+    return _read(source, _requests, REQUEST_BYTES_MAX)
+
+
+def read_reply(source: Readable) -> Reply:
+    """Read the node's next message. Raises ClusterError or OSError."""
+    return _read(source, _replies, REPLY_BYTES_MAX)
+
+
+def _read(source: Readable, decoder: msgspec.msgpack.Decoder[T], bytes_max: int) -> T:
+    length = int.from_bytes(_exactly(source, LENGTH_BYTES), "big")
+    if length > bytes_max:
+        raise ClusterError(f"a message of {length} bytes is too long")
+    try:
+        return decoder.decode(_exactly(source, length))
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise ClusterError(f"malformed message: {error}") from None
+
+
+def _exactly(source: Readable, size: int) -> bytes:
+    data = source.read(size)
+    if len(data) < size:
+        raise ConnectionError("connection closed")
+    return data
