@@ -15,6 +15,7 @@ class Benchmark(NamedTuple):
 
 
 SERVER: Final = {
+    "archive": Benchmark("2 min", "effect of the archiver on the throughput of SET, and the archive's age"),
     "backup": Benchmark("3 min", "duration of a 1 GB backup, and its effect on latency"),
     "blocked": Benchmark("1 min", "effect of 1,000 clients blocked in BLPOP on other clients"),
     "churn": Benchmark("10 min", "peak memory and disk while data is overwritten and deleted, and nodes restart"),
@@ -53,6 +54,7 @@ FAULT_TESTS: Final = {
         "4 min", "jobs of RQ and BullMQ that are lost in ten kills, here or on Redis with Sentinel"
     ),
     "libraries": Benchmark("2 min", "redis-cli, redis-benchmark and redis-py versions against the installed package"),
+    "point-in-time": Benchmark("2 min", "restores from an archive after nodes and the archiver were killed"),
     "watchers": Benchmark("10 min", "exactly-once change feed during 200 kills (far longer on a slow machine)"),
     "while-killing": Benchmark("varies", "any client command that you give, while nodes are killed"),
 }

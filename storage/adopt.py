@@ -18,7 +18,7 @@ def adopt(place: Path, to: Path, me: NodeId, members: tuple[NodeId, ...]) -> Non
 
     It is safe to repeat after a crash. The rest of the directory is verified when it is opened.
     """
-    lock = Lock(place, me)
+    lock = Lock(place, f"replica {me}")
     try:
         with closing(connect_for_writing(place / DATABASE)) as connection:
             found = identity_of(connection)

@@ -5,7 +5,6 @@ import os
 from pathlib import Path
 from typing import Final
 
-from messages.ids import NodeId
 from storage.errors import WrongDirectoryError
 from storage.permissions import PRIVATE_FILE
 from storage.schema import LOCK
@@ -16,7 +15,8 @@ _CONTENT_BYTES_MAX: Final = 100
 class Lock:
     """An exclusive lock on a data directory, held until `release` or exit. Raises StorageError if it is taken."""
 
-    def __init__(self, directory: Path, me: NodeId) -> None:
+    def __init__(self, directory: Path, owner: str) -> None:
+        """Take the lock for `owner`, such as `replica 0001`."""
         import fcntl  # noqa: PLC0415  # not on Windows, where this package is imported but takes no lock
 
         self._descriptor: Final = os.open(directory / LOCK, os.O_RDWR | os.O_CREAT, PRIVATE_FILE)
@@ -28,15 +28,13 @@ class Lock:
             raise WrongDirectoryError(
                 f"{directory} is in use by {holder or 'another process'}", "stop it first, or use another {}"
             ) from None
-        self._write_owner(me)
+        self._write_owner(owner)
 
-    def _write_owner(self, me: NodeId) -> None:
-        """Write the process id and replica id into the lock file, for error messages. The lock holds even if this
-        fails.
-        """
+    def _write_owner(self, owner: str) -> None:
+        """Write the process id and the owner into the lock file, for error messages. The lock holds if this fails."""
         with contextlib.suppress(OSError):
             os.ftruncate(self._descriptor, 0)
-            os.pwrite(self._descriptor, f"process {os.getpid()}, replica {me}\n".encode(), 0)
+            os.pwrite(self._descriptor, f"process {os.getpid()}, {owner}\n".encode(), 0)
 
     def release(self) -> None:
         """Release the lock, so that another process can open the directory."""

@@ -136,7 +136,7 @@ def _open_directory(
     check_library()
     schema.make_directory(directory)
     with ExitStack() as undo:
-        lock = Lock(directory, me)
+        lock = Lock(directory, f"replica {me}")
         undo.callback(lock.release)
         if _is_unused(directory):
             if members is None:

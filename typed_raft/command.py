@@ -32,7 +32,10 @@ SUBCOMMANDS = (
     Subcommand("status", "typed_raft.cli.status", "main", "show the leader, each node's progress and cluster health"),
     Subcommand("watch", "typed_raft.cli.watch", "main", "stream key changes in log order"),
     Subcommand("backup", "typed_raft.cli.backup", "main", "write a backup of a running cluster to a file"),
-    Subcommand("restore", "typed_raft.cli.restore", "main", "create a new cluster from a backup"),
+    Subcommand("archive", "typed_raft.cli.archive", "main", "back up continuously, for point-in-time recovery"),
+    Subcommand("catalog", "typed_raft.cli.catalog", "catalog", "list an archive's restorable times, and its flushes"),
+    Subcommand("verify", "typed_raft.cli.catalog", "verify", "check an archive or a backup without restoring it"),
+    Subcommand("restore", "typed_raft.cli.restore", "main", "create a new cluster from a backup or an archive"),
     Subcommand("import", "typed_raft.cli.import_", "main", "copy keys from an RDB file, JSON Lines or a running Redis"),
     Subcommand("export", "typed_raft.cli.export", "main", "write all keys to an RDB file for Redis, or as JSON Lines"),
     Subcommand("members", "typed_raft.cli.members", "members", "list voters and learners with their replication lag"),
@@ -62,7 +65,7 @@ SUBCOMMANDS = (
 """All subcommands. Each module is given by its name in the source tree, and imported only when its subcommand runs."""
 
 _NODES = frozenset({"start", "node"})
-_POSIX_ONLY = _NODES | {"demo", "proxy", "restore", "recover"}
+_POSIX_ONLY = _NODES | {"archive", "demo", "proxy", "restore", "recover"}
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

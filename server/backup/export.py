@@ -10,6 +10,7 @@ from contextlib import closing, contextmanager
 from typing import Final
 
 from kvstore.execution.conversion import value_of
+from kvstore.execution.glob import matcher
 from kvstore.keyspace import records
 from kvstore.keyspace.records import DATABASES, FIELD_EXPIRIES, HASH, STRING
 from kvstore.rdb.model import Key, Library, Value
@@ -32,13 +33,16 @@ class Export:
         self.has_ambiguous_streams = False
         """True if `contents` has yielded a stream that old and new servers encode differently."""
 
-    def contents(self) -> Iterator[Key | Library]:
-        """Yield the libraries, then the keys, ordered by database and name."""
-        for _, content in self._under(records.LIBRARY):
+    def contents(self, pattern: str | None = None) -> Iterator[Key | Library]:
+        """Yield the libraries, then the keys, ordered by database and name; or only the keys that match a glob."""
+        matches = matcher("*" if pattern is None else pattern)
+        for _, content in self._under(records.LIBRARY) if pattern is None else ():
             self.counts["library"] += 1
             yield Library(content)
         for db in range(DATABASES):
             for name, content in self._under(records.prefix(db, self._generations.get(db, 0))):
+                if not matches(name):
+                    continue
                 value = self._value(db, content)
                 self.counts[value.type] += 1
                 if value.stream is not None and not self.has_ambiguous_streams:

@@ -31,6 +31,7 @@ from server.peers.identity import IdentityFile
 from server.security.ca import owner_of
 from server.security.credentials import Credentials
 from storage import SqliteStorage
+from typed_raft.cli.catalog import verify
 from typed_raft.cli.recover import main as recover
 from typed_raft.cli.restore import main as restore
 
@@ -165,6 +166,20 @@ def test_streams_field_ttls_and_functions_give_the_recorded_replies(is_restored,
     batch = BatchExecutor(records.keyspace, index=records.last_applied + 1, now_ms=0, usable=Usable(version=STREAMS))
     for db, arguments, reply in json.loads((tmp_path / "replies.json").read_text(encoding="utf-8")):
         assert reply_to(batch, db, arguments) == reply, arguments
+
+
+def test_archive_of_an_earlier_release_is_restored_to_each_recorded_time(tmp_path, capsys) -> None:
+    unpack(Path(__file__).parent / "archive_1.tar.xz", tmp_path)
+    archive, recorded = str(tmp_path / "archive"), json.loads((tmp_path / "states.json").read_text(encoding="utf-8"))
+    assert verify([archive]) == 0
+    assert len(recorded["states"]) == 3
+    for number, (time, values) in enumerate(recorded["states"].items()):
+        new = tmp_path / f"new{number}"
+        assert restore([archive, str(new), "--until", time]) == 0
+        adopt_restored(new, NodeId("0001"), ())
+        holds(records_of_replica(new, NodeId("0001"), ()), values, [])
+    assert restore([archive, str(tmp_path / "gap"), "--until", recorded["gap"]]) == 2
+    assert "That is in a gap" in capsys.readouterr().err
 
 
 def holds(records: AppliedState, values: list[list[object]], scripts: list[str]) -> None:

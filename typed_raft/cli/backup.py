@@ -18,11 +18,11 @@ from server.backup.format import BackupError, BackupReader, Head
 from server.backup.key_count import KeyCounter
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.hello import BackupRequest, Refusal, exchange_hello
+from server.net.hello import NO_ACCESS, BackupReady, BackupRequest, Refusal, exchange_hello
 from server.net.tls import describe_tls_error
 from server.peers.dialer import connect_to
 from storage.schema import sync
-from typed_raft.cli.client import Access, NodeClient, tls_context
+from typed_raft.cli.client import Access, AccessError, NodeClient, tls_context
 from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.status import access_from, add_access
 from util.exit_codes import exit_code_of
@@ -152,7 +152,8 @@ def _confirm_current(address: Address, access: Access) -> None:
 def open_backup(address: Address, access: Access, keep: Write | None = None) -> Iterator[BackupReader]:
     """Start to download a backup that has all acknowledged writes. `keep` receives its bytes."""
     _confirm_current(address, access)
-    with _request_backup(address, access) as stream, stream.makefile("rb") as source:
+    with request_backup(address, access) as (stream, _), stream.makefile("rb") as source:
+        stream.sendall(b"\n")
         yield BackupReader(source, f"The backup from {address}", keep)
 
 
@@ -180,22 +181,23 @@ def _create_private(path: Path) -> BinaryIO:
 
 
 @contextmanager
-def _request_backup(address: Address, access: Access) -> Iterator[socket.socket]:
-    """Request a backup, and yield the connection on which it arrives. Raises ClusterError."""
+def request_backup(
+    address: Address, access: Access, *, log: bool = False, timeout_s: float = IDLE_TIMEOUT_S
+) -> Iterator[tuple[socket.socket, BackupReady]]:
+    """Request a backup or the log, and yield the connection and the node's reply. Raises ClusterError or OSError."""
+    password = (access.password or "").encode().decode("latin-1")
     try:
         with connect_to(address) as plain:
-            plain.settimeout(IDLE_TIMEOUT_S)
+            plain.settimeout(timeout_s)
             stream = plain
             if access.authority is not None:
                 stream = tls_context(access.authority).wrap_socket(plain, server_hostname=address.host)
             with stream:
-                reply = exchange_hello(
-                    stream, BackupRequest(user=access.user, password=(access.password or "").encode().decode("latin-1"))
-                )
-                if not isinstance(reply, Refusal):
-                    stream.sendall(b"\n")
-                    yield stream
+                reply = exchange_hello(stream, BackupRequest(user=access.user, password=password, log=log))
+                if isinstance(reply, BackupReady):
+                    yield stream, reply
                     return
     except ssl.SSLError as error:
         raise ClusterError(f"TLS connection to {address} failed: {describe_tls_error(error)}.") from None
-    raise ClusterError(f"{address} refused the backup: {reply.reason}.")
+    reason = reply.reason if isinstance(reply, Refusal) else "unexpected reply"
+    raise (AccessError if reason.endswith(NO_ACCESS) else ClusterError)(f"{address} refused the backup: {reason}.")

@@ -25,6 +25,10 @@ LOADING: Final = "LOADING "
 """Prefix of the error reply from a node that has not joined a cluster yet."""
 
 
+class AccessError(ClusterError):
+    """The login or the TLS options are wrong, so a retry would fail too."""
+
+
 class UnconfirmedError(ClusterError):
     """A node rejects all logins until a leader has confirmed that its ACL users are current.
 
@@ -48,8 +52,10 @@ class Access:
 class NodeClient:
     """An authenticated connection to one node. Raises ClusterError if it cannot be opened, or breaks."""
 
-    def __init__(self, address: Address, access: Access, *, is_binary: bool = False) -> None:
-        """Connect and log in.
+    def __init__(
+        self, address: Address, access: Access, *, is_binary: bool = False, timeout_s: float | None = None
+    ) -> None:
+        """Connect and log in. `timeout_s` replaces `TIMEOUT_S`.
 
         Strings are UTF-8 with surrogate escapes for other bytes, or with `is_binary` Latin-1, which has one character
         per byte.
@@ -60,9 +66,10 @@ class NodeClient:
         self._access: Final = access
         self._context: Final = None if access.authority is None else tls_context(access.authority)
         try:
-            self._stream: Final = self._connect(TIMEOUT_S)
+            self._stream: Final = self._connect(timeout_s or TIMEOUT_S)
         except OSError as error:
-            raise ClusterError(_reason(address, error)) from None
+            is_tls = isinstance(error, ssl.SSLError) and not isinstance(error, ssl.SSLEOFError)
+            raise (AccessError if is_tls else ClusterError)(_reason(address, error)) from None
         try:
             if access.password is not None or access.user != DEFAULT:
                 self.ask("AUTH", access.user, access.password or "")
@@ -122,9 +129,9 @@ class NodeClient:
         except hiredis.ProtocolError:
             raise ClusterError(f"{self._address} does not speak the Redis protocol: is it a node's address?") from None
         if isinstance(answer, hiredis.ReplyError) and str(answer).startswith(("NOAUTH", "WRONGPASS")):
-            raise ClusterError(self._locked_out())
+            raise AccessError(self._locked_out())
         if isinstance(answer, hiredis.ReplyError) and str(answer).endswith(ONLY_TLS):
-            raise ClusterError(f"{self._address} requires TLS: use --tls with the cluster's authority.pem.")
+            raise AccessError(f"{self._address} requires TLS: use --tls with the cluster's authority.pem.")
         if isinstance(answer, hiredis.ReplyError) and str(answer).startswith(LOADING):
             raise ClusterError(f"{self._address} is not ready: {str(answer).removeprefix(LOADING)}.")
         if isinstance(answer, hiredis.ReplyError) and str(answer).startswith(UNCONFIRMED):
@@ -155,9 +162,9 @@ def tls_context(authority: Path) -> ssl.SSLContext:
     try:
         return ssl.create_default_context(cafile=authority)
     except ssl.SSLError:
-        raise ClusterError(f"{authority} contains no certificate.") from None
+        raise AccessError(f"{authority} contains no certificate.") from None
     except OSError as error:
-        raise ClusterError(f"Cannot read {authority}: {(error.strerror or str(error)).lower()}.") from None
+        raise AccessError(f"Cannot read {authority}: {(error.strerror or str(error)).lower()}.") from None
 
 
 def _reason(address: Address, error: OSError) -> str:

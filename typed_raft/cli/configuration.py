@@ -9,7 +9,7 @@ import os
 import re
 import tomllib
 import unicodedata
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -23,7 +23,7 @@ CONFIG: Final = "config"
 CLIENT_OPTIONS: Final = ("tls", "user", "password-file")
 """The options of the administrative commands that have a variable, besides the address."""
 
-_OF_OTHER_COMMANDS: Final = ("address", "directory", "nodes")
+_OF_OTHER_COMMANDS: Final = ("archive", "keep", "base-every", "address", "directory", "nodes")
 """Options whose variables may be set for another command in the same environment, as the image does."""
 
 _ADDRESS_LISTS: Final = frozenset({"cluster", "join", "nodes"})
@@ -103,12 +103,12 @@ def unknown_variables(parser: argparse.ArgumentParser) -> Iterator[str]:
 
 
 def parse_client_arguments(
-    parser: argparse.ArgumentParser, arguments: Sequence[str], *, is_address_last: bool = False
+    parser: argparse.ArgumentParser, arguments: Sequence[str], *, is_address_last: bool = False, or_path: bool = False
 ) -> argparse.Namespace:
     """Parse the command line of an administrative command; variables supply the address, the CA and the login.
 
     The first positional argument is the address if it has the form HOST:PORT, or if no variable gives one. With
-    `is_address_last`, that holds for the last one instead.
+    `is_address_last`, that holds for the last one instead. With `or_path`, the first of two may also be a path.
     """
     options = options_of(parser)
     options["address"].help = f"{options['address'].help} (default: ${variable('address')})"
@@ -116,7 +116,8 @@ def parse_client_arguments(
         options[name].help = f"{options[name].help}; or set ${variable(name)}"
     parser.set_defaults(**{options[each.name].dest: each.value for each in _from_variables(CLIENT_OPTIONS)})
     for setting in _from_variables(["address"]):
-        if not _has_address(options, arguments, -1 if is_address_last else 0):
+        words = positional_words(parser, arguments)
+        if not (has_address(words[-1:] if is_address_last else words) or (or_path and len(words) > 1)):
             try:
                 address = str(_value_of(setting, options["address"]))
                 arguments = [*arguments, address] if is_address_last else [address, *arguments]
@@ -125,13 +126,18 @@ def parse_client_arguments(
     return parser.parse_args(arguments)
 
 
-def _has_address(options: Mapping[str, argparse.Action], arguments: Sequence[str], place: int) -> bool:
+def positional_words(parser: argparse.ArgumentParser, arguments: Sequence[str]) -> list[str]:
+    """Return the words of a command line that are neither options nor their values."""
     flags = argparse.ArgumentParser(add_help=False)
-    for action in options.values():
+    for action in options_of(parser).values():
         if action.option_strings and action.nargs != 0:
             flags.add_argument(*action.option_strings, nargs="?")
-    positional = [each for each in flags.parse_known_args(arguments)[1] if not each.startswith("-")]
-    return bool(positional and re.fullmatch(r"[^/]+:[0-9]+", positional[place]))
+    return [each for each in flags.parse_known_args(arguments)[1] if each == "-" or not each.startswith("-")]
+
+
+def has_address(words: Sequence[str]) -> bool:
+    """Return True if the first word has the form HOST:PORT."""
+    return bool(words and re.fullmatch(r"[^/]+:[0-9]+", words[0]))
 
 
 def _from_variables(names: Sequence[str]) -> Iterator[Setting]:

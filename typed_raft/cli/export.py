@@ -1,7 +1,9 @@
-"""`typed-raft export`: write the keys of a running cluster, as of one moment, for Redis or as JSON Lines."""
+"""`typed-raft export`: write the keys of a cluster, an archive or a backup, for Redis or as JSON Lines."""
 
 import argparse
 import os
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final
 
@@ -9,11 +11,12 @@ from kvstore.rdb.primitives import VALKEY_VERSION, VERSION
 from kvstore.rdb.writer import REDIS_8_8_VERSION, encode_file
 from messages.versions import NEWEST
 from server.backup.export import Export, open_export
-from server.backup.format import BackupError
+from server.backup.format import BackupError, Row
 from server.net.address import Address
 from server.net.errors import ClusterError
 from typed_raft.cli.backup import NICENESS, open_backup, open_output, report_output
-from typed_raft.cli.configuration import parse_client_arguments
+from typed_raft.cli.configuration import has_address, parse_client_arguments
+from typed_raft.cli.restore import add_until, check_until, open_backup_file, read_archive
 from typed_raft.cli.status import access_from, add_access
 from typed_raft.migration.jsonl import encode_lines
 from typed_raft.migration.summary import describe_counts
@@ -24,29 +27,50 @@ _VERSIONS: Final = {"redis-8.8": REDIS_8_8_VERSION, "valkey-9.1": VALKEY_VERSION
 
 def main(arguments: list[str]) -> int:
     """Run `export`. Exit code 0 once the file is complete and durable; 2, with a message, on failure."""
-    parsed = parse_client_arguments(_parser(), arguments)
+    parser = _parser()
+    parsed = parse_client_arguments(parser, arguments, or_path=True)
+    check_until(parser, Path(parsed.address) if _is_path(parsed.address) else None, parsed.until)
     format_ = parsed.format or ("jsonl" if parsed.file.suffix.lower() in {".jsonl", ".ndjson"} else "rdb")
     if hasattr(os, "nice"):
         os.nice(NICENESS)  # a node on this machine has priority
 
     def do() -> int:
-        address, access = Address.parse(parsed.address), access_from(parsed)
-        with (
-            open_output(parsed.file, f"the export from {address}", is_binary=format_ != "jsonl") as write,
-            open_backup(address, access) as backup,
-        ):
-            if backup.head.version > NEWEST:
-                raise BackupError(f"{address} has data of a newer release, {backup.head.release}; export with that.")
-            with open_export(backup.rows()) as export:
-                version = _VERSIONS.get(format_) or (export.rdb_version() if format_ == "rdb" else None)
-                contents = export.contents()
-                for piece in encode_lines(contents) if version is None else encode_file(contents, version):
-                    write(piece)
+        with ExitStack() as stack:
+            subject = f"the export from {parsed.address}"
+            write = stack.enter_context(open_output(parsed.file, subject, is_binary=format_ != "jsonl"))
+            with _open_source(parsed) as (rows, moment):
+                export = stack.enter_context(open_export(rows))
+            version = _VERSIONS.get(format_) or (export.rdb_version() if format_ == "rdb" else None)
+            contents = export.contents(None if parsed.match is None else os.fsencode(parsed.match).decode("latin-1"))
+            for piece in encode_lines(contents) if version is None else encode_file(contents, version):
+                write(piece)
         readers = f", for {_readers(export, version)}" if format_ == "rdb" else ""
-        report_output(parsed.file, f"{describe_counts(export.counts)}, up to entry {backup.head.index}{readers}")
+        report_output(parsed.file, f"{describe_counts(export.counts)}, up to entry {moment}{readers}")
         return 0
 
     return exit_code_of(do, ClusterError, BackupError)
+
+
+def _is_path(source: str) -> bool:
+    """Return True if the source is an archive or a backup. Anything else is taken for an address."""
+    return not has_address([source]) and (os.sep in source or Path(source).exists())
+
+
+@contextmanager
+def _open_source(parsed: argparse.Namespace) -> Iterator[tuple[Iterator[Row], str]]:
+    """Yield the records of a node, an archive or a backup, and their last entry as a text."""
+    if not _is_path(parsed.address):
+        address = Address.parse(parsed.address)
+        with open_backup(address, access_from(parsed)) as backup:
+            if backup.head.version > NEWEST:
+                raise BackupError(f"{address} has data of a newer release, {backup.head.release}; export with that.")
+            yield backup.rows(), str(backup.head.index)
+    elif parsed.until is not None or Path(parsed.address).is_dir():
+        state = read_archive(Path(parsed.address), parsed.until)
+        yield state.rows(), f"{state.index}{state.moment}"
+    else:
+        with open_backup_file(Path(parsed.address)) as backup:
+            yield backup.rows(), str(backup.head.index)
 
 
 def _readers(export: Export, version: int | None) -> str:
@@ -60,11 +84,11 @@ def _readers(export: Export, version: int | None) -> str:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="typed-raft export",
-        description="Write the keys and function libraries of a running cluster, as of one moment, to a file. Clients "
+        description="Write the keys and function libraries of a cluster, as of one moment, to a file. Clients "
         "are served meanwhile. The data is sorted in a temporary file under $TMPDIR.",
         epilog="'typed-raft import' reads every format. Users are not exported; 'typed-raft backup' includes them.",
     )
-    parser.add_argument("address", metavar="HOST:PORT", help="node to export from")
+    parser.add_argument("address", metavar="SOURCE", help="HOST:PORT of a node, or the path of an archive or a backup")
     parser.add_argument("file", metavar="FILE", type=Path, help="file to create, which must not exist; - for stdout")
     parser.add_argument(
         "--format",
@@ -72,5 +96,7 @@ def _parser() -> argparse.ArgumentParser:
         help="rdb for the oldest Redis that can hold the data; an RDB file for a newer server; or jsonl for people "
         "and scripts (default: jsonl if FILE ends in .jsonl or .ndjson, otherwise rdb)",
     )
+    parser.add_argument("--match", metavar="PATTERN", help="only the keys that match, as in SCAN; no libraries")
+    add_until(parser)
     add_access(parser)
     return parser

@@ -1,8 +1,10 @@
-"""`typed-raft restore`: create a data directory for a new cluster, from a backup or from stopped replicas."""
+"""`typed-raft restore`: create a data directory for a new cluster, from a backup, an archive or stopped nodes."""
 
 import argparse
 import sys
-from contextlib import nullcontext
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from typing import Final
 
@@ -16,6 +18,8 @@ from server.backup.salvage import open_newest_image
 from server.net.errors import ClusterError
 from server.peers.identity import FILE
 from storage import StorageError
+from typed_raft.archive.replay import RecoveredState, recover_state
+from typed_raft.archive.times import Target, parse_target
 from typed_raft.cli.backup import describe_backup
 from util.exit_codes import exit_code_of
 from util.program_name import quoted
@@ -30,15 +34,22 @@ node's directory, and start them with --cluster. For one node:
 
   typed-raft restore monday.backup data1
   typed-raft start data1
+
+From an archive, restore the first node with a time, and the others with the entry that it prints:
+
+  typed-raft restore /backups/store data1 --until 2026-12-26T09:41:00Z
+
+Keys keep their expiry times, so those that have passed by now expire as soon as the cluster starts.
 """
 
 
 def main(arguments: list[str]) -> int:
     """Run `restore`. Exit code 0 once a node can start from the directory; 2, with a message, on failure."""
     parser = _parser()
-    parsed = parser.parse_args(arguments)
+    parsed = parser.parse_intermixed_args(arguments)
     if (parsed.file is None) != bool(parsed.old):
         parser.error("give either a backup FILE or --from")
+    check_until(parser, parsed.file, parsed.until)
 
     def do() -> int:
         sys.stdout.write(f"{_restore(parsed)}\n")
@@ -50,12 +61,16 @@ def main(arguments: list[str]) -> int:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="typed-raft restore",
-        description="Create a data directory for a node of a new cluster, from a backup or from stopped nodes.",
+        description="Create a data directory for a node of a new cluster, from a backup, an archive or stopped nodes.",
         epilog=EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument(
-        "file", metavar="FILE", type=Path, nargs="?", help="file written by 'typed-raft backup'; - for stdin"
+        "file",
+        metavar="FILE",
+        type=Path,
+        nargs="?",
+        help="backup file (- for stdin), or the directory of an archive",
     )
     parser.add_argument("directory", metavar="DIR", type=Path, help="new or empty directory, for 'typed-raft start'")
     parser.add_argument(
@@ -73,7 +88,56 @@ def _parser() -> argparse.ArgumentParser:
         action="store_true",
         help="with --from, accept fewer than a majority; acknowledged writes may be lost",
     )
+    add_until(parser)
     return parser
+
+
+def add_until(parser: argparse.ArgumentParser) -> None:
+    """Add the option that selects a state of an archive."""
+
+    def target(text: str) -> Target:
+        try:
+            return parse_target(text)
+        except BackupError as error:
+            raise argparse.ArgumentTypeError(str(error)) from None
+
+    parser.add_argument(
+        "--until",
+        metavar="WHEN",
+        type=target,
+        help="for an archive, a time with a zone (2026-12-26T09:41:00Z) or the index of the last log entry to include; "
+        "'typed-raft catalog' lists the possible ones (default: the newest state)",
+    )
+
+
+def check_until(parser: argparse.ArgumentParser, source: Path | None, until: Target | None) -> None:
+    """Exit with a usage error if `--until` is given for something that has only one state."""
+    if until is not None and (source is None or source.is_file() or str(source) == STANDARD_STREAM):
+        parser.error("--until needs the directory of an archive")
+
+
+def read_archive(directory: Path, until: Target | None) -> RecoveredState:
+    """Rebuild a state of an archive, and print its other problems as warnings. Raises BackupError."""
+    return recover_state(directory, until, lambda text: sys.stderr.write(f"Warning: {text}\n"))
+
+
+@contextmanager
+def open_backup_file(path: Path) -> Iterator[BackupReader]:
+    """Read a backup that this release understands from a file, or from standard input for `-`. Raises BackupError."""
+    is_piped = str(path) == STANDARD_STREAM
+    name = "Standard input" if is_piped else str(path)
+    try:
+        with nullcontext(sys.stdin.buffer) if is_piped else path.open("rb") as file:
+            reader = BackupReader(file, name)
+            if reader.head.version > NEWEST:
+                raise BackupError(
+                    f"{name} was written by release {reader.head.release}; restore it with that release or a newer one."
+                )
+            yield reader
+    except OSError as error:
+        if isinstance(error, StorageError):
+            raise
+        raise BackupError(f"Cannot read {path}: {(error.strerror or str(error)).lower()}.") from None
 
 
 def _restore(parsed: argparse.Namespace) -> str:
@@ -89,20 +153,16 @@ def _restore(parsed: argparse.Namespace) -> str:
         with open_newest_image(parsed.old, incomplete=parsed.incomplete) as image:
             restore_into(directory, image.last, keys.among(image.rows), image.version)
         return f"Restored {keys} from node {image.identity.replica}. {start}"
-    is_piped = str(parsed.file) == STANDARD_STREAM
-    name = "Standard input" if is_piped else str(parsed.file)
-    try:
-        with nullcontext(sys.stdin.buffer) if is_piped else parsed.file.open("rb") as file:
-            reader = BackupReader(file, name)
-            head = reader.head
-            if head.version > NEWEST:
-                raise BackupError(
-                    f"{name} was written by release {head.release}; restore it with that release or a newer one."
-                )
-            last = LogPosition(index=LogIndex(head.index), term=Term(head.term))
-            restore_into(directory, last, keys.among(without_transient(reader.rows())), head.version)
-    except OSError as error:
-        if isinstance(error, StorageError):
-            raise
-        raise BackupError(f"Cannot read {parsed.file}: {(error.strerror or str(error)).lower()}.") from None
+    if parsed.until is not None or parsed.file.is_dir():
+        state = read_archive(parsed.file, parsed.until)
+        restore_into(directory, state.last, keys.among(state.rows()), state.version)
+        expired = state.expired_keys(time.time_ns() // 1_000_000)
+        note = f" The TTL of {expired:,} of them has run out since." if expired else ""
+        return (
+            f"Restored {keys} from cluster {state.cluster[:8]} up to entry {state.index}{state.moment}.{note} {start}"
+        )
+    with open_backup_file(parsed.file) as reader:
+        head = reader.head
+        last = LogPosition(index=LogIndex(head.index), term=Term(head.term))
+        restore_into(directory, last, keys.among(without_transient(reader.rows())), head.version)
     return f"Restored {describe_backup(head, keys, reader.bytes)}. {start}"

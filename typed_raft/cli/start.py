@@ -190,7 +190,7 @@ def check_stopped(data: Path, node: NodeId) -> None:
     """Raise ClusterError if the node is already running, which would otherwise show as a confusing "address in use"."""
     with contextlib.suppress(OSError):
         try:
-            Lock(data, node).release()
+            Lock(data, f"replica {node}").release()
         except WrongDirectoryError as error:
             raise ClusterError(f"{error.problem}: the node is already running.") from None
 

@@ -1,0 +1,1 @@
+"""Tests of continuous backup and point-in-time recovery."""

@@ -1,0 +1,169 @@
+"""The archiver: histories, its age, a full disk, merging and pruning."""
+
+import os
+import shutil
+from dataclasses import replace
+
+import pytest
+
+from messages.entry import Entry
+from server.backup import log_sender
+from server.backup.format import BackupError
+from server.backup.image import LogPosition
+from server.backup.log_protocol import Position
+from server.net.errors import ClusterError
+from tests.typed_raft.archive.rig import Node
+from typed_raft.archive import archiver, bases
+from typed_raft.archive.archiver import WrongArchiveError
+from typed_raft.archive.catalog import Catalog
+from typed_raft.archive.files import segment_head
+from typed_raft.archive.times import AtIndex, AtTime
+from typed_raft.command import main
+
+
+@pytest.mark.parametrize("other", ["shorter", "later term", "compacted later term", "same term"])
+def test_archive_of_another_history_is_refused(rig, other, tmp_path) -> None:
+    rig.node.run("SET", "a", "1")
+    rig.tick()
+    rig.node.storage.close()
+    node = rig.node = Node(tmp_path / "older copy")
+    if "later term" in other:
+        node.elect()
+    for _ in range(0 if other == "shorter" else 3):
+        node.run("SET", "b", "2")
+    if "compacted" in other:
+        node.compact()
+    files = rig.files()
+    rig.restart()
+    with pytest.raises(WrongArchiveError, match="another history of this cluster: db1:7001 never had its entry 2"):
+        rig.tick()
+    assert rig.files() == files
+
+
+def test_entries_that_a_lagging_disk_has_not_replaced_yet_are_not_sent(rig, monkeypatch) -> None:
+    monkeypatch.setattr(log_sender, "ENTRY_TIMEOUT_S", 0)
+    rig.node.commit(Entry(term=1))
+    replies = log_sender.LogSender(rig.node.storage.stored_log).reply(
+        Position(index=1, term=1), LogPosition(index=2, term=2)
+    )
+    with pytest.raises(ClusterError, match="disk is full or too slow"):
+        next(replies)
+
+
+def test_other_node_is_tried_before_a_gap_is_recorded(rig, tmp_path) -> None:
+    other = Node(tmp_path / "other")
+    other.address, other.now_ms = replace(other.address, host="db2"), rig.node.now_ms
+    for node in (rig.node, other):
+        node.run("SET", "a", "1")
+    rig.node.compact()
+    assert rig.archiver.step(rig.node) is None
+    assert rig.archiver.step(other) is True
+    other.storage.close()
+    assert (len(Catalog(rig.archive).ranges()), rig.state()) == (1, other.states[2])
+
+
+def test_age_counts_from_the_last_restorable_moment(rig) -> None:
+    rig.tick(50)
+    assert rig.node.ages_ms[-1] < 50_000
+    rig.node.run("SET", "a", "1")
+    rig.node.compact()
+    rig.tick(100, with_bases=False)
+    rig.tick(100)
+    assert rig.node.ages_ms[-1] >= 200_000
+    rig.tick(100)
+    assert rig.node.ages_ms[-1] < 100_000
+
+
+def test_idle_cluster_gets_a_segment_every_ten_seconds(rig) -> None:
+    before = len(rig.files())
+    for _ in range(30):
+        rig.tick()
+    assert len(rig.files()) - before == 3
+    assert rig.state(AtTime(rig.node.now_ms)) == {}
+
+
+def test_full_disk_is_retried_without_asking_the_cluster_again(rig, monkeypatch) -> None:
+    last, write, attempts = rig.node.run("SET", "a", "1"), archiver.write_segment, []
+
+    def write_when_free(*arguments) -> None:
+        attempts.append(len(rig.node.ages_ms))
+        if len(attempts) < 4:
+            raise BackupError("No space left on device.")
+        write(*arguments)
+
+    monkeypatch.setattr(archiver, "write_segment", write_when_free)
+    monkeypatch.setattr(archiver, "INTERVAL_S", 0)
+    rig.tick()
+    assert (len(set(attempts)), rig.events().count("archive.write_failed")) == (1, 1)
+    assert rig.state() == rig.node.states[last]
+
+
+def test_failed_base_backup_leaves_no_file_and_is_not_retried_at_once(rig, monkeypatch) -> None:
+    def fail(*_):
+        raise ClusterError("db1:7001 closed the connection.")
+
+    monkeypatch.setattr(bases, "cluster_time_ms", fail)
+    monkeypatch.setattr(rig.archiver.bases, "_retry_s", 3600)
+    rig.tick(3600)
+    rig.tick(3600)
+    assert (len(rig.files("base-*")), rig.events().count("archive.base_failed")) == (1, 1)
+
+
+def test_merged_segments_stay_for_an_hour_and_no_file_ever_changes(rig) -> None:
+    for number in range(5):
+        rig.node.run("FLUSHALL") if number == 3 else rig.node.run("SET", "a", str(number))
+        rig.tick()
+    before = {path: path.read_bytes() for path in rig.files()}
+    for _ in range(2):
+        rig.restart()
+        rig.tick(0)
+    (merged,) = rig.files("log-*-*")
+    assert all(path.read_bytes() == data for path, data in before.items())
+    assert {path.stat().st_mode & 0o777 for path in rig.files()} == {0o600}
+    os.utime(merged, (0, 0))
+    rig.restart()
+    rig.tick(0)
+    assert [path.name for path in before if path.exists()] == ["base-0000000001.backup"]
+    assert [flush.index for flush in segment_head(merged).flushes] == [5]
+    assert all(rig.state(AtIndex(index)) == state for index, state in rig.node.states.items())
+
+
+@pytest.mark.parametrize("rig", [{"keep_s": 100, "base_every_s": 60}], indirect=True)
+def test_pruning_keeps_every_moment_of_keep_and_any_copy_is_intact(rig, tmp_path) -> None:
+    copy, times = tmp_path / "copy", {}
+    for _ in range(30):
+        listed = rig.files()
+        times[rig.node.run("INCR", "count")] = rig.node.now_ms
+        rig.tick(20)
+        shutil.rmtree(copy, ignore_errors=True)
+        copy.mkdir()
+        for path in filter(lambda each: each.exists(), listed):  # a copy that listed the files 20 s earlier
+            shutil.copy(path, copy)
+        assert Catalog(copy).problems == Catalog(rig.archive).problems == []
+        assert len(rig.files("base-*")) <= 6
+    (kept,) = Catalog(rig.archive).ranges()
+    assert rig.node.now_ms - 400_000 < kept.times[0] <= rig.node.now_ms - 100_000
+    assert kept.segments[0].head.last >= kept.bases[0].number
+    assert all(rig.state(AtIndex(index)) == rig.node.states[index] for index in range(kept.first_index, max(times) + 1))
+
+
+@pytest.mark.parametrize("rig", [{"keep_s": 1}], indirect=True)
+def test_only_base_backup_is_never_pruned(rig) -> None:
+    last = rig.node.run("SET", "a", "1")
+    rig.restart()
+    rig.tick(1800)
+    assert (len(rig.files("base-*")), rig.state()) == (1, rig.node.states[last])
+
+
+@pytest.mark.parametrize("keep", ["7", "0s", "1w", "-1d"])
+def test_keep_needs_a_positive_time_with_a_unit(keep, tmp_path, capsys) -> None:
+    with pytest.raises(SystemExit):
+        main(["archive", "127.0.0.1:1", str(tmp_path), f"--keep={keep}"])
+    assert "is not a positive time with a unit" in capsys.readouterr().err
+
+
+def test_directory_with_other_files_is_left_alone(tmp_path, capfd) -> None:
+    (tmp_path / "node.json").touch()
+    assert main(["archive", "127.0.0.1:1", str(tmp_path)]) == 2
+    assert "is neither empty nor an archive" in capfd.readouterr().err
+    assert [path.name for path in tmp_path.iterdir()] == ["node.json"]

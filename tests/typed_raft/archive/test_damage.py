@@ -1,0 +1,107 @@
+"""A damaged, truncated or missing file of an archive is named, and never restored silently."""
+
+import pytest
+
+from server.backup.format import BackupError
+from tests.typed_raft.archive.rig import Node, Rig
+from typed_raft.archive.times import AtIndex
+from typed_raft.command import main
+
+
+@pytest.fixture
+def written(rig):
+    """An archive of a base backup and six segments, of which the last four have a write each."""
+    for number in range(4):
+        rig.node.run("SET", f"key{number}", "value")
+        rig.tick()
+    assert [path.name[-10:] for path in rig.files("log-*")] == [f"0{number}.segment" for number in range(1, 7)]
+    return rig
+
+
+def test_every_flipped_byte_and_every_truncation_is_named(written) -> None:
+    for path in (written.files("base-*")[0], written.files("log-*")[3], written.files("log-*")[-1]):
+        data = path.read_bytes()
+        for at in range(0, len(data), 3):
+            for damaged in (data[:at], data[:at] + bytes((data[at] ^ 1,)) + data[at + 1 :]):
+                path.write_bytes(damaged)
+                with pytest.raises(BackupError, match=path.name):
+                    written.state()
+        path.write_bytes(data)
+
+
+DAMAGES = {
+    "missing": lambda path: path.unlink(),
+    "empty": lambda path: path.write_bytes(b""),
+    "truncated": lambda path: path.write_bytes(path.read_bytes()[:-5]),
+    "extended": lambda path: path.write_bytes(path.read_bytes() + b"\n"),
+    "replaced": lambda path: path.write_bytes(path.with_name("log-0000000003.segment").read_bytes()),
+}
+
+
+@pytest.mark.parametrize("name", ["base-0000000001.backup", "log-0000000004.segment"])
+@pytest.mark.parametrize("damage", DAMAGES)
+def test_verify_restore_and_export_name_the_file(written, name, damage, tmp_path, capsys) -> None:
+    DAMAGES[damage](written.archive / name)
+    assert main(["verify", str(written.archive)]) == 1
+    assert name in capsys.readouterr().out
+    for command in ("restore", "export"):
+        assert main([command, str(written.archive), str(tmp_path / "new")]) == 2
+        assert name in capsys.readouterr().err
+        assert not (tmp_path / "new").exists()
+
+
+@pytest.mark.parametrize("damage", DAMAGES)
+def test_state_before_a_damaged_segment_is_offered_and_restored(written, damage) -> None:
+    DAMAGES[damage](written.archive / "log-0000000005.segment")
+    with pytest.raises(BackupError, match=r"--until 3\b"):
+        written.state()
+    assert written.state(AtIndex(3)) == written.node.states[3]
+
+
+def test_missing_first_segments_are_named(written) -> None:
+    for path in written.files("log-*")[:3]:
+        path.unlink()
+    with pytest.raises(BackupError, match=r"log-0000000001\.segment to log-0000000003\.segment are missing"):
+        written.state()
+
+
+@pytest.mark.parametrize("damage", DAMAGES)
+def test_earlier_base_backup_replaces_a_damaged_one(written, damage) -> None:
+    written.tick(3600)
+    last = written.node.run("SET", "last", "1")
+    written.tick()
+    path = written.files("base-*")[-1]
+    DAMAGES[damage](path)
+    assert written.state() == written.node.states[last]
+    assert [path.name in text for text in written.warnings] == [True]
+
+
+def test_file_of_another_cluster_is_named(written, tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(Node, "cluster", "d" * 32)
+    other = Rig(tmp_path / "other", monkeypatch)
+    other.node.storage.close()
+    other.files("base-*")[0].replace(written.files("base-*")[0])
+    with pytest.raises(BackupError, match=r"base-0000000001\.backup is from another cluster, dddddddd"):
+        written.state()
+
+
+@pytest.mark.parametrize("name", ["base-0000000001.backup", "log-0000000004.segment", "log-0000000006.segment"])
+@pytest.mark.parametrize("damage", ["missing", "empty", "truncated"])
+def test_restarted_archiver_makes_the_newest_state_restorable_again(written, name, damage) -> None:
+    DAMAGES[damage](written.archive / name)
+    written.restart()
+    for _ in range(3):
+        last = written.node.run("INCR", "count")
+        written.tick()
+    assert written.state() == written.node.states[last]
+    is_fetched_again = (name, damage) == ("log-0000000006.segment", "missing")
+    assert ("archive.damaged" in written.events()) != is_fetched_again
+
+
+def test_verify_tells_a_damaged_backup_from_a_wrong_path(written, tmp_path, capsys) -> None:
+    (base,) = written.files("base-*")
+    DAMAGES["truncated"](base)
+    assert main(["verify", str(base)]) == 1
+    assert f"{base} is truncated" in capsys.readouterr().out
+    assert main(["verify", str(tmp_path / "nothing")]) == main(["verify", str(tmp_path)]) == 2
+    assert "is not an archive" in capsys.readouterr().err

@@ -1,0 +1,95 @@
+"""`typed-raft archive` against real nodes."""
+
+import json
+import time
+from contextlib import closing
+
+import pytest
+
+from benchmarks import point_in_time
+from benchmarks.support.archiver import ArchiverProcess
+from benchmarks.support.nodes import Endpoint, Nodes, free_ports, until
+from server.backup import log_protocol
+from server.net.address import Address
+from tests.server.certificates import Authority
+from tests.sizes import sized
+from typed_raft.archive.archiver import Archiver
+from typed_raft.cli.backup import request_backup
+from typed_raft.cli.client import Access
+from typed_raft.command import main
+
+pytestmark = pytest.mark.processes
+
+
+def test_restores_are_right_after_nodes_and_the_archiver_were_killed(tmp_path) -> None:
+    assert point_in_time.run(tmp_path, node_kills=sized(10), archiver_kills=sized(5), restores=sized(20)) == []
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    """A cluster of one, with TLS and a password in the folder `tls` beside its directory."""
+    directory = tmp_path_factory.mktemp("protected")
+    tls = Authority().directory(directory / "tls", names=("localhost",))
+    (tls / "password").write_text("secret\n")
+    place = Endpoint(
+        port=free_ports(1)[0],
+        host="localhost",
+        options=("--tls", str(tls), "--password-file", str(tls / "password")),
+        access={"password": "secret", "ssl": True, "ssl_ca_certs": str(tls / "authority.pem")},
+    )
+    with Nodes(directory, [place]) as nodes:
+        yield nodes.all[0]
+
+
+def test_archiver_with_tls_a_user_and_a_configuration_file(node, tmp_path, capfd) -> None:
+    tls = node.directory.parent / "tls"
+    (tmp_path / "password").write_text("other\n")
+    settings = f'tls = "{tls}"\nuser = "ann"\npassword-file = "password"\nlog-format = "json"\nkeep = "30 D"\n'
+    (tmp_path / "archive.toml").write_text(settings)
+    archiver = ArchiverProcess(tmp_path / "archive", node.name, ("--config", str(tmp_path / "archive.toml")))
+    with node.endpoint.connect() as client, closing(archiver):
+        client.execute_command("ACL SETUSER ann on >other ~* &* +@all")
+        assert "archive_age_seconds" not in client.info("metrics")
+        archiver.start()
+        archiver.wait_until_complete(0)
+        client.set("large", bytes(range(256)) * 20_000)
+        archiver.wait_until_complete(int(time.time() * 1000))
+        assert client.info("metrics")["archive_age_seconds"] >= 0
+        assert main(["status", node.name, "--tls", str(tls)]) == 0
+        assert "The archive is " in capfd.readouterr().out
+        assert main(["archive", node.name, str(archiver.directory)]) == 2
+        assert f"is in use by process {archiver.pid}, archiver" in capfd.readouterr().err
+        client.execute_command("ACL SETUSER ann resetkeys")
+        until(lambda: "user ann does not have access to all data" in archiver.output, "the archiver still reads")
+    assert json.loads(archiver.output.splitlines()[0])["event"] == "archive.following"
+    assert archiver.directory.stat().st_mode & 0o777 == 0o700
+    assert main(["export", str(archiver.directory), str(tmp_path / "keys.rdb")]) == 0
+    assert "1 string" in capfd.readouterr().out
+
+
+def test_wrong_options_and_archives_end_the_archiver(node, rig, tmp_path, capfd, monkeypatch) -> None:
+    tls = str(node.directory.parent / "tls")
+    (tmp_path / "password").write_text("secret")
+    with node.endpoint.connect() as client:
+        client.execute_command("ACL SETUSER bob on >secret ~some:* +@all")
+    monkeypatch.setenv("TYPED_RAFT_ADDRESS", node.name)
+    monkeypatch.setattr(Archiver, "_say", lambda _self, _level, _event, text: pytest.fail(f"would retry: {text}"))
+    files = rig.files()
+    for options, error in (
+        ((), "requires TLS"),
+        (("--tls", f"{tls}/authority.pem"), "requires a password"),
+        (("--tls", tls, "--user", "bob"), "user bob does not have access to all data"),
+        (("--tls", tls), "but the archive to cccccccc; use a new directory"),
+    ):
+        assert main(["archive", *options, str(rig.archive)]) == 2
+        assert error in capfd.readouterr().err
+    assert [path for path in rig.files() if path.name != "LOCK"] == files
+
+
+@pytest.mark.parametrize("data", [b"\xff\xff\xff\xff", b"\0\0\0\1\xc1", b"\0\0\0\1\x80"])
+def test_node_refuses_a_malformed_request_for_its_log(node, data) -> None:
+    access = Access(password="secret", authority=node.directory.parent / "tls" / "authority.pem")
+    with request_backup(Address.parse(node.name), access, log=True) as (stream, _), stream.makefile("rb") as replies:
+        stream.sendall(data)
+        assert isinstance(log_protocol.read_reply(replies), log_protocol.LogRefusal)
+    node.wait_until_serving()

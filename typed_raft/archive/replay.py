@@ -1,0 +1,178 @@
+"""Point-in-time recovery: rebuilds the state at a time or log index from a base backup and the log after it."""
+
+from collections.abc import Callable, Iterator
+from itertools import islice
+from pathlib import Path
+from typing import Final
+
+from actors.snapshots.records import TERM, term_record
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.keyspace.records import KEY, expiry_of
+from messages.ids import LogIndex, Term
+from messages.snapshot import Record
+from messages.versions import NEWEST
+from server.backup.format import BackupError, Row
+from server.backup.image import LogPosition
+from typed_raft.archive.catalog import Base, Catalog, Range, Segment, open_catalog
+from typed_raft.archive.files import ArchivedEntry, base_rows, read_entries
+from typed_raft.archive.times import AtIndex, AtTime, Target, time_text
+
+_GARBAGE_STEP: Final = 10_000
+
+
+class RecoveredState:
+    """The data of a base backup, and of the entries that were applied to it. Raises BackupError."""
+
+    def __init__(self, base: Base) -> None:
+        self.cluster: Final = base.head.cluster
+        self.index, self.term, self.version = base.head.index, base.head.term, base.head.version
+        self.moment = ""
+        """The time of the state, as the end of a sentence."""
+        self._require(self.version, base.path)
+        records = sorted((name.decode("latin-1"), content.decode("latin-1")) for name, content in base_rows(base.path))
+        self._terms: Final[list[Record]] = [record for record in records if record[0].startswith(TERM)]
+        self._keyspace: Final = Keyspace()
+        self._keyspace.apply(records)
+
+    @property
+    def last(self) -> LogPosition:
+        """The last applied entry."""
+        return LogPosition(index=LogIndex(self.index), term=Term(self.term))
+
+    def apply(self, entry: ArchivedEntry, path: Path) -> None:
+        """Apply the next entry, which is from the file `path`."""
+        self._require(entry.version, path)
+        self.index, self.version = self.index + 1, max(self.version, entry.version)
+        if entry.term > self.term:
+            self.term = entry.term
+            self._terms.append(term_record(self.last.index, self.last.term))
+        try:
+            self._keyspace.apply(entry.changes)
+        except ValueError as error:
+            raise BackupError(f"Entry {self.index} in {path} does not fit the base backup: {error}.") from None
+        while self._keyspace.garbage.records:
+            self._keyspace.take_garbage(_GARBAGE_STEP)
+
+    def rows(self) -> Iterator[Row]:
+        """Yield all records, as a backup has them."""
+        for records in (self._terms, self._keyspace.records()):
+            for name, content in records:
+                yield name.encode("latin-1"), content.encode("latin-1")
+
+    def expired_keys(self, now_ms: int) -> int:
+        """Count the keys whose expiry time has passed."""
+        expiries = (expiry_of(content) for name, content in self._keyspace.records() if name.startswith(KEY))
+        return sum(each is not None and each <= now_ms for each in expiries)
+
+    def _require(self, version: int, path: Path) -> None:
+        if version > NEWEST:
+            raise BackupError(f"{path} has data of version {version}; use a newer release.")
+
+
+def recover_state(directory: Path, target: Target | None, warn: Callable[[str], object]) -> RecoveredState:
+    """Rebuild the state at `target`, or the newest one. Raises BackupError unless the result is exactly that state.
+
+    `warn` receives the problems of the archive that do not affect the result.
+    """
+    catalog = open_catalog(directory)
+    ranges = catalog.ranges()
+    wanted = target or _newest(catalog, ranges)
+    within = next((each for each in ranges if each.bases_for(wanted)), None)
+    if within is None:
+        raise _refusal(catalog, f"{directory} does not have the state at {wanted}.{_nearest(ranges, wanted)}")
+    for problem in catalog.problems:
+        warn(problem.text)
+    state = _load(within.bases_for(wanted), warn)
+    last_ms = _replay(state, within.segments, wanted)
+    if isinstance(wanted, AtTime):
+        state.moment = f", as of {wanted}"
+    elif target is None and within.times is not None:
+        state.moment = f", as of {time_text(within.times[1])}"
+    elif last_ms is not None:
+        state.moment = f", whose last write is from {time_text(last_ms)}"
+    return state
+
+
+def _newest(catalog: Catalog, ranges: list[Range]) -> AtIndex:
+    """Return the newest state, unless the archive shows that there was a later one which it cannot restore."""
+    if not ranges:
+        raise _refusal(catalog, f"{catalog.directory} has no complete base backup.")
+    newest = ranges[-1]
+    has_later_log = catalog.latest is not None and catalog.latest.end.index > newest.last_index
+    if has_later_log or any(problem.number > newest.number for problem in catalog.problems):
+        cause = "" if catalog.problems else ": no base backup has been completed since the last gap"
+        time = "" if newest.times is None else f", as of {time_text(newest.times[1])}"
+        raise _refusal(
+            catalog,
+            f"{catalog.directory} does not have the newest state{cause}. The latest possible is "
+            f"--until {newest.last_index}{time}.",
+        )
+    return AtIndex(newest.last_index)
+
+
+def _refusal(catalog: Catalog, text: str) -> BackupError:
+    return BackupError("\n".join((*(problem.text for problem in catalog.problems), text)))
+
+
+def _nearest(ranges: list[Range], target: Target) -> str:
+    """Return a sentence with the possible targets before and after one that is in no range."""
+    if isinstance(target, AtIndex):
+        wanted, ends = target.index, [end for each in ranges for end in (each.first_index, each.last_index)]
+    else:
+        wanted, ends = target.unix_ms, [end for each in ranges for end in each.times or ()]
+    before = max((end for end in ends if end < wanted), default=None)
+    after = min((end for end in ends if end > wanted), default=None)
+    show: Callable[[int], str] = str if isinstance(target, AtIndex) else time_text
+    nearest = [f"--until {show(end)}" for end in (before, after) if end is not None]
+    if len(nearest) > 1:
+        return f" That is in a gap; the nearest possible are {' and '.join(nearest)}."
+    if nearest:
+        return f" The {'latest' if after is None else 'earliest'} possible is {nearest[0]}."
+    return f" The latest possible is --until {ranges[-1].last_index}." if ranges else " It has no complete base backup."
+
+
+def _load(bases: list[Base], warn: Callable[[str], object]) -> RecoveredState:
+    """Load the first of these base backups that is intact."""
+    for base in bases[:-1]:
+        try:
+            return RecoveredState(base)
+        except BackupError as error:
+            warn(f"{error} Using an earlier base backup.")
+    return RecoveredState(bases[-1])
+
+
+def _replay(state: RecoveredState, segments: list[Segment], target: Target) -> int | None:
+    """Apply the entries up to `target`, and return the time of the last write among them, if it has one."""
+    last_ms = None
+    for path, head in segments:
+        if head.end.index > state.index and not _has_reached(state, target):
+            try:
+                entries = read_entries(path, head)
+            except BackupError as error:
+                raise BackupError(f"{error} The latest state before it is --until {state.index}.") from None
+            for entry in islice(entries, state.index - head.after.index, None):
+                if _has_reached(state, target) or (isinstance(target, AtTime) and _is_later(entry, target, state)):
+                    return last_ms
+                state.apply(entry, path)
+                if entry.changes:
+                    last_ms = entry.latest_ms if entry.earliest_ms == entry.latest_ms else None
+        if isinstance(target, AtTime) and target.unix_ms <= head.until_ms and head.end.index >= state.index:
+            break
+    return last_ms
+
+
+def _has_reached(state: RecoveredState, target: Target) -> bool:
+    return isinstance(target, AtIndex) and state.index >= target.index
+
+
+def _is_later(entry: ArchivedEntry, target: AtTime, state: RecoveredState) -> bool:
+    """Return True if the next entry is a write after `target`. Raises BackupError if that is unknown."""
+    if not entry.changes or entry.latest_ms <= target.unix_ms:
+        return False
+    if entry.earliest_ms < target.unix_ms:
+        raise BackupError(
+            f"The state at {target} is unknown: entry {state.index + 1} has no time, and was written between "
+            f"{time_text(entry.earliest_ms)} and {time_text(entry.latest_ms)}. The state before it is "
+            f"--until {state.index}."
+        )
+    return True

@@ -1,0 +1,98 @@
+"""The archiver's connection to one node: reads the cluster time and the committed log. Raises ClusterError."""
+
+import math
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
+from typing import Final, NamedTuple
+
+from messages.entry import Entry
+from server.backup import log_protocol
+from server.backup.log_protocol import ArchiveAge, LogEnd, LogRefusal, LogRequest, LogRows, Position
+from server.net.address import Address
+from server.net.errors import ClusterError
+from storage.rows import entry_from
+from typed_raft.cli.backup import request_backup
+from typed_raft.cli.client import Access, NodeClient
+from typed_raft.cli.status import node_info
+
+TIMEOUT_S: Final = 3.0
+"""Maximum silence of a node in seconds. It is short, because the other nodes compact their logs meanwhile."""
+
+
+class Fetched(NamedTuple):
+    """One reply of a node. `end.latest` covers every write that was acknowledged by the cluster time `asked_ms`.
+
+    All `entries` were executed by `received_ms`.
+    """
+
+    entries: list[Entry]
+    end: LogEnd
+    asked_ms: int
+    received_ms: int
+
+
+def cluster_time_ms(client: NodeClient, address: Address) -> int:
+    """Read the leader's time. As a linearizable read, it also makes the node wait for all acknowledged writes."""
+    reply = client.ask("TIME")
+    if not isinstance(reply, list):
+        raise ClusterError(f"{address} cannot confirm that its data is current: {reply}.")
+    return int(reply[0]) * 1000 + int(reply[1]) // 1000
+
+
+class LogSource:
+    """A client connection and a log connection to the same node."""
+
+    def __init__(self, address: Address, access: Access) -> None:
+        self.address: Final = address
+        with ExitStack() as stack, self._naming_errors():
+            self._client: Final = stack.enter_context(closing(NodeClient(address, access, timeout_s=TIMEOUT_S / 2)))
+            self._client.ask("PING")  # its errors explain a missing password or TLS option
+            self._stream, ready = stack.enter_context(request_backup(address, access, log=True, timeout_s=TIMEOUT_S))
+            self._replies: Final = stack.enter_context(self._stream.makefile("rb"))
+            facts = node_info(self._client)
+            self.cluster: Final = facts["cluster"]
+            self.members = _addresses(facts)
+            """The addresses of all members, as of the last `update_members`."""
+            if not ready.node:
+                raise ClusterError(f"{address} is too old to send its log; upgrade it, or give another node.")
+            if ready.node != facts["node"]:
+                raise ClusterError(f"{address} leads to several nodes; give the nodes' own addresses.")
+            self.close: Final = stack.pop_all().close
+
+    def update_members(self) -> None:
+        """Ask the node for the current members."""
+        self.members = _addresses(node_info(self._client))
+
+    def fetch(self, after: Position | None) -> Fetched:
+        """Read the time, and then the committed entries after `after`."""
+        began = time.monotonic()
+        asked_ms = cluster_time_ms(self._client, self.address)
+        entries: list[Entry] = []
+        with self._naming_errors():
+            log_protocol.send(self._stream, LogRequest(after=after))
+            while isinstance(reply := log_protocol.read_reply(self._replies), LogRows):
+                for row in reply.rows:
+                    entry = entry_from(row)
+                    if entry is None or after is None or row[0] != after.index + len(entries) + 1:
+                        raise ClusterError(f"{self.address} sent a damaged entry {row[0]}.")
+                    entries.append(entry)
+        if isinstance(reply, LogRefusal):
+            raise ClusterError(f"{self.address} refused to send its log: {reply.reason}.")
+        return Fetched(entries, reply, asked_ms, asked_ms + 1 + math.ceil(1000 * (time.monotonic() - began)))
+
+    def report_age(self, age_ms: int) -> None:
+        """Tell the node how far the archive is behind, for the cluster's health."""
+        with self._naming_errors():
+            log_protocol.send(self._stream, ArchiveAge(age_ms=max(0, age_ms)))
+
+    @contextmanager
+    def _naming_errors(self) -> Iterator[None]:
+        try:
+            yield
+        except OSError as error:
+            raise ClusterError(f"No reply from {self.address}: {error.strerror or error}.") from None
+
+
+def _addresses(facts: dict[str, str]) -> tuple[str, ...]:
+    return tuple(each.partition("=")[2] for each in facts["members"].split(","))

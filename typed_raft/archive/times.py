@@ -1,0 +1,57 @@
+"""Times and restore targets as users read and write them."""
+
+import re
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from typing import Final, TypeAlias
+
+from server.backup.format import BackupError
+
+_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_MILLISECOND: Final = timedelta(milliseconds=1)
+_EXAMPLE: Final = "2026-12-26T09:41:00Z"
+
+
+@dataclass(frozen=True, slots=True)
+class AtIndex:
+    """The state after the log entry with this index."""
+
+    index: int
+
+    def __str__(self) -> str:
+        return f"entry {self.index}"
+
+
+@dataclass(frozen=True, slots=True)
+class AtTime:
+    """The state at this cluster time."""
+
+    unix_ms: int
+
+    def __str__(self) -> str:
+        return time_text(self.unix_ms)
+
+
+Target: TypeAlias = AtIndex | AtTime
+
+
+def time_text(unix_ms: int) -> str:
+    """Format a time in UTC, in a form that `parse_time` reads."""
+    return (_EPOCH + unix_ms * _MILLISECOND).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+
+def parse_target(text: str) -> Target:
+    """Parse the value of `--until`. Raises BackupError."""
+    text = text.strip()
+    return AtIndex(int(text)) if re.fullmatch(r"[0-9]{1,18}", text) else AtTime(parse_time(text))
+
+
+def parse_time(text: str) -> int:
+    """Parse an ISO 8601 time with a zone to Unix milliseconds, rounded down. Raises BackupError."""
+    try:
+        time = datetime.fromisoformat(re.sub(r" +(?=[Z+-])", "", text.upper().replace("UTC", "Z")))
+        if time.tzinfo is None:
+            raise BackupError(f"{text!r} has no time zone: add Z for UTC, as in {_EXAMPLE}, or an offset like +01:00.")
+        return (time.astimezone(UTC) - _EPOCH) // _MILLISECOND
+    except (ValueError, OverflowError):
+        raise BackupError(f"{text!r} is neither a log index nor a time like {_EXAMPLE}.") from None

@@ -1,0 +1,142 @@
+"""`typed-raft archive`: back up a cluster continuously, for point-in-time recovery."""
+
+import argparse
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+
+from server.backup.format import BackupError
+from server.log import process_log
+from server.net.address import Address
+from server.net.errors import ClusterError
+from storage.errors import WrongDirectoryError
+from storage.lock import Lock
+from storage.schema import LOCK, PRIVATE, sync
+from typed_raft.archive.archiver import Archiver, WrongArchiveError
+from typed_raft.archive.bases import ArchiveOptions
+from typed_raft.archive.files import BASE_NAME, SEGMENT_NAME
+from typed_raft.cli.backup import UNFINISHED
+from typed_raft.cli.configuration import has_address, parse_settings, positional_words
+from typed_raft.cli.status import access_from, add_access
+from util.durations import seconds_of
+from util.exit_codes import REFUSED, exit_code_of
+from util.log_message import LogMessage
+
+EPILOG: Final = """\
+The user needs all permissions, as for 'typed-raft backup'. A TIME is like 90s, 10m, 12h or 7d.
+
+Every option can also be a key in the --config file (keep = "30d") or a variable (TYPED_RAFT_KEEP=30d); the arguments
+are `address` and `archive`. Flags override variables, which override the file.
+
+'typed-raft catalog' lists what the archive can restore, and 'typed-raft verify' checks its files.
+"""
+
+
+def main(arguments: list[str]) -> int:
+    """Run `archive` until a signal stops it. Exit code 2, with a message, if the options or the directory are wrong."""
+    return exit_code_of(lambda: _run(*_parse(arguments)), ClusterError)
+
+
+def _parse(arguments: list[str]) -> tuple[argparse.Namespace, ArchiveOptions]:
+    parser = _parser()
+    words = positional_words(parser, arguments)
+    if len(words) == 1 and not has_address(words):
+        parser = _parser(is_address_set=True)
+    parsed, _ = parse_settings(parser, arguments)
+    if parsed.address is None or parsed.archive is None:
+        parser.error("give a node's HOST:PORT and the archive's DIR")
+    addresses = tuple(dict.fromkeys(Address.parse(each) for each in parsed.address.strip(" ,").split(",")))
+    return parsed, ArchiveOptions(
+        directory=parsed.archive,
+        addresses=addresses,
+        access=access_from(parsed),
+        keep_s=parsed.keep,
+        base_every_s=parsed.base_every,
+    )
+
+
+class _IntermixedParser(argparse.ArgumentParser):
+    """A parser that accepts options between optional positional arguments."""
+
+    parse_args = argparse.ArgumentParser.parse_intermixed_args
+
+
+def _parser(*, is_address_set: bool = False) -> argparse.ArgumentParser:
+    """Build the parser. With `is_address_set`, a single argument is the directory."""
+    parser = _IntermixedParser(
+        prog="typed-raft archive",
+        description="Back up a cluster continuously: take base backups, and follow its log, until stopped.\n"
+        "'typed-raft restore DIR NEW --until TIME' then restores any moment.",
+        epilog=EPILOG,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    for name in ("archive", "address") if is_address_set else ("address", "archive"):
+        if name == "archive":
+            parser.add_argument(
+                name, metavar="DIR", type=Path, nargs="?", help="new directory, or this cluster's archive"
+            )
+        else:
+            text = "node to read from, preferably a follower; the archiver fails over to the other members"
+            parser.add_argument(name, metavar="HOST:PORT,...", nargs="?", help=text)
+    parser.add_argument(
+        "--keep", metavar="TIME", type=_duration, default="7d", help="how far back a restore can go (default: 7d)"
+    )
+    parser.add_argument(
+        "--base-every",
+        metavar="TIME",
+        type=_duration,
+        default="1d",
+        help="interval between base backups; a restore replays up to this much of the log (default: 1d)",
+    )
+    add_access(parser)
+    parser.add_argument("--config", metavar="FILE", help="TOML file with options")
+    parser.add_argument("--log-format", choices=("text", "json"), default="text", help="format of the log on stderr")
+    return parser
+
+
+def _duration(text: str) -> int:
+    """Parse a duration in seconds. The unit is required, since `--keep 7` would otherwise delete nearly everything."""
+    text = text.strip().lower()
+    seconds = None if text.isdigit() else seconds_of(text)
+    if not seconds:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a positive time with a unit, like 90s, 10m, 12h or 7d")
+    return seconds
+
+
+def _run(parsed: argparse.Namespace, options: ArchiveOptions) -> int:
+    with process_log(parsed.log_format) as log:
+        try:
+            with _locked(options.directory):
+                Archiver(options, log.say).run()
+        except (BackupError, ClusterError, WrongArchiveError) as error:
+            log.say(LogMessage("error", "archive.failed", str(error)))
+    return REFUSED
+
+
+@contextmanager
+def _locked(directory: Path) -> Iterator[None]:
+    """Create and lock the archive's directory, and delete the unfinished files of a crash. Raises BackupError."""
+    try:
+        if not directory.exists():
+            directory.mkdir(PRIVATE, parents=True)
+            sync(directory.absolute().parent)
+        names = {path.name for path in directory.iterdir() if path.suffix != UNFINISHED} - {"lost+found", LOCK}
+        if names and not any(map(_is_archived, names)):
+            raise BackupError(f"{directory} is neither empty nor an archive; use a new directory.")
+        lock = Lock(directory, "archiver")
+        for path in directory.glob(f"*.*{UNFINISHED}"):
+            if _is_archived(path.name.rsplit(".", 2)[0]):
+                path.unlink()
+    except WrongDirectoryError as error:
+        raise BackupError(str(error)) from None
+    except OSError as error:
+        raise BackupError(f"Cannot write {directory}: {(error.strerror or str(error)).lower()}.") from None
+    try:
+        yield
+    finally:
+        lock.release()
+
+
+def _is_archived(name: str) -> bool:
+    return bool(BASE_NAME.fullmatch(name) or SEGMENT_NAME.fullmatch(name))
