@@ -36,6 +36,7 @@ SERVER: Final = {
         "1 min", "write delays in a rolling restart that waits for /readyz, with 200 MB missed"
     ),
     "scaling": Benchmark("1 min", "growth of each command's CPU time, compared with the complexity in Redis"),
+    "sessions": Benchmark("1 min", "rate of SET with a session and through the proxy, relative to plain SET"),
     "slow-follower": Benchmark("1 min", "write latency while one follower is slowed by 20 ms"),
     "steady-load": Benchmark("60 min", "elections, errors and resource growth under an application's load, with TLS"),
     "transfers": Benchmark("1 min", "write interruption during leadership transfers"),
