@@ -88,11 +88,11 @@ class Satisfies:
     matches: Callable[[object], bool]
 
 
-def matches_reply(expected: object, answered: object) -> bool:
-    """Check the received reply `answered` against `expected`, which is the expected reply or a matcher."""
-    if isinstance(expected, AllOf | SomeOf | Score | Scored | InOrder | Satisfies):
-        return expected.matches(answered)
-    return answered == expected
+def matches_reply(due: object, answered: object) -> bool:
+    """Check the received reply `answered` against `due`, which is the expected reply or a matcher."""
+    if isinstance(due, AllOf | SomeOf | Score | Scored | InOrder | Satisfies):
+        return due.matches(answered)
+    return answered == due
 
 
 def in_pairs(answered: object) -> object:

@@ -69,7 +69,7 @@ DISKS: Final = (
         name="truncation-off-by-one",
         file=_LOG_STORE,
         right="        self._storage.truncate(message.after)\n",
-        wrong="        self._storage.truncate(LogIndex(message.after + 1))\n",
+        wrong="        self._storage.truncate(message.after + 1)\n",
         bug="The storage keeps the first of the truncated entries.",
         shows="The entries that replace them are stored one index too high.",
     ),
