@@ -84,6 +84,17 @@ def test_idle_leader_sends_only_one_heartbeat_per_interval() -> None:
     assert not any(message.entries for message in sent if isinstance(message, AppendEntries))
 
 
+@pytest.mark.parametrize("thrifty", [0, 1])
+def test_leader_keeps_retrying_a_follower_that_has_long_been_unreachable(thrifty: int) -> None:
+    cluster, leader, follower = elected(0, thrifty=thrifty)
+    cluster.isolate(follower)
+    write(cluster, count=1, interval_s=10.0)
+    links = set()
+    cluster.watch = lambda node, message: links.add((message.src, message.dst))
+    cluster.run(10.0)
+    assert (leader.name, follower.name) in links
+
+
 @pytest.mark.parametrize("seed", range(sized(4)))
 def test_follower_catches_up_with_one_snapshot_although_writes_outrun_the_retention_margin(seed: int) -> None:
     """Otherwise it would be sent one snapshot after another for as long as clients write."""
@@ -98,6 +109,18 @@ def test_follower_catches_up_with_one_snapshot_although_writes_outrun_the_retent
     write(cluster, count=400, interval_s=0.0025)
     assert cluster.factory.events()["snapshot.sent"] == 1
     assert leader.last_applied - follower.last_applied < 20
+
+
+def test_follower_that_installed_a_snapshot_ignores_a_repeated_write() -> None:
+    cluster, leader, follower = elected(0, snapshot_entries=3, snapshot_margin=0)
+    cluster.isolate(follower)
+    for number in [*range(10), 0]:
+        if number == 9:
+            cluster.cut = set()
+        leader.receive(encode_request(put(str(number), str(number), dst=leader.name)))
+        cluster.run(0.1 if cluster.cut else 2.0)
+    assert cluster.factory.events()["snapshot.installed"] == 1
+    assert (follower.last_applied, follower.state_machine.values) == (leader.last_applied, {"key": "9"})
 
 
 @cache
