@@ -38,7 +38,7 @@ groups:
         expr: typed_raft_memory_records_bytes > 0.8 * typed_raft_memory_max_bytes
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Data uses more than 80% of --memory on {{ $labels.instance }}."}
+        annotations: {summary: "Data uses more than 80% of the memory limit on {{ $labels.instance }}."}
       - alert: MemberIsBehind
         expr: typed_raft_server_member_lag_entries > 10000
         for: 5m
