@@ -22,7 +22,7 @@ class Band:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ending:
-    """The last record of a process, and how it ended: `stopped`, `failed`, or `cut` if no stop was recorded."""
+    """The last record of a process, and how it ended: `stopped`, `failed`, `killed`, or `cut` if not recorded."""
 
     node: str
     last: int
@@ -40,6 +40,7 @@ class _Process:
     term: int = 0
     view: View = field(default_factory=View)
     bands: list[Band] = field(default_factory=list)
+    is_killed: bool = False
 
     def take(self, position: int, record: Record) -> None:
         """Process the next record of this process. A change of role or term starts a new band."""
@@ -47,10 +48,16 @@ class _Process:
         if not isinstance(record, Event):
             return
         self.view.take(record)
+        self.is_killed = self.is_killed and record.event != "node.started"
         role, term = self.view.role_of(self.node), self.view.term
         if (role, term) != (self.role, self.term):
             self.close()
             self.begun, self.role, self.term = position, role, term
+
+    @property
+    def ending(self) -> str:
+        """How the process ended. A simulator may kill with SIGTERM, which the process itself records as a stop."""
+        return "killed" if self.is_killed else self.view.ending or "cut"
 
     def close(self) -> None:
         """End the current band at the latest record."""
@@ -65,14 +72,25 @@ def bands_and_endings(
     Each process starts as a follower (Raft §5.2) in term 0.
     """
     processes: dict[Incarnation, _Process] = {}
+    latest: dict[str, _Process] = {}
     own = {node for node, number in whose if number > SEEN}
     for position, (each, who) in enumerate(zip(located, whose, strict=True)):
-        if who[1] == PRINTED or who[0] == NETWORK or (who[1] == SEEN and who[0] in own):
-            continue
-        if who not in processes:
-            processes[who] = _Process(node=who[0], begun=position, last=position)
-        processes[who].take(position, each.record)
+        if not (who[1] == PRINTED or who[0] == NETWORK or (who[1] == SEEN and who[0] in own)):
+            if who not in processes:
+                processes[who] = latest[who[0]] = _Process(node=who[0], begun=position, last=position)
+            processes[who].take(position, each.record)
+        if _is_kill(each.record) and who[0] in latest:
+            latest[who[0]].is_killed = True
     for process in processes.values():
         process.close()
-    endings = (Ending(node=each.node, last=each.last, how=each.view.ending or "cut") for each in processes.values())
+    endings = (Ending(node=each.node, last=each.last, how=each.ending) for each in processes.values())
     return tuple(band for process in processes.values() for band in process.bands), tuple(endings)
+
+
+def _is_kill(record: Record) -> bool:
+    """Return True for the simulator's note that it has killed a replica."""
+    match record:
+        case Event(event="process.ended" | "node.stopped", fields={"how": "killed"}):
+            return True
+        case _:
+            return False

@@ -31,6 +31,8 @@ SCRIPTS: Final = (
     "panel.js",
     "filters.js",
     "search.js",
+    "logs.js",
+    "steps.js",
     "input.js",
     "main.js",
 )

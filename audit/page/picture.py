@@ -10,6 +10,7 @@ from audit.decoding.matching import EVERYBODY, NO_RECORD, Fate, Message
 from audit.decoding.wires import Span
 from audit.page.bands import Band, Ending, bands_and_endings
 from audit.page.content import Content, content_of
+from audit.page.logs import log_changes
 from audit.page.messages import causes, messages
 from audit.page.network import NetworkInfo, loss_reasons
 from audit.page.requests import Request, requests
@@ -67,6 +68,8 @@ class Picture(msgspec.Struct, kw_only=True, frozen=True):
     bands: tuple[list[int], ...]
     endings: tuple[list[int | str], ...]
     requests: tuple[list[int | str], ...]
+    logs: tuple[list[int], ...]
+    """The columns of `LogChange`."""
 
 
 class _Tables:
@@ -127,6 +130,7 @@ def _assemble(
         bands=_columns([(lane(b.node), b.first, b.last, tables.roles.number(b.role), b.term) for b in bands]),
         endings=_columns([(lane(e.node), e.last, e.how) for e in endings]),
         requests=_columns([_request_row(tables, request, firsts) for request in asked]),
+        logs=_columns(log_changes(located)),
         lanes=tables.lanes.names,
         kinds=tables.kinds.names,
         actors=tables.actors.names,

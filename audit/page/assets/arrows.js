@@ -1,9 +1,11 @@
-// Messages between replicas, drawn as arrows from send to receipt. A lost message ends partway in a cross.
+// Messages between replicas, drawn as arrows from send to receipt. A lost one ends in a cross before its receiver.
 
 const ARROWS_MAX = 3000;
 const HEADS_MAX = 1500;
 const LABELS_MAX = 28;
-const LOST_SHARE = 0.45;
+/** Pixels that the line of a lost message stops short of its receiver. */
+const LOST_GAP = 12;
+const UNSENT_SHARE = 0.45;
 
 /** Draw the messages in view, then redraw the search matches on top of them. */
 function drawMessages(frame) {
@@ -54,8 +56,8 @@ function segmentOf({ app, view }, m) {
   const from = anchorY(view, source[m], target[m], send[m] === NONE ? NONE : records.actor[send[m]]);
   const to = anchorY(view, target[m], source[m], receive[m] === NONE ? NONE : records.actor[receive[m]]);
   const line = { x0: xOf(view, start[m]), y0: from, x1: xOf(view, end[m]), y1: to };
-  if (receive[m] === NONE) shorten(line, LOST_SHARE);
-  if (send[m] === NONE) Object.assign(line, reversed(shorten(reversed(line), LOST_SHARE)));
+  if (receive[m] === NONE) shorten(line, Math.max(1 - LOST_GAP / Math.max(Math.abs(to - from), 1), 0.5));
+  if (send[m] === NONE) Object.assign(line, reversed(shorten(reversed(line), UNSENT_SHARE)));
   if (!clip(line, -60, view.width + 60)) return null;
   return { ...line, m, fate: fate[m], kind: kinds[messages.kind[m]] };
 }

@@ -8,6 +8,7 @@ const MESSAGE_COLUMNS = ["send", "receive", "source", "target", "kind", "fate", 
 const BAND_COLUMNS = ["lane", "first", "last", "role", "term"];
 const ENDING_COLUMNS = ["lane", "last", "how"];
 const REQUEST_COLUMNS = ["lane", "came", "answered", "kind", "answer", "row", "mid", "first"];
+const LOG_COLUMNS = ["position", "first", "last", "term", "commit"];
 
 /** Return the decoded text of the element `id`, which holds gzip data in base64. */
 async function unpacked(id) {
@@ -34,10 +35,16 @@ async function loaded() {
     bands: rowsOf(BAND_COLUMNS, data.bands),
     endings: rowsOf(ENDING_COLUMNS, data.endings),
     requests: rowsOf(REQUEST_COLUMNS, data.requests),
+    logs: rowsOf(LOG_COLUMNS, data.logs).sort((a, b) => inTimeOrder(records, a.position, b.position)),
     begin: records.time.reduce((first, time) => Math.min(first, time), 0),
     end: records.time.reduce((latest, time) => Math.max(latest, time), 0),
   };
   return { ...model, ...groupsOf(model) };
+}
+
+/** Compare the records `i` and `j` by time, and simultaneous ones by causal order. */
+function inTimeOrder({ time }, i, j) {
+  return time[i] - time[j] || i - j;
 }
 
 /** Decode the record columns: time deltas become absolute times, and cause distances become positions. */
@@ -62,7 +69,7 @@ function lineOffsets(text, count) {
   return offsets;
 }
 
-/** Convert columns to row objects. Used for bands, endings and requests, which are few. */
+/** Convert columns to row objects. Used for bands, endings, requests and log changes, which are few. */
 function rowsOf(names, columns) {
   return (columns[0] ?? []).map((_, i) => Object.fromEntries(names.map((name, c) => [name, columns[c][i]])));
 }
@@ -78,7 +85,7 @@ function messagesOf(columns, records) {
     start[m] = send === NONE ? records.time[receive] - typical : records.time[send];
     end[m] = receive === NONE ? start[m] + typical : records.time[receive];
   }
-  return { ...columns, count, start, end };
+  return { ...columns, count, start, end, typical };
 }
 
 /** Return the median time from send to receipt, in seconds. */

@@ -69,6 +69,7 @@ function moveToEnd(app, isEnd) {
 }
 
 function clearSelection(app) {
+  play(app, false);
   document.getElementById("search-for").value = "";
   app.found = null;
   showFound(app);
@@ -95,6 +96,7 @@ function keysOf(app) {
     Escape: () => clearSelection(app),
     j: () => goTo(app, pinned() + 1), k: () => goTo(app, pinned() - 1), c: () => goTo(app, causeOf(app.model, pinned())),
     n: () => goToFound(app, (app.found?.at ?? NONE) + 1), N: () => goToFound(app, (app.found?.at ?? 0) - 1),
+    ".": () => stepByHand(app, 1), ",": () => stepByHand(app, -1), " ": () => play(app, !app.player),
     p: () => togglePanel(app),
     "/": () => document.getElementById("search-for").focus(),
     ...Object.fromEntries([1, 2, 3, 4, 5, 6, 7, 8, 9].map((digit) => [digit, () => toggleLane(app, digit - 1)])),
@@ -108,7 +110,8 @@ function handleKeys(app) {
     if (event.ctrlKey || event.metaKey || event.altKey) return;
     const isTyping = event.target.matches("input[type='search'], select");
     if (isTyping && event.key === "Escape") document.getElementById("canvas").focus();
-    const isTaken = isTyping || (event.key.startsWith("Arrow") && event.target.closest("#side"));
+    const isPressing = event.key === " " && event.target.matches("button, input");
+    const isTaken = isTyping || isPressing || (event.key.startsWith("Arrow") && event.target.closest("#side, #logs-first"));
     const act = keys[event.key] ?? keys[event.key.toLowerCase()];
     if (!act || (isTaken && event.key !== "Escape")) return;
     event.preventDefault();

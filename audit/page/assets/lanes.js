@@ -78,10 +78,10 @@ function drawEnding({ pen, view, app }, { lane, last, how }) {
   const x = xOf(view, app.model.records.time[last]);
   if (x < -80 || x > view.width + 4) return;
   const y = laneTop(view, lane) + LANE.band - 4;
-  pen.fillStyle = how === "failed" ? palette.trouble : palette.soft;
+  pen.fillStyle = how === "failed" || how === "killed" ? palette.trouble : palette.soft;
   pen.fillRect(x, y, 2, LANE.bandHeight + 12);
   pen.font = "10.5px system-ui, sans-serif";
-  pen.fillText({ stopped: "stopped", failed: "failed", cut: "trail ends" }[how], x + 6, y + 15);
+  pen.fillText({ stopped: "stopped", failed: "failed", killed: "killed", cut: "trail ends" }[how], x + 6, y + 15);
 }
 
 /** Draw each client request as a bar from arrival to reply, coloured by the reply. */

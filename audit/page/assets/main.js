@@ -35,10 +35,16 @@ function drawFrame(app) {
   Object.assign(app, { targets: frame.targets, drawn, frames: app.frames + 1, frameMs: performance.now() - began });
   document.getElementById("names-list").style.transform = `translateY(${AXIS_HEIGHT - app.view.shift}px)`;
   showStatus(app);
+  showCaption(app);
+  showLogs(app);
 }
 
-/** Highlight the pinned and hovered items: a message with a wide line, a record with a line across its lane. */
+/** Mark the pinned moment, and the pinned and hovered items: a message with a wide line, a record with a line across its lane. */
 function drawPinned(frame) {
+  if (frame.app.pinned) {
+    frame.pen.fillStyle = palette["accent-soft"];
+    frame.pen.fillRect(xOf(frame.view, momentOf(frame.app).time) - 1, AXIS_HEIGHT, 2, frame.height);
+  }
   for (const thing of [frame.app.hover, frame.app.pinned]) {
     if (!thing) continue;
     if (thing.type === "message") drawHalo(frame, segmentOf(frame, thing.id));
@@ -162,7 +168,7 @@ function start(model) {
   readPalette();
   const app = {
     model, view: newView(model), hidden: defaultFilters(model), found: null, pinned: null, hover: null,
-    targets: newTargets(), drawn: {}, frames: 0, frameMs: 0, isDue: false,
+    targets: newTargets(), drawn: {}, frames: 0, frameMs: 0, isDue: false, steps: null, player: null, logsKey: "",
   };
   openPrinting(app);
   arrangeLanes(app);
@@ -173,6 +179,8 @@ function start(model) {
   handleOverview(app, overview);
   handleKeys(app);
   handleButtons(app);
+  handleSteps(app);
+  handleLogs(app);
   handleDivider();
   document.getElementById("tab-legend").addEventListener("click", () => showFilters(app));
   document.getElementById("notice").textContent = document.getElementById("notice").title = notices(model);
@@ -180,6 +188,7 @@ function start(model) {
   matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => {
     readPalette();
     showFilters(app);
+    app.logsKey = "";
     redraw(app);
   });
   drawFrame(app);
