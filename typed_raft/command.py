@@ -55,6 +55,7 @@ SUBCOMMANDS = (
     Subcommand(
         "simulate", "simulator.console.program", "main", "run replicas through a fault scenario and check the results"
     ),
+    Subcommand("grade", "simulator.grading.command", "main", "test any replica against each rule of Raft"),
     Subcommand(
         "explore", "simulator.explore.campaign.command", "main", "search random scenarios for invariant violations"
     ),
@@ -65,7 +66,7 @@ SUBCOMMANDS = (
 """All subcommands. Each module is given by its name in the source tree, and imported only when its subcommand runs."""
 
 _NODES = frozenset({"start", "node"})
-_POSIX_ONLY = _NODES | {"archive", "demo", "proxy", "restore", "recover"}
+_POSIX_ONLY = _NODES | {"archive", "demo", "grade", "proxy", "restore", "recover"}
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

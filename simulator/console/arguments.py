@@ -143,19 +143,19 @@ def _parser() -> argparse.ArgumentParser:
     )
     add(
         "--seed",
-        type=_bounded_int(0, 2**63 - 1),
+        type=bounded_int(0, 2**63 - 1),
         metavar="N",
         help="seed for all random choices (default: random, printed)",
     )
     add(
         "--repeat",
-        type=_bounded_int(1, _REPEAT_MAX),
+        type=bounded_int(1, _REPEAT_MAX),
         default=1,
         metavar="N",
         help="run each scenario N times, with consecutive seeds",
     )
     add("--json", type=Path, metavar="OUT", help="write the full reports to this file")
-    add("--jobs", type=_bounded_int(1, _JOBS_MAX), default=1, metavar="N", help="number of parallel runs (default: 1)")
+    add("--jobs", type=bounded_int(1, _JOBS_MAX), default=1, metavar="N", help="number of parallel runs (default: 1)")
     add("--trails", type=Path, metavar="DIR", help="keep every run's trails here (default: only of runs that fail)")
     add("--verify", action="store_true", help="replay every actor from the trails and check all invariants")
     add("--page", type=Path, metavar="OUT.html", help="write an HTML page that visualizes the run (one run only)")
@@ -165,7 +165,7 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-class _bounded_int:  # noqa: N801 (used as a function: argparse shows its name in messages)
+class bounded_int:  # noqa: N801 (used as a function: argparse shows its name in messages)
     """Argparse type for an integer within inclusive bounds."""
 
     def __init__(self, low: int, high: int) -> None:
@@ -173,6 +173,7 @@ class _bounded_int:  # noqa: N801 (used as a function: argparse shows its name i
         self._high = high
 
     def __call__(self, text: str) -> int:
+        """Parse an argument."""
         if not text.isascii() or not text.isdigit() or not self._low <= int(text) <= self._high:
             raise argparse.ArgumentTypeError(f"{text!r} must be an integer from {self._low} to {self._high}")
         return int(text)
@@ -212,11 +213,11 @@ def _jobs(found: Sequence[_NamedConfig], asked: argparse.Namespace) -> tuple[Job
 
 
 def _seeds(asked: int | None, config: Config, repeat: int) -> range:
-    first = _first_seed(asked, config)
+    first = first_seed(asked, config)
     return range(first, first + repeat)
 
 
-def _first_seed(asked: int | None, config: Config) -> int:
+def first_seed(asked: int | None, config: Config) -> int:
     """Return the seed from the command line, else from the configuration file, else a random one."""
     if asked is not None:
         return asked

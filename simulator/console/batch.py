@@ -6,10 +6,10 @@ import multiprocessing
 import signal
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, suppress
-from dataclasses import dataclass
+from functools import partial
 from multiprocessing.connection import Connection, wait
-from multiprocessing.context import SpawnContext, SpawnProcess
-from typing import Final
+from multiprocessing.context import SpawnContext
+from typing import Final, Generic, TypeVar
 
 from simulator.console.job import Job, NullDisplay, WorkerError, run_job
 from simulator.real.hub import Display
@@ -20,6 +20,8 @@ from simulator.report.report import Report
 from simulator.scenarios.loading import ConfigError
 
 _CHECK_EVERY_S: Final = 0.2
+
+Result = TypeVar("Result")
 
 
 def run_sequentially(jobs: Sequence[Job], display_for: Callable[[Job], Display]) -> Iterator[Report]:
@@ -32,69 +34,76 @@ def run_sequentially(jobs: Sequence[Job], display_for: Callable[[Job], Display])
 
 def run_in_parallel(jobs: Sequence[Job], at_once: int) -> Iterator[Report]:
     """Run up to `at_once` jobs in parallel, yielding reports in order of completion."""
+    tasks = [(f"{job.scenario}, seed {job.seed}", partial(run_job, job, NullDisplay())) for job in jobs]
+    return call_in_parallel(tasks, at_once)
+
+
+def call_in_parallel(
+    tasks: Sequence[tuple[str, Callable[[], Result]]],
+    at_once: int,
+    show: Callable[[Sequence[str]], None] = lambda _: None,
+) -> Iterator[Result]:
+    """Call each named function in a process of its own, up to `at_once` at a time; yield results as they come.
+
+    `show` gets the names of the running tasks several times a second.
+    """
     context = multiprocessing.get_context("spawn")
-    waiting = list(reversed(jobs))
-    workers: list[_Worker] = []
+    waiting = list(reversed(tasks))
+    workers: list[_Worker[Result]] = []
     with Interruption() as interruption:
         try:
             while waiting or workers:
                 while waiting and len(workers) < at_once:
-                    workers.append(_Worker.start(context, waiting.pop()))
+                    workers.append(_Worker(context, *waiting.pop()))
+                show([worker.name for worker in workers])
                 ended = wait([worker.results for worker in workers], _CHECK_EVERY_S)
                 interruption.check()
                 for worker in [worker for worker in workers if worker.results in ended]:
                     workers.remove(worker)
-                    yield worker.report()
+                    yield worker.result()
         finally:
             for worker in workers:
                 worker.stop()
 
 
-@dataclass(slots=True, kw_only=True)
-class _Worker:
-    """A child process that executes one job and sends its report through a pipe."""
+class _Worker(Generic[Result]):
+    """A child process that calls one function and sends its result through a pipe."""
 
-    job: Job
-    process: SpawnProcess
-    results: Connection
-
-    @classmethod
-    def start(cls, context: SpawnContext, job: Job) -> _Worker:
-        receiving, sending = context.Pipe(duplex=False)
-        process = context.Process(target=_work, args=(job, sending), name=f"simulator {job.scenario}")
-        process.start()
+    def __init__(self, context: SpawnContext, name: str, function: Callable[[], Result]) -> None:
+        self.name = name
+        self.results, sending = context.Pipe(duplex=False)
+        self._process = context.Process(target=_work, args=(function, sending), name=f"simulator {name}")
+        self._process.start()
         sending.close()
-        return cls(job=job, process=process, results=receiving)
 
-    def report(self) -> Report:
-        """Receive the report and wait for the process to exit; re-raises the run's error, if any."""
+    def result(self) -> Result:
+        """Receive the result and wait for the process to exit; re-raises the run's error, if any."""
         try:
-            result: Report | ProgramError | ConfigError | WorkerError = self.results.recv()
+            result: Result | ProgramError | ConfigError | WorkerError = self.results.recv()
         except EOFError:
-            self.process.join()
+            self._process.join()
             raise WorkerError(
-                f"{self.job.scenario}, seed {self.job.seed}: the worker process exited without a report (exit code "
-                f"{self.process.exitcode})."
+                f"{self.name}: the worker process exited without a report (exit code {self._process.exitcode})."
             ) from None
         finally:
             self.results.close()
-        self.process.join()
+        self._process.join()
         if isinstance(result, ProgramError | ConfigError | WorkerError):
             raise result
         return result
 
     def stop(self) -> None:
         """Send SIGTERM to the worker and wait until it has stopped its replicas and exited."""
-        self.process.terminate()
-        self.process.join()
+        self._process.terminate()
+        self._process.join()
         self.results.close()
 
 
-def _work(job: Job, results: Connection) -> None:
-    """Run one job in this worker process; on SIGTERM, stop the replicas before exiting."""
+def _work(function: Callable[[], object], results: Connection) -> None:
+    """Call a function in this worker process; on SIGTERM, a run stops its replicas before exiting."""
     work_for_parent(signal.SIGTERM)
     with suppress(InterruptedRunError, KeyboardInterrupt):
         try:
-            results.send(run_job(job, NullDisplay()))
+            results.send(function())
         except (ProgramError, ConfigError, WorkerError) as error:
             results.send(error)

@@ -78,7 +78,7 @@ def run_job(job: Job, display: Display) -> Report:
     is_elsewhere = TRAIL_VARIABLE in os.environ
     if is_elsewhere:
         job = replace(job, trails=None)
-    trail = _trail_directory(job)
+    trail = trail_directory(job)
     environment = {TRAIL_VARIABLE: str(trail), **os.environ, **job.config.environment}
     environment.pop(DATA_VARIABLE, None)  # every run starts without data
     observer = NetworkTrail(trail)
@@ -120,7 +120,7 @@ def _run_in_virtual_time(job: Job) -> Report:
     made: list[Path] = []
 
     def new_trails() -> Path:
-        made.append(_trail_directory(job))
+        made.append(trail_directory(job))
         return made[-1]
 
     try:
@@ -164,7 +164,7 @@ def _with_trail(report: Report, job: Job, trail: Path | None) -> Report:
     return report
 
 
-def _trail_directory(job: Job) -> Path:
+def trail_directory(job: Job) -> Path:
     """Create the trail directory for one run."""
     if job.trails is None:
         return Path(tempfile.mkdtemp(prefix=f"simulator-{job.scenario}-"))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final
 
 from simulator.console.arguments import Options, parse_arguments
@@ -42,12 +42,13 @@ def main(arguments: list[str]) -> int:
 
             return shrink(rest)
         case _:
-            return _run_scenarios(arguments)
+            return exit_code_of_runs(lambda: _do(parse_arguments(arguments)))
 
 
-def _run_scenarios(arguments: list[str]) -> int:
+def exit_code_of_runs(do: Callable[[], int]) -> int:
+    """Call a command that runs replicas; report bad input or an interruption, and return the exit code."""
     try:
-        return exit_code_of(lambda: _do(parse_arguments(arguments)), ConfigError, ProgramError, WorkerError)
+        return exit_code_of(do, ConfigError, ProgramError, WorkerError)
     except InterruptedRunError as error:
         print(f"\nThe simulator was {error}; no replica is left running.", file=sys.stderr)
         return error.exit_code

@@ -12,6 +12,7 @@ from simulator.explain.checks import explain
 from simulator.recording.run_file import RunFile
 from simulator.report.explanation import Explanation
 from simulator.report.report import Report
+from simulator.report.verdict import Check
 from trail.network.display import unicode
 from trail.network.events import FILE, Judgement, RunJudged
 
@@ -19,17 +20,18 @@ from trail.network.events import FILE, Judgement, RunJudged
 def conclude(report: Report, directory: Path) -> Report:
     """Add explanations of failed checks to the report, and append the verdict to the network trail in `directory`."""
     explanations = () if report.passed else explain(directory, report.checks)
-    _append_verdict(report, explanations, directory)
+    append_verdict(report.checks, explanations, directory)
     return replace(report, explanations=explanations)
 
 
-def _append_verdict(report: Report, explanations: Sequence[Explanation], directory: Path) -> None:
+def append_verdict(checks: Sequence[Check], explanations: Sequence[Explanation], directory: Path) -> None:
+    """Append the results of a run's checks to the network trail in `directory`."""
     lines = {each.check: tuple(map(unicode, each.lines)) for each in explanations}
     judged = RunJudged(
-        passed=report.passed,
+        passed=all(each.held for each in checks),
         checks=tuple(
             Judgement(name=each.name, held=each.held, detail=unicode(each.detail), explanation=lines.get(each.name, ()))
-            for each in report.checks
+            for each in checks
         ),
     )
     file = RunFile(directory / FILE)

@@ -97,12 +97,12 @@ class Process:
         self._exit: Exit | None = None
 
     def pause(self) -> None:
-        """Suspend the process with SIGSTOP."""
-        self._signal(signal.SIGSTOP)
+        """Suspend the process and its children with SIGSTOP; the replica may be the child of a script."""
+        self._signal_group(signal.SIGSTOP)
 
     def resume(self) -> None:
-        """Resume the process with SIGCONT."""
-        self._signal(signal.SIGCONT)
+        """Resume the process and its children with SIGCONT."""
+        self._signal_group(signal.SIGCONT)
 
     def cpu_s(self) -> float | None:
         """Return the CPU seconds used so far; None if the OS does not report them."""
@@ -132,7 +132,7 @@ class Process:
             return ended
         began = time.monotonic()
         self._signal(signal.SIGTERM)
-        self._signal(signal.SIGCONT)
+        self.resume()
         while not self._reap(began, forced=False) and time.monotonic() - began < grace_s:
             while_waiting()
             time.sleep(_POLL_S)
@@ -160,6 +160,11 @@ class Process:
         if self._exit is None:
             os.kill(self._popen.pid, number)
 
+    def _signal_group(self, number: signal.Signals) -> None:
+        if self._exit is None:
+            with contextlib.suppress(ProcessLookupError, PermissionError):
+                os.killpg(self._popen.pid, number)
+
     def _reap(self, began: float | None, *, forced: bool) -> bool:
         """Collect the exit status and resource usage without blocking; return False if the process is still running."""
         if self._exit is not None:
@@ -168,7 +173,7 @@ class Process:
         if pid == 0:
             return False
         took_ms = None if began is None else (time.monotonic() - began) * 1000
-        self._end_group()
+        self._signal_group(signal.SIGKILL)  # ends any children that the replica left
         self._exit = Exit(
             code=os.waitstatus_to_exitcode(status),
             took_ms=took_ms,
@@ -179,11 +184,6 @@ class Process:
         )
         self._popen.returncode = self._exit.code
         return True
-
-    def _end_group(self) -> None:
-        """Kill any child processes that the replica left in its process group."""
-        with contextlib.suppress(ProcessLookupError, PermissionError):
-            os.killpg(self._popen.pid, signal.SIGKILL)
 
     def _last_words(self) -> str:
         self.drain()

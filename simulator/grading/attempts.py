@@ -1,0 +1,111 @@
+"""The test of one rule: plays its situations, retries those that were not reached, and gives the verdict."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Final
+
+from simulator.grading.director import Director
+from simulator.grading.outcomes import FailureError, NotReachedError, Outcome
+from simulator.grading.rules import Rule, Situation
+from simulator.grading.run import DirectedRun
+from simulator.scenarios.ids import NodeId
+
+_REPEAT_S: Final = 20.0
+"""Seconds after which a situation that was reached is not played again."""
+_RETRY_S: Final = 120.0
+_RETRIES_MIN: Final = 3
+"""A situation is given up when the test has run for `_RETRY_S` and this many attempts have missed it."""
+_MISSES_PER_MEASUREMENT: Final = 3
+"""Number of misses after which the replica's timing is measured again, as a busy machine may have distorted it."""
+
+
+class Attempts:
+    """The attempts to test one rule on one cluster."""
+
+    def __init__(self, rule: Rule, run: DirectedRun) -> None:
+        self._rule: Final = rule
+        self._run: Final = run
+        self._director: Final = Director(run)
+        self._reached: Final[Counter[Situation]] = Counter()
+        self._missed: Final[Counter[Situation]] = Counter()
+        self._obstacle = ""
+        self._count = 0
+        self._is_measured = False
+        self._has_begun = False
+        """True once a situation has begun; an earlier failure says nothing about this rule."""
+
+    async def play(self) -> Outcome:
+        """Run the test to its verdict."""
+        try:
+            leader = await self._director.start()
+            while (situation := self._next()) is not None:
+                leader = await self._attempt(situation, leader)
+        except NotReachedError as error:
+            self._obstacle = str(error)
+        except FailureError as failure:
+            if self._has_begun or self._rule.is_basic:
+                return self._failed(failure)
+            self._obstacle = f"before the test began, {failure}"
+        is_passed = all(self._reached[each] for each in self._rule.situations)
+        return Outcome(
+            verdict="passed" if is_passed else "not reached",
+            reason="" if is_passed else self._obstacle,
+            reached=self._reached.total(),
+            attempts=self._count,
+        )
+
+    def _next(self) -> Situation | None:
+        """Return the least played situation that should be played again."""
+        now = self._run.now
+
+        def is_wanted(situation: Situation) -> bool:
+            if self._reached[situation]:
+                return self._reached[situation] < self._rule.rounds and now < _REPEAT_S
+            return now < _RETRY_S or self._missed[situation] < _RETRIES_MIN
+
+        wanted = filter(is_wanted, self._rule.situations)
+        return min(wanted, key=lambda each: self._reached[each] + self._missed[each], default=None)
+
+    async def _attempt(self, situation: Situation, leader: NodeId) -> NodeId:
+        """Play a situation once; return the next leader. Whether or not it is reached, the cluster must recover."""
+        director = self._director
+        self._count += 1
+        try:
+            if not self._rule.is_basic:
+                leader = await self._settle(leader)
+            self._run.story.clear()
+            self._has_begun = True
+            await situation(director, leader)
+        except NotReachedError as error:
+            self._missed[situation] += 1
+            self._is_measured = self._is_measured and self._missed.total() % _MISSES_PER_MEASUREMENT > 0
+            self._obstacle = str(error)
+            self._run.journal.add(self._run.now, f"not reached: {error}")
+            return await director.heal()
+        leader = await director.heal()
+        self._reached[situation] += 1
+        return leader
+
+    async def _settle(self, leader: NodeId) -> NodeId:
+        """Measure the replica's timing if necessary, and wait until all logs are equal; return the leader."""
+        director = self._director
+        if not self._is_measured:
+            if self._missed:
+                await director.observe(leader)
+            await director.measure_timeout(leader)
+            self._is_measured = True
+            leader = await director.heal()
+        await director.await_replication(leader, director.others(leader))
+        return leader
+
+    def _failed(self, failure: FailureError) -> Outcome:
+        events = [*self._run.story, *self._run.history.events(failure.key)]
+        return Outcome(
+            verdict="failed",
+            reason=str(failure),
+            evidence=failure.evidence,
+            events=tuple(sorted(events, key=lambda each: each.at)),
+            reached=self._reached.total(),
+            attempts=self._count,
+        )

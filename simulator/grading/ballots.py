@@ -1,0 +1,103 @@
+"""Elections in lockstep: all messages are held, and each round of requests and replies is delivered by the test."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from typing import Final
+
+from simulator.grading.director import Director
+from simulator.grading.messages import Message
+from simulator.grading.outcomes import NotReachedError
+from simulator.scenarios.ids import NodeId
+
+_ROUNDS_MAX: Final = 2
+"""A pre-vote and a vote."""
+_SAME_SIZE_BYTES: Final = 4
+"""Maximum difference in size between two copies of one request, which may contain a counter or be compressed."""
+
+
+async def learn_election(director: Director, leader: NodeId) -> NodeId:
+    """Learn whether elections begin with a pre-vote and whether voters are sticky, once; return the next leader."""
+    while not director.election_kinds:
+        try:
+            director.election_kinds = await _play_election(director, leader)
+        except NotReachedError:
+            director.is_sticky = not director.is_sticky
+            if not director.is_sticky:
+                raise
+        leader = await director.heal()
+        await director.await_replication(leader, director.others(leader))
+    director.run.story.clear()
+    return leader
+
+
+async def _play_election(director: Director, leader: NodeId) -> tuple[str, ...]:
+    """Let one candidate win, and return the type of its requests in each round."""
+    run = director.run
+    (candidate,) = await director.await_candidates(leader, 1)
+    voters, began = director.others(leader, candidate), run.now
+    kinds: list[str] = []
+    while not director.leads(candidate, began):
+        if len(kinds) == _ROUNDS_MAX or not await director.await_held([candidate], voters, director.reply_s):
+            raise NotReachedError("the first follower to campaign was not elected")
+        requests = _one_per_link(reversed(run.take([candidate], voters)))
+        kinds.append(requests[0].kind)
+        replies = await collect_replies(director, requests)
+        run.take([candidate], voters)
+        run.release(replies)
+        await run.until(lambda: director.leads(candidate, began), director.reply_s / 2)
+    return tuple(kinds)
+
+
+async def vote_requests(director: Director, candidates: Sequence[NodeId], voters: Collection[NodeId]) -> list[Message]:
+    """Let campaigning replicas pass their pre-vote, if there is one; return their vote requests, undelivered."""
+    run, kinds = director.run, director.election_kinds
+    if not await director.await_held(candidates, voters, director.reply_s):
+        raise NotReachedError("a candidate did not ask every voter")
+    if len(kinds) > 1:
+        replies = await collect_replies(director, _one_per_link(reversed(run.take(candidates, voters))))
+        run.held.clear()
+        run.release(replies)
+        director.override(lambda message: message.src in candidates and message.kind != kinds[-1], "drop")
+        if not await director.await_held(candidates, voters, director.reply_s):
+            raise NotReachedError("a candidate did not pass its pre-vote")
+        director.connect([*candidates, *voters], route="hold")
+    requests = _one_per_link(run.take(candidates, voters))
+    if any(run.now - each.at > 1.5 * director.reply_s for each in requests):
+        raise NotReachedError("one candidate's term had probably ended when the other began to campaign")
+    return sorted(requests, key=lambda each: candidates.index(each.src))
+
+
+async def collect_replies(director: Director, requests: Sequence[Message]) -> list[Message]:
+    """Deliver requests and return the replies, undelivered. A voter that refuses may stay silent."""
+    run = director.run
+    links = {(each.dst, each.src) for each in requests}
+    voters = {src for src, _ in links}
+    if len(director.election_kinds) == 1 and any(each.src in voters for each in run.held):
+        raise NotReachedError("a voter began its own campaign before the vote request arrived")
+    run.take(voters, run.names)
+    run.release(requests)
+
+    def replies() -> list[Message]:
+        # A voter's own campaign is recognized by a copy that goes to a replica that has not asked it anything.
+        unasked = [each for each in run.held if each.src in voters and (each.src, each.dst) not in links]
+        asked = [each for each in run.held if (each.src, each.dst) in links]
+        return [each for each in asked if not any(_is_copy(each, other) for other in unasked)]
+
+    await run.until(lambda: links <= {(each.src, each.dst) for each in replies()}, director.reply_s / 2)
+    found = replies()
+    run.take(voters, run.names)
+    return found
+
+
+def _is_copy(one: Message, other: Message) -> bool:
+    is_alike = one.kind == other.kind and abs(len(one.payload) - len(other.payload)) <= _SAME_SIZE_BYTES
+    return one.src == other.src and is_alike
+
+
+def _one_per_link(messages: Iterable[Message]) -> list[Message]:
+    """Return the first message on each link."""
+    first: dict[tuple[NodeId, NodeId], Message] = {}
+    for each in messages:
+        first.setdefault((each.src, each.dst), each)
+    return list(first.values())

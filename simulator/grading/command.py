@@ -1,0 +1,147 @@
+"""Main function of `typed-raft grade`: parses the arguments, tests the rules side by side, and writes the reports."""
+
+from __future__ import annotations
+
+import argparse
+import difflib
+import os
+import shlex
+import sys
+import time
+from collections.abc import Sequence
+from contextlib import closing
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from simulator.console.arguments import DEFAULT_PROGRAM, bounded_int, first_seed
+from simulator.console.batch import call_in_parallel
+from simulator.console.job import Job
+from simulator.console.program import TOO_BUSY, exit_code_of_runs
+from simulator.grading.display import LiveProgress, Progress
+from simulator.grading.job import grade_rule
+from simulator.grading.report import Report, Result, as_json, as_junit, as_plain_text, rule_line
+from simulator.grading.rules import FIRST_RULE, RULES, Rule
+from simulator.grading.run import CONFIG
+from simulator.real.programs import command_of
+from simulator.report.output_paths import check_directory, check_file, text_beside, write_file
+from simulator.scenarios.loading import ConfigError
+from util.installation import document
+from util.program_name import command
+
+_JOBS_PER_CPU: Final = 3
+"""A test mostly waits for timeouts."""
+_JOBS_MAX: Final = 64
+_EPILOG: Final = f"""\
+Exit code: 0 if every rule passed, 1 if a rule failed, 2 for bad input, 3 if none failed but a test did not reach its
+situation, 129 after SIGHUP, 130 after Ctrl-C, 141 if the output pipe was closed, 143 after SIGTERM.
+
+{document("grading.md")} explains the tests and the reports."""
+
+
+def main(arguments: list[str]) -> int:
+    """Grade the replica that `arguments` name, and return the exit code."""
+    return exit_code_of_runs(lambda: _do(_parser().parse_args(arguments)))
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        prog=f"{command()} grade",
+        description="Test a replica, in any language, against the rules of Raft: one directed test per rule.",
+        epilog=_EPILOG,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    add = parser.add_argument
+    add("rules", nargs="*", metavar="RULE", help="test only these rules (default: all; see --list)")
+    add("--replica", metavar="PROGRAM", help="replica command, such as 'java -cp build Raft' (default: node.py)")
+    add("--seed", type=bounded_int(0, 2**63 - 1), metavar="N", help="seed of the tests' choices (default: random)")
+    add(
+        "--jobs",
+        type=bounded_int(1, _JOBS_MAX),
+        default=_JOBS_PER_CPU * _usable_cpus(),
+        metavar="N",
+        help=f"tests at a time, with five replicas each (default: {_JOBS_PER_CPU} per CPU)",
+    )
+    add("--json", type=Path, metavar="OUT", help="write the report as JSON; - is standard output")
+    add("--junit", type=Path, metavar="OUT", help="write the report as JUnit XML; - is standard output")
+    add("--trails", type=Path, metavar="DIR", help="keep every test's trails here (default: only if it does not pass)")
+    add("--list", action="store_true", help="list the rules and exit")
+    add("--plain", action="store_true", help="print plain lines instead of the live display")
+    return parser
+
+
+def _usable_cpus() -> int:
+    return len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
+
+
+def _do(asked: argparse.Namespace) -> int:
+    rules = _chosen(asked.rules)
+    if asked.list:
+        print("\n".join(map(rule_line, rules)))
+        return 0
+    outputs = [each for each in ((asked.json, as_json), (asked.junit, as_junit)) if each[0] is not None]
+    if asked.json is not None and asked.json == asked.junit:
+        raise ConfigError(f"{asked.json}: --json and --junit need different files.")
+    for path, _ in outputs:
+        check_file(path, "the report")
+    if asked.trails is not None:
+        check_directory(asked.trails)
+    with text_beside(asked.json), text_beside(asked.junit):
+        report = _grade(rules, asked)
+        for path, encode in outputs:
+            write_file(path, encode(report), "the report")
+        print(as_plain_text(report), end="")
+    if report.passed:
+        return 0
+    return 1 if report.counts["failed"] else TOO_BUSY
+
+
+def _chosen(names: Sequence[str]) -> list[Rule]:
+    for name in names:
+        if name not in RULES:
+            near = difflib.get_close_matches(name.lower(), RULES, n=1)
+            hint = f"did you mean {near[0]}?" if near else "see --list, and name the program with --replica."
+            raise ConfigError(f"{name}: no such rule; {hint}")
+    return [rule for rule in RULES.values() if rule.name in names or not names]
+
+
+def _grade(rules: Sequence[Rule], asked: argparse.Namespace) -> Report:
+    began = time.monotonic()
+    is_built_in = asked.replica is None
+    job = Job(
+        scenario="",
+        config=CONFIG,
+        seed=first_seed(asked.seed, CONFIG),
+        command=(sys.executable, str(DEFAULT_PROGRAM)) if is_built_in else command_of(asked.replica),
+        program=str(DEFAULT_PROGRAM) if is_built_in else asked.replica,
+        trails=asked.trails,
+    )
+    with closing(LiveProgress(rules) if sys.stdout.isatty() and not asked.plain else Progress(rules)) as progress:
+        _test_all(job, asked.jobs, progress)
+    options = shlex.join([*(() if is_built_in else ("--replica", job.program)), "--seed", str(job.seed)])
+    skipped = f"the rule {FIRST_RULE.name} must pass first"
+    results = tuple(
+        replace(progress.results[rule.name], repeat=f"{command()} grade {rule.name} {options}")
+        if rule.name in progress.results
+        else Result.of(rule, "not reached", skipped)
+        for rule in rules
+    )
+    return Report(
+        program=job.program,
+        seed=job.seed,
+        passed=all(each.verdict == "passed" for each in results),
+        duration_s=time.monotonic() - began,
+        rules=results,
+    )
+
+
+def _test_all(job: Job, at_once: int, progress: Progress) -> None:
+    """Test the first rule alone, and the others only if the cluster runs at all. Advanced tests start first."""
+    first = [rule for rule in progress.rules if rule is FIRST_RULE]
+    for rules in (first, progress.rules[len(first) :][::-1]):
+        tasks = [(rule.name, partial(grade_rule, replace(job, scenario=rule.name))) for rule in rules]
+        for result in call_in_parallel(tasks, at_once, progress.show):
+            progress.add(result)
+        if any(result.evidence not in {None, "wrong reply"} for result in progress.results.values()):
+            return

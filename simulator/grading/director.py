@@ -1,0 +1,390 @@
+"""Steps that directed tests share: partitions, retried requests, and the election of a chosen replica."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from itertools import pairwise
+from typing import Final
+
+from simulator.clients.requests import Kind
+from simulator.grading.history import Request
+from simulator.grading.messages import Message
+from simulator.grading.outcomes import FailureError, NotReachedError
+from simulator.grading.run import DirectedRun, Route
+from simulator.scenarios.ids import NodeId
+
+_START_S: Final = 60.0
+"""Maximum seconds from the start of the processes to their hello messages."""
+_PROGRESS_S: Final = 30.0
+_PROGRESS_TIMEOUTS: Final = 20
+"""A connected majority must serve a request within these seconds or election timeouts, whichever is longer."""
+_BUSY_SHARE: Final = 0.1
+"""Share of a wait that a process may spend waiting for a CPU; beyond it, a lack of progress proves nothing."""
+_HEARTBEATS_MEASURED: Final = 4
+_OBSERVE_MIN_S: Final = 0.3
+_HEARTBEAT_MIN_S: Final = 0.02
+_TIMEOUT_MIN_S: Final = 0.1
+_WAIT_MIN_S: Final = 3.0
+"""Lower bounds, so that no wait is shorter than an ordinary scheduling delay."""
+_QUICK_RETRIES: Final = 5
+"""Number of refusals after which the pause between attempts grows by a heartbeat interval."""
+_LONG_LOG: Final = 70
+_MESSAGE_BYTES_MAX: Final = 8_000
+_ELECTION_TRIES: Final = 8
+_SHORT_TRIES: Final = 2
+"""Later tries let the voters run longer: one that counts ticks does not forget its leader while it is frozen."""
+_UNSTABLE: Final = "the leader changed although no fault was injected"
+
+
+def listed(names: Collection[NodeId]) -> str:
+    """Join replica IDs for a sentence."""
+    *first, last = sorted(names)
+    return f"{', '.join(first)} and {last}" if first else last
+
+
+class Director:
+    """Steers a run from the outside. All waits scale with the replica's own timing, which it measures first."""
+
+    def __init__(self, run: DirectedRun) -> None:
+        self.run: Final = run
+        self._heartbeat_s = 0.5
+        self.timeout_s = 3.0
+        """Estimate of the shortest election timeout; generous until it is measured."""
+        self.election_kinds: tuple[str, ...] = ()
+        """The message type of each round of an election, once known: one, or two with pre-vote."""
+        self.is_sticky = False
+        """True if voters may refuse a candidate while they hear a leader (thesis §4.2.3)."""
+        self._acknowledges_heartbeats = True
+        self._leader_kinds: frozenset[str] = frozenset()
+        """The message types that a leader sends."""
+
+    @property
+    def heartbeat_s(self) -> float:
+        """Estimate of the interval between heartbeats."""
+        return min(self._heartbeat_s, self.timeout_s / 2)
+
+    @property
+    def commit_s(self) -> float:
+        """Seconds to wait for a leader with a majority to commit a put."""
+        return max(6 * self.timeout_s, _WAIT_MIN_S)
+
+    @property
+    def campaign_s(self) -> float:
+        """Seconds to wait for a replica without a leader to campaign."""
+        return max(10 * self.timeout_s, _WAIT_MIN_S)
+
+    @property
+    def reply_s(self) -> float:
+        """Seconds to wait for a peer's reply: as long as possible without provoking an election."""
+        return self.timeout_s / 2
+
+    @property
+    def long_log(self) -> int:
+        """A number of puts above the usual limits of entries per AppendEntries, or 1 if the log should stay short.
+
+        A replica that sends its whole log in one message could otherwise exceed the size of a datagram.
+        """
+        is_short = len(self.run.history) < 2 * _LONG_LOG and self.run.bytes_max < _MESSAGE_BYTES_MAX
+        return _LONG_LOG if is_short else 1
+
+    def others(self, *names: NodeId) -> list[NodeId]:
+        """Return the living replicas other than `names`, in random order."""
+        found = [name for name in self.run.cluster.living() if name not in names]
+        self.run.rng.shuffle(found)
+        return found
+
+    def is_from_leader(self, message: Message) -> bool:
+        """Return True if the sender acts as leader. The type counts too, as a deposed leader may still name itself."""
+        return message.leader == message.src and (not self._leader_kinds or message.kind in self._leader_kinds)
+
+    def leads(self, name: NodeId, since: float) -> bool:
+        """Return True if a replica has acted as leader after `since`, and still names itself."""
+        sent = [each for each in self.run.latest_of_kind.values() if each.src == name and each.at > since]
+        return any(map(self.is_from_leader, sent)) and max(sent, key=lambda each: each.at).leader == name
+
+    # The network.
+
+    def connect(self, *groups: Collection[NodeId], route: Route = "deliver") -> None:
+        """Route messages within each group, and drop all others. The groups' members are thawed."""
+        self.run.policy = lambda message: (
+            route if any(message.src in group and message.dst in group for group in groups) else "drop"
+        )
+        self.run.thaw(name for group in groups for name in group)
+
+    def override(self, applies: Callable[[Message], bool], route: Route) -> None:
+        """Change the route of some messages that the current policy does not drop."""
+        before = self.run.policy
+        self.run.policy = lambda message: (
+            usual if (usual := before(message)) == "drop" or not applies(message) else route
+        )
+
+    async def await_held(self, senders: Collection[NodeId], receivers: Collection[NodeId], timeout_s: float) -> bool:
+        """Wait until a message is held from each sender to each receiver."""
+        links = {(src, dst) for src in senders for dst in receivers}
+        return await self.run.until(lambda: links <= {(each.src, each.dst) for each in self.run.held}, timeout_s)
+
+    async def heartbeats(self, count: float) -> None:
+        """Wait for about `count` heartbeat intervals."""
+        await self.run.sleep(count * self.heartbeat_s)
+
+    # Clients.
+
+    def put(self, replica: NodeId, key: str = "") -> Request:
+        """Send one put, by default of a new key."""
+        return self.run.request(replica, "put", key or self.run.history.new_key())
+
+    async def acknowledged(self, request: Request, timeout_s: float) -> bool:
+        """Wait for the reply to a request; return True if it is `ok`."""
+        await self.run.until(lambda: request.reply, timeout_s)
+        return request.is_ok
+
+    async def write(self, replica: NodeId, key: str = "") -> Request:
+        """Send one put to a leader, which must acknowledge it for the test to go on."""
+        request = self.put(replica, key)
+        if not await self.acknowledged(request, self.commit_s):
+            raise NotReachedError("a leader lost its leadership or did not acknowledge a put in time")
+        return request
+
+    async def commit(self, group: Collection[NodeId]) -> NodeId:
+        """Put new keys until a connected majority acknowledges one; return its leader."""
+        request = await self.retry(group, "put")
+        named = NodeId(request.reply.leader) if request.reply else request.replica
+        return named if named in group else request.replica
+
+    async def read(self, group: Collection[NodeId], keys: Sequence[str]) -> NodeId:
+        """Read keys from a connected majority, and return its leader.
+
+        A put comes first, so that only the test of a new leader's reads depends on how a term begins.
+        """
+        leader = await self.commit(group)
+        for key in keys:
+            await self.retry(group, "get", key)
+        return leader
+
+    async def retry(self, group: Collection[NodeId], kind: Kind, key: str = "") -> Request:
+        """Repeat a request until a connected majority acknowledges it. Without `key`, each attempt has a new one."""
+        run, began = self.run, self.run.now
+        delayed_s = run.scheduling_delay.worst[1]
+        # A leader may need a heartbeat to step back over each entry, and another to send it.
+        limit_s = max(_PROGRESS_S, _PROGRESS_TIMEOUTS * self.timeout_s) + 2 * self.heartbeat_s * len(run.history)
+        attempts: list[Request] = []
+        patience_s = 2 * self.timeout_s
+        while not any(each.is_ok for each in attempts):
+            if run.now - began > limit_s:
+                raise self._stalled(group, attempts, run.now - began, run.scheduling_delay.worst[1] - delayed_s)
+            leader = self._presumed_leader(group)
+            attempts.append(run.request(self._target(group, leader, attempts), kind, key or run.history.new_key()))
+            if not await self._await_news(group, leader, attempts, patience_s):
+                patience_s = min(1.5 * patience_s, limit_s / 6)
+        return next(each for each in attempts if each.is_ok)
+
+    async def _await_news(
+        self, group: Collection[NodeId], leader: NodeId | None, attempts: Sequence[Request], timeout_s: float
+    ) -> bool:
+        """Wait for an `ok`, a new leader or a refusal; return False after `timeout_s` without any."""
+        last = attempts[-1]
+
+        def has_changed() -> bool:
+            is_elsewhere = self._presumed_leader(group) not in {leader, last.replica, None}
+            return is_elsewhere or any(each.is_ok for each in attempts)
+
+        if not await self.run.until(lambda: last.reply or has_changed(), timeout_s):
+            return False
+        await self.run.until(has_changed, self.heartbeat_s * (1 + len(attempts) // _QUICK_RETRIES))
+        return True
+
+    def _presumed_leader(self, group: Collection[NodeId]) -> NodeId | None:
+        since = self.run.now - 2 * self.timeout_s
+        claims = (each for each in self.run.latest_of_kind.values() if each.src in group and each.at > since)
+        last = max(filter(self.is_from_leader, claims), key=lambda each: each.at, default=None)
+        return None if last is None else last.src
+
+    def _target(self, group: Collection[NodeId], leader: NodeId | None, attempts: Sequence[Request]) -> NodeId:
+        """Choose the presumed leader, unless it was just tried; else follow a redirect; else choose at random."""
+        last = attempts[-1] if attempts else None
+        if leader is not None and (last is None or last.replica != leader):
+            return leader
+        if last is not None and last.reply is not None and last.reply.leader in group:
+            return NodeId(last.reply.leader)
+        return self.run.rng.choice(sorted(group))
+
+    def _stalled(
+        self, group: Collection[NodeId], attempts: Sequence[Request], waited_s: float, delayed_s: float
+    ) -> Exception:
+        if delayed_s >= _BUSY_SHARE * waited_s:
+            return NotReachedError(
+                f"the machine was too busy to judge: a process waited {delayed_s:.0f} s of {waited_s:.0f} s for a CPU"
+            )
+        replies = [each.reply.type if each.reply else "" for each in attempts]
+        leader = self._presumed_leader(group)
+        self.run.narrate(
+            f"of {len(attempts)} attempts, {replies.count('redirect')} got 'redirect', {replies.count('fail')} 'fail' "
+            f"and {replies.count('')} no reply; {leader or 'no replica'} now names itself as leader"
+        )
+        text = f"{listed(group)} were connected for {waited_s:.0f} s and acknowledged no {attempts[0].kind}"
+        return FailureError("no progress", text)
+
+    # Phases of a test.
+
+    async def start(self) -> NodeId:
+        """Wait for the first leader and measure its heartbeat interval; return the leader."""
+        run = self.run
+        if not await run.until(lambda: all(map(run.is_ready, run.names)), _START_S):
+            if run.scheduling_delay.worst[1] >= _BUSY_SHARE * _START_S:
+                raise NotReachedError("the machine was too busy to start the replicas")
+            silent = [name for name in run.names if not run.is_ready(name)]
+            raise FailureError("no hello", f"{listed(silent)} sent no hello within {_START_S:.0f} s")
+        await run.until(lambda: self._presumed_leader(run.names), 5.0)
+        leader = await self.commit(run.names)
+        await self.observe(leader)
+        return leader
+
+    async def observe(self, leader: NodeId) -> None:
+        """Learn the types of a leader's messages during a put, and the interval between its heartbeats afterwards."""
+        run, follower = self.run, self.others(leader)[0]
+        self.override(lambda message: message.src == leader, "copy")
+        await self.commit(run.names)
+        began = run.now
+
+        def beats() -> list[float]:
+            return [each.at for each in run.held if each.dst == follower and each.at > began]
+
+        await run.until(lambda: len(beats()) >= _HEARTBEATS_MEASURED and run.now > began + _OBSERVE_MIN_S, 10.0)
+        gaps = [later - each for each, later in pairwise([began, *beats()])]
+        self._heartbeat_s = max(_HEARTBEAT_MIN_S, *gaps) if gaps else self._heartbeat_s
+        self._leader_kinds = frozenset(each.kind for each in run.held if each.leader == leader)
+        reply = run.latest.get((follower, leader))
+        self._acknowledges_heartbeats = reply is not None and reply.at > began + self.heartbeat_s
+        run.held.clear()
+        self.connect(run.names)
+        if not run.cluster.leader_terms:
+            raise NotReachedError("no replica names itself in the field 'leader' of its messages to peers")
+
+    async def measure_timeout(self, leader: NodeId) -> None:
+        """Isolate all replicas and measure the time until a follower campaigns."""
+        run = self.run
+        await self.await_replication(leader, self.others(leader))
+        heard_at = min((each.at for each in run.latest.values() if each.src == leader), default=run.now)
+        await self._await_campaigns(leader, 1, [])
+        self.timeout_s = max(run.held[0].at - heard_at, _TIMEOUT_MIN_S)
+
+    async def await_candidates(self, leader: NodeId, count: int) -> list[NodeId]:
+        """Cut off the leader and return the first `count` followers to campaign. Messages between followers are held.
+
+        Unless voters are sticky, the other followers hear the leader until then, so that they do not campaign too.
+        """
+        return await self._await_campaigns(leader, count, [] if self.is_sticky else self.others(leader)[count:])
+
+    async def _await_campaigns(self, leader: NodeId, count: int, loyal: Sequence[NodeId]) -> list[NodeId]:
+        """A follower that writes to another follower is taken to campaign."""
+        run, followers = self.run, self.others(leader)
+        self.connect([leader, *loyal])
+        await self.heartbeats(0.25)  # lets the replies to the leader's last messages pass
+        run.held.clear()
+        self.connect([leader, *loyal], followers)
+        self.override(lambda message: leader not in {message.src, message.dst}, "hold")
+        has_begun = await run.until(lambda: len({each.src for each in run.held}) >= count, self.campaign_s)
+        self.connect(followers, route="hold")
+        if not has_begun:
+            raise NotReachedError("the followers did not campaign when the leader was cut off")
+        if self.is_from_leader(run.held[0]):
+            raise NotReachedError(_UNSTABLE)
+        return list(dict.fromkeys(each.src for each in run.held))[:count]
+
+    async def heal(self) -> NodeId:
+        """End all faults and require progress; return the leader."""
+        self.run.held.clear()
+        self.connect(self.run.names)
+        self.run.narrate("all replicas are connected")
+        return await self.commit(self.run.cluster.living())
+
+    async def await_replication(self, leader: NodeId, followers: Collection[NodeId]) -> None:
+        """Wait until the leader sends no more values to the followers and they have replied, or until a timeout."""
+        run, began = self.run, self.run.now
+
+        def is_idle(follower: NodeId) -> bool:
+            sent = run.latest.get((leader, follower))
+            reply = run.latest.get((follower, leader)) if self._acknowledges_heartbeats else sent
+            if sent is None or reply is None or min(sent.at, reply.at) < began + self.heartbeat_s:
+                return False
+            return not sent.carries(run.history.marker)
+
+        await run.until(lambda: all(map(is_idle, followers)), 2 * self.timeout_s + 2 * self.heartbeat_s)
+        if not self.leads(leader, began):
+            raise NotReachedError(_UNSTABLE)
+
+    async def commit_unannounced(self, leader: NodeId, followers: Collection[NodeId], key: str = "") -> Request:
+        """Commit a put on the leader and `followers`, and cut off the leader before it can announce the commit."""
+        run = self.run
+        self.connect(*([leader, follower] for follower in followers), route="hold")
+        request, deadline = self.put(leader, key), run.now + self.commit_s
+        while request.reply is None and await run.until(lambda: run.held or request.reply, deadline - run.now):
+            run.release(run.take(followers, [leader]))
+            if not await run.until(lambda: request.reply, self.heartbeat_s / 4):
+                run.release(run.take([leader], followers))
+            if run.now >= deadline:
+                break
+        self.connect()
+        run.held.clear()
+        if not request.is_ok:
+            raise NotReachedError("a leader did not acknowledge a put with a bare majority")
+        return request
+
+    # Elections.
+
+    async def elect(self, candidate: NodeId, voters: Collection[NodeId]) -> None:
+        """Make `candidate` the leader. Its first messages as leader are held, and all but the voters stay frozen."""
+        if not await self.campaign(candidate, voters, _ELECTION_TRIES):
+            raise NotReachedError("a replica with an up-to-date log was not elected by a majority")
+
+    async def campaign(self, candidate: NodeId, voters: Collection[NodeId], tries: int) -> bool:
+        """Deliver up to `tries` campaigns of `candidate` to the voters; return True if it wins.
+
+        The voters reach only the candidate, and are frozen between its campaigns. A voter may campaign as soon as it is
+        thawed, so from the second try on, campaigns are skipped to let the candidate's term get ahead.
+        """
+        run = self.run
+        links = [[candidate, voter] for voter in voters]
+        for attempt in range(tries):
+            self.connect(*links, route="hold")
+            run.freeze(self.others(candidate))
+            for skipped in range(1 + (attempt + 1) // 2):
+                await run.sleep(self.reply_s if skipped else 0.0)
+                run.held.clear()
+                if not await self.await_held([candidate], voters, self.campaign_s):
+                    raise NotReachedError("a replica without a leader did not campaign")
+            requests = run.take([candidate], voters)
+            run.held.clear()
+            run.release(requests)
+            self.connect(*links)
+            if any(map(self.is_from_leader, requests)):  # a leader of an earlier term, which first has to step down
+                await run.sleep(self.reply_s)
+                continue
+            self.override(self.is_from_leader, "hold")
+            await run.until(lambda: run.held, self.reply_s * (1 if attempt < _SHORT_TRIES else 5))
+            if any(each.src == candidate for each in run.held):
+                run.narrate(f"{candidate} is elected by {listed(voters)}")
+                return True
+        return False
+
+    def admit(self, *groups: Collection[NodeId]) -> None:
+        """Connect the groups, and deliver what was held within them, such as a new leader's first messages."""
+        self.connect(*groups)
+        for group in groups:
+            self.run.release(self.run.take(group, group))
+        self.run.held.clear()
+
+    async def read_at(self, replica: NodeId, voters: Collection[NodeId], keys: Sequence[str]) -> None:
+        """Elect a replica and read keys from it, which is the only way to see its state machine."""
+        await self.elect(replica, voters)
+        self.admit([replica, *voters])
+        if await self.read([replica, *voters], keys) != replica:
+            raise NotReachedError("a new leader was replaced before it could be read from")
+
+    async def catch_up(self, leader: NodeId, replica: NodeId, helper: NodeId) -> None:
+        """Commit a put with a majority that needs `replica`, which proves that it has accepted the leader's log."""
+        group = [leader, replica, helper]
+        self.connect(group)
+        self.run.freeze(self.others(*group))
+        self.run.narrate(f"{replica} is connected to {leader} and {helper}, to catch up")
+        await self.await_replication(await self.commit(group), [replica, helper])

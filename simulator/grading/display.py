@@ -1,0 +1,75 @@
+"""The progress of `typed-raft grade`: a live table on a terminal, and otherwise a line per finished test."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Sequence
+from typing import Final
+
+from rich.console import Console, Group, RenderableType
+from rich.live import Live
+from rich.progress_bar import ProgressBar
+from rich.text import Text
+
+from simulator.grading.report import Result, result_line, rule_line
+from simulator.grading.rules import Rule
+
+_STYLES: Final = {"passed": "green", "failed": "bold red", "not reached": "yellow"}
+
+
+class Progress:
+    """Collects results, and prints a line for each on standard error."""
+
+    def __init__(self, rules: Sequence[Rule]) -> None:
+        self.rules: Final = rules
+        self.results: Final[dict[str, Result]] = {}
+
+    def show(self, running: Sequence[str]) -> None:
+        """Take note of the rules that are being tested."""
+
+    def add(self, result: Result) -> None:
+        """Record a finished test."""
+        self.results[result.rule] = result
+        print(f"[{len(self.results)}/{len(self.rules)}] {result.rule}: {result.verdict}", file=sys.stderr, flush=True)
+
+    def close(self) -> None:
+        """End the display."""
+
+
+class LiveProgress(Progress):
+    """Shows the state of every rule, and how long each running test has taken."""
+
+    def __init__(self, rules: Sequence[Rule], console: Console | None = None) -> None:
+        super().__init__(rules)
+        self._live: Final = Live(console=console, auto_refresh=False, transient=True)
+        self._began: Final[dict[str, float]] = {}
+
+    def show(self, running: Sequence[str]) -> None:
+        """Redraw the table."""
+        now = time.monotonic()
+        for name in running:
+            self._began.setdefault(name, now)
+        self._live.start()
+        self._live.update(self._render(now), refresh=True)
+
+    def add(self, result: Result) -> None:
+        """Record a finished test."""
+        self.results[result.rule] = result
+
+    def close(self) -> None:
+        """Remove the table from the terminal."""
+        self._live.stop()
+
+    def _render(self, now: float) -> RenderableType:
+        lines = [self._line(rule, now) for rule in self.rules]
+        for line in lines:
+            line.no_wrap, line.overflow = True, "ellipsis"
+        return Group(*lines, ProgressBar(total=len(self.rules), completed=len(self.results)))
+
+    def _line(self, rule: Rule, now: float) -> Text:
+        if (result := self.results.get(rule.name)) is not None:
+            return Text(result_line(result), style=_STYLES[result.verdict])
+        if rule.name in self._began:
+            return Text(rule_line(rule, f"{now - self._began[rule.name]:.0f} s ..."), style="cyan")
+        return Text(rule_line(rule, "waiting"), style="dim")

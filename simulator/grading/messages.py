@@ -1,0 +1,74 @@
+"""A message between replicas, with the little that a test may know about it."""
+
+from __future__ import annotations
+
+import base64
+import bz2
+import contextlib
+import lzma
+import re
+import zlib
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Final
+
+import msgspec
+
+from simulator.scenarios.ids import NodeId
+
+_STRING: Final = re.compile(rb'"(?:[^"\\]|\\.)*"')
+_ENCODED_BYTES_MIN: Final = 32
+"""A shorter string cannot contain a value."""
+_INFLATED_BYTES_MAX: Final = 1_000_000
+_DECODERS: Final[tuple[Callable[[str], bytes], ...]] = (
+    lambda text: base64.urlsafe_b64decode(text + "=="),
+    bytes.fromhex,
+    base64.b85decode,
+    base64.a85decode,
+    lambda text: text.encode("latin-1"),
+)
+_DECOMPRESSORS: Final[tuple[Callable[[bytes, int], bytes], ...]] = (
+    lambda data, limit: zlib.decompressobj(zlib.MAX_WBITS | 32).decompress(data, limit),  # zlib or gzip
+    lambda data, limit: zlib.decompressobj(-zlib.MAX_WBITS).decompress(data, limit),
+    lambda data, limit: bz2.BZ2Decompressor().decompress(data, limit),
+    lambda data, limit: lzma.LZMADecompressor().decompress(data, limit),
+)
+
+
+@dataclass(kw_only=True, eq=False)
+class Message:
+    """One receiver's copy of a datagram. Tests compare `kind` with that of other messages, and never interpret it."""
+
+    src: NodeId
+    dst: NodeId
+    kind: str
+    leader: str
+    payload: bytes
+    at: float
+    number: int = 0
+    """Its number in the network trail."""
+    is_delivered: bool = False
+
+    def carries(self, value: str) -> bool:
+        """Return True if the message contains `value`, as text or in a common encoding or compression."""
+        wanted = value.encode()
+        return wanted in self.payload or any(wanted in each for each in self._decoded)
+
+    @cached_property
+    def _decoded(self) -> tuple[bytes, ...]:
+        strings = (each for each in _STRING.findall(self.payload) if len(each) > _ENCODED_BYTES_MIN)
+        return tuple(decoded for each in strings for decoded in _decodings(each))
+
+
+def _decodings(string: bytes) -> Iterator[bytes]:
+    """Yield every decoding of a JSON string that succeeds."""
+    for decode in _DECODERS:
+        try:
+            data = decode(msgspec.json.decode(string, type=str))
+        except ValueError:
+            continue
+        yield data
+        for decompress in _DECOMPRESSORS:
+            with contextlib.suppress(zlib.error, lzma.LZMAError, OSError):
+                yield decompress(data, _INFLATED_BYTES_MAX)

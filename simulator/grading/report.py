@@ -1,0 +1,150 @@
+"""The report of `typed-raft grade`, as text, JSON and JUnit XML."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+from textwrap import wrap
+from typing import Final
+from xml.etree import ElementTree
+
+import msgspec
+
+from simulator.grading.outcomes import Evidence, Verdict
+from simulator.grading.rules import RULES, Rule
+from trail.network.display import unicode
+from util.terminal import as_text
+
+_VERSION: Final = 1
+_COLUMNS: Final = 118
+_NAME_COLUMNS: Final = max(map(len, RULES))
+_NOT_IN_XML: Final = re.compile("[\ufffe\uffff]")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Result:
+    """The result for one rule."""
+
+    rule: str
+    section: str
+    title: str
+    verdict: Verdict
+    reason: str
+    evidence: Evidence | None = None
+    events: tuple[str, ...] = ()
+    """The events that led to a failure, each with its seconds since the start of the test."""
+    advice: str = ""
+    attempts: int = 0
+    reached: int = 0
+    duration_s: float = 0.0
+    trail: str = ""
+    page: str = ""
+    repeat: str = ""
+    """The command that repeats this test."""
+
+    @classmethod
+    def of(cls, rule: Rule, verdict: Verdict, reason: str) -> Result:
+        """Return a result without details."""
+        return cls(rule=rule.name, section=rule.section, title=rule.title, verdict=verdict, reason=reason)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Report:
+    """The results for one replica program, in the order of the rules."""
+
+    version: int = _VERSION
+    program: str
+    seed: int
+    passed: bool
+    duration_s: float
+    rules: tuple[Result, ...]
+
+    @property
+    def counts(self) -> Counter[Verdict]:
+        """The number of rules with each verdict."""
+        return Counter(each.verdict for each in self.rules)
+
+
+def result_line(result: Result) -> str:
+    """Render a rule and its verdict in one line."""
+    return rule_line(RULES[result.rule], "FAILED" if result.verdict == "failed" else result.verdict)
+
+
+def rule_line(rule: Rule, state: str = "") -> str:
+    """Render a rule in one line, after a column for its state if there is one."""
+    return f"{state:<13}" * bool(state) + f"{rule.name:<{_NAME_COLUMNS}}  {rule.title} ({rule.section})"
+
+
+def as_plain_text(report: Report) -> str:
+    """Render one line per rule, the details of each rule that did not pass, and the verdict."""
+    lines = [*map(result_line, report.rules)]
+    for result in report.rules:
+        if result.verdict != "passed" and result.repeat:
+            lines += ["", f"{result.rule}: {result.verdict}", *(f"  {line}" for line in _details(result))]
+    counts = report.counts
+    summary = ", ".join(f"{counts[each]} {each}" for each in ("passed", "failed", "not reached") if counts[each])
+    lines += ["", f"Verdict: {summary} ({report.duration_s:.0f} s, seed {report.seed})"]
+    if counts["failed"] > 1:
+        first = next(each.rule for each in report.rules if each.verdict == "failed")
+        lines.append(f"Fix {first} first: the later tests rely on the earlier rules, so one bug can fail several.")
+    elif counts["not reached"] and not counts["failed"]:
+        lines.append("'Not reached' is neither a pass nor a failure. On a busy machine, repeat it with --jobs 1.")
+    return as_text("\n".join(lines) + "\n")
+
+
+def _details(result: Result) -> Iterator[str]:
+    yield from _wrapped(f"{(result.evidence or 'obstacle').capitalize()}: {result.reason}")
+    yield from result.events
+    if result.advice:
+        yield from _wrapped(f"Check: {result.advice}")
+    if result.page:
+        yield f"Page: {result.page}"
+    if result.repeat:
+        yield f"Repeat: {result.repeat}"
+
+
+def _wrapped(text: str) -> list[str]:
+    return wrap(text, _COLUMNS, subsequent_indent="  ", break_long_words=False, break_on_hyphens=False)
+
+
+def as_json(report: Report) -> bytes:
+    """Encode the report as indented JSON."""
+    return msgspec.json.format(msgspec.json.encode(_encodable(msgspec.to_builtins(report)))) + b"\n"
+
+
+def _encodable(value: object) -> object:
+    """Replace what UTF-8 cannot encode, such as the bytes of a file name in another encoding."""
+    if isinstance(value, dict):
+        return {key: _encodable(each) for key, each in value.items()}
+    if isinstance(value, list | tuple):
+        return [_encodable(each) for each in value]
+    return unicode(value) if isinstance(value, str) else value
+
+
+def as_junit(report: Report) -> bytes:
+    """Encode the report as JUnit XML. A rule that was not reached is a skipped test."""
+    totals = {
+        "tests": str(len(report.rules)),
+        "failures": str(report.counts["failed"]),
+        "errors": "0",
+        "skipped": str(report.counts["not reached"]),
+        "time": f"{report.duration_s:.3f}",
+    }
+    root = ElementTree.Element("testsuites", totals)
+    suite = ElementTree.SubElement(root, "testsuite", totals, name="typed-raft grade")
+    for result in report.rules:
+        case = ElementTree.SubElement(
+            suite, "testcase", classname="raft", name=result.rule, time=f"{result.duration_s:.3f}"
+        )
+        if result.verdict != "passed":
+            tag = "failure" if result.verdict == "failed" else "skipped"
+            detail = ElementTree.SubElement(case, tag, message=_xml_text(result.reason))
+            detail.text = _xml_text("\n".join([f"{result.title} ({result.section})", *_details(result)]))
+    ElementTree.indent(root)
+    return ElementTree.tostring(root, encoding="unicode", xml_declaration=False).encode() + b"\n"
+
+
+def _xml_text(text: str) -> str:
+    return _NOT_IN_XML.sub("\ufffd", unicode(as_text(text)))

@@ -1,0 +1,206 @@
+"""A run whose network and clients are controlled by a coroutine instead of a configuration file."""
+
+from __future__ import annotations
+
+import types
+from collections.abc import Callable, Collection, Coroutine, Generator, Iterable
+from typing import Final, Literal, TypeAlias
+
+from simulator.clients.requests import Kind
+from simulator.grading.history import History, Request
+from simulator.grading.messages import Message
+from simulator.grading.outcomes import FailureError, Outcome
+from simulator.network.actions import Action, Exit, Pause, Resume, Terminate
+from simulator.network.cluster import State
+from simulator.network.observer import NULL_OBSERVER, RunObserver
+from simulator.network.wire import Header, read_answer
+from simulator.run.journal import Entry
+from simulator.run.run import Run
+from simulator.scenarios.config import Config
+from simulator.scenarios.ids import BROADCAST, NodeId, client_ids
+
+CONFIG: Final = Config(lifetime=3600, replicas=5, requests=1, start_wait=0, max_packets=500_000)
+"""With five replicas, a voter that reaches only the candidate cannot win an election itself."""
+
+Route: TypeAlias = Literal["deliver", "drop", "hold", "copy"]
+"""What the network does with a message. `copy` delivers it and also holds it, for a second delivery."""
+Policy: TypeAlias = Callable[[Message], Route]
+Condition: TypeAlias = Callable[[], object]
+Test: TypeAlias = Callable[["DirectedRun"], Coroutine[Condition, None, Outcome]]
+
+
+class DirectedRun(Run):
+    """Runs one test, which is resumed when the condition that it awaits holds. Like `Run`, it does no I/O.
+
+    A wrong reply, a crash or a malformed datagram is raised in the test as `FailureError`.
+    """
+
+    def __init__(self, test: Test, seed: int, observer: RunObserver = NULL_OBSERVER) -> None:
+        super().__init__(CONFIG, seed, observer=observer)
+        self.rng: Final = self._rng("test")
+        self.names: Final = tuple(self.cluster.replicas)
+        self.history: Final = History(client_ids(CONFIG.replicas), self._rng("history"))
+        self.now = 0.0
+        self.policy: Policy = lambda _: "deliver"
+        self.held: list[Message] = []
+        self.latest: Final[dict[tuple[NodeId, NodeId], Message]] = {}
+        """The last message that was sent on each link, whether or not it was delivered."""
+        self.latest_of_kind: Final[dict[tuple[NodeId, str], Message]] = {}
+        """The last message of each type that each replica sent."""
+        self.bytes_max = 0
+        """Size of the largest message so far."""
+        self.story: Final[list[Entry]] = []
+        """The steps of the current attempt, for the report."""
+        self.outcome: Outcome | None = None
+        self._failure: FailureError | None = None
+        self._test: Final = test(self)
+        self._awaited: Condition = lambda: True
+
+    # The test's interface.
+
+    async def until(self, condition: Condition, timeout_s: float) -> bool:
+        """Wait until `condition` holds, or for `timeout_s`; return whether it holds."""
+        deadline = self.now + timeout_s
+        self.scheduler.at(deadline, lambda _: None)
+        await _suspend(lambda: self.now >= deadline or condition())
+        return bool(condition())
+
+    async def sleep(self, seconds: float) -> None:
+        """Wait while messages are routed by the current policy."""
+        await self.until(lambda: False, seconds)
+
+    def narrate(self, text: str) -> None:
+        """Record a step for the report and the page."""
+        self.story.append(Entry(at=self.now, text=text))
+        self.journal.add(self.now, text)
+
+    def request(self, replica: NodeId, kind: Kind, key: str) -> Request:
+        """Send a client request."""
+        request = self.history.add(self.now, replica, kind, key)
+        self.observer.request_sent(replica, request.payload, request.mid)
+        self._deliver(replica, request.payload)
+        return request
+
+    def take(self, senders: Collection[NodeId], receivers: Collection[NodeId]) -> list[Message]:
+        """Remove and return the held messages from `senders` to `receivers`, oldest first."""
+        taken = [each for each in self.held if each.src in senders and each.dst in receivers]
+        self.held = [each for each in self.held if each.src not in senders or each.dst not in receivers]
+        return taken
+
+    def release(self, messages: Iterable[Message]) -> None:
+        """Deliver messages that were held. A message may be released more than once."""
+        for each in messages:
+            each.is_delivered = True
+            self.observer.arrived(each.number, is_received=self.cluster.is_living(each.dst))
+            self._deliver(each.dst, each.payload)
+
+    def freeze(self, names: Iterable[NodeId]) -> None:
+        """Stop processes, so that their terms do not grow. Messages to them wait in their sockets."""
+        for name in names:
+            if self.cluster.replicas[name].state is State.UP:
+                self.cluster.replicas[name].state = State.PAUSED
+                self.journal.add(self.now, f"paused {name}")
+                self._act(Pause(replica=name))
+
+    def thaw(self, names: Iterable[NodeId]) -> None:
+        """Let frozen processes continue."""
+        for name in names:
+            if self.cluster.replicas[name].state is State.PAUSED:
+                self.cluster.replicas[name].state = State.UP
+                self.journal.add(self.now, f"resumed {name}")
+                self._act(Resume(replica=name))
+
+    def kill(self, name: NodeId) -> None:
+        """Kill a replica permanently."""
+        self.cluster.replicas[name].state = State.KILLED
+        self._act(Terminate(replica=name, by_force=True))
+
+    # The driver's interface.
+
+    def advance(self, now: float) -> list[Action]:
+        """Run the tasks that are due, then the test."""
+        return super().advance(now) + self._resume(now)
+
+    def receive(self, now: float, sender: NodeId, payload: bytes) -> list[Action]:
+        """Handle a datagram from a replica, then run the test."""
+        return super().receive(now, sender, payload) + self._resume(now)
+
+    def exited(self, now: float, name: NodeId, how: Exit) -> list[Action]:
+        """Handle the exit of a replica's process, then run the test."""
+        return super().exited(now, name, how) + self._resume(now)
+
+    def _resume(self, now: float) -> list[Action]:
+        self.now = now
+        try:
+            while not self.over and (self._failure or self._awaited()):
+                failure, self._failure = self._failure, None
+                self._awaited = self._test.throw(failure) if failure else self._test.send(None)
+        except StopIteration as stop:
+            self.outcome = stop.value
+            self._finish(now)
+        return self._taken()
+
+    # The parts of `Run` that the test replaces.
+
+    def _enter(self) -> None:
+        self.scheduler.at(0.0, lambda _: self.observer.requests_begin())
+        for name in self.cluster.replicas:
+            self._start_at(0.0, name)
+
+    def _between_replicas(self, now: float, sender: NodeId, header: Header, payload: bytes) -> None:
+        if (leader_term := self.cluster.observe(now, sender, header)) is not None:
+            self.observer.leader_changed(leader_term)
+        self.bytes_max = max(self.bytes_max, len(payload))
+        others = [name for name in self.names if name != sender]
+        for dst in others if header.dst == BROADCAST else [NodeId(header.dst)]:
+            self._route(Message(src=sender, dst=dst, kind=header.type, leader=header.leader, payload=payload, at=now))
+        if self.router.traffic.total > CONFIG.max_packets:
+            reason = f"the replicas sent more than {CONFIG.max_packets:,} messages"
+            self.outcome = Outcome(verdict="not reached", reason=reason)
+            self._test.close()
+            self._finish(now)
+
+    def _route(self, message: Message) -> None:
+        self.router.traffic.total += 1
+        sent = message.src, message.dst, message.kind, message.payload
+        if message.src == message.dst:  # a replica may use the network to talk to itself
+            self.observer.sent(*sent, "delivered")
+            self._deliver(message.dst, message.payload)
+            return
+        self.latest[message.src, message.dst] = self.latest_of_kind[message.src, message.kind] = message
+        route = self.policy(message)
+        if not self.cluster.is_living(message.dst):
+            self.observer.sent(*sent, "to nobody")
+        elif route == "drop":
+            self.observer.sent(*sent, "cut off")
+        elif route == "deliver":
+            message.is_delivered = True
+            self.observer.sent(*sent, "delivered")
+            self._deliver(message.dst, message.payload)
+        else:
+            message.number = self.observer.sent(*sent, "under way")
+            self.held.append(message)
+            if route == "copy":
+                self.release([message])
+
+    def _answer(self, now: float, sender: NodeId, to: NodeId, payload: bytes) -> None:
+        reply = read_answer(payload)
+        self.observer.reply_sent(sender, payload)
+        try:
+            self.history.answer(now, to, reply)
+        except FailureError as failure:
+            self.observer.reply_flagged(str(failure))
+            self._failure = failure
+
+    def _incorrect(self, now: float, text: str) -> None:
+        super()._incorrect(now, text)
+        self._failure = FailureError("protocol error", text)
+
+    def _end_by_itself(self, now: float, name: NodeId, how: Exit) -> None:
+        super()._end_by_itself(now, name, how)
+        self._failure = FailureError("crash", self.violations.deaths[-1].text)
+
+
+@types.coroutine
+def _suspend(condition: Condition) -> Generator[Condition, None, None]:
+    yield condition

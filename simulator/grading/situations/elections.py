@@ -1,0 +1,193 @@
+"""Situations in which the wrong replica, or a second one, must not become leader."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from simulator.grading.ballots import collect_replies, learn_election, vote_requests
+from simulator.grading.director import Director, listed
+from simulator.grading.history import Request
+from simulator.grading.messages import Message
+from simulator.grading.outcomes import NotReachedError
+from simulator.scenarios.ids import NodeId
+
+COPIES: Final = 3
+"""Deliveries of a duplicated message: enough for one peer to look like a majority."""
+_REFUSED_CAMPAIGNS: Final = 3
+_UNCOMMITTED_PUTS: Final = 6
+
+
+async def shorter_log(director: Director, leader: NodeId) -> None:
+    """A follower that lacks a committed entry campaigns."""
+    run = director.run
+    first, second, lagging, other = director.others(leader)
+    director.connect([leader, first, second])
+    run.freeze([lagging, other])
+    run.narrate(f"{listed([lagging, other])} are cut off")
+    put = await director.write(leader)
+    await director.await_replication(leader, [first, second])
+    run.narrate(f"{lagging}, which lacks that entry, campaigns; {listed([first, second])} have it")
+    await _refuse(director, lagging, [first, second], put.key)
+
+
+async def longer_older_log(director: Director, leader: NodeId) -> None:
+    """A deposed leader campaigns with a log that is longer, but ends in an earlier term."""
+    successor, *voters, _ = director.others(leader)
+    await append_alone(director, leader, _UNCOMMITTED_PUTS)
+    await director.elect(successor, voters)
+    director.admit([successor, *voters])
+    put = await director.write(successor)
+    await director.await_replication(successor, voters)
+    director.run.narrate(f"{leader} campaigns with a longer log that lacks that entry; {listed(voters)} have it")
+    await _refuse(director, leader, voters, put.key, tries=_REFUSED_CAMPAIGNS + 1)
+
+
+async def append_alone(director: Director, leader: NodeId, count: int) -> list[Request]:
+    """Cut off the leader and send it puts, which are returned. Its messages are held."""
+    director.connect(*([leader, other] for other in director.others(leader)), route="hold")
+    director.run.narrate(f"{leader}, the leader, is cut off and gets {count} puts that it cannot commit")
+    puts = [director.put(leader) for _ in range(count)]
+    await director.heartbeats(1.5)
+    return puts
+
+
+async def _refuse(
+    director: Director, candidate: NodeId, voters: Sequence[NodeId], key: str, tries: int = _REFUSED_CAMPAIGNS
+) -> None:
+    """Give an outdated candidate its chances. If it loses, a voter must win in the same way, as a control."""
+    if await director.campaign(candidate, voters, tries):
+        director.admit([candidate, *voters])
+        await director.read([candidate, *voters], [key])
+    else:
+        await director.read_at(voters[0], [voters[1], candidate], [key])
+
+
+async def two_candidates(director: Director, leader: NodeId) -> None:
+    """Two candidates of one term ask the same voters."""
+    run = director.run
+    rivals, voters, requests = await _rivals(director, leader)
+    run.narrate(f"{listed(voters)} get the vote request of {rivals[0]}, and then that of {rivals[1]}")
+    began = run.now
+    run.release(await collect_replies(director, requests))
+    elected = await _elected(director, rivals, began)
+    if rivals[0] not in elected:
+        raise NotReachedError("neither of two simultaneous candidates was elected")
+    await _expose_rivals(director, elected, voters)
+
+
+async def duplicated_votes(director: Director, leader: NodeId) -> None:
+    """Each of two candidates gets one vote, several times."""
+    run = director.run
+    rivals, voters, requests = await _rivals(director, leader)
+    pairs = set(zip(rivals, voters, strict=True))
+    votes = await collect_replies(director, [each for each in requests if (each.src, each.dst) in pairs])
+    if len({each.src for each in votes}) < len(voters):
+        raise NotReachedError("a voter did not reply")
+    for rival, voter in sorted(pairs):
+        run.narrate(f"{rival} gets the vote of {voter} {COPIES} times, and no other vote")
+    began = run.now
+    run.release(votes * COPIES)
+    elected = await _elected(director, rivals, began)
+    if len(elected) == 1:
+        raise NotReachedError("one candidate was elected without a majority, but no wrong reply followed")
+    await _expose_rivals(director, elected, voters)
+
+
+async def delayed_votes(director: Director, leader: NodeId) -> None:
+    """The votes for a candidate arrive when it campaigns in a later term."""
+    run = director.run
+    leader = await learn_election(director, leader)
+    (candidate,) = await director.await_candidates(leader, 1)
+    voters = director.others(leader, candidate)
+    votes = await collect_replies(director, await vote_requests(director, [candidate], voters))
+    if len({each.src for each in votes}) < len(voters):
+        raise NotReachedError("a voter did not reply")
+    run.narrate(f"{candidate} campaigns; the votes of {listed(voters)} are delayed")
+    run.freeze([leader])
+    if len(director.election_kinds) == 1:
+        await _deliver_to_isolated(director, candidate, voters, votes)
+    else:
+        await _deliver_to_rival(director, candidate, voters, votes)
+
+
+async def _deliver_to_isolated(
+    director: Director, candidate: NodeId, voters: Sequence[NodeId], votes: Sequence[Message]
+) -> None:
+    """Without pre-vote, the isolated candidate's term overtakes that of the next leader."""
+    run = director.run
+    director.connect(voters)
+    successor = await director.commit(voters)
+    put = await director.write(successor)
+    director.connect(voters, [candidate, successor])
+    director.override(lambda message: message.src == candidate, "hold")
+    director.override(lambda message: message.dst == candidate, "drop")
+    for _ in range(_REFUSED_CAMPAIGNS):
+        await run.sleep(director.reply_s)
+        run.held.clear()
+        if not await director.await_held([candidate], [successor], director.campaign_s):
+            raise NotReachedError("an isolated candidate did not campaign again")
+    run.narrate(f"{candidate}, still cut off, campaigns in a later term and gets the delayed votes")
+    began = run.now
+    run.release(votes)
+    if await _elected(director, [candidate], began):
+        group = [candidate, *(each for each in voters if each != successor)]
+        director.admit(group)
+        await director.read(group, [put.key])
+
+
+async def _deliver_to_rival(
+    director: Director, candidate: NodeId, voters: Sequence[NodeId], votes: Sequence[Message]
+) -> None:
+    """With pre-vote, a candidate needs a majority to reach the next term, so it gets a rival in that term."""
+    run = director.run
+    rival, *rest = voters
+    await run.sleep(director.timeout_s)  # the candidate may still repeat its vote requests
+    run.held.clear()
+    if not await director.await_held([candidate, rival], rest, director.campaign_s):
+        raise NotReachedError("two replicas without a leader did not both campaign")
+    requests = await vote_requests(director, [rival, candidate], rest)
+    run.narrate(f"{candidate} and {rival} campaign in the next term; {listed(rest)} vote for {rival}")
+    replies = await collect_replies(director, [each for each in requests if each.src == rival])
+    run.narrate(f"{candidate} gets the delayed votes")
+    began = run.now
+    run.release([*replies, *votes])
+    elected = await _elected(director, [rival, candidate], began)
+    if rival not in elected:
+        raise NotReachedError("a candidate was not elected by the voters that it asked first")
+    await _expose_rivals(director, elected, rest)
+
+
+async def _rivals(director: Director, leader: NodeId) -> tuple[list[NodeId], list[NodeId], list[Message]]:
+    """Return the first two followers to campaign, the other two, and the undelivered vote requests."""
+    leader = await learn_election(director, leader)
+    rivals = await director.await_candidates(leader, 2)
+    voters = director.others(leader, *rivals)
+    requests = await vote_requests(director, rivals, voters)
+    director.run.narrate(f"{leader}, the leader, is cut off; {listed(rivals)} campaign in the same term")
+    return rivals, voters, requests
+
+
+async def _elected(director: Director, candidates: Sequence[NodeId], since: float) -> list[NodeId]:
+    """Give the candidates time to count their votes, and return those that then act as leader."""
+    await director.run.until(lambda: all(director.leads(each, since) for each in candidates), director.reply_s)
+    elected = [each for each in candidates if director.leads(each, since)]
+    if elected:
+        director.run.narrate(f"{listed(elected)} {'acts as leader' if len(elected) == 1 else 'both act as leader'}")
+    return elected
+
+
+async def _expose_rivals(director: Director, leaders: Sequence[NodeId], voters: Sequence[NodeId]) -> None:
+    """Turn two leaders of one term into a wrong reply: each commits its own entry at the same index."""
+    if len(leaders) <= 1:
+        return
+    run = director.run
+    director.admit(*([leader, voter] for leader in leaders for voter in voters))
+    run.narrate(f"both leaders reach {listed(voters)}, but not each other")
+    puts = [director.put(leader) for leader in leaders]
+    await run.until(lambda: all(each.reply for each in puts), 2 * director.timeout_s)
+    gets = [run.request(other, "get", put.key) for put, other in zip(puts, leaders[::-1], strict=True) if put.is_ok]
+    await run.until(lambda: all(each.reply for each in gets), 2 * director.timeout_s)
+    await director.heal()
+    await director.read(run.names, [put.key for put in puts if put.is_ok])
+    raise NotReachedError("two replicas acted as leader at once, but no wrong reply followed")

@@ -1,0 +1,69 @@
+"""Figure 8 of the Raft paper: an entry of an earlier term is stored on a majority, and then overwritten."""
+
+from __future__ import annotations
+
+from simulator.grading.director import Director, listed
+from simulator.grading.outcomes import NotReachedError
+from simulator.scenarios.ids import NodeId
+
+
+async def one_old_entry(director: Director, leader: NodeId) -> None:
+    """The old entry reaches a majority without any entry of the new term, unless a no-op travels with it."""
+    await _play(director, leader, 1)
+
+
+async def many_old_entries(director: Director, leader: NodeId) -> None:
+    """The old entries fill a whole AppendEntries, which separates them from the new term's no-op."""
+    await _play(director, leader, director.long_log)
+
+
+async def _play(director: Director, s1: NodeId, count: int) -> None:
+    """Play the figure's steps (a) to (d). The replicas are named as in the paper."""
+    run = director.run
+    s2, s3, s4, s5 = director.others(s1)
+    key = (await director.write(s1)).key
+    await director.await_replication(s1, [s2, s3, s4, s5])
+
+    director.connect([s1, s2])
+    run.freeze([s3, s4, s5])
+    run.narrate(f"(a) {s1}, the leader, replicates to {s2} alone")
+    put = director.put(s1, key)
+    for _ in range(count - 1):
+        await director.heartbeats(1 / count)
+        director.put(s1)
+    await director.heartbeats(1.5)
+
+    await director.elect(s5, [s3, s4])
+    director.connect()
+    run.narrate(f"(b) {s5} appends another entry at the same index, and is cut off")
+    director.put(s5)
+    await director.heartbeats(1)
+
+    await director.elect(s1, [s2, s3])
+    run.narrate(f"(c) {s1} replicates its old entry to {s3}, so that a majority stores it")
+    director.admit([s1, s2], [s1, s3])
+    began = run.now
+
+    def has_arrived() -> bool:
+        sent = run.latest[s1, s3]
+        return sent.at >= began and sent.carries(put.value)
+
+    # A leader may step back by one entry per heartbeat. A message that is not recognized has arrived by then, too.
+    await run.until(has_arrived, (count + 4) * director.heartbeat_s)
+    director.override(lambda message: (message.src, message.dst) == (s1, s3), "drop")
+    await director.heartbeats(1.5)
+    if not director.leads(s1, began):
+        raise NotReachedError("the re-elected leader stepped down")
+    run.request(s1, "get", key)
+    await director.heartbeats(1)
+
+    run.narrate(f"(d) {s1} is cut off; {s5} asks {listed([s3, s4])} for their votes")
+    if await director.campaign(s5, [s3, s4], tries=4):
+        director.admit([s5, s3, s4])
+        leader = await director.read([s5, s3, s4], [key])
+        # A replica that has applied the overwritten entry shows that only when it leads again.
+        helper = s3 if leader != s3 else s4
+        await director.catch_up(leader, s1, helper)
+        await director.read_at(s1, [leader, helper], [key])
+    else:  # the old entry came with a no-op of the new term, which protects it
+        await director.read_at(s3, [s4, s5], [key])

@@ -1,0 +1,54 @@
+"""Situations in which a replica's own state is outdated when it gets a read."""
+
+from __future__ import annotations
+
+from simulator.grading.director import Director, listed
+from simulator.grading.outcomes import NotReachedError
+from simulator.scenarios.ids import NodeId
+
+
+async def partitioned_leader(director: Director, leader: NodeId) -> None:
+    """A deposed leader and its last follower get reads."""
+    await _read_from_deposed(director, leader, is_paused=False)
+
+
+async def paused_leader(director: Director, leader: NodeId) -> None:
+    """A leader that was paused during an election gets a read before it can notice that it has no majority."""
+    await _read_from_deposed(director, leader, is_paused=True)
+
+
+async def _read_from_deposed(director: Director, leader: NodeId, *, is_paused: bool) -> None:
+    run = director.run
+    follower, *majority = director.others(leader)
+    minority = [leader, follower]
+    key = (await director.write(leader)).key
+    await director.await_replication(leader, [follower, *majority])
+    director.connect(minority, majority)
+    if is_paused:
+        await director.heartbeats(0.5)  # lets the leader read the majority's last replies
+        run.freeze([leader])
+    run.narrate(f"{leader}, the leader, is {'paused and ' if is_paused else ''}cut off with {follower}")
+    successor = await director.commit(majority)
+    run.narrate(f"{successor} is elected by the majority, {listed(majority)}")
+    await director.write(successor, key)
+    gets = [run.request(name, "get", key) for name in minority]
+    run.thaw([leader])
+    await run.until(lambda: all(each.reply for each in gets), director.timeout_s)
+
+
+async def new_leader(director: Director, leader: NodeId) -> None:
+    """A new leader gets a read before it has learned that the last entry in its log is committed."""
+    run = director.run
+    successor, helper, *voters = director.others(leader)
+    key = (await director.write(leader)).key
+    await director.await_replication(leader, director.others(leader))
+    run.narrate(f"{leader}, the leader, reaches only {listed([successor, helper])}")
+    await director.commit_unannounced(leader, [successor, helper], key)
+    run.narrate(f"{leader} is cut off before it can announce the new commit index")
+    await director.elect(successor, voters)
+    get = run.request(successor, "get", key)
+    await director.acknowledged(get, director.heartbeat_s / 2)
+    began = run.now
+    director.admit([successor, *voters])
+    if not await director.acknowledged(get, 2 * director.timeout_s) and not director.leads(successor, began):
+        raise NotReachedError("the new leader stepped down before it could reply")

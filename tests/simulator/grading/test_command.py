@@ -1,0 +1,116 @@
+"""The command `typed-raft grade`: its arguments, reports and exit codes."""
+
+import io
+import json
+import shlex
+import sys
+from dataclasses import fields, replace
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+from rich.console import Console
+
+from simulator.grading import command
+from simulator.grading.display import LiveProgress
+from simulator.grading.report import Report, Result, as_json, as_junit
+from simulator.grading.rules import RULES
+from tests.layout import ROOT
+from tests.simulator.grading import textbook
+
+REPLICA = shlex.join([sys.executable, "-S", "-m", textbook.__name__, "--timeout=1"])
+
+
+@pytest.fixture
+def verdicts(monkeypatch):
+    """Replace the runs by the verdicts in the returned dictionary; other rules pass."""
+    chosen = {}
+
+    def call_in_parallel(tasks, at_once, show):
+        for name, _ in tasks:
+            verdict, evidence = chosen.get(name, ("passed", None))
+            yield replace(Result.of(RULES[name], verdict, "why"), evidence=evidence)
+
+    monkeypatch.setattr(command, "call_in_parallel", call_in_parallel)
+    return chosen
+
+
+@pytest.mark.processes
+def test_planted_bug_is_reported_with_events_page_and_command(tmp_path, capsys, monkeypatch):
+    monkeypatch.chdir(ROOT)
+    replica = f"{REPLICA} --confirmed-reads"
+    outputs = ["--json", tmp_path / "r.json", "--junit", tmp_path / "r.xml", "--trails", tmp_path]
+    assert command.main(["confirmed-reads", "--replica", replica, "--seed", "5", *map(str, outputs)]) == 1
+    (result,) = json.loads((tmp_path / "r.json").read_text())["rules"]
+    printed = capsys.readouterr().out
+    assert printed.startswith("FAILED       confirmed-reads")
+    assert result["evidence"] == "wrong reply"
+    assert all(line in printed for line in result["events"])
+    assert "<canvas" in Path(result["page"]).read_text()
+    assert shlex.split(result["repeat"])[-6:] == ["grade", "confirmed-reads", "--replica", replica, "--seed", "5"]
+    assert ElementTree.parse(tmp_path / "r.xml").find(".//failure").get("message") == result["reason"]
+
+
+@pytest.mark.processes
+def test_replica_that_crashes_at_start_fails_the_first_rule_only(tmp_path, capsys):
+    (tmp_path / "broken.py").write_text("import no_such_module\n")
+    assert command.main(["--replica", str(tmp_path / "broken.py"), "--trails", str(tmp_path)]) == 1
+    printed = capsys.readouterr().out
+    assert "no_such_module" in printed
+    assert f"Verdict: 1 failed, {len(RULES) - 1} not reached" in printed
+
+
+def test_exit_code_is_0_if_all_pass(verdicts, capsys):
+    assert command.main([]) == 0
+    assert [line.split()[1] for line in capsys.readouterr().out.splitlines()[: len(RULES)]] == list(RULES)
+
+
+def test_exit_code_is_3_if_a_rule_is_not_reached(verdicts, capsys):
+    verdicts["figure-8"] = "not reached", None
+    assert command.main([]) == 3
+    assert "figure-8: not reached\n  Obstacle: why" in capsys.readouterr().out
+
+
+def test_several_failures_point_to_the_first(verdicts, capsys):
+    verdicts.update(dict.fromkeys(["figure-8", "serve"], ("failed", "wrong reply")))
+    assert command.main([]) == 1
+    assert "Fix serve first" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (["Figure8"], "did you mean figure-8?"),
+        (["./mine.py"], "name the program with --replica"),
+        (["--replica", "./absent"], "replica program not found"),
+        (["--json", "absent/r.json"], "cannot write the report"),
+        (["--json", "-", "--junit", "-"], "need different files"),
+    ],
+)
+def test_bad_input_is_refused_before_any_run(arguments, message, capsys):
+    assert command.main(arguments) == 2
+    assert message in capsys.readouterr().err
+
+
+def test_reports_stay_valid_whatever_the_replica_printed():
+    text = "<a> & \x1b[2J \x00 \udcff \uffff"
+    results = (Result.of(RULES["serve"], "failed", text), Result.of(RULES["failover"], "not reached", text))
+    report = Report(program=text, seed=1, passed=False, duration_s=1.0, rules=results)
+    suite = ElementTree.fromstring(as_junit(report))[0]
+    assert [case[0].tag for case in suite] == ["failure", "skipped"]
+    assert suite[0][0].get("message").startswith("<a> & \\x1b")
+    assert json.loads(as_json(report))["program"].startswith("<a> & \x1b")
+
+
+def test_live_display_shows_finished_running_and_waiting_rules():
+    screen = io.StringIO()
+    progress = LiveProgress(list(RULES.values())[:3], Console(file=screen, force_terminal=True, width=120))
+    progress.add(Result.of(RULES["serve"], "passed", ""))
+    progress.show(["failover"])
+    progress.close()
+    assert all(text in screen.getvalue() for text in ("passed       serve", "0 s ...      failover", "waiting"))
+
+
+def test_manual_names_every_field_of_the_json_report():
+    manual = (ROOT / "docs" / "grading.md").read_text()
+    assert [each.name for each in (*fields(Report), *fields(Result)) if f"`{each.name}`" not in manual] == []

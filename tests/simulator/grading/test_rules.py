@@ -1,0 +1,144 @@
+"""The directed tests, in simulated time: each finds its planted bug, and none fails a correct replica."""
+
+import base64
+import bz2
+import gzip
+import json
+import zlib
+
+import pytest
+
+from simulator.grading.attempts import Attempts
+from simulator.grading.messages import Message
+from simulator.grading.rules import RULES
+from simulator.grading.run import DirectedRun
+from tests.simulator.grading import textbook, thesis
+from tests.simulator.grading.textbook import Textbook
+from tests.simulator.grading.thesis import Thesis
+from tests.simulator.grading.virtual import VirtualCluster, play
+from tests.sizes import sampled, sized
+
+PLANTED = [
+    *((Textbook, bug, bug) for bug in textbook.BUGS),
+    *((Thesis, bug, bug) for bug in thesis.BUGS),
+    (Textbook, "no-failover", "failover"),
+    (Textbook, "votes-by-length", "election-restriction"),
+    (Textbook, "small-majority", "commit-before-reply"),
+    (Textbook, "figure-8 forgetful", "figure-8"),
+    (Textbook, "figure-8 no-op batch=64", "figure-8"),
+    (Textbook, "one-vote timer-first silent", "one-vote"),
+    (Thesis, "one-vote encrypt no-pre-vote", "one-vote"),
+]
+CORRECT = [
+    (Textbook, "", 0.002),
+    (Textbook, "timer-first silent sloppy quiet forgetful rewind batch=20", 0.002),
+    (Textbook, "no-op batch=1 forward timeout=3", 0.002),
+    (Textbook, "timeout=0.05", 0.01),
+    (Thesis, "lease timer-first encrypt", 0.002),
+    (Thesis, "", 0.05),
+    (Thesis, "lease no-pre-vote timeout=2", 0.002),
+]
+
+
+@pytest.mark.parametrize(("design", "switches", "rule"), PLANTED)
+def test_planted_bug_fails_its_rule(design, switches, rule):
+    verdicts = [play(design, switches.split(), rule, seed).outcome.verdict for seed in range(sized(10, sample=1))]
+    assert set(verdicts) == {"failed"}
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize(("design", "switches", "delay_s"), sampled(CORRECT, every=4))
+def test_correct_replica_passes_every_rule(design, switches, delay_s):
+    for seed in range(sized(5)):
+        outcomes = {rule: play(design, switches.split(), rule, seed, delay_s).outcome for rule in RULES}
+        assert {rule: each.reason for rule, each in outcomes.items() if each.verdict != "passed"} == {}
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize(("design", "switches", "rule"), sampled(PLANTED, every=18))
+def test_planted_bug_fails_no_earlier_rule(design, switches, rule):
+    earlier = list(RULES)[: list(RULES).index(rule)]
+    assert [each for each in earlier if play(design, switches.split(), each, 7).outcome.verdict == "failed"] == []
+
+
+def test_failure_lists_the_steps_and_the_wrong_reply():
+    outcome = play(Textbook, ["one-vote"], "one-vote", 1).outcome
+    story = "\n".join(each.text for each in outcome.events)
+    assert outcome.evidence == "wrong reply"
+    assert "returned '' after" in outcome.reason
+    assert story.index("campaign in the same term") < story.index("both act as leader") < story.index("returns ''")
+
+
+def test_situation_that_cannot_be_produced_is_retried_and_not_reached():
+    class TwoCandidates(Thesis):
+        """Only two replicas ever campaign, so there are never two candidates besides the leader."""
+
+        def election_timeout(self):
+            return super().election_timeout() if self.name in {"0000", "0001"} else 1e6
+
+    outcome = play(TwoCandidates, [], "one-vote", 1).outcome
+    assert (outcome.verdict, outcome.reached) == ("not reached", 0)
+    assert outcome.attempts >= 3
+    assert "did not campaign" in outcome.reason
+
+
+def test_failure_before_the_first_fault_is_not_blamed_on_an_advanced_rule():
+    class Mute(Textbook):
+        def on_put(self, request):
+            pass
+
+    assert play(Mute, [], "serve", 1).outcome.evidence == "no progress"
+    outcome = play(Mute, [], "figure-8", 1).outcome
+    assert outcome.verdict == "not reached"
+    assert outcome.reason.startswith("before the test began")
+
+
+def test_lack_of_progress_on_a_busy_machine_is_not_a_failure():
+    run = DirectedRun(lambda run: Attempts(RULES["failover"], run).play(), 1)
+    for second in range(200):
+        run.scheduler.at(second, lambda now: run.scheduling_delay.note("0001", now / 4))
+    VirtualCluster(run, Textbook, ["no-failover"], 0.002).run_to_end()
+    assert run.outcome.verdict == "not reached"
+    assert "too busy" in run.outcome.reason
+
+
+def test_crash_fails_with_the_last_line_of_output():
+    outcome = play(Textbook, ["crash"], "serve", 1).outcome
+    assert outcome.evidence == "crash"
+    assert "KeyError" in outcome.reason
+
+
+def test_reply_with_an_unknown_mid_is_a_protocol_error():
+    class WrongMid(Textbook):
+        def reply(self, request, kind, **fields):
+            super().reply({**request, "MID": "other"}, kind, **fields)
+
+    assert play(WrongMid, [], "serve", 1).outcome.evidence == "protocol error"
+
+
+def test_replica_without_hello_fails():
+    class Shy(Textbook):
+        def step(self, now, payload):
+            self.due = now + 100
+            return []
+
+    assert play(Shy, [], "serve", 1).outcome.evidence == "no hello"
+
+
+@pytest.mark.parametrize(
+    "encode",
+    [
+        bytes.decode,
+        bytes.hex,
+        lambda data: base64.b64encode(data).decode(),
+        lambda data: base64.urlsafe_b64encode(gzip.compress(data)).decode().rstrip("="),
+        lambda data: base64.b85encode(bz2.compress(data)).decode(),
+        lambda data: zlib.compress(data).decode("latin-1"),
+    ],
+)
+def test_value_is_recognized_in_an_encoded_message(encode):
+    value = "v1QWERTYUIOPASDFGHJKLZXCVBNMQWER"
+    payload = json.dumps({"entries": [encode(json.dumps({"value": value}).encode())]}).encode()
+    message = Message(src="0000", dst="0001", kind="append", leader="0000", payload=payload, at=0.0)
+    assert message.carries(value)
+    assert not message.carries(value.replace("v1", "v2"))

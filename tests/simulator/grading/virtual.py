@@ -1,0 +1,83 @@
+"""A driver that grades a fixture replica in simulated time, so that the verdict depends on the seed alone."""
+
+import traceback
+from collections import deque
+from functools import partial
+from random import Random
+
+from simulator.grading.attempts import Attempts
+from simulator.grading.rules import RULES
+from simulator.grading.run import DirectedRun
+from simulator.network.actions import Deliver, Exit, Pause, Resume, Start, Terminate
+from simulator.network.scheduler import Scheduler
+
+
+class VirtualCluster:
+    """Replicas that handle each event after a random delay of up to `delay_s`, as on a busy machine."""
+
+    def __init__(self, run, design, switches, delay_s):
+        self.run, self.design, self.switches, self.delay_s = run, design, switches, delay_s
+        self.rng, self.scheduler, self.now = Random(run.seed), Scheduler(), 0.0
+        self.replicas, self.inboxes, self.wakes_at, self.paused = {}, {}, {}, set()
+
+    def run_to_end(self):
+        while not self.run.over:
+            self.now = min(each for each in (self.run.next_time, self.scheduler.next_time) if each is not None)
+            self.perform(self.run.advance(self.now))
+            self.scheduler.run_due(self.now)
+
+    def perform(self, actions):
+        for action in actions:
+            match action:
+                case Start(replica=name):
+                    others = [other for other in self.run.names if other != name]
+                    self.replicas[name] = self.design(name, others, self.switches, self.rng, self.now)
+                    self.inboxes[name] = deque()
+                    self.wake(name, self.now)
+                case Deliver(to=name):
+                    self.inboxes[name].append(action.payload)
+                    self.wake(name, self.now)
+                case Pause(replica=name):
+                    self.paused.add(name)
+                case Resume(replica=name):
+                    self.paused.discard(name)
+                    self.wake(name, self.now)
+                case Terminate(replica=name):
+                    self.end(name, -9, "")
+
+    def end(self, name, code, last_words):
+        if self.replicas.pop(name, None) is not None:
+            how = Exit(code=code, took_ms=0.0, forced=False, cpu_s=0.0, memory_peak_kb=0, last_words=last_words)
+            self.perform(self.run.exited(self.now, name, how))
+
+    def wake(self, name, at, delay_s=None):
+        at += self.delay_s * self.rng.random() if delay_s is None else delay_s
+        if at < self.wakes_at.get(name, float("inf")):
+            self.wakes_at[name] = at
+            self.scheduler.at(at, partial(self.step, name, at))
+
+    def step(self, name, at, _):
+        if self.wakes_at.get(name) != at:
+            return
+        del self.wakes_at[name]
+        if name in self.paused or name not in self.replicas:
+            return
+        replica, inbox = self.replicas[name], self.inboxes[name]
+        try:
+            sent = replica.step(self.now, inbox.popleft() if inbox else None)
+        except LookupError:
+            self.end(name, 1, traceback.format_exc().strip())
+            return
+        for payload in sent:
+            self.perform(self.run.receive(self.now, name, payload))
+        if inbox:
+            self.wake(name, self.now, 0.00005)
+        else:
+            self.wake(name, max(replica.due, self.now))
+
+
+def play(design, switches, rule, seed, delay_s=0.002):
+    """Test one rule; return the finished run."""
+    run = DirectedRun(lambda run: Attempts(RULES[rule], run).play(), seed)
+    VirtualCluster(run, design, switches, delay_s).run_to_end()
+    return run
