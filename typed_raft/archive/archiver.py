@@ -173,7 +173,7 @@ class Archiver:
         was_idle = latest.after.index == latest.end.index and bases == latest.bases
         if was_idle and not entries and until_ms < latest.until_ms + IDLE_SEGMENT_MS:
             return
-        if any(entry.changes and entry.earliest_ms < entry.latest_ms for entry in entries):
+        if any(entry.changes and not entry.has_time for entry in entries):
             text = (
                 "Some entries have no time, so they can be restored only by index. Entries have times once all nodes "
                 "run this release and 'typed-raft upgrade' was run, while the nodes' clocks agree."
@@ -254,7 +254,6 @@ def _converted(fetched: Fetched, until_ms: int) -> tuple[list[ArchivedEntry], in
 
 def _flushes(entries: list[ArchivedEntry], first: int) -> Iterator[Flush]:
     for index, entry in enumerate(entries, first):
-        databases = [int(name[len(GENERATION) :]) for name, _ in entry.changes if name.startswith(GENERATION)]
+        databases = sorted({int(name[len(GENERATION) :]) for name, _ in entry.changes if name.startswith(GENERATION)})
         if databases:
-            unix_ms = entry.latest_ms if entry.earliest_ms == entry.latest_ms else None
-            yield Flush(index=index, unix_ms=unix_ms, databases=tuple(sorted(set(databases))))
+            yield Flush(index=index, unix_ms=entry.latest_ms, is_exact=entry.has_time, databases=tuple(databases))

@@ -23,10 +23,12 @@ _DELETE: Final = b"-"
 
 
 class Flush(msgspec.Struct, frozen=True, kw_only=True):
-    """An entry that emptied databases: `FLUSHALL`, `FLUSHDB` or `SWAPDB`. Its time is unknown if it has none."""
+    """An entry that emptied databases: `FLUSHALL`, `FLUSHDB` or `SWAPDB`."""
 
     index: int
-    unix_ms: int | None
+    unix_ms: int
+    is_exact: bool = True
+    """False if the entry has no time. `unix_ms` is then the time by which it had been executed."""
     databases: tuple[int, ...]
 
 
@@ -54,7 +56,7 @@ class SegmentHead(msgspec.Struct, frozen=True, kw_only=True):
 class ArchivedEntry(NamedTuple):
     """The part of a log entry that a restore needs. `version` is the data version that it sets, or 0.
 
-    It was not acknowledged before `earliest_ms`, and was executed by `latest_ms`. They are equal if it has a time.
+    It was not acknowledged before `earliest_ms`, and was executed by `latest_ms`.
     """
 
     term: int
@@ -62,6 +64,11 @@ class ArchivedEntry(NamedTuple):
     earliest_ms: int
     latest_ms: int
     changes: list[Change]
+
+    @property
+    def has_time(self) -> bool:
+        """True if the leader wrote its time into the entry."""
+        return self.earliest_ms == self.latest_ms
 
 
 def base_name(number: int) -> str:

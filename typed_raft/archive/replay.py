@@ -155,7 +155,7 @@ def _replay(state: RecoveredState, segments: list[Segment], target: Target) -> i
                     return last_ms
                 state.apply(entry, path)
                 if entry.changes:
-                    last_ms = entry.latest_ms if entry.earliest_ms == entry.latest_ms else None
+                    last_ms = entry.latest_ms if entry.has_time else None
         if isinstance(target, AtTime) and target.unix_ms <= head.until_ms and head.end.index >= state.index:
             break
     return last_ms

@@ -34,7 +34,9 @@ class FlushRow(msgspec.Struct, frozen=True, kw_only=True):
     """A flush. `until` is the index of the state before it, or None if that cannot be restored."""
 
     index: int
-    time: str | None
+    time: str
+    is_exact: bool
+    """False if the entry has no time, and was executed at some moment before `time`."""
     databases: tuple[int, ...]
     until: int | None
 
@@ -95,7 +97,8 @@ def _flush_row(flush: Flush, ranges: list[Range]) -> FlushRow:
     before = flush.index - 1
     return FlushRow(
         index=flush.index,
-        time=None if flush.unix_ms is None else time_text(flush.unix_ms),
+        time=time_text(flush.unix_ms),
+        is_exact=flush.is_exact,
         databases=flush.databases,
         until=before if any(each.first_index <= before <= each.last_index for each in ranges) else None,
     )
@@ -109,7 +112,7 @@ def _lines(listing: Listing) -> Iterator[str]:
         return
     rows = (
         (
-            each.time or "unknown",
+            each.time if each.is_exact else f"before {each.time}",
             str(each.index),
             ",".join(map(str, each.databases)),
             "not restorable" if each.until is None else f"--until {each.until}",

@@ -118,7 +118,7 @@ def test_newest_state_is_refused_until_a_gap_has_its_base_backup(rig) -> None:
         rig.state()
 
 
-def test_time_near_an_entry_without_a_time_is_refused(rig) -> None:
+def test_time_near_an_entry_without_a_time_is_refused(rig, capsys) -> None:
     node = rig.node
     before = node.run("SET", "a", "1")
     known_ms = node.now_ms
@@ -131,6 +131,8 @@ def test_time_near_an_entry_without_a_time_is_refused(rig) -> None:
     assert rig.state(AtTime(known_ms - 1)) == node.states[before - 1]
     assert rig.state(AtIndex(before)) == node.states[before]
     assert rig.state(AtTime(node.now_ms)) == node.states[flush]
+    assert main(["catalog", str(rig.archive)]) == 0
+    assert f"before {time_text(known_ms + 5105)}  {flush} " in capsys.readouterr().out
 
 
 def test_data_of_a_newer_release_is_refused(rig, monkeypatch) -> None:
@@ -189,7 +191,7 @@ def test_catalog_leads_from_a_flush_to_a_restore_and_an_export(rig, tmp_path, ca
     )
     assert main(["catalog", str(rig.archive), "--json"]) == 0
     assert json.loads(capsys.readouterr().out)["flushes"] == [
-        {"index": flush, "time": "2027-01-01T00:00:02.300Z", "databases": [0, 3], "until": flush - 1}
+        {"index": flush, "time": "2027-01-01T00:00:02.300Z", "is_exact": True, "databases": [0, 3], "until": flush - 1}
     ]
     monkeypatch.setattr("time.time_ns", lambda: rig.node.now_ms * 1_000_000)
     assert main(["restore", str(rig.archive), "--until", "3", str(tmp_path / "new")]) == 0
