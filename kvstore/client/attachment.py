@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Final
 
 from kvstore.client.frames import text_of
-from kvstore.client.link import MESSAGES, SILENCE_S, Link, NodeLostError, Steps, check_outage
+from kvstore.client.link import MESSAGES, SILENCE_S, UNTRUSTED, Link, NodeLostError, Steps, check_outage
 from kvstore.client.nodes import Address, NodeList, address_text
 from kvstore.client.state import REQUIRED, ConnectionState
 from kvstore.resp.parser import Request
@@ -14,6 +14,7 @@ RETRY_PAUSE_S: Final = 0.1
 POSITION_INTERVAL_S: Final = 1.0
 """Seconds between a subscriber's requests for its log position. They also reveal a frozen node."""
 
+NONE_TRUSTED: Final = "no node's TLS certificate could be verified"
 _MISSED: Final = "pub/sub messages may have been missed"
 
 
@@ -23,6 +24,11 @@ class GiveUpError(Exception):
 
 class _GapError(Exception):
     """A node does not have the messages after a subscriber's position."""
+
+
+def _require_majority(role: bytes) -> None:
+    if role.startswith(b"*5\r\n$5\r\nslave"):
+        raise NodeLostError("refused", "it does not reach a majority")
 
 
 class Attachment:
@@ -60,10 +66,12 @@ class Attachment:
         self._link.send((request,))
         return check_outage((yield from self.reply()))
 
-    def refresh_nodes(self) -> Steps[None]:
-        """Learn the members' addresses, if the login permits that."""
+    def check_after_login(self) -> Steps[None]:
+        """Learn the members' addresses, or the role of a node without notices. Both need a login."""
         if self._link.has_notices:
             self._adopt_nodes((yield from self.call(["SESSION", "NODES"])))
+        else:
+            _require_majority((yield from self.call(["ROLE"])))
 
     def _adopt_nodes(self, reply: bytes) -> None:
         self.is_authenticated = not reply.startswith(b"-NOAUTH")
@@ -76,8 +84,12 @@ class Attachment:
         """Start the time limit, unless it is running. Raises `GiveUpError` if it has run out."""
         self.gives_up_at = min(self.gives_up_at, self._link.now + self._timeout_s)
         if self._link.now >= self.gives_up_at:
-            reasons = "; ".join(f"{address_text(address)}: {text}" for address, text in self._reasons.items())
-            raise GiveUpError(f"no node was available for {self._timeout_s:g} s ({reasons})")
+            raise self.error(f"no node was available for {self._timeout_s:g} s")
+
+    def error(self, summary: str) -> GiveUpError:
+        """Return the error that ends the connection, with each node's latest failure."""
+        reasons = "; ".join(f"{address_text(address)}: {text}" for address, text in self._reasons.items())
+        return GiveUpError(f"{summary} ({reasons})" if reasons else summary)
 
     def end_outage(self) -> None:
         """Note that a request has completed."""
@@ -118,6 +130,8 @@ class Attachment:
                     self.detach()
             if gap is not None:
                 raise GiveUpError(f"{_MISSED}: {gap}")
+            if all(self._reasons.get(address, "").startswith(UNTRUSTED) for address in self._nodes.addresses):
+                raise self.error(NONE_TRUSTED)
             silence_s = min(2 * silence_s, max(self._reply_timeout_s, SILENCE_S))
             yield from link.sleep(RETRY_PAUSE_S)
 
@@ -137,8 +151,7 @@ class Attachment:
         self._adopt_nodes((yield from next_reply()))  # the node has confirmed the login with the leader
         if not link.has_notices:
             link.send((["ROLE"],))
-            if (yield from next_reply()).startswith(b"*5\r\n$5\r\nslave"):
-                raise NodeLostError("refused", "it does not reach a majority")
+            _require_majority((yield from next_reply()))
         if state.subscriptions:
             yield from self._restore_subscriptions(next_reply)
         if state.transaction is not None:

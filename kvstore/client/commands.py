@@ -10,7 +10,9 @@ from typing import Final, Literal, NamedTuple, TypeAlias
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower, integer
 
-Kind: TypeAlias = Literal["read", "write", "blocking", "state", "subscribe", "exec", "client", "local", "attach"]
+Kind: TypeAlias = Literal[
+    "read", "write", "blocking", "state", "subscribe", "exec", "client", "local", "attach", "free"
+]
 """`read` may be repeated, and `write` needs a session. `state` changes the connection. `local` never reaches a node."""
 
 _NAMES: Final[dict[Kind, str]] = {
@@ -37,7 +39,9 @@ KINDS: Final[dict[str, Kind]] = {
 _REFUSED: Final = "\u0100refused"
 ATTACH: Final[Request] = ["\u0100attach"]
 """A request without a reply, which makes a connection find a node. No byte decodes to its first character."""
-KINDS.update({_REFUSED: "local", ATTACH[0]: "attach"})
+FREE_SESSIONS: Final[Request] = ["\u0100free"]
+"""A request that closes the connection's session and all spare ones."""
+KINDS.update({_REFUSED: "local", ATTACH[0]: "attach", FREE_SESSIONS[0]: "free"})
 
 BLOCKING_READS: Final = frozenset({"changes", "wait", "waitaof", "xread"})
 NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "watch"})

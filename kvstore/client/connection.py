@@ -6,21 +6,24 @@ Reads are simply sent again after a failure. For a numbered run, the next node i
 
 import math
 from collections import deque
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import islice
-from typing import Final
+from typing import Final, NamedTuple
 
 from kvstore.client.attachment import RETRY_PAUSE_S, Attachment, GiveUpError
 from kvstore.client.commands import ATTACH, BLOCKING_READS, NOT_QUEUED, Kind, kind_of, local_error, timeout_of
 from kvstore.client.frames import split_array, text_of
 from kvstore.client.link import Link, NodeLostError, Steps, Transport, check_outage
-from kvstore.client.nodes import NodeList
-from kvstore.resp import replies
+from kvstore.client.nodes import Address, NodeList
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
 
 RUN_COMMANDS_MAX: Final = 500
 RUN_CHARACTERS_MAX: Final = 500_000
+
+REPLY_TIMEOUT_S: Final = 6.0
+"""Default wait for a reply from a node without notices. A running one replies within 4 s, if only with an error."""
 
 SESSION_USE_S: Final = 150.0
 """Maximum seconds for which a session is unused before a request, and for which that request blocks.
@@ -47,12 +50,24 @@ _RESOLVED: Final = b"+RESOLVED "
 
 
 @dataclass(slots=True)
-class _Session:
+class Session:
+    """The client's record of a session. One connection uses it at a time."""
+
     id: str
     used_at: float
     number: int = 0
     stored_bytes: int = 0
     """An upper bound on the size of the reply that the cluster stores."""
+    has_abandoned_wait: bool = False
+    """True if a blocking command of an earlier connection may still wait for an element."""
+
+
+class Failure(NamedTuple):
+    """The reason why a connection gave up, and the numbers of its requests that are unanswered, and in doubt."""
+
+    reason: str
+    unanswered: int
+    in_doubt: int
 
 
 @dataclass(slots=True)
@@ -71,10 +86,20 @@ class ResumableConnection:
     If no node is available for `timeout_s`, the requests get `UNAVAILABLE`, or `UNKNOWN` if they may have executed, and
     the connection is closed. A cluster without sessions is used as a plain Redis connection would use it, except that
     reads are repeated. There, a reply may take `reply_timeout_s`, and a lost write gets `UNKNOWN`.
+
+    The connections of one pool share `spare_sessions`: one that is abandoned or gives up leaves its session there for
+    the next. Such a connection is cheap to replace, so it also gives up as soon as a write without a session is lost.
     """
 
     def __init__(
-        self, transport: Transport, nodes: NodeList, now: float, *, timeout_s: float, reply_timeout_s: float = 6.0
+        self,
+        transport: Transport,
+        nodes: NodeList,
+        now: float,
+        *,
+        timeout_s: float,
+        reply_timeout_s: float = REPLY_TIMEOUT_S,
+        spare_sessions: list[Session] | None = None,
     ) -> None:
         self._transport: Final = transport
         self._nodes: Final = nodes
@@ -85,7 +110,11 @@ class ResumableConnection:
         self.requests: Final[deque[Request]] = deque()
         """The requests without a reply, in order."""
         self.submitted = 0
-        self._session: _Session | None = None
+        self._session: Session | None = None
+        self._spare_sessions: Final = spare_sessions
+        self._limit_s = self._expires_at = math.inf
+        self.failure: Failure | None = None
+        """Set when the connection gives up, before the resulting error replies are delivered."""
         self._attempts: _Attempts | None = None
         self._in_flight: Kind | None = None
         self._in_doubt = 0
@@ -102,7 +131,22 @@ class ResumableConnection:
     @property
     def deadline(self) -> float:
         """The time for the next `tick`; infinite if none is needed."""
-        return self._link.deadline
+        return min(self._link.deadline, self._expires_at) if self.requests else self._link.deadline
+
+    @property
+    def address(self) -> Address | None:
+        """The address of the node that the connection has, or is trying."""
+        return self._link.address
+
+    @property
+    def has_session(self) -> bool:
+        """True if the connection has a session."""
+        return self._session is not None
+
+    @property
+    def is_in_outage(self) -> bool:
+        """True while the time limit for finding a node is running."""
+        return self._node.gives_up_at < math.inf
 
     @property
     def is_authenticated(self) -> bool:
@@ -129,16 +173,21 @@ class ResumableConnection:
         """The size of an incomplete reply, and of the commands of an open transaction."""
         return self._link.buffered_bytes + self._state.transaction_bytes
 
-    def submit(self, requests: list[Request], now: float) -> None:
-        """Take the application's next requests."""
+    def submit(self, requests: list[Request], now: float, limit_s: float = math.inf) -> None:
+        """Take the application's next requests. Give up after `limit_s` plus the time for which they may block."""
         if not self._is_ended:
+            self._limit_s, self._expires_at = limit_s, now + limit_s
+            if limit_s < math.inf:
+                timeouts = (timeout_of(request) for request in requests if kind_of(request) == "blocking")
+                self._expires_at += sum(timeout.seconds for timeout in timeouts if timeout is not None)
             self.submitted += len(requests) - (ATTACH in requests[:1])
             self.requests.extend(requests)
             self.tick(now)
 
     def abandon(self) -> None:
-        """Drop both connections and all requests at once. The session is left to expire."""
+        """Drop both connections and all requests at once. The session becomes a spare one, or is left to expire."""
         self._steps.close()
+        self._spare_session()
         self.requests.clear()
         self._state.end_transaction()
         self._finish()
@@ -170,7 +219,18 @@ class ResumableConnection:
         """Continue at time `now`. Report the bytes that have arrived first, or the node may count as frozen."""
         self._link.now = now
         next(self._steps, None)
+        if now >= self._expires_at and self.requests:
+            self._expire()
         self._flush()
+
+    def _expire(self) -> None:
+        """Give up at the application's time limit, which may be too short to tell a frozen node from a slow one."""
+        link = self._link
+        if link.address is not None and link.now - link.heard_at >= self._limit_s / 2:
+            self._node.note("no reply in time")
+            self._nodes.leave(link.address, link.now)
+        with suppress(StopIteration):
+            self._steps.throw(self._node.error(f"no reply within {self._limit_s:g} s"))
 
     def _flush(self) -> None:
         if self._output:
@@ -218,7 +278,10 @@ class ResumableConnection:
                 attempts.suspected.add(len(attempts.suspected))  # a leader
         if lost.cause == "silent":
             self._node.silence_s *= 2
-        self._node.detach(lost)
+        is_final = self._in_doubt > 0 and self._session is None and self._spare_sessions is not None
+        self._node.detach(lost, blames_node=is_final)
+        if is_final:
+            raise self._node.error("the reply was lost, and the cluster has no sessions")
 
     def _history(self) -> _Attempts:
         self._attempts = self._attempts or _Attempts()
@@ -272,6 +335,8 @@ class ResumableConnection:
             raise GiveUpError("the request is not sent again, because nodes failed each time that it was in flight")
         if kind == "attach":
             self.requests.popleft()
+        elif kind == "free":
+            yield from self._free_sessions()
         elif self._state.transaction is not None and ascii_lower(request[0]) not in NOT_QUEUED:
             yield from self._enqueue()
         elif kind in {"read", "write"}:
@@ -299,6 +364,9 @@ class ResumableConnection:
         self._node.end_outage()
 
     def _fail_all(self, reason: str) -> None:
+        self._flush()
+        self.failure = Failure(reason, len(self.requests), self._in_doubt)
+        self._spare_session()
         for position in range(len(self.requests) if self._state.reply_mode == "on" else 0):
             if self.requests[position] is ATTACH:
                 continue
@@ -353,7 +421,7 @@ class ResumableConnection:
         if name == "reset":
             yield from self._node.update_position()
         if is_login and reply[:1] != b"-":
-            yield from self._node.refresh_nodes()
+            yield from self._node.check_after_login()
         elif is_login and name == "hello":
             self._node.detach()  # it may have logged in before it failed
 
@@ -452,12 +520,19 @@ class ResumableConnection:
 
     def _write(self, run: list[Request], kind: Kind, blocks_s: float = 0.0) -> Steps[tuple[bytes, int] | None]:
         """Send requests that may write. Return the replies to the first ones and their number; None to try again."""
-        link, session = self._link, self._session
+        link = self._link
+        if self._session is None and self._spare_sessions and link.has_notices:
+            with suppress(IndexError):  # another thread was faster
+                self._session = self._spare_sessions.pop()
+        session = self._session
         if session is None or link.now > session.used_at + SESSION_USE_S:
             self._session = None
             if not link.has_notices or link.now < self._nodes.has_no_sessions_until:
                 return (yield from self._write_without_session(run, kind, blocks_s))
             return (yield from self._open_session())
+        if session.has_abandoned_wait:
+            yield from self._close_session()
+            return None
         session.number += 1
         words = ["SESSION", "RUN", session.id, str(session.number)]
         if self._attempts is not None and self._attempts.is_retry:
@@ -493,7 +568,7 @@ class ResumableConnection:
         self._link.send((["SESSION", "OPEN"],))
         reply = yield from self._next_reply()
         if reply[:1] == b"$":
-            self._session = _Session(text_of(reply), sent_at)
+            self._session = Session(text_of(reply), sent_at)
         elif reply.startswith(_NO_SESSIONS):
             self._nodes.has_no_sessions_until = self._link.now + UPGRADE_CHECK_S
         elif reply.startswith(b"-SESSIONSFULL"):
@@ -548,6 +623,28 @@ class ResumableConnection:
         yield from self._next_reply()
         self._session = None
 
+    def _spare_session(self) -> None:
+        session, self._session = self._session, None
+        if session is not None and self._spare_sessions is not None:
+            session.has_abandoned_wait |= self._in_doubt > 0 and any(
+                kind_of(request) == "blocking" for request in islice(self.requests, 1)
+            )
+            self._spare_sessions.append(session)
+
+    def _free_sessions(self) -> Steps[None]:
+        """Close the sessions in one attempt, because they expire anyway. The time limit applies to each."""
+        self._spare_session()
+        closing: list[Request] = []
+        with suppress(IndexError):
+            while self._spare_sessions:
+                closing.append(["SESSION", "CLOSE", self._spare_sessions.pop().id])
+        self._link.send(closing)
+        for _ in closing:
+            yield from self._next_reply()
+            self._expires_at = self._link.now + self._limit_s
+        self._complete(b"+OK\r\n")
+
 
 def _error(text: str) -> bytes:
-    return replies.error(text).encode("latin-1", "replace")
+    line = text.replace("\r", " ").replace("\n", " ")
+    return f"-{line}\r\n".encode("latin-1", "replace")

@@ -22,8 +22,11 @@ SILENCE_S: Final = 2.5 * notices.ALIVE_INTERVAL_S
 SLOWEST_BYTES_PER_S: Final = 2_000_000
 """The rate at which a node is assumed to receive and parse a request. It sends no notice before that is done."""
 
+UNTRUSTED: Final = "its TLS certificate was rejected"
+"""The start of a driver's reason for a failed connection. If it holds for every node, waiting does not help."""
+
 _NOTICE: Final = notices.PREFIX.encode()
-_OUTAGES: Final = (b"-UNAVAILABLE", b"-UNKNOWN", b"-LOADING", b"-ERR max number of clients")
+_OUTAGES: Final = (b"-UNAVAILABLE", b"-UNKNOWN", b"-LOADING", b"-ERR max number of clients", b"-ERR this node speaks")
 MESSAGES: Final = tuple(
     kind + rest
     for kind in (b"*", b">")

@@ -1,17 +1,19 @@
-"""`connect` for asyncio: redis-py's client, with connections that follow a `Route`."""
+"""`connect` for asyncio: redis-py's client, with connections that move between nodes."""
 
 import asyncio
-import inspect
 import os
-from collections.abc import Awaitable, Callable, Iterable
+import ssl
+from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from contextlib import suppress
-from typing import Any, Final
+from typing import Any, Final, cast
 
 import redis.asyncio
-from redis.exceptions import NoPermissionError
 
-from typed_raft.client.errors import NoReplyError, raise_for_pipeline
-from typed_raft.client.failover import FAILOVER_TIMEOUT_S, TIMEOUT_S, Addresses, Nodes, Route, require_majority
+from kvstore.client.connection import REPLY_TIMEOUT_S
+from kvstore.resp.parser import Request
+from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
+from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, Stream, time_limit
+from typed_raft.proxy.driver import Driver
 
 # ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
 # mypy: allow-untyped-calls
@@ -20,90 +22,139 @@ _inherited: Final[list[object]] = []
 """The streams of a parent process. Finalizing one would use the parent's event loop."""
 
 
-class _Connection(redis.asyncio.Connection):
-    def __init__(self, *, nodes: Nodes, **options: Any) -> None:
-        super().__init__(**options)
-        self._route = Route(nodes)
-        self._pid = os.getpid()
+class _AsyncStream(Stream):
+    """The stream of one connection: redis-py's writer, and the transport of its `reader`."""
 
-    def _abandon_if_inherited(self) -> None:
-        """Give up a socket of the parent process, without an effect on the parent's use of it."""
-        if self._pid == os.getpid():
-            return
-        if self._writer is not None:
-            _inherited.append(self._writer)
+    def __init__(
+        self, cluster: Cluster, tls: ssl.SSLContext | None, keepalive: Mapping[int, int | bytes] | None
+    ) -> None:
+        super().__init__(cluster)
+        self.reader: Final = asyncio.StreamReader()
+        self.reader.set_transport(cast("asyncio.Transport", self))
+        self.has_no_requests: Final = asyncio.Event()
+        self._driver: Final = Driver(
+            _Replies(self),
+            cluster,
+            tls,
+            cluster.failover_timeout_s,
+            reply_timeout_s=cluster.timeout_s,
+            spare_sessions=cluster.spare_sessions,
+            keepalive=keepalive,
+        )
+        self.core = self._driver.core
+
+    def _submit(self, requests: list[Request], limit_s: float) -> None:
+        if self.is_closed:
+            raise self.error() if self.is_subscriber else NoNodeError("UNAVAILABLE the connection was closed")
+        self.has_no_requests.clear()
+        self._driver.submit(requests, limit_s)
+
+    @property
+    def is_paused(self) -> bool:
+        return self._driver.is_paused
+
+    def pause_reading(self) -> None:
+        self._driver.set_paused(True)
+
+    def resume_reading(self) -> None:
+        self._driver.set_paused(False)
+
+    def get_extra_info(self, name: str, default: object = None) -> object:
+        return self.core.address or default if name == "peername" else default
+
+    def close(self) -> None:
+        """Drop the connection to the node and the unanswered requests."""
+        self.is_closed = True
+        if self.pid == os.getpid():
+            self._driver.abandon()
+            self.reader.feed_eof()
+        else:
+            _inherited.append(self)
             # Both processes share one epoll instance, from which closing the stream would remove the socket.
             with suppress(OSError), open(os.devnull, "rb") as null:  # noqa: PTH123  # not a path of ours
-                if stream := self._writer.get_extra_info("socket"):
-                    os.dup2(null.fileno(), stream.fileno(), inheritable=False)
-        self._pid, self._reader, self._writer = os.getpid(), None, None
-        self._route.note_disconnect()
+                os.dup2(null.fileno(), self._driver.descriptor, inheritable=False)
 
-    async def disconnect(self, *arguments: Any, **options: Any) -> None:
-        self._abandon_if_inherited()
-        await super().disconnect(*arguments, **options)
-        self._route.note_disconnect()
+    async def wait_closed(self) -> None:
+        await asyncio.sleep(0)  # the loop closes the socket in its next iteration
+
+
+class _Replies:
+    """The driver's `Application`."""
+
+    def __init__(self, stream: _AsyncStream) -> None:
+        self._stream: Final = stream
+
+    def deliver(self, data: bytes, /) -> None:
+        if self._stream.core.failure is None and not self._stream.is_closed:
+            self._stream.reader.feed_data(data)
+
+    def close(self, _reason: str, /) -> None:
+        self._stream.is_closed = True
+        self._stream.reader.feed_eof()
+
+    def on_progress(self) -> None:
+        # A subscriber that has many unread messages gets its confirmation only after it has read those.
+        if not self._stream.core.requests or self._stream.is_paused:
+            self._stream.has_no_requests.set()
+
+
+class _Connection(redis.asyncio.Connection):
+    _writer: Any
+
+    def __init__(self, *, nodes: Cluster, **options: Any) -> None:
+        super().__init__(**options)
+        self._cluster = nodes
+
+    @property
+    def has_session(self) -> bool:
+        """True if the connection has a session of this process."""
+        return (stream := self._writer) is not None and stream.pid == os.getpid() and stream.core.has_session
 
     async def disconnect_if_unusable(self) -> None:
-        """Close a socket that is inherited from the parent process, or whose last request was interrupted."""
-        self._abandon_if_inherited()
-        if self._route.has_unread_replies:
+        """Close a stream that is inherited from the parent process, or whose last request was interrupted."""
+        if self._writer is not None and not self._writer.is_reusable:
             await self.disconnect(nowait=True)
 
+    async def free_sessions(self) -> None:
+        """Close the session of this connection, and the spare ones."""
+        (await self._stream()).free_sessions()
+        await self.read_response()
+
     async def connect(self) -> None:
-        self._abandon_if_inherited()
-        if self._route.is_outdated:
+        if self._writer is not None and self._writer.pid != os.getpid():
             await self.disconnect(nowait=True)
         await self.connect_check_health()
 
-    async def connect_check_health(self, *_: Any, **__: Any) -> None:
-        if not self.is_connected:
-            await self._route.open(self._connect_once, asyncio.sleep)
+    async def _connect(self) -> None:
+        keepalive: Any = self.socket_keepalive_options if self.socket_keepalive else None
+        self._writer = _AsyncStream(self._cluster, self._connection_arguments().get("ssl"), keepalive)
+        self._reader = self._writer.reader
 
-    async def _connect_once(self) -> None:
-        self.host, self.port = self._route.address
-        self.socket_connect_timeout = self._route.send_timeout_s
-        # The callbacks restore subscriptions, after which ROLE is not allowed.
-        callbacks, self._connect_callbacks = self._connect_callbacks, []
-        try:
-            await super().connect_check_health(check_health=False)
-            await self.send_command("ROLE", check_health=False)
-            with suppress(NoPermissionError):
-                require_majority(await self.read_response())
-            for reference in callbacks:
-                if (callback := reference()) and inspect.isawaitable(result := callback(self)):
-                    await result
-        except BaseException:
-            await self.disconnect(nowait=True)
-            raise
-        finally:
-            self._connect_callbacks = callbacks
-
-    async def send_command(self, *command: Any, **options: Any) -> None:
-        self._route.note([command])
-        await super().send_command(*command, **options)
-
-    def pack_commands(self, commands: Iterable[Iterable[Any]]) -> Any:
-        self._route.note(listed := [tuple(command) for command in commands])
-        return super().pack_commands(listed)
+    async def _stream(self) -> _AsyncStream:
+        if self._writer is None:
+            await self.connect_check_health(check_health=False)
+        stream: _AsyncStream = self._writer
+        return stream
 
     async def send_packed_command(self, command: Any, check_health: bool = True) -> None:
-        with self._route.sending() as expect_replies:
-            await self.connect_check_health()
-            if check_health:
-                await self.check_health()
-            self.socket_timeout = None  # redis-py would use `wait_for`, which can lose a cancellation in Python 3.11
-            expect_replies()
-            try:
-                async with asyncio.timeout(self._route.send_timeout_s):
-                    await super().send_packed_command(command, check_health=False)
-            except TimeoutError:
-                raise redis.TimeoutError("Timeout writing to socket") from None
+        stream = await self._stream()
+        if check_health:
+            await self.check_health()
+        stream.send([command] if isinstance(command, bytes) else command)
+        if stream.is_subscriber:  # so it gets every message that is published after this call
+            await stream.has_no_requests.wait()
 
     async def read_response(self, *arguments: Any, **options: Any) -> Any:
-        with self._route.reading():
-            self.socket_timeout = self._route.read_timeout_s
-            return await super().read_response(*arguments, **options)
+        if (stream := self._writer) is None:
+            raise NoReplyError("UNKNOWN the connection was closed")
+        try:
+            reply = await super().read_response(*arguments, **options)
+        except redis.RedisError as error:
+            if (translated := stream.translate(error)) is error:
+                raise
+            raise translated from None
+        stream.note_reply()
+        return reply
 
 
 class _TlsConnection(_Connection, redis.asyncio.SSLConnection):
@@ -111,9 +162,49 @@ class _TlsConnection(_Connection, redis.asyncio.SSLConnection):
 
 
 class _Pool(redis.asyncio.ConnectionPool):
+    _at_shutdown: AsyncGenerator[None, None] | None = None
+
+    async def ensure_connection(self, connection: Any) -> None:
+        if self._at_shutdown is None:
+            self._at_shutdown = self._free_sessions_at_shutdown()
+            await anext(self._at_shutdown)
+        await super().ensure_connection(connection)
+
+    async def _free_sessions_at_shutdown(self) -> AsyncGenerator[None, None]:
+        """Yield once. `asyncio.run` closes such a generator after it has cancelled all tasks, with the loop running."""
+        pid = os.getpid()
+        try:
+            yield
+        finally:
+            if pid == os.getpid():
+                await self.disconnect(inuse_connections=False)
+            self._at_shutdown = None
+
     async def release(self, connection: Any) -> None:
         await connection.disconnect_if_unusable()
         await super().release(connection)
+
+    async def disconnect(self, inuse_connections: bool = True) -> None:
+        try:
+            await self._free_sessions(includes_used=inuse_connections)
+        finally:
+            await super().disconnect(inuse_connections)
+
+    async def _free_sessions(self, *, includes_used: bool) -> None:
+        """Disconnect the connections except one, which then closes the sessions of all."""
+        connections: list[Any] = [*self._available_connections, *self._in_use_connections]
+        if not (self.connection_kwargs["nodes"].spare_sessions or any(each.has_session for each in connections)):
+            return
+        with suppress(redis.RedisError), time_limit(FREEING_TIMEOUT_S):
+            last: Any = self.get_available_connection()  # without the pool's lock, which a connecting task may hold
+            try:
+                for connection in connections:
+                    if connection is not last and (includes_used or connection not in self._in_use_connections):
+                        await connection.disconnect(nowait=True)
+                await last.disconnect_if_unusable()
+                await last.free_sessions()
+            finally:
+                await self.release(last)
 
 
 class _Pipeline(redis.asyncio.client.Pipeline):
@@ -160,11 +251,11 @@ def connect(
     username: str | None = None,
     password: str | None = None,
     ssl: bool = False,
-    timeout_s: float = TIMEOUT_S,
+    timeout_s: float = REPLY_TIMEOUT_S,
     failover_timeout_s: float = FAILOVER_TIMEOUT_S,
     **options: Any,
 ) -> redis.asyncio.Redis:
     """Return an asyncio client of redis-py that behaves like the one from `typed_raft.connect`."""
-    options = Nodes(addresses, timeout_s, failover_timeout_s).pool_options(options, is_tls=ssl)
+    options = Cluster(addresses, timeout_s, failover_timeout_s).pool_options(options, is_tls=ssl)
     kind = _TlsConnection if ssl else _Connection
     return Client.from_pool(_Pool(kind, username=username, password=password, **options))

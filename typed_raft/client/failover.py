@@ -1,49 +1,55 @@
-"""The choice of a node, and the parts of a connection that are the same with threads and with asyncio."""
+"""The parts of `connect` that are the same with threads and with asyncio.
+
+redis-py's connections do not get a socket, but a stream whose other side is a `ResumableConnection`.
+"""
 
 import math
-import ssl
+import os
 import time
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
 from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
+import hiredis
 import redis
 
+from kvstore.client.attachment import NONE_TRUSTED
+from kvstore.client.commands import FREE_SESSIONS, KINDS
+from kvstore.client.connection import Failure, ResumableConnection, Session
+from kvstore.client.nodes import Address, NodeList
+from kvstore.resp.parser import Request
 from typed_raft.client.errors import (
     NoNodeError,
     NoReplyError,
     UnavailableReplyError,
     UnknownReplyError,
     UntrustedNodesError,
-    is_transient,
 )
-from typed_raft.client.timeouts import SUBSCRIBING, blocking_s, text_of
 
-Address: TypeAlias = tuple[str, int]
 Addresses: TypeAlias = str | Iterable[str | Address]
 
-TIMEOUT_S: Final = 6.0
-"""Default wait for a reply. A running node replies within 4 s, if only with an error."""
 FAILOVER_TIMEOUT_S: Final = 10.0
-HANDSHAKE_TIMEOUT_S: Final = 1.0
-"""Wait for each step of a new connection. It doubles after every round over the nodes, for slow networks."""
 RETRY_PAUSE_S: Final = 0.1
+FREEING_TIMEOUT_S: Final = 0.25
+"""Maximum wait for each reply while a closing client frees its sessions. Those that remain expire."""
 
 _REFUSED_OPTIONS: Final = {
     **dict.fromkeys(("host", "port", "unix_socket_path", "connection_pool"), "pass the nodes as addresses"),
     **dict.fromkeys(("retry", "retry_on_error", "retry_on_timeout"), "a resent write could execute twice"),
     **dict.fromkeys(("socket_timeout", "socket_connect_timeout"), "use timeout_s and failover_timeout_s"),
 }
+_SUBSCRIBING: Final = frozenset({"MONITOR", "monitor"} | {name for name, kind in KINDS.items() if kind == "subscribe"})
 
 _time_limit_s: Final = ContextVar("time_limit_s", default=math.inf)
 
 
 @contextmanager
 def time_limit(seconds: float) -> Iterator[None]:
-    """Shorten both timeouts of the requests in this block, in this thread or task."""
+    """Limit each request of this thread or task in this block to `seconds`, plus the time for which it may block."""
     previous = _time_limit_s.get()
     try:
         _time_limit_s.set(seconds)  # inside the block, because a signal handler can raise after any call
@@ -65,24 +71,24 @@ def _parse(address: str | Address) -> Address:
     raise ValueError(f"{address!r} is not an address: use 'host:port' or (host, port).")
 
 
-class Nodes:
-    """The addresses and timeouts of one client. All its connections use one node, until that node fails."""
+class Cluster(NodeList):
+    """The nodes, timeouts and spare sessions that the connections of one client share."""
 
     def __init__(self, addresses: Addresses, timeout_s: float, failover_timeout_s: float) -> None:
-        listed = addresses.split(",") if isinstance(addresses, str) else addresses
-        self.addresses: Final = tuple(dict.fromkeys(map(_parse, listed)))
-        if not self.addresses:
+        given = list(map(_parse, addresses.split(",") if isinstance(addresses, str) else addresses))
+        if not given:
             raise ValueError("addresses must name at least one node.")
         if not (timeout_s > 0 and failover_timeout_s > 0):
             raise ValueError("timeout_s and failover_timeout_s must be positive.")
+        super().__init__(given)
         self.timeout_s: Final = timeout_s
         self.failover_timeout_s: Final = failover_timeout_s
-        self.current = self.addresses[0]
+        self._spare_sessions: Final[dict[int, list[Session]]] = {}
 
-    def leave(self, address: Address) -> None:
-        """Move on to the next node, unless another connection has already left `address`."""
-        if address == self.current:
-            self.current = self.addresses[(self.addresses.index(address) + 1) % len(self.addresses)]
+    @property
+    def spare_sessions(self) -> list[Session]:
+        """The sessions of this process that no connection uses. A forked child does not see those of its parent."""
+        return self._spare_sessions.setdefault(os.getpid(), [])
 
     def pool_options(self, options: dict[str, Any], *, is_tls: bool) -> dict[str, Any]:
         """Return the arguments of a connection pool, given the user's options for redis-py."""
@@ -97,140 +103,75 @@ class Nodes:
         host, port = self.current
         # Each waiter for a lock occupies a connection, so a full pool would stop the holder's renewals.
         defaults = {"max_connections": 2**31, "socket_keepalive": True}
-        return {**defaults, **options, "nodes": self, "host": host, "port": port}
+        return {**defaults, **options, "nodes": self, "host": host, "port": port, "socket_timeout": None}
 
 
-def require_majority(role: Sequence[object]) -> None:
-    """Raise an error unless this reply to `ROLE` is from a node that reaches a majority."""
-    if text_of(role[0]) != "MASTER":
-        raise redis.ConnectionError("it does not reach a majority")
+class Stream(ABC):
+    """The requests of one redis-py connection, and the meaning of their errors. A subclass drives `core`."""
 
+    core: ResumableConnection
 
-def _describe(reasons: Mapping[Address, BaseException]) -> str:
-    return "; ".join(f"{host}:{port}: {error}" for (host, port), error in reasons.items())
-
-
-class Route:
-    """The node that one connection uses, the timeout of its request, and the meaning of its errors."""
-
-    def __init__(self, nodes: Nodes) -> None:
-        self._nodes: Final = nodes
-        self.address = nodes.current
-        self._handshake_s: float | None = None
-        self._is_subscriber = False
-        self._noted: Sequence[Sequence[object]] = ()
-        self._blocking_s = 0.0
-        """The blocking time of the commands in flight."""
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster: Final = cluster
+        self.pid: Final = os.getpid()
+        self.is_subscriber = self.is_closed = False
         self._unread_replies = 0
+        self._batch_size = 0
+        """The number of requests that were last sent together."""
+        self._is_transaction = False
 
     @property
-    def has_unread_replies(self) -> bool:
-        """True while a request is in flight. After an interrupted one, the next request would read the wrong reply."""
-        return self._unread_replies > 0
+    def is_reusable(self) -> bool:
+        """False if the next request could read the reply to an interrupted one, or to one of the parent process."""
+        return not (self._unread_replies or self.is_subscriber or self.is_closed) and self.pid == os.getpid()
 
-    @property
-    def is_outdated(self) -> bool:
-        """True if the client has left this node. A subscriber stays, because it would miss messages unnoticed."""
-        return self.address != self._nodes.current and not self._is_subscriber
+    def send(self, packed: Iterable[bytes]) -> None:
+        """Send the requests that redis-py has encoded."""
+        reader = hiredis.Reader(encoding="latin-1")
+        for data in packed:
+            reader.feed(data)
+        self._send(list(iter(reader.gets, False)))
 
-    @property
-    def send_timeout_s(self) -> float | None:
-        """The timeout for sending a request; None for no limit."""
-        return self._timeout_s(0)
+    def free_sessions(self) -> None:
+        """Send the request that closes the session of this stream, and the spare ones."""
+        self._send([FREE_SESSIONS])
 
-    @property
-    def read_timeout_s(self) -> float | None:
-        """The timeout for reading a reply; None for no limit."""
-        return self._timeout_s(math.inf if self._is_subscriber else self._blocking_s)
+    def _send(self, requests: list[Request]) -> None:
+        self._unread_replies += len(requests)
+        name = requests[0][0] if requests else ""
+        self._batch_size, self._is_transaction = len(requests), name == "MULTI"
+        self.is_subscriber |= name in _SUBSCRIBING
+        self._submit(requests, _time_limit_s.get())
 
-    def _timeout_s(self, extra_s: float) -> float | None:
-        seconds = self._handshake_s or min(self._nodes.timeout_s, _time_limit_s.get()) + extra_s
-        return seconds if seconds < 1e9 else None  # sockets refuse timeouts of centuries
+    @abstractmethod
+    def _submit(self, requests: list[Request], limit_s: float) -> None:
+        """Pass requests to the core."""
 
-    async def open(self, connect: Callable[[], Awaitable[None]], sleep: Callable[[float], Awaitable[None]]) -> None:
-        """Call `connect` with one `address` after another until it succeeds.
-
-        Raises UnavailableError after the failover timeout, or as soon as every node has failed TLS verification.
-        """
-        nodes, patience_s = self._nodes, HANDSHAKE_TIMEOUT_S
-        deadline = time.monotonic() + min(nodes.failover_timeout_s, _time_limit_s.get())
-        reasons: dict[Address, BaseException] = {}
-        self._is_subscriber = False
-        while True:
-            for _ in nodes.addresses:
-                if (left_s := deadline - time.monotonic()) <= 0:
-                    raise NoNodeError(f"UNAVAILABLE no node is available ({_describe(reasons)})")
-                self.address, self._handshake_s = nodes.current, min(patience_s, left_s)
-                try:
-                    return await connect()
-                except redis.RedisError as error:
-                    if not is_transient(error):
-                        raise
-                    cause = error.__context__
-                    reasons[self.address] = cause if isinstance(cause, ssl.SSLCertVerificationError) else error
-                    nodes.leave(self.address)
-                finally:
-                    self._handshake_s = None
-            if all(isinstance(reasons.get(each), ssl.SSLCertVerificationError) for each in nodes.addresses):
-                raise UntrustedNodesError(
-                    "UNAVAILABLE no node's TLS certificate could be verified; check ssl_ca_certs and the host names "
-                    f"({_describe(reasons)})"
-                )
-            patience_s = min(2 * patience_s, nodes.timeout_s)
-            await sleep(RETRY_PAUSE_S)
-
-    def note_disconnect(self) -> None:
-        """Record that the socket is closed, so that its replies can no longer be read."""
-        self._unread_replies = 0
-
-    def note(self, commands: Sequence[Sequence[object]]) -> None:
-        """Record the commands that will be sent next."""
-        self._noted = commands
-
-    @contextmanager
-    def sending(self) -> Iterator[Callable[[], None]]:
-        """Wrap the sending of the noted commands, which a handshake or health check may precede.
-
-        Call the yielded function after those, and before the first byte is written.
-        """
-        commands, self._noted = self._noted, ()
-
-        def expect_replies() -> None:
-            self._unread_replies += len(commands)
-
-        with self._translating_errors():
-            yield expect_replies
-        first = text_of(commands[0][0]) if commands else ""
-        self._is_subscriber |= first in SUBSCRIBING
-        self._blocking_s = 0 if first == "MULTI" else sum(map(blocking_s, commands))  # a transaction never blocks
-
-    @contextmanager
-    def reading(self) -> Iterator[None]:
-        """Wrap the reading of one reply."""
-        with self._translating_errors():
-            try:
-                yield
-            except redis.ResponseError:
-                self._unread_replies = max(0, self._unread_replies - 1)
-                raise
+    def note_reply(self) -> None:
+        """Count a reply that redis-py has read."""
         self._unread_replies = max(0, self._unread_replies - 1)
 
-    @contextmanager
-    def _translating_errors(self) -> Iterator[None]:
-        """Replace redis-py's errors by those that tell the outcome, and leave a node that has failed."""
-        try:
-            yield
-        except redis.ResponseError as error:
+    def translate(self, error: redis.RedisError) -> redis.RedisError:
+        """Return the exception that tells the outcome of a request, given the one that redis-py has raised."""
+        if isinstance(error, redis.ResponseError):
+            self.note_reply()
             code = str(error).partition(" ")[0]
-            if code in {"UNAVAILABLE", "UNKNOWN", "RESYNC"}:  # another node may still have a feed's position
-                self._nodes.leave(self.address)
-            if kind := {"UNAVAILABLE": UnavailableReplyError, "UNKNOWN": UnknownReplyError}.get(code):
-                raise kind(*error.args) from None
-            raise
-        except (redis.AuthenticationError, NoNodeError):
-            raise
-        except (redis.ConnectionError, redis.TimeoutError) as error:
-            if self._handshake_s or self._is_subscriber:
-                raise
-            self._nodes.leave(self.address)
-            raise NoReplyError(f"UNKNOWN no reply from {self.address[0]}:{self.address[1]}: {error}") from error
+            if code == "RESYNC" and self.core.address is not None:  # another node may still have a feed's position
+                self._cluster.leave(self.core.address, time.monotonic())
+            kind = {"UNAVAILABLE": UnavailableReplyError, "UNKNOWN": UnknownReplyError}.get(code)
+            return error if kind is None else kind(*error.args)
+        is_lost = self.is_closed and type(error) is redis.ConnectionError
+        return self.error() if is_lost else error
+
+    def error(self) -> redis.ConnectionError:
+        """Return the exception for the unanswered requests of a stream that is closed."""
+        closed = Failure("the connection was closed", 0, 0 if self.is_subscriber else self._batch_size)
+        reason, unanswered, in_doubt = self.core.failure or closed
+        if in_doubt:
+            return NoReplyError(f"UNKNOWN {reason}; the request may have executed or may still execute")
+        if 0 < unanswered < self._batch_size and not self._is_transaction:
+            return NoReplyError(f"UNKNOWN {reason}; the pipeline has executed in part")
+        if reason.startswith(NONE_TRUSTED):
+            advice = f"{NONE_TRUSTED}; check ssl_ca_certs and the host names"
+            return UntrustedNodesError(f"UNAVAILABLE {advice}{reason.removeprefix(NONE_TRUSTED)}")
+        return NoNodeError(f"UNAVAILABLE {reason}")

@@ -1,18 +1,24 @@
-"""`connect` for threads: redis-py's client, with connections that follow a `Route`."""
+"""`connect` for threads: redis-py's client, with connections that move between nodes."""
 
+import atexit
+import multiprocessing.util
 import os
+import socket
 import threading
 import time
-from collections.abc import Callable, Iterable, Sequence
+import weakref
+from collections.abc import Callable
 from contextlib import suppress
-from typing import Any
+from functools import cache
+from typing import Any, Final
 
 import redis
-from redis.exceptions import NoPermissionError
 
-from typed_raft.client.errors import NoReplyError, raise_for_pipeline
-from typed_raft.client.failover import FAILOVER_TIMEOUT_S, TIMEOUT_S, Addresses, Nodes, Route, require_majority
-from typed_raft.client.runtime import run_blocking
+from kvstore.client.connection import REPLY_TIMEOUT_S
+from kvstore.client.nodes import Address
+from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
+from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, time_limit
+from typed_raft.client.sync_stream import SyncStream
 
 # ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
 # mypy: allow-untyped-calls
@@ -24,74 +30,73 @@ async def sleep(seconds: float) -> None:
 
 
 class _Connection(redis.Connection):
-    def __init__(self, *, nodes: Nodes, **options: Any) -> None:
+    _sock: Any
+
+    def __init__(self, *, nodes: Cluster, **options: Any) -> None:
         super().__init__(**options)
-        self._route = Route(nodes)
+        self._cluster = nodes
 
-    def connect(self) -> None:
-        if self._route.is_outdated:
-            self.disconnect()
-        self.connect_check_health()
-
-    def disconnect(self, *arguments: Any, **options: Any) -> None:
-        super().disconnect(*arguments, **options)
-        self._route.note_disconnect()
+    @property
+    def has_session(self) -> bool:
+        """True if the connection has a session."""
+        return (stream := self._sock) is not None and stream.core.has_session
 
     def disconnect_if_unusable(self) -> None:
-        """Close a socket that is inherited from the parent process, or whose last request was interrupted."""
-        if self._route.has_unread_replies or self.pid != os.getpid():
+        """Close a stream that is inherited from the parent process, or whose last request was interrupted."""
+        if (stream := self._sock) is not None and not stream.is_reusable:
             self.disconnect()
 
-    def connect_check_health(self, *_: Any, **__: Any) -> None:
-        if self._sock is None:
-            run_blocking(self._route.open(self._connect_once, sleep))
+    def free_sessions(self) -> None:
+        """Close the session of this connection, and the spare ones."""
+        self._stream().free_sessions()
+        self.read_response()
 
-    async def _connect_once(self) -> None:
-        self.host, self.port = self._route.address
-        self.pid = os.getpid()
-        self.socket_timeout = self.socket_connect_timeout = self._route.send_timeout_s
-        # The callbacks restore subscriptions, after which ROLE is not allowed.
-        callbacks, self._connect_callbacks = self._connect_callbacks, []
+    def _connect(self) -> Any:
+        self.pid, owner = os.getpid(), weakref.proxy(self)  # a reference cycle would delay the closing of the socket
+        return SyncStream(self._cluster, lambda address, timeout_s: owner.open_socket(address, timeout_s))  # noqa: PLW0108
+
+    def open_socket(self, address: Address, timeout_s: float) -> socket.socket:
+        """Connect to a node with redis-py's options for TCP and TLS."""
+        self.host, self.port = address
+        self.socket_timeout = self.socket_connect_timeout = min(timeout_s, 3600)
         try:
-            super().connect_check_health(check_health=False)
-            self.send_command("ROLE", check_health=False)
-            with suppress(NoPermissionError):
-                require_majority(self.read_response())
-            for reference in callbacks:
-                if callback := reference():
-                    callback(self)
+            opened: socket.socket = super()._connect()
+            return opened
+        finally:
+            self.socket_timeout = None
+
+    def _stream(self) -> SyncStream:
+        if self._sock is None:
+            self.connect_check_health(check_health=False)
+        stream: SyncStream | None = self._sock
+        if stream is None:
+            raise NoNodeError("UNAVAILABLE the connection was closed")
+        return stream
+
+    def send_packed_command(self, command: Any, check_health: bool = True) -> None:
+        stream = self._stream()
+        if check_health:
+            self.check_health()
+        try:
+            stream.send([command] if isinstance(command, bytes) else command)
         except BaseException:
             self.disconnect()
             raise
-        finally:
-            self._connect_callbacks = callbacks
 
-    def send_command(self, *command: Any, **options: Any) -> None:
-        self._route.note([command])
-        super().send_command(*command, **options)
-
-    def pack_commands(self, commands: Iterable[Sequence[object]]) -> Any:
-        self._route.note(listed := list(commands))
-        return super().pack_commands(listed)
-
-    def send_packed_command(self, command: Any, check_health: bool = True) -> None:
-        with self._route.sending() as expect_replies:
-            self.connect_check_health()
-            if check_health:
-                self.check_health()
-            self._set_timeout(self._route.send_timeout_s)
-            expect_replies()
-            super().send_packed_command(command, check_health=False)
+    def can_read(self, timeout: float | None = 0) -> bool:
+        return self._stream().can_read(timeout)
 
     def read_response(self, *arguments: Any, **options: Any) -> Any:
-        with self._route.reading():
-            self._set_timeout(self._route.read_timeout_s)
-            return super().read_response(*arguments, **options)
-
-    def _set_timeout(self, seconds: float | None) -> None:
-        stream: Any = self._sock
-        if stream is not None:
-            stream.settimeout(seconds)
+        if (stream := self._sock) is None:
+            raise NoReplyError("UNKNOWN the connection was closed")
+        try:
+            reply = super().read_response(*arguments, **options)
+        except redis.RedisError as error:
+            if (translated := stream.translate(error)) is error:
+                raise
+            raise translated from None
+        stream.note_reply()
+        return reply
 
 
 class _TlsConnection(_Connection, redis.SSLConnection):
@@ -105,10 +110,52 @@ class _Pool(redis.ConnectionPool):
         if getattr(self, "pid", None) != os.getpid():
             self._lock = threading.RLock()
         super().reset()
+        _pools.add(self)
+        _free_sessions_on_exit_of_worker(os.getpid())
 
     def release(self, connection: Any) -> None:
         connection.disconnect_if_unusable()
         super().release(connection)
+
+    def disconnect(self, inuse_connections: bool = True) -> None:
+        try:
+            self.free_sessions(includes_used=inuse_connections)
+        finally:
+            super().disconnect(inuse_connections)
+
+    def free_sessions(self, *, includes_used: bool) -> None:
+        """Disconnect the connections except one, which then closes the sessions of all."""
+        self._checkpid()
+        connections: list[Any] = [*self._available_connections, *self._in_use_connections]
+        if not (self.connection_kwargs["nodes"].spare_sessions or any(each.has_session for each in connections)):
+            return
+        with suppress(redis.RedisError), time_limit(FREEING_TIMEOUT_S):
+            last: Any = self.get_connection()
+            try:
+                super().disconnect(inuse_connections=False)
+                for connection in connections if includes_used else ():
+                    if connection is not last:
+                        connection.disconnect()
+                last.free_sessions()
+            finally:
+                self.release(last)
+
+
+_pools: Final[weakref.WeakSet[_Pool]] = weakref.WeakSet()
+
+
+@atexit.register  # before the hook that releases leases, so it runs after that one
+def _free_sessions_on_exit() -> None:
+    for pool in list(_pools):
+        if pool.pid == os.getpid():
+            pool.free_sessions(includes_used=False)
+
+
+@cache
+def _free_sessions_on_exit_of_worker(_pid: int) -> None:
+    """Register, once per process, with `multiprocessing`, whose children do not run the hooks of `atexit`."""
+    if multiprocessing.parent_process():
+        multiprocessing.util.Finalize(None, _free_sessions_on_exit, exitpriority=-1)
 
 
 class _Pipeline(redis.client.Pipeline):
@@ -155,16 +202,17 @@ def connect(
     username: str | None = None,
     password: str | None = None,
     ssl: bool = False,
-    timeout_s: float = TIMEOUT_S,
+    timeout_s: float = REPLY_TIMEOUT_S,
     failover_timeout_s: float = FAILOVER_TIMEOUT_S,
     **options: Any,
 ) -> redis.Redis:
-    """Return a redis-py client that fails over between `addresses`, and never resends a request.
+    """Return a redis-py client that fails over between the nodes, and executes each request exactly once.
 
-    A request waits up to `failover_timeout_s` for a node with a majority, and then up to `timeout_s` for its reply,
-    plus the time for which it may block. It raises UnavailableError if it was not executed, and UnknownOutcomeError if
-    it may have been. `options` are those of redis-py, such as `decode_responses`, `db` and `ssl_ca_certs`.
+    A request waits for as long as its node is working on it, and up to `failover_timeout_s` for a node with a majority.
+    Then it raises UnavailableError if it was not executed, and UnknownOutcomeError if it may have been. `timeout_s`
+    limits the wait for a reply from a node before 0.3.0, which does not show that it is working. `options` are those of
+    redis-py, such as `decode_responses`, `db` and `ssl_ca_certs`.
     """
-    options = Nodes(addresses, timeout_s, failover_timeout_s).pool_options(options, is_tls=ssl)
+    options = Cluster(addresses, timeout_s, failover_timeout_s).pool_options(options, is_tls=ssl)
     kind = _TlsConnection if ssl else _Connection
     return Client.from_pool(_Pool(kind, username=username, password=password, **options))

@@ -2,11 +2,13 @@
 
 import asyncio
 import math
+import socket
 import ssl
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Final, Protocol, cast
 
-from kvstore.client.connection import ResumableConnection
+from kvstore.client.connection import REPLY_TIMEOUT_S, ResumableConnection, Session
+from kvstore.client.link import UNTRUSTED
 from kvstore.client.nodes import Address, NodeList
 from kvstore.resp.parser import Request
 
@@ -25,9 +27,23 @@ class Application(Protocol):
 
 
 class Driver:
-    """The `Transport` of one `ResumableConnection`, `core`. All methods must be called in the running loop."""
+    """The `Transport` of one `ResumableConnection`, `core`. All methods must be called in the running loop.
 
-    def __init__(self, application: Application, nodes: NodeList, tls: ssl.SSLContext | None, timeout_s: float) -> None:
+    `keepalive` enables TCP keepalive, with these TCP options.
+    """
+
+    def __init__(
+        self,
+        application: Application,
+        nodes: NodeList,
+        tls: ssl.SSLContext | None,
+        timeout_s: float,
+        *,
+        reply_timeout_s: float = REPLY_TIMEOUT_S,
+        spare_sessions: list[Session] | None = None,
+        keepalive: Mapping[int, int | bytes] | None = None,
+    ) -> None:
+        self.keepalive: Final = keepalive
         self._loop: Final = asyncio.get_running_loop()
         self._application: Final = application
         self.deliver: Final[Callable[[bytes], None]] = application.deliver
@@ -37,11 +53,28 @@ class Driver:
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at = math.inf
         self.is_paused = False
-        self.core: Final = ResumableConnection(self, nodes, self._loop.time(), timeout_s=timeout_s)
+        self.core: Final = ResumableConnection(
+            self,
+            nodes,
+            self._loop.time(),
+            timeout_s=timeout_s,
+            reply_timeout_s=reply_timeout_s,
+            spare_sessions=spare_sessions,
+        )
 
-    def submit(self, requests: list[Request]) -> None:
-        """Take the application's next requests."""
-        self.core.submit(requests, self._loop.time())
+    @property
+    def descriptor(self) -> int:
+        """The file descriptor of the connection to the node; -1 if there is none."""
+        return -1 if self._socket is None else self._socket.descriptor
+
+    def submit(self, requests: list[Request], limit_s: float = math.inf) -> None:
+        """Take the application's next requests, and their time limit."""
+        self.core.submit(requests, self._loop.time(), limit_s)
+        self._after_event()
+
+    def abandon(self) -> None:
+        """Drop the connection to the node and all requests at once."""
+        self.core.abandon()
         self._after_event()
 
     def end(self) -> None:
@@ -89,8 +122,12 @@ class Driver:
         self._after_event()
 
     def _on_timer(self) -> None:
+        was_due = self.core.deadline <= self._timer_at
         self._timer, self._timer_at = None, math.inf
-        self._tick()
+        if was_due:
+            self._tick()
+        else:  # other callbacks may have run past the deadline, so the loop must read the socket first
+            self._after_event()
 
     def _tick(self) -> None:
         self.core.tick(self._loop.time())
@@ -116,6 +153,11 @@ class _NodeSocket(asyncio.Protocol):
         self._unsent: Final[list[bytes]] = []
         self._connecting: Final = asyncio.ensure_future(self._connect(address, tls))
 
+    @property
+    def descriptor(self) -> int:
+        stream = None if self._transport is None else self._transport.get_extra_info("socket")
+        return -1 if stream is None else int(stream.fileno())
+
     async def _connect(self, address: Address, tls: ssl.SSLContext | None) -> None:
         try:
             await asyncio.get_running_loop().create_connection(lambda: self, *address, ssl=tls)
@@ -127,6 +169,11 @@ class _NodeSocket(asyncio.Protocol):
         if self._driver is None:
             self._transport.abort()
         else:
+            if self._driver.keepalive is not None:
+                stream = transport.get_extra_info("socket")
+                stream.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+                for option, value in self._driver.keepalive.items():
+                    stream.setsockopt(socket.IPPROTO_TCP, option, value)
             self._transport.write(b"".join(self._unsent))
             self._unsent.clear()
             self.set_paused(self._driver.is_paused)
@@ -164,7 +211,7 @@ class _NodeSocket(asyncio.Protocol):
 def describe(error: BaseException) -> str:
     """Return the reason why a connection failed, in a few words."""
     if isinstance(error, ssl.SSLCertVerificationError):
-        return f"its TLS certificate was rejected: {error.verify_message}"
+        return f"{UNTRUSTED}: {error.verify_message}"
     if isinstance(error, ssl.SSLError):
         return "it does not use TLS" if error.reason == "WRONG_VERSION_NUMBER" else f"TLS failed: {error.reason}"
     if isinstance(error, ConnectionRefusedError):

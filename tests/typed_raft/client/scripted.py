@@ -11,17 +11,18 @@ import hiredis
 
 CLOSE, SILENCE = None, b""
 UNAVAILABLE, UNKNOWN, ONE = b"-UNAVAILABLE no leader\r\n", b"-UNKNOWN leader lost\r\n", b":1\r\n"
+ISOLATED = b"*5\r\n$5\r\nslave\r\n$1\r\n?\r\n:0\r\n$7\r\nconnect\r\n:-1\r\n"
 
 
 class ScriptedNode(socketserver.ThreadingTCPServer):
-    """A server that replies by a command's first two words or its name, and otherwise with OK."""
+    """A node without sessions, which replies by a command's first two words or its name, and otherwise with OK."""
 
     daemon_threads = True
     tls: ssl.SSLContext | None = None
 
     def __init__(self, replies: dict) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
-        self.replies = {"ROLE": b"*1\r\n+master\r\n", **replies}
+        self.replies = {"ROLE": b"*1\r\n+master\r\n", "SESSION": b"-ERR unknown command 'SESSION'\r\n", **replies}
         self.received: list[str] = []
         threading.Thread(target=self.serve_forever, args=(0.005,), daemon=True).start()
 

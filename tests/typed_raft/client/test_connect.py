@@ -1,6 +1,5 @@
 """`connect`, with threads and with asyncio, against scripted nodes: failover, timeouts, and the meaning of errors."""
 
-import math
 import ssl
 import subprocess
 import sys
@@ -13,16 +12,15 @@ import typed_raft
 import typed_raft.asyncio
 from tests.layout import ROOT
 from tests.server.certificates import Authority
-from tests.typed_raft.client.scripted import CLOSE, ONE, SILENCE, UNAVAILABLE, UNKNOWN, ScriptedNode
+from tests.typed_raft.client.scripted import CLOSE, ISOLATED, ONE, SILENCE, UNAVAILABLE, UNKNOWN, ScriptedNode
 from typed_raft import UnavailableError, UnknownOutcomeError
 from typed_raft.client.errors import is_transient
 from typed_raft.client.failover import time_limit
-from typed_raft.client.timeouts import blocking_s
 from typed_raft.testing.ports import reserved_ports
 
 
 def test_connect_skips_dead_frozen_and_isolated_nodes(stage):
-    scripts = {"ROLE": SILENCE}, {"ROLE": b"*1\r\n+slave\r\n"}, {"AUTH": UNAVAILABLE}, {"INCRBY": ONE}
+    scripts = {"ROLE": SILENCE}, {"ROLE": ISOLATED}, {"AUTH": UNAVAILABLE}, {"INCRBY": ONE}
     with reserved_ports(1) as (dead,):
         store = stage.connect(*scripts, before=[f"127.0.0.1:{dead}"], password="secret", failover_timeout_s=60)
         assert stage(store.incr("n")) == 1
@@ -30,8 +28,8 @@ def test_connect_skips_dead_frozen_and_isolated_nodes(stage):
 
 
 def test_client_raises_unavailable_and_sends_nothing_if_no_node_serves(stage):
-    store = stage.connect({"ROLE": b"*1\r\n+slave\r\n"}, failover_timeout_s=0.2)
-    with pytest.raises(UnavailableError, match=r"^UNAVAILABLE no node is available"):
+    store = stage.connect({"ROLE": ISOLATED}, failover_timeout_s=0.2)
+    with pytest.raises(UnavailableError, match=r"^UNAVAILABLE no node was available"):
         stage(store.incr("n"))
     assert stage.counts("INCRBY") == [0]
 
@@ -97,26 +95,6 @@ def test_a_wrong_password_is_reported_at_once(stage):
         stage(store.ping())
 
 
-@pytest.mark.parametrize(
-    ("command", "seconds"),
-    [
-        ("GET BLOCK", 0),
-        ("blpop a b 1.5", 1.5),
-        ("BLMOVE a b LEFT LEFT 0", math.inf),
-        ("BZMPOP 7 1 a MIN COUNT 9", 7),
-        ("BLPOP a soon", 0),
-        ("BLPOP a -1", 0),
-        ("WAIT 1 250", 0.25),
-        ("XREAD COUNT 1 BLOCK 500 STREAMS a $", 0.5),
-        ("XREAD STREAMS BLOCK 0", 0),
-        ("XREADGROUP GROUP BLOCK 0 NOACK BLOCK 2000 STREAMS a >", 2),
-        ("CHANGES $ PREFIX BLOCK WITHCURSOR BLOCK 100", 0.1),
-    ],
-)
-def test_client_parses_the_timeout_of_a_blocking_command(command, seconds):
-    assert blocking_s(command.split()) == blocking_s(command.encode().split()) == seconds
-
-
 @pytest.mark.parametrize("addresses", [[], "db1", "db1:port", "redis://db1:7001", ("db1", 7001), ["db1:70000"]])
 def test_connect_rejects_an_invalid_address(addresses):
     with pytest.raises(ValueError, match="address"):
@@ -164,7 +142,7 @@ def connect_with_tls(stage, tmp_path, *are_trusted: bool):
 
 def test_a_wrong_ca_file_is_reported_as_soon_as_every_node_has_failed_verification(stage, tmp_path):
     store = connect_with_tls(stage, tmp_path, False, False)
-    with pytest.raises(UnavailableError, match=r"check ssl_ca_certs .*certificate verify failed") as raised:
+    with pytest.raises(UnavailableError, match=r"check ssl_ca_certs .*certificate was rejected") as raised:
         stage(store.incr("n"))
     assert not is_transient(raised.value), "a lock or a watch would retry for ever"
 

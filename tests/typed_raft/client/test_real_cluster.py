@@ -5,7 +5,6 @@ import re
 import threading
 
 import pytest
-import redis
 
 import typed_raft
 import typed_raft.asyncio
@@ -66,9 +65,8 @@ def test_election_watch_and_subscriber_survive_the_loss_of_their_node(cluster):
         assert [(change.key, change.value) for change in update.changes] == [(b"app:data:a", b"\xff")]
         stop.set()
         assert next(updates, None) is None
-        with pytest.raises(redis.ConnectionError):
-            subscriber.get_message(timeout=60)
-        assert subscriber.get_message(timeout=60)["type"] == "subscribe"
+        store.publish("news", "sent before the subscriber has moved")
+        assert subscriber.get_message(timeout=60)["data"] == "sent before the subscriber has moved"
         subscriber.close()
 
 

@@ -1,0 +1,298 @@
+"""A `ResumableConnection` that is driven by the threads that use it, and looks like a socket to redis-py."""
+
+import math
+import os
+import selectors
+import socket
+import ssl
+import threading
+import time
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Final
+
+import redis
+
+from kvstore.client.connection import ResumableConnection
+from kvstore.client.frames import ReplySplitter
+from kvstore.client.nodes import Address
+from kvstore.resp.parser import Request
+from typed_raft.client.failover import Cluster, Stream
+from typed_raft.proxy.driver import describe
+
+_READ_BYTES: Final = 65_536
+_WAIT_S_MAX: Final = 1.0
+"""Maximum seconds of one wait. A stream without a socket notices only then that another thread has closed it."""
+_WOULD_BLOCK: Final = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+_Selector: Final = getattr(selectors, "PollSelector", selectors.SelectSelector)  # these need no file descriptor
+
+Opener = Callable[[Address, float], socket.socket]
+"""A function that connects to a node within a number of seconds."""
+
+
+class _Sockets:
+    """The core's `Transport`. It only records what is to be done, so no I/O happens inside the core."""
+
+    def __init__(self, deliver: Callable[[bytes], None], close: Callable[[str], None]) -> None:
+        self.deliver: Final = deliver
+        self.close: Final = close
+        self.wanted: Address | None = None
+        self.node: socket.socket | None = None
+        self.unsent: Final[deque[memoryview]] = deque()
+        self._pid: Final = os.getpid()
+
+    def connect(self, address: Address, /) -> None:
+        self.wanted = address
+
+    def send(self, data: bytes, /) -> None:
+        self.unsent.append(memoryview(data))
+
+    def disconnect(self) -> None:
+        self.shut_down()
+        node, self.node, self.wanted = self.node, None, None
+        self.unsent.clear()
+        if node is not None:
+            node.close()
+
+    def shut_down(self) -> None:
+        """End the connection, even if a thread waits on it or a child has inherited it; but not that of a parent."""
+        if (node := self.node) is not None and self._pid == os.getpid():
+            with suppress(OSError):
+                socket.socket.shutdown(node, socket.SHUT_RDWR)
+
+
+class SyncStream(Stream):
+    """The stream of one connection. The core runs only while a thread sends or waits, and in one thread at a time.
+
+    As with a socket, another thread or a signal handler may subscribe or close while a thread waits. It leaves that
+    work to the waiting thread, and wakes it.
+    """
+
+    def __init__(self, cluster: Cluster, opener: Opener) -> None:
+        super().__init__(cluster)
+        self._opener: Final = opener
+        self._sockets: Final = _Sockets(self._on_output, self._on_end)
+        self.core = ResumableConnection(
+            self._sockets,
+            cluster,
+            time.monotonic(),
+            timeout_s=cluster.failover_timeout_s,
+            reply_timeout_s=cluster.timeout_s,
+            spare_sessions=cluster.spare_sessions,
+        )
+        self._input: Final[deque[tuple[list[Request], float]]] = deque()
+        self._output: Final[deque[memoryview]] = deque()
+        self._timeout_s: float | None = None
+        self._mutex: Final = threading.RLock()
+        self._is_driven = False
+        self._is_intact = True
+        """False if an exception from a signal handler may have lost bytes, or has ended the core."""
+        self._wakeup: tuple[socket.socket, socket.socket] | None = None
+
+    # --- redis-py's side ---------------------------------------------------------------------------------------
+
+    def _submit(self, requests: list[Request], limit_s: float) -> None:
+        """Send requests. A subscriber also waits for their completion, because it may not read for a long time."""
+        if self.is_subscriber and self._wakeup is None and not self.is_closed:
+            self._wakeup = socket.socketpair()
+            self._wakeup[1].setblocking(False)
+        self._input.append((requests, limit_s))
+        if not self._drive(lambda: not (self.is_subscriber and self.core.requests), math.inf, may_wait=False):
+            self._wake()
+
+    def can_read(self, timeout_s: float | None) -> bool:
+        """Return True as soon as a reply or message is unread, or False after `timeout_s`."""
+        if self._unread_replies > len(self.core.requests) and not self.is_subscriber:
+            return True  # it may be in the parser's buffer
+        if not self._output:
+            self._drive(self._has_output, math.inf if timeout_s is None else time.monotonic() + timeout_s)
+        if self.is_closed and not self._output:
+            raise self.error()
+        return bool(self._output)
+
+    def recv(self, size: int) -> bytes:
+        """Return the next bytes of the replies."""
+        return bytes(self._next_bytes(size))
+
+    def recv_into(self, buffer: bytearray) -> int:
+        """Copy the next bytes of the replies to `buffer`, and return their number."""
+        data = self._next_bytes(len(buffer))
+        buffer[: len(data)] = data
+        return len(data)
+
+    def settimeout(self, seconds: float | None) -> None:
+        """Set the maximum wait of `recv`."""
+        self._timeout_s = seconds
+
+    def gettimeout(self) -> float | None:
+        """Return the maximum wait of `recv`."""
+        return self._timeout_s
+
+    def getsockname(self) -> Address:
+        """Return the local address, for redis-py's debug log."""
+        return ("", 0) if (node := self._sockets.node) is None else node.getsockname()
+
+    def getpeername(self) -> Address:
+        """Return the node's address."""
+        return self.core.address or self._cluster.current
+
+    def shutdown(self, _how: int) -> None:
+        """Do nothing; redis-py calls `close` next."""
+
+    def close(self) -> None:
+        """Drop the connection to the node and the unanswered requests."""
+        self.is_closed = True
+        if self.pid != os.getpid():
+            self._close_sockets()
+        elif not self._drive(self._has_output, 0, may_wait=False):
+            self._sockets.shut_down()
+
+    def _next_bytes(self, size: int) -> memoryview:
+        if not self._output:
+            until = math.inf if self._timeout_s is None else time.monotonic() + self._timeout_s
+            self._drive(self._has_output, until)
+            if not self._output:
+                raise self.error() if self.is_closed else TimeoutError("timed out")
+        data = self._output.popleft()
+        if len(data) > size:
+            self._output.appendleft(data[size:])
+        return data[:size]
+
+    def _has_output(self) -> bool:
+        return bool(self._output)
+
+    # --- the core's side ---------------------------------------------------------------------------------------
+
+    def _on_output(self, data: bytes) -> None:
+        if self.core.failure is None:
+            # A subscriber's parser gets one message at a time, so `can_read` need not look into its buffer.
+            self._output.extend(map(memoryview, ReplySplitter().feed(data) if self.is_subscriber else (data,)))
+
+    def _on_end(self, _reason: str) -> None:
+        self.is_closed = True
+
+    def _drive(self, is_done: Callable[[], bool], until: float, *, may_wait: bool = True) -> bool:
+        """Run the core until `is_done()` or the time `until`. Return False if it is running elsewhere."""
+        if self.pid != os.getpid():
+            self.close()
+            return True
+        if not self._mutex.acquire(may_wait):
+            return False
+        try:
+            if self._is_driven:  # this is a signal handler or a finalizer
+                return False
+            try:
+                self._is_driven = True
+                self._run(is_done, until)
+            finally:
+                self._is_driven = False
+                self.is_closed |= not self._is_intact
+                if self.is_closed:
+                    self._input.clear()
+                    self.core.abandon()
+                    self._close_sockets()
+        finally:
+            self._mutex.release()
+        if self._input or (self.is_closed and not self.core.is_done):  # from another thread, since the last check
+            self._drive(lambda: not self.core.requests, math.inf, may_wait=False)
+        return True
+
+    def _run(self, is_done: Callable[[], bool], until: float) -> None:
+        core, sockets = self.core, self._sockets
+        self.is_closed |= not self._is_intact
+        self._is_intact = False
+        if self._input and not self.is_closed and core.deadline < math.inf:
+            self._read()  # or an earlier request would seem to have had no reply
+        has_waited = False
+        while not self.is_closed:
+            if self._input:
+                requests, limit_s = self._input.popleft()
+                core.submit(requests, time.monotonic(), limit_s)
+            elif sockets.wanted is not None:
+                self._connect(sockets.wanted)
+            elif not (sockets.unsent and self._write()):
+                # A subscriber finds its next node now, because the time limit would run on while it does not read.
+                end = math.inf if self.is_subscriber and core.is_in_outage else until
+                if is_done() or (has_waited and time.monotonic() >= end):
+                    break
+                self._wait(min(end, core.deadline))
+                has_waited = True
+        self._is_intact = True
+
+    def _connect(self, address: Address) -> None:
+        sockets = self._sockets
+        sockets.wanted = None
+        try:
+            sockets.node = self._opener(address, max(self.core.deadline - time.monotonic(), 0.001))
+        except (OSError, UnicodeError, redis.ConnectionError) as error:
+            self.core.disconnected(describe(error), time.monotonic())
+        else:
+            sockets.node.setblocking(False)
+            self.core.received(b"", time.monotonic())  # the time of the handshake was no silence
+
+    def _write(self) -> bool:
+        """Send what the socket takes, and return True unless it is full."""
+        node, unsent = self._sockets.node, self._sockets.unsent
+        if node is None:
+            return False
+        try:
+            count = node.send(unsent[0])
+        except _WOULD_BLOCK:
+            return False
+        except OSError:
+            unsent.clear()  # reading reports the failure, after the node's last reply
+            return True
+        if count < len(data := unsent.popleft()):
+            unsent.appendleft(data[count:])
+            self.core.received(b"", time.monotonic())  # a slow upload is no silence
+        return True
+
+    def _wait(self, until: float) -> None:
+        """Wait for the socket at most `until` that time, and report the event to the core."""
+        core, node, selector = self.core, self._sockets.node, _Selector()
+        if node is not None and node.fileno() >= 0:
+            selector.register(node.fileno(), selectors.EVENT_READ | selectors.EVENT_WRITE * bool(self._sockets.unsent))
+        if self._wakeup is not None:
+            selector.register(self._wakeup[0], selectors.EVENT_READ, self._wakeup[0])
+        if (seconds := min(until - time.monotonic(), _WAIT_S_MAX)) > 0:
+            if self._unread_replies and not (core.requests or self.is_subscriber):
+                self.is_closed = True  # the replies are switched off
+                return
+            self._is_intact = True
+            events = selector.select(seconds)
+            self._is_intact = False
+            for key, _ in events:
+                if key.data is not None:
+                    key.data.recv(_READ_BYTES)
+        now = time.monotonic()
+        if not (self.is_closed or self._read()) and now >= core.deadline and (core.requests or self.is_subscriber):
+            core.tick(now)
+
+    def _read(self) -> bool:
+        """Report what has arrived, and return True if there was anything."""
+        if (node := self._sockets.node) is None:
+            return False
+        try:
+            data = node.recv(_READ_BYTES)  # more than a TLS record, so nothing stays in the TLS layer
+        except _WOULD_BLOCK:
+            return False
+        except OSError as error:
+            self.core.disconnected(describe(error), time.monotonic())
+            return True
+        if data:
+            self.core.received(data, time.monotonic())
+        else:
+            self.core.disconnected("it closed the connection", time.monotonic())
+        return True
+
+    def _wake(self) -> None:
+        if (wakeup := self._wakeup) is not None:
+            with suppress(OSError):
+                wakeup[1].send(b"!")
+
+    def _close_sockets(self) -> None:
+        self._sockets.disconnect()
+        wakeup, self._wakeup = self._wakeup, None
+        for end in wakeup or ():
+            end.close()
