@@ -125,13 +125,4 @@ STREAMS: Final = (
         shows="A consumer times out as if its group still existed.",
         situation="streams",
     ),
-    Mutant(
-        name="idle-stream-reader-hides-the-others",
-        file="kvstore/store/blocked_clients.py",
-        right="    position = waits.after[key] if waits.group is None else waits.group\n",
-        wrong="    position = 0\n",
-        bug="One blocked reader that has nothing to read is taken to mean that none has.",
-        shows="A consumer takes a new entry, and a client that is blocked in XREAD is not woken.",
-        situation="streams",
-    ),
 )

@@ -208,3 +208,10 @@ def test_idle_stream_readers_add_no_lookups_to_a_new_entry(line, monkeypatch) ->
     monkeypatch.setattr(BatchExecutor, "is_ready", lambda *arguments: lookups.append(1) or is_ready(*arguments))
     assert clients.send("XADD s 1-1 f v")[2] == _entry("1-1")
     assert len(lookups) == 2
+
+
+def test_idle_stream_readers_do_not_hide_those_of_another_group_or_position() -> None:
+    idle = ("XREAD BLOCK 0 STREAMS s 9", GROUP_READ.format("a"), GROUP_READ.format("b"))
+    others = ("XREADGROUP GROUP h c BLOCK 0 STREAMS s >", "XREAD BLOCK 0 STREAMS s 0")
+    clients = Clients("XGROUP CREATE s g $ MKSTREAM", "XGROUP CREATE s h $", *idle, *others)
+    assert clients.send("XADD s 1-1 f v") == {4: _entry("1-1"), 6: _entry("1-1"), 7: _entry("1-1"), 8: "1-1"}
