@@ -2,6 +2,8 @@
 
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from kvstore.commands.sessions.lifecycle import parse_number
 from kvstore.commands.table import find
 from kvstore.execution import blocking
@@ -66,7 +68,8 @@ def pipeline_call(connection: Connection, commands: list[tuple[str, ...]]) -> Ca
         )
     if len(calls) < 2:
         return None
-    return batch_call(connection, Transaction(watched=(), calls=tuple(calls), is_pipeline=True))
+    batch = batch_call(connection, Transaction(watched=(), calls=tuple(calls), is_pipeline=True))
+    return replace(batch, user=connection.call_user)  # the session belongs to this user
 
 
 def _is_forwarded(connection: Connection, arguments: tuple[str, ...]) -> bool:

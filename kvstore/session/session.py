@@ -278,6 +278,8 @@ class Session:
         if not self._connection.subscription_count:
             return False
         self._connection.is_closing = True
+        if self._connection.is_attached and self._is_blocking:
+            self._is_evicted = True  # the reply to SESSION MESSAGES would be a position after the missed messages
         self._connection.subscriptions.forget(self._connection.id)
         return True
 

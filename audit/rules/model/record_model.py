@@ -27,6 +27,7 @@ SCRIPT: Final = "l/"
 FUNCTIONS: Final = "f/"
 USER: Final = "a/"
 SETTING: Final = "o/"
+SESSION: Final = "s/"
 MESSAGE: Final = "p/"
 """Prefix of published messages, which are delivered to subscribers but not stored."""
 

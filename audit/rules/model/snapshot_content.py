@@ -7,7 +7,7 @@ from typing import Final, TypeAlias
 import msgspec
 
 from audit.rules.model.membership import CONFIGURATION, Membership, parse_membership
-from audit.rules.model.record_model import FUNCTIONS, GENERATION, KEY, MEMBER, SCRIPT, SETTING, USER
+from audit.rules.model.record_model import FUNCTIONS, GENERATION, KEY, MEMBER, SCRIPT, SESSION, SETTING, USER
 from audit.rules.model.state_model import name_of
 
 Change: TypeAlias = tuple[str, str | None]
@@ -56,7 +56,7 @@ def _read(read: SnapshotContent, name: str, content: str | None) -> None:
         read.writes[name] = {index: name_of(client, mid) for index, client, mid in _writes(content)}
     elif name.startswith(_TERM) and content is not None:
         read.terms[int(name.removeprefix(_TERM))] = int(content)
-    elif name.startswith((KEY, MEMBER, GENERATION, SCRIPT, FUNCTIONS, USER, SETTING)):
+    elif name.startswith((KEY, MEMBER, GENERATION, SCRIPT, FUNCTIONS, USER, SETTING, SESSION)):
         read.records[name] = content
     elif name == CONFIGURATION and content is not None:
         read.records[name], read.membership = content, parse_membership(content)
