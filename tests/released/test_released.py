@@ -22,7 +22,7 @@ from messages.consensus import RestoredChunk
 from messages.ids import NodeId
 from messages.leadership import Usable
 from messages.members import version_of
-from messages.versions import STREAMS
+from messages.versions import SESSIONS, STREAMS
 from server.backup.image import stream_backup
 from server.backup.restore import adopt_restored, restored_version
 from server.net.address import Address
@@ -166,6 +166,16 @@ def test_streams_field_ttls_and_functions_give_the_recorded_replies(is_restored,
     batch = BatchExecutor(records.keyspace, index=records.last_applied + 1, now_ms=0, usable=Usable(version=STREAMS))
     for db, arguments, reply in json.loads((tmp_path / "replies.json").read_text(encoding="utf-8")):
         assert reply_to(batch, db, arguments) == reply, arguments
+
+
+def test_client_sessions_give_the_recorded_outcomes(tmp_path) -> None:
+    unpack(Path(__file__).parent / "cluster_13.tar.xz", tmp_path)
+    records, recorded = records_of(tmp_path / "node"), json.loads((tmp_path / "sessions.json").read_bytes())
+    usable = Usable(version=SESSIONS)
+    batch = BatchExecutor(records.keyspace, index=records.last_applied + 1, now_ms=recorded["now_ms"], usable=usable)
+    for session, number, replies in recorded["results"]:
+        assert reply_to(batch, 0, ("SESSION", "RESULT", session, str(number))) == replies
+    assert (batch.changes, records.keyspace.settings["o/maxmemory"]) == ((), str(2**30))
 
 
 def test_archive_of_an_earlier_release_is_restored_to_each_recorded_time(tmp_path, capsys) -> None:

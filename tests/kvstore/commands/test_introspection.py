@@ -8,7 +8,7 @@ from tests.kvstore.commands.reference import VERSION, Ours, Real, Reply, needs_r
 pytestmark = pytest.mark.processes
 
 SINCE_7_2 = {"client|setinfo", "client|no-touch"}
-OURS = {"changes", "raft", "sentinel", "cluster", "role"}
+OURS = {"changes", "raft", "session", "sentinel", "cluster", "role"}
 """Commands that a Redis server does not have, and those for failover, which are in `@connection` here."""
 WITH_SCORE_SINCE_7_2 = {"zrank", "zrevrank"}
 IN_SCRIPTS_SINCE_7_2 = {"blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin"}
