@@ -90,9 +90,15 @@ def _delete(context: ExecutionContext, key: str, value: Value, fields: list[str]
         context.expired.append((context.db, key, fields))
 
 
-def expire_again(context: ExecutionContext, start: int) -> None:
-    """Repeat the deletions in `context.expired` from `start` on, after a rollback: the reply may reveal them."""
-    for db, key, fields in context.expired[start:]:
+def expire_again(context: ExecutionContext, start: int, changed: Iterable[tuple[int, str]] = ()) -> None:
+    """Repeat the deletions in `context.expired` from `start` on, after a rollback: the reply may reveal them.
+
+    The fields are also looked for in the `changed` (database, key) pairs, because a hash may have been renamed first.
+    """
+    expired = context.expired[start:]
+    if names := list(dict.fromkeys(field for _, _, fields in expired for field in fields)):
+        expired += [(db, key, names) for db, key in changed]
+    for db, key, fields in expired:
         context.use(db, context.protocol)
         value = context.value(key) if context.type_of(key) == "hash" else None  # the lookup deletes an expired key
         if value is not None and fields:

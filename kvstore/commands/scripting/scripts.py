@@ -209,8 +209,9 @@ def run_code(
         raise CommandError(CRASHED) from None
     finally:
         if not succeeded:
+            changed = tuple(context.overlay.touched()) if context.expired else ()
             context.overlay.rollback_to(before)
-            field_expiry.expire_again(context, expired_before)
+            field_expiry.expire_again(context, expired_before, changed)
         context.use(db, protocol)
     return reply
 

@@ -188,3 +188,16 @@ def test_data_that_a_failed_script_saw_as_expired_stays_deleted_under_a_slower_c
     assert "GONE" in batch.execute(Call(db=0, protocol=2, arguments=("EVAL", script, "0", *read.split())))
     store.keyspace.apply(batch.changes)
     assert [store.ask(*read.split()), store.ask("GET", "b")] == ["$-1\r\n"] * 2
+
+
+def test_failed_script_keeps_the_deletion_of_an_expired_field_of_a_hash_that_it_renamed(store) -> None:
+    store(
+        ("HSET", "a", "f", "1", "kept", "2"),
+        ("HPEXPIRE", "a", "1000", "FIELDS", "1", "f"),
+        usable=Usable(version=NEWEST),
+    )
+    script = "redis.call('RENAME', 'a', 'b') if not redis.call('HGET', 'b', 'f') then return {err='GONE'} end"
+    batch = BatchExecutor(store.keyspace, index=9, now_ms=NOW_MS + 2000)
+    assert "GONE" in batch.execute(Call(db=0, protocol=2, arguments=("EVAL", script, "0")))
+    store.keyspace.apply(batch.changes)
+    assert [store.ask("HGET", "a", "f"), store.ask("HLEN", "a")] == ["$-1\r\n", ":1\r\n"]
