@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator
 from itertools import islice
+from operator import itemgetter
 from pathlib import Path
 from typing import Final
 
@@ -54,10 +55,9 @@ class RecoveredState:
             self._keyspace.take_garbage(_GARBAGE_STEP)
 
     def rows(self) -> Iterator[Row]:
-        """Yield all records, as a backup has them."""
-        for records in (self._terms, self._keyspace.records()):
-            for name, content in records:
-                yield name.encode("latin-1"), content.encode("latin-1")
+        """Yield all records, in the order of their names, in which SQLite stores them fastest."""
+        for name, content in sorted((*self._terms, *self._keyspace.records()), key=itemgetter(0)):
+            yield name.encode("latin-1"), content.encode("latin-1")
 
     def expired_keys(self, now_ms: int) -> int:
         """Count the keys whose expiry time has passed."""
