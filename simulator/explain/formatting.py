@@ -28,11 +28,11 @@ class Diagnosis(NamedTuple):
     guess: str = ""
 
 
-def explanation(check: str, diagnosis: Diagnosis, zero: float) -> Explanation:
+def explanation(check: str, diagnosis: Diagnosis, zero: float, lines_max: int = LINES_MAX) -> Explanation:
     """Format a diagnosis for the report, dropping duplicate steps; times become relative to `zero`, the first
     request.
     """
-    steps = shortened(tuple(dict.fromkeys(diagnosis.steps)), LINES_MAX, "more lines")
+    steps = shortened(tuple(dict.fromkeys(diagnosis.steps)), lines_max, "more lines")
     return Explanation(check=check, events=tuple(_line(each, zero) for each in steps), guess=_one_line(diagnosis.guess))
 
 

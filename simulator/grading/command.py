@@ -32,6 +32,8 @@ from util.program_name import command
 
 _JOBS_PER_CPU: Final = 3
 """A test mostly waits for timeouts."""
+_DEFAULT_JOBS_MAX: Final = 9
+"""A container may see many more CPUs than its quota lets it use."""
 _JOBS_MAX: Final = 64
 _EPILOG: Final = f"""\
 Exit code: 0 if every rule passed, 1 if a rule failed, 2 for bad input, 3 if none failed but a test did not reach its
@@ -59,9 +61,9 @@ def _parser() -> argparse.ArgumentParser:
     add(
         "--jobs",
         type=bounded_int(1, _JOBS_MAX),
-        default=_JOBS_PER_CPU * _usable_cpus(),
+        default=min(_JOBS_PER_CPU * _usable_cpus(), _DEFAULT_JOBS_MAX),
         metavar="N",
-        help=f"tests at a time, with five replicas each (default: {_JOBS_PER_CPU} per CPU)",
+        help=f"tests at a time, with five replicas each (default: {_JOBS_PER_CPU} per CPU, at most {_DEFAULT_JOBS_MAX})",
     )
     add("--json", type=Path, metavar="OUT", help="write the report as JSON; - is standard output")
     add("--junit", type=Path, metavar="OUT", help="write the report as JUnit XML; - is standard output")

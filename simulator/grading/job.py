@@ -27,6 +27,8 @@ from simulator.report.verdict import Check
 from simulator.scenarios.loading import ConfigError
 
 _PAGE: Final = "page.html"
+_EVENTS_MAX: Final = 24
+"""Maximum number of events in a report; Figure 8 needs nearly as many."""
 _CHECKS: Final[Mapping[Evidence | None, str]] = {
     "crash": "no replica died by itself",
     "protocol error": "no incorrect response",
@@ -91,7 +93,7 @@ def _conclude(rule: Rule, outcome: Outcome, directory: Path) -> Result:
 def _explain(rule: Rule, outcome: Outcome, directory: Path) -> Explanation:
     """List the steps of the failed attempt. A crash or a protocol error gets the simulator's explanation as well."""
     steps = [Step(each.at, each.text) for each in outcome.events]
-    own = explanation(rule.title, Diagnosis(steps, rule.advice), 0.0)
+    own = explanation(rule.title, Diagnosis(steps, rule.advice), 0.0, _EVENTS_MAX)
     found = explain(directory, [Check(name=_CHECKS.get(outcome.evidence, ""), held=False, detail=outcome.reason)])
     if not found:
         return own

@@ -18,8 +18,8 @@ import msgspec
 from simulator.scenarios.ids import NodeId
 
 _STRING: Final = re.compile(rb'"(?:[^"\\]|\\.)*"')
-_ENCODED_BYTES_MIN: Final = 32
-"""A shorter string cannot contain a value."""
+_ENCODED_BYTES_MIN: Final = 40
+"""A shorter string cannot be an encoded value of 32 characters."""
 _INFLATED_BYTES_MAX: Final = 1_000_000
 _DECODERS: Final[tuple[Callable[[str], bytes], ...]] = (
     lambda text: base64.urlsafe_b64decode(text + "=="),
@@ -32,7 +32,7 @@ _DECOMPRESSORS: Final[tuple[Callable[[bytes, int], bytes], ...]] = (
     lambda data, limit: zlib.decompressobj(zlib.MAX_WBITS | 32).decompress(data, limit),  # zlib or gzip
     lambda data, limit: zlib.decompressobj(-zlib.MAX_WBITS).decompress(data, limit),
     lambda data, limit: bz2.BZ2Decompressor().decompress(data, limit),
-    lambda data, limit: lzma.LZMADecompressor().decompress(data, limit),
+    lambda data, limit: lzma.LZMADecompressor(lzma.FORMAT_XZ).decompress(data, limit),
 )
 
 
@@ -66,7 +66,7 @@ def _decodings(string: bytes) -> Iterator[bytes]:
     for decode in _DECODERS:
         try:
             data = decode(msgspec.json.decode(string, type=str))
-        except ValueError:
+        except (ValueError, msgspec.DecodeError):
             continue
         yield data
         for decompress in _DECOMPRESSORS:

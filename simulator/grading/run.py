@@ -96,19 +96,22 @@ class DirectedRun(Run):
 
     def freeze(self, names: Iterable[NodeId]) -> None:
         """Stop processes, so that their terms do not grow. Messages to them wait in their sockets."""
-        for name in names:
-            if self.cluster.replicas[name].state is State.UP:
-                self.cluster.replicas[name].state = State.PAUSED
-                self.journal.add(self.now, f"paused {name}")
-                self._act(Pause(replica=name))
+        for name in self._move(names, State.UP, State.PAUSED, "paused"):
+            self._act(Pause(replica=name))
 
     def thaw(self, names: Iterable[NodeId]) -> None:
         """Let frozen processes continue."""
-        for name in names:
-            if self.cluster.replicas[name].state is State.PAUSED:
-                self.cluster.replicas[name].state = State.UP
-                self.journal.add(self.now, f"resumed {name}")
-                self._act(Resume(replica=name))
+        for name in self._move(names, State.PAUSED, State.UP, "resumed"):
+            self._act(Resume(replica=name))
+
+    def _move(self, names: Iterable[NodeId], old: State, new: State, verb: str) -> list[NodeId]:
+        """Give the state `new` to those replicas that have `old`, and return them."""
+        moved = sorted({name for name in names if self.cluster.replicas[name].state is old})
+        for name in moved:
+            self.cluster.replicas[name].state = new
+        if moved:
+            self.journal.add(self.now, f"{verb} {', '.join(moved)}")
+        return moved
 
     def kill(self, name: NodeId) -> None:
         """Kill a replica permanently."""
