@@ -63,7 +63,7 @@ def _parser() -> argparse.ArgumentParser:
         type=bounded_int(1, _JOBS_MAX),
         default=min(_JOBS_PER_CPU * _usable_cpus(), _DEFAULT_JOBS_MAX),
         metavar="N",
-        help=f"tests at a time, with five replicas each (default: {_JOBS_PER_CPU} per CPU, at most {_DEFAULT_JOBS_MAX})",
+        help=f"tests at a time, of five replicas each (default: {_JOBS_PER_CPU} per CPU, at most {_DEFAULT_JOBS_MAX})",
     )
     add("--json", type=Path, metavar="OUT", help="write the report as JSON; - is standard output")
     add("--junit", type=Path, metavar="OUT", help="write the report as JUnit XML; - is standard output")

@@ -97,6 +97,23 @@ def test_a_paused_process_can_be_terminated(spawn: Spawn) -> None:
     assert not process.terminate(process.drain, grace_s=30).forced
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
+def test_pause_also_stops_the_children_of_a_replica(spawn: Spawn) -> None:
+    process = spawn(
+        "import signal, subprocess\n"
+        "child = subprocess.Popen(['sleep', '60'])\n"
+        "print(f'{child.pid} is up')\n"
+        "signal.pause()"
+    )
+    printed(process, "is up")
+    child = process.stdout.last_lines().split()[0]
+    process.pause()
+    limit = time.monotonic() + 30
+    while "(stopped)" not in Path(f"/proc/{child}/status").read_text():
+        assert time.monotonic() < limit
+        time.sleep(0.01)
+
+
 def test_a_process_that_prints_much_is_not_blocked_and_only_the_end_is_kept(spawn: Spawn) -> None:
     process = spawn("for n in range(100_000): print('line', n)\nprint('the end')")
     printed(process, "the end")
