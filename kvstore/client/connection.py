@@ -119,7 +119,7 @@ class ResumableConnection:
         self._in_flight: Kind | None = None
         self._in_doubt = 0
         """The number of leading requests that may have executed."""
-        self._is_ended = self._is_closed = False
+        self._is_ended = self._is_closed = self._is_withdrawn = False
         self.is_done = False
         """True once both connections are closed, and nothing remains to be done."""
         self.failovers = self.recovered = 0
@@ -203,6 +203,10 @@ class ResumableConnection:
         if self.is_blocked:
             self._link.fail("broken", "the application has disconnected")
         self.tick(now)
+
+    def withdraw(self) -> None:
+        """Note that the application has stopped waiting for its replies: its requests are not sent any more."""
+        self._is_withdrawn = self._state.reply_mode == "on"
 
     def received(self, data: bytes, now: float) -> None:
         """Take bytes from the node."""
@@ -314,7 +318,8 @@ class ResumableConnection:
         """Take one step for the requests at the head of the queue."""
         request, link, state = self.requests[0], self._link, self._state
         kind = kind_of(request)
-        if self._is_ended and kind == "blocking" and state.transaction is None and not self._in_doubt:
+        is_unwanted = self._is_withdrawn or (kind == "blocking" and state.transaction is None)
+        if self._is_ended and is_unwanted and not self._in_doubt:
             return self.requests.clear()
         if kind == "local" and (state.transaction is None or ascii_lower(request[0]) != "client"):
             return self._handle_locally(request)

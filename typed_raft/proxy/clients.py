@@ -5,12 +5,13 @@ import ssl
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Final, cast
+from typing import Final, Never, cast
 
 from kvstore.client.commands import ATTACH, refusal
-from kvstore.client.nodes import NodeList
-from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, RequestParser
+from kvstore.client.nodes import Address, NodeList
+from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, Request, RequestParser
 from typed_raft.proxy.driver import Driver
+from typed_raft.proxy.resends import MAY_REPEAT, AbandonedWrite, AbandonedWrites
 from util.log_message import LogMessage
 
 QUEUED_BYTES: Final = 2**20
@@ -21,6 +22,11 @@ UNREAD_BYTES: Final = 2**20
 """Size of a client's unread replies at which nothing more is read from its node."""
 REQUEST_OVERHEAD_BYTES: Final = 300
 """Estimated memory of a parsed request, beyond its encoded size."""
+TICK_S: Final = 0.1
+TIMED_OUT_TICKS: Final = 4
+"""Ticks without progress after which a client that disconnects counts as timed out. Ticks are counted instead of
+seconds, so that a proxy that was short of processor time does not mistake a client that sends and leaves for one.
+"""
 
 _LIMITS: Final = Limits()
 _REFUSED: Final = {
@@ -52,6 +58,7 @@ class Counters:
     failed: int = 0
     rejected: int = 0
     evicted: int = 0
+    timed_out: int = 0
 
 
 class Clients:
@@ -69,9 +76,22 @@ class Clients:
         self.denial: Final = denial
         self.open: Final[set[Client]] = set()
         self.counters: Final = Counters()
-        self.buffered_bytes = 0
+        self.abandoned: Final = AbandonedWrites()
+        self.buffered_bytes = self.ticks = 0
         self.is_draining = False
         self._drained: Final = asyncio.Event()
+
+    async def run(self) -> Never:
+        """Do the periodic work, for as long as the proxy runs."""
+        address = self.nodes.current
+        while True:
+            await asyncio.sleep(TICK_S)
+            self.ticks += 1
+            self.abandoned.expire(asyncio.get_running_loop().time())
+            if self.nodes.current != address:
+                for client in tuple(self.open):
+                    client.stop_trying(address)
+                address = self.nodes.current
 
     def resize(self, change: int) -> None:
         """Note a change of a client's buffers. Above the limit for all, disconnect the client with the largest."""
@@ -115,6 +135,15 @@ class Client(asyncio.Protocol):
         self._failovers = self._recovered = 0
         self._is_reading = self._is_connected = True
         self._is_ended = False
+        self._answered = self._active_at = 0
+        """The number of replies, and the tick of the last one or of the last input."""
+        self._first: list[Request] = []
+        """The first read of requests since the client last had all its replies."""
+        self._abandoned: AbandonedWrite | None = None
+        """This client's write, from its timeout until the outcome is known."""
+        self._claimed: AbandonedWrite | None = None
+        self._held: list[Request] = []
+        """The requests that wait for the outcome of `_claimed`, which they may repeat."""
 
     # --- the client's socket -----------------------------------------------------------------------------------
 
@@ -150,29 +179,77 @@ class Client(asyncio.Protocol):
                 requests[position] = refusal(_REFUSED[request[0].lower()])
         self._counters.requests += len(requests)
         size = len(data) + REQUEST_OVERHEAD_BYTES * len(requests)
-        self._chunks.append((self._core.submitted + max(len(requests), 1), size))
+        self._chunks.append((self._core.submitted + len(self._held) + max(len(requests), 1), size))
         self._queued_bytes += size
-        self._driver.submit(requests)
+        self._active_at = self._clients.ticks
+        if requests and not self._first:
+            self._first = requests
+            if self._clients.abandoned.unclaimed:
+                self._claimed = self._clients.abandoned.claim(requests)
+        self._submit(requests)
         if error:
             self._reject(error)
 
+    def _submit(self, requests: list[Request]) -> None:
+        if self._claimed is None:
+            return self._driver.submit(requests)
+        self._held += requests
+        self._claimed.on_end = self._release_held
+        return self.on_progress() if self._claimed.ended_at is None else self._release_held()
+
+    def _release_held(self) -> None:
+        """Pass on a resend if the first attempt did not execute. Otherwise close, which also discards a MULTI."""
+        assert self._claimed is not None
+        is_repeated, held, self._claimed, self._held = self._claimed.may_have_executed, self._held, None, []
+        self._is_ended |= is_repeated
+        self._active_at = self._clients.ticks
+        self._driver.submit([refusal(MAY_REPEAT)] * len(held) if is_repeated else held)
+        if self._is_ended:
+            self._driver.end()
+
+    def _drop_held(self) -> None:
+        if self._claimed is not None:
+            self._clients.abandoned.release(self._claimed)
+            self._claimed, self._held = None, []
+            self._driver.end()
+
     def _reject(self, error: str) -> None:
         self._is_ended = True
-        self._driver.submit([refusal(f"ERR Protocol error: {error}")])
-        self._driver.end()
+        self._submit([refusal(f"ERR Protocol error: {error}")])
+        if self._claimed is None:
+            self._driver.end()
 
     def eof_received(self) -> bool:
         """Finish the requests of a client that has closed its sending side. TLS cannot reply after that."""
-        self._end()
+        self._on_departure()
         return self._transport.get_extra_info("ssl_object") is None
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Finish the requests of a client that is gone, as Redis does, and free its session."""
         del exc
         self._is_connected = False
+        self._on_departure()
         self._driver.set_paused(False)
-        self._end()
         self.on_progress()
+
+    def _on_departure(self) -> None:
+        """End the input. A client that has waited in vain has timed out, so its requests are not sent again."""
+        clients, core = self._clients, self._core
+        if self._is_ended or core.is_blocked or clients.ticks - self._active_at < TIMED_OUT_TICKS:
+            return self._end()
+        self._drop_held()
+        if core.requests and not self._driver.is_paused and (write := clients.abandoned.add(self._first)):
+            self._abandoned = write
+            self._counters.timed_out += 1
+            text = f"{self.peer} disconnected while its write waited. Set the client's timeout above --timeout."
+            clients.log(LogMessage("warning", "client.timed_out", text, client=self.peer))
+            core.withdraw()
+        return self._end()
+
+    def stop_trying(self, address: Address) -> None:
+        """Move a new connection on from a node that another connection has seen fail."""
+        if self._core.requests and not self._core.is_authenticated and self._core.address == address:
+            self._driver.on_loss("no reply in time")
 
     def pause_writing(self) -> None:
         """Stop reading from the node while the client does not read."""
@@ -188,18 +265,24 @@ class Client(asyncio.Protocol):
         self._chunks.clear()
         self._queued_bytes = 0
         self._transport.abort()
+        if self._abandoned is not None:
+            self._abandoned.may_have_executed = True
         self._core.abandon()
+        self._drop_held()
         self._driver.end()
 
     def _end(self) -> None:
         if not self._is_ended:
             self._is_ended = True
-            self._driver.end()
+            if self._claimed is None:
+                self._driver.end()
 
     # --- the session -------------------------------------------------------------------------------------------
 
     def deliver(self, data: bytes, /) -> None:
         """Send replies to the client."""
+        if self._abandoned is not None and data:
+            self._abandoned.may_have_executed = True
         if not self._transport.is_closing():
             self._transport.write(data)
 
@@ -216,8 +299,14 @@ class Client(asyncio.Protocol):
         """Update the buffer sizes and the counters, and apply backpressure."""
         core, chunks = self._core, self._chunks
         waiting = len(core.requests)
-        while chunks and chunks[0][0] <= core.submitted - waiting:
+        if (answered := core.submitted - waiting) != self._answered:
+            self._answered, self._active_at = answered, self._clients.ticks
+        while chunks and chunks[0][0] <= answered:
             self._queued_bytes -= chunks.popleft()[1]
+        if not (waiting := waiting + len(self._held)):
+            self._first = []
+            if self._abandoned is not None:
+                self._end_abandoned(self._abandoned)
         if core.failovers != self._failovers or core.recovered != self._recovered:
             self._counters.failovers += core.failovers - self._failovers
             self._counters.recovered += core.recovered - self._recovered
@@ -233,6 +322,11 @@ class Client(asyncio.Protocol):
             self._clients.resize(change)
         if is_gone:
             self._clients.remove(self)
+
+    def _end_abandoned(self, write: AbandonedWrite) -> None:
+        self._abandoned, write.ended_at = None, asyncio.get_running_loop().time()
+        if write.on_end is not None:
+            write.on_end()
 
     def _limit_input(self, waiting: int) -> None:
         """Pause or continue reading. A single request is always read to its end, unless its client needs a login."""

@@ -1,0 +1,156 @@
+"""Clients that time out by themselves and resend, against a scripted node that leaves the first write unanswered."""
+
+import asyncio
+from contextlib import AsyncExitStack, closing, suppress
+
+import pytest
+
+from kvstore.client.nodes import NodeList
+from kvstore.resp.parser import Limits, RequestParser
+from typed_raft.proxy.clients import TIMED_OUT_TICKS, Client, Clients, ProxySettings
+from typed_raft.proxy.resends import RESEND_WITHIN_S, AbandonedWrites
+
+HANG_S = 60
+EXECUTED, NOT_EXECUTED = b"*1\r\n:1\r\n", b"*0\r\n"
+
+
+class ScriptedNode:
+    """A node whose reply to `SESSION RESULT` waits until the test sets `result`."""
+
+    def __init__(self) -> None:
+        self.runs = []
+        self.result = asyncio.get_running_loop().create_future()
+        self.first_writer = None
+
+    async def serve(self, reader, writer) -> None:
+        parser = RequestParser()
+        with closing(writer), suppress(ConnectionError):
+            while data := await reader.read(65_536):
+                for request in parser.receive(data, Limits()):
+                    writer.write(await self._reply(request, writer))
+
+    async def _reply(self, request, writer) -> bytes:
+        if request[1] == "RUN":
+            self.runs.append(request[-2:])
+            self.first_writer = self.first_writer or writer
+            return b"*1\r\n:7\r\n" if len(self.runs) > 1 else b""
+        if request[1] == "RESULT":
+            return await self.result
+        return {"NODES": b"$0\r\n\r\n", "OPEN": b"$2\r\nid\r\n"}.get(request[1], b"+OK\r\n")
+
+
+class Setup(AsyncExitStack):
+    async def start(self) -> None:
+        self.node = ScriptedNode()
+        node_address = self._address(await asyncio.start_server(self.node.serve, "127.0.0.1", 0))
+        settings = ProxySettings(timeout_s=HANG_S, clients_max=10, buffers_bytes_max=10**6)
+        self.log = []
+        self.clients = Clients(NodeList([node_address]), settings, self.log.append, lambda: "")
+        server = await asyncio.get_running_loop().create_server(lambda: Client(self.clients), "127.0.0.1", 0)
+        self.address = self._address(server)
+
+    async def finish(self) -> None:
+        for client in tuple(self.clients.open):
+            client.abort()
+        if not self.node.result.done():
+            self.node.result.set_result(EXECUTED)
+        await until(lambda: len(asyncio.all_tasks()) == 1)
+
+    def _address(self, server):
+        self.callback(server.close)
+        return server.sockets[0].getsockname()
+
+    async def send(self, data: bytes):
+        before = self.clients.counters.requests
+        reader, writer = await asyncio.open_connection(*self.address)
+        self.callback(writer.close)
+        writer.write(data)
+        await until(lambda: self.clients.counters.requests > before)
+        return reader, writer
+
+    async def leave(self, data: bytes, ticks: int = TIMED_OUT_TICKS) -> None:
+        """Send a request, and stop waiting after a number of ticks."""
+        before = set(self.clients.open)
+        _, writer = await self.send(data)
+        (client,) = self.clients.open - before
+        await until(lambda: self.node.runs)
+        self.clients.ticks += ticks
+        writer.close()
+        await until(lambda: client._is_ended)
+
+    def fail_over(self, result: bytes) -> None:
+        self.node.first_writer.close()
+        self.node.result.set_result(result)
+
+
+async def until(condition) -> None:
+    while not condition():  # the proxy has no events for tests
+        await asyncio.sleep(0.002)
+
+
+def run(scenario):
+    async def main():
+        async with asyncio.timeout(HANG_S), Setup() as setup:
+            await setup.start()
+            setup.push_async_callback(setup.finish)
+            return await scenario(setup)
+
+    return asyncio.run(main())
+
+
+@pytest.mark.parametrize("timeouts", [1, 2])
+@pytest.mark.parametrize(("result", "reply", "runs"), [(EXECUTED, b"-UNKNOWN ", 1), (NOT_EXECUTED, b":7\r\n", 2)])
+def test_resend_executes_only_if_the_first_attempt_did_not(timeouts, result, reply, runs) -> None:
+    async def scenario(setup):
+        for _ in range(timeouts):
+            await setup.leave(b"INCR n\r\n")
+        reader, writer = await setup.send(b"INCR n\r\n")
+        setup.fail_over(result)
+        line = await reader.readline()
+        writer.close()
+        await until(lambda: not setup.clients.open)
+        assert (line[: len(reply)], len(setup.node.runs), setup.clients.buffered_bytes) == (reply, runs, 0)
+        assert "Set the client's timeout above --timeout" in setup.log[0]
+
+    run(scenario)
+
+
+def test_late_resend_is_refused_once() -> None:
+    async def scenario(setup):
+        await setup.leave(b"INCR n\r\n")
+        setup.fail_over(EXECUTED)
+        await until(lambda: not setup.clients.open)
+        return [(await (await setup.send(b"INCR n\r\n"))[0].readline()).split()[0] for _ in range(2)]
+
+    assert run(scenario) == [b"-UNKNOWN", b":7"]
+
+
+def test_another_request_does_not_wait_for_an_abandoned_write() -> None:
+    async def scenario(setup):
+        await setup.leave(b"INCR n\r\n")
+        reader, _ = await setup.send(b"INCR other\r\n")
+        return await reader.readline()
+
+    assert run(scenario) == b":7\r\n"
+
+
+def test_write_of_a_client_that_sends_and_leaves_at_once_survives_a_failover() -> None:
+    async def scenario(setup):
+        await setup.leave(b"INCR n\r\n", ticks=0)
+        setup.fail_over(NOT_EXECUTED)
+        await until(lambda: not setup.clients.open)
+        return setup.node.runs, setup.log
+
+    assert run(scenario) == ([["INCR", "n"]] * 2, [])
+
+
+def test_abandoned_write_is_kept_until_shortly_after_its_outcome_is_known() -> None:
+    writes = AbandonedWrites()
+    assert writes.add([["GET", "n"]]) is None
+    write = writes.add([["INCR", "n"]])
+    writes.expire(100.0)
+    write.may_have_executed, write.ended_at = True, 100.0
+    writes.expire(100.0 + RESEND_WITHIN_S / 2)
+    assert list(writes.unclaimed.values()) == [[write]]
+    writes.expire(100.0 + RESEND_WITHIN_S)
+    assert not writes.unclaimed
