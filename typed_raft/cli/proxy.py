@@ -28,6 +28,7 @@ from typed_raft.proxy.watcher import Watcher
 from util.log_message import LogMessage
 from util.log_stream import open_standard_streams
 from util.program_name import command
+from util.signals import TERMINATING
 from util.systems import raise_file_limit
 from util.version import VERSION
 
@@ -45,9 +46,10 @@ examples:
   typed-raft proxy db1:7001,db2:7001,db3:7001 --tls authority.pem    serve applications at 127.0.0.1:6379
   typed-raft proxy 127.0.0.1:7001 --socket /run/redis.sock           serve them at a Unix socket
 
+Set each client's own timeout above --timeout: redis-rb waits only 1 s by default, go-redis 3 s and redis-py 5 s.
 Clients log in as they would at a node. The proxy's own login only lets it find new members before a client logs in.
 Every option can also be a key in the --config file (listen = "127.0.0.1:6380") or a variable (TYPED_RAFT_NODES).
-Exit codes: 0 after SIGTERM or Ctrl-C, 1 after a failure, 2 if the proxy could not start.
+Exit codes: 0 after SIGTERM, SIGHUP or Ctrl-C, 1 after a failure, 2 if the proxy could not start.
 """
 
 
@@ -93,8 +95,9 @@ def parser() -> argparse.ArgumentParser:
 
 
 def _mode(text: str) -> int:
-    if not re.fullmatch(r"0?[0-7]{3}", text):
-        raise argparse.ArgumentTypeError(f"{text!r} is not a file mode, such as 660")
+    """Parse a mode. Its owner must have access, which rejects TOML's 0o660: that arrives as the decimal 432."""
+    if not re.fullmatch(r"0?[67][0-7]{2}", text):
+        raise argparse.ArgumentTypeError(f"{text!r} is not a file mode from 600 to 777; write it as 660, without 0o")
     return int(text, 8)
 
 
@@ -129,7 +132,7 @@ def main(arguments: list[str]) -> int:
 async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitStack) -> None:
     loop, stop = asyncio.get_running_loop(), asyncio.Event()
     loop.set_exception_handler(lambda _, context: _on_error(context, log))
-    for number in (signal.SIGTERM, signal.SIGINT):
+    for number in (signal.SIGINT, *(each for each in TERMINATING if signal.getsignal(each) != signal.SIG_IGN)):
         loop.add_signal_handler(number, stop.set)
     given, access = addresses(parsed.nodes), access_from(parsed)
     address = Address.parse(parsed.listen or DEFAULT_LISTEN) if parsed.listen or not parsed.socket else None
@@ -152,8 +155,9 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
         cleanup.callback(parsed.socket.unlink, missing_ok=True)
     if parsed.metrics:
         serve_metrics(listen(Address.parse(parsed.metrics), option="--metrics"), clients, watcher)
-    watching = asyncio.create_task(watcher.run())
-    watching.add_done_callback(lambda task: task.cancelled() or log.fail(task.exception() or AssertionError()))
+    tasks = [asyncio.create_task(watcher.run()), asyncio.create_task(clients.run())]
+    for task in tasks:
+        task.add_done_callback(lambda ended: ended.cancelled() or log.fail(ended.exception() or AssertionError()))
     if is_exposed:
         await watcher.has_checked.wait()
     servers = await _serve(clients, tcp, tls, unix)

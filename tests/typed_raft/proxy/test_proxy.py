@@ -1,5 +1,7 @@
 """`typed-raft proxy` as a process, with real nodes and unmodified redis-py."""
 
+import os
+import signal
 import socket
 import threading
 import time
@@ -156,6 +158,12 @@ def test_sigterm_finishes_an_open_transaction_and_removes_the_unix_socket(single
         replies.close()
 
 
+def test_sighup_drains_like_sigterm(single) -> None:
+    with LocalProxy(single.addresses) as proxy:
+        os.kill(proxy.pid, signal.SIGHUP)
+        wait_until(lambda: "Stopping: finishing the requests" in proxy.log)
+
+
 def test_unreachable_cluster_is_named_in_the_reply_the_log_and_the_probe() -> None:
     node, port = free_ports(2)
     with LocalProxy([f"127.0.0.1:{node}"], ("--timeout", "1s", "--metrics", f"127.0.0.1:{port}")) as proxy:
@@ -209,3 +217,9 @@ def test_large_request_before_the_login_is_refused() -> None:
 )
 def test_invalid_options_end_with_exit_code_2_and_their_cause(arguments, cause, capfd) -> None:
     assert (proxy_command.main(arguments.split()), cause in capfd.readouterr().err) == (2, True)
+
+
+def test_toml_octal_is_not_misread_as_a_mode_that_opens_the_socket_to_all(tmp_path, capfd) -> None:
+    (tmp_path / "proxy.toml").write_text('nodes = ["db1"]\nsocket-mode = 0o660\n')
+    code = proxy_command.main(["--config", str(tmp_path / "proxy.toml")])
+    assert (code, "write it as 660" in capfd.readouterr().err) == (2, True)
