@@ -16,6 +16,7 @@ from kvstore.client.commands import ATTACH, BLOCKING_READS, NOT_QUEUED, Kind, ki
 from kvstore.client.frames import split_array, text_of
 from kvstore.client.link import Link, NodeLostError, Steps, Transport, check_outage
 from kvstore.client.nodes import Address, NodeList
+from kvstore.client.turns import Turns, Wake
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
 
@@ -115,6 +116,8 @@ class ResumableConnection:
         self._limit_s = self._expires_at = math.inf
         self.failure: Failure | None = None
         """Set when the connection gives up, before the resulting error replies are delivered."""
+        self.turns: tuple[Turns, Wake] | None = None
+        """Set by a driver that has many connections, which then take turns to find a node."""
         self._attempts: _Attempts | None = None
         self._in_flight: Kind | None = None
         self._in_doubt = 0
@@ -287,6 +290,22 @@ class ResumableConnection:
         if is_final:
             raise self._node.error("the reply was lost, and the cluster has no sessions")
 
+    def _attach(self) -> Steps[None]:
+        if self.turns is None:
+            return (yield from self._node.attach())
+        turns, wake = self.turns
+        try:
+            while not turns.enter(wake):
+                self._node.begin_outage()
+                self._link.deadline = self._node.gives_up_at
+                yield
+            for _ in self._node.attach():
+                if self._link.is_paused:  # an application that does not read must not hold up the others
+                    turns.leave(wake)
+                yield
+        finally:
+            turns.leave(wake)
+
     def _history(self) -> _Attempts:
         self._attempts = self._attempts or _Attempts()
         return self._attempts
@@ -295,7 +314,7 @@ class ResumableConnection:
         """Wait for a request. Meanwhile, deliver messages, keep a subscriber attached, and free a stored reply."""
         link, node, state = self._link, self._node, self._state
         if link.address is None and state.subscriptions:
-            yield from node.attach()
+            yield from self._attach()
         release_at = math.inf
         if self._session is not None and self._session.stored_bytes > SMALL_REPLY_MAX and link.address is not None:
             release_at = link.now + RELEASE_AFTER_S
@@ -329,7 +348,7 @@ class ResumableConnection:
         ):
             self._node.detach()  # another connection has seen this node fail
         if link.address is None:
-            return (yield from self._node.attach())
+            return (yield from self._attach())
         yield from self._recover() if self._in_doubt else self._dispatch(request, kind)
         if self._session is not None and self._session.stored_bytes >= LARGE_REPLY_MIN:
             yield from self._close_session()
@@ -623,7 +642,7 @@ class ResumableConnection:
     def _close_session(self) -> Steps[None]:
         assert self._session is not None
         if self._link.address is None:
-            yield from self._node.attach()
+            yield from self._attach()
         self._link.send((["SESSION", "CLOSE", self._session.id],))
         yield from self._next_reply()
         self._session = None

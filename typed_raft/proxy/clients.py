@@ -9,6 +9,7 @@ from typing import Final, Never, cast
 
 from kvstore.client.commands import ATTACH, refusal
 from kvstore.client.nodes import Address, NodeList
+from kvstore.client.turns import Turns
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, Request, RequestParser
 from typed_raft.proxy.driver import Driver
 from typed_raft.proxy.resends import MAY_REPEAT, AbandonedWrite, AbandonedWrites
@@ -27,6 +28,9 @@ TIMED_OUT_TICKS: Final = 4
 """Ticks without progress after which a client that disconnects counts as timed out. Ticks are counted instead of
 seconds, so that a proxy that was short of processor time does not mistake a client that sends and leaves for one.
 """
+WARNINGS_MAX: Final = 10
+WARNINGS_TICKS: Final = 100
+"""Maximum number of warnings about single clients, per that number of ticks. An outage hits all clients at once."""
 
 _LIMITS: Final = Limits()
 _REFUSED: Final = {
@@ -72,12 +76,13 @@ class Clients:
     ) -> None:
         self.nodes: Final = nodes
         self.settings: Final = settings
-        self.log: Final = log
+        self._log: Final = log
         self.denial: Final = denial
         self.open: Final[set[Client]] = set()
         self.counters: Final = Counters()
+        self.turns: Final = Turns()
         self.abandoned: Final = AbandonedWrites()
-        self.buffered_bytes = self.ticks = 0
+        self.buffered_bytes = self.ticks = self._warnings = 0
         self.is_draining = False
         self._drained: Final = asyncio.Event()
 
@@ -88,10 +93,20 @@ class Clients:
             await asyncio.sleep(TICK_S)
             self.ticks += 1
             self.abandoned.expire(asyncio.get_running_loop().time())
+            if not self.ticks % WARNINGS_TICKS:
+                if (omitted := self._warnings - WARNINGS_MAX) > 0:
+                    self._log(LogMessage("warning", "client.omitted", f"Omitted {omitted} warnings about clients."))
+                self._warnings = 0
             if self.nodes.current != address:
                 for client in tuple(self.open):
                     client.stop_trying(address)
                 address = self.nodes.current
+
+    def warn(self, event: str, text: str, **fields: str) -> None:
+        """Log a warning about one client, unless there have been many of late."""
+        self._warnings += 1
+        if self._warnings <= WARNINGS_MAX:
+            self._log(LogMessage("warning", event, text, **fields))
 
     def resize(self, change: int) -> None:
         """Note a change of a client's buffers. Above the limit for all, disconnect the client with the largest."""
@@ -100,7 +115,7 @@ class Clients:
             largest = max(self.open, key=lambda client: client.buffered_bytes)
             self.counters.evicted += 1
             text = f"Disconnected {largest.peer}, which held {largest.buffered_bytes} bytes: --buffers is reached."
-            self.log(LogMessage("warning", "client.evicted", text, client=largest.peer))
+            self.warn("client.evicted", text, client=largest.peer)
             largest.abort()
 
     def remove(self, client: "Client") -> None:
@@ -126,6 +141,7 @@ class Client(asyncio.Protocol):
         self._counters: Final = clients.counters
         self._driver: Final = Driver(self, clients.nodes, clients.settings.node_tls, clients.settings.timeout_s)
         self._core: Final = self._driver.core
+        self._core.turns = clients.turns, self._driver.wake
         self._parser = RequestParser()
         self._transport: asyncio.Transport
         self.peer = ""
@@ -242,7 +258,7 @@ class Client(asyncio.Protocol):
             self._abandoned = write
             self._counters.timed_out += 1
             text = f"{self.peer} disconnected while its write waited. Set the client's timeout above --timeout."
-            clients.log(LogMessage("warning", "client.timed_out", text, client=self.peer))
+            clients.warn("client.timed_out", text, client=self.peer)
             core.withdraw()
         return self._end()
 
@@ -291,7 +307,7 @@ class Client(asyncio.Protocol):
         if reason and self._is_connected:
             self._counters.failed += 1
             text = f"Disconnected {self.peer}: {reason}."
-            self._clients.log(LogMessage("warning", "client.failed", text, client=self.peer, reason=reason))
+            self._clients.warn("client.failed", text, client=self.peer, reason=reason)
         self._is_ended = True
         self._transport.close()
 

@@ -90,7 +90,11 @@ class Driver:
             if self._socket is not None:
                 self._socket.set_paused(is_paused)
             if not is_paused:
-                self._loop.call_soon(self._tick)
+                self.wake()
+
+    def wake(self) -> None:
+        """Let the connection continue, in the next iteration of the loop."""
+        self._loop.call_soon(self._tick)
 
     # --- the core's transport ----------------------------------------------------------------------------------
 

@@ -1,0 +1,41 @@
+"""Connections that share `Turns` look for a node a few at a time."""
+
+from kvstore.client.turns import Turns
+from tests.kvstore.client.application import SessionStage
+
+
+def applications(stage, count, **options):
+    turns, found = Turns(attaching_max=1), [stage.application(**options) for _ in range(count)]
+    for app in found:
+        app.core.turns = turns, lambda app=app: stage.cluster.at(stage.cluster.now, app.submit)
+    return found
+
+
+def test_connections_attach_one_after_another_and_all_are_served() -> None:
+    apps = applications(SessionStage(), 4)
+    for app in apps:
+        app.submit("INCR n")
+    assert [app.core.is_attached for app in apps] == [True, False, False, False]
+    apps[1].core.abandon()
+    assert sorted(apps[each].take(1)[0] for each in (0, 2, 3)) == [1, 2, 3]
+
+
+def test_wait_for_a_turn_counts_towards_the_timeout() -> None:
+    stage = SessionStage()
+    apps = applications(stage, 3, timeout_s=2.0)
+    for name in stage.cluster.nodes:
+        stage.kill(name)
+    begun = stage.cluster.now
+    for app in apps:
+        app.submit("INCR n")
+    assert {app.take(1)[0].split()[0] for app in apps} == {"-UNAVAILABLE"}
+    assert stage.cluster.now - begun < 2.5
+
+
+def test_application_that_does_not_read_gives_up_its_turn() -> None:
+    stage = SessionStage()
+    stuck, other = applications(stage, 2)
+    stuck.drops_replies = True
+    stuck.core.set_paused(True, stage.cluster.now)
+    stuck.submit("INCR n")
+    assert other.call("INCR n") == 1
