@@ -49,6 +49,7 @@ FAULT_TESTS: Final = {
         "2 min", "the faults of cluster-kills with TLS, and a check that traffic is encrypted"
     ),
     "coordination": Benchmark("2 min", "Lock, Election and watch while nodes and holders are killed and paused"),
+    "exactly-once": Benchmark("12 min", "counters, Celery and a subscriber through the proxy or connect, under faults"),
     "figures": Benchmark("10 min", "accuracy of the metrics that Prometheus scrapes, under kills"),
     "invitations": Benchmark("2 min", "joining by invitation, certificate renewal, rejection of a removed node"),
     "job-queues": Benchmark(

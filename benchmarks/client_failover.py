@@ -22,7 +22,7 @@ import tempfile
 import time
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Final
 
@@ -32,9 +32,9 @@ from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.failover_celery import run_celery
 from benchmarks.support.failover_clients import COUNTING, NODE_JS, CountingClient, counting, running
 from benchmarks.support.namespaces import Machines, machines, namespaces_available, run_in_namespaces
+from benchmarks.support.node_faults import FAULTS, NodeFaults
 from benchmarks.support.nodes import ROOT, Endpoint, Nodes, until
 
-FAULTS: Final = ("kill", "stop", "freeze", "cut-off", "remove")
 CLIENTS: Final = (*COUNTING, "celery")
 
 ACKNOWLEDGED_MIN: Final = 5
@@ -52,6 +52,7 @@ class Trial:
     def __init__(self, nodes: Nodes, links: Machines, clients: Sequence[CountingClient]) -> None:
         self._nodes: Final = nodes
         self._links: Final = links
+        self._faults: Final = NodeFaults(nodes, links)
         self._clients: Final = clients
         self._victim, self._survivor, _ = nodes.all
         self.slowest_s: Final[defaultdict[tuple[str, str], float]] = defaultdict(float)
@@ -60,12 +61,12 @@ class Trial:
     def run_round(self, fault: str, number: int) -> Iterator[str]:
         """Run one round, and yield its failures."""
         until(self._find_master, "the nodes do not name the same master")
-        self._manage("TRANSFER", self._id(of_victim=number % 2 == 0))
+        self._faults.make_leader(self._survivor if number % 2 else self._victim)
         for client in self._clients:
             client.begin(f"{client.name}:{fault}:{number}", self._victim.endpoint.host)
         yield from self._wait_for_progress(0.0, "did not start")
         begun = time.monotonic()
-        with self._fault(fault):
+        with self._faults.applied(fault, self._victim):
             yield from self._wait_for_progress(time.monotonic() + SETTLE_S, "did not go on")
             ended = time.monotonic()
             if fault == "cut-off" and any(client.name == "haproxy" for client in self._clients):
@@ -111,51 +112,6 @@ class Trial:
             with Endpoint(port=PROXY_PORT, access={"password": self._links.password}).connect() as client:
                 if client.info("raft")["address"] == self._victim.name:
                     yield "HAProxy still uses the node that has no majority"
-
-    def _id(self, *, of_victim: bool) -> str:
-        with (self._victim if of_victim else self._survivor).endpoint.connect() as client:
-            facts = client.info("raft")["node"]
-        return f"{facts:04d}" if isinstance(facts, int) else str(facts)  # redis-py parses 0001 as a number
-
-    def _manage(self, verb: str, node: str) -> None:
-        """Send a RAFT request to the leader until it is done."""
-        request = str(time.monotonic_ns())
-
-        def is_done() -> bool:
-            with self._nodes.leader().endpoint.connect() as client:
-                return '"done"' in client.execute_command("RAFT", verb, node, request)
-
-        until(is_done, f"RAFT {verb} {node} is not done")
-
-    @contextmanager
-    def _fault(self, fault: str) -> Iterator[None]:
-        """Apply a fault to the victim for the duration of the block."""
-        victim = self._victim
-        if fault == "freeze":
-            victim.signal(signal.SIGSTOP)
-            yield
-            victim.signal(signal.SIGCONT)
-        elif fault == "cut-off":
-            for link in (link for link in self._links.all if self._nodes.all.index(victim) in link):
-                self._links.set_state(link, "stalled")
-            yield
-            self._links.open()
-        else:
-            if fault == "remove":
-                self._remove()
-            else:
-                victim.signal(signal.SIGKILL if fault == "kill" else signal.SIGTERM)
-            victim.wait()
-            yield
-            if fault == "remove":
-                shutil.rmtree(victim.directory)
-            victim.run("--address", victim.name, *victim.endpoint.options, "--join", self._survivor.name)
-
-    def _remove(self) -> None:
-        files = ("--tls", str(Path(self._survivor.endpoint.access["ssl_ca_certs"]).parent))
-        command = (*self._survivor.program, "remove", self._survivor.name, self._id(of_victim=True), *files)
-        with running(command, self._victim.directory.with_name("remove.log"), ROOT) as process:
-            process.wait()
 
 
 def _run(options: argparse.Namespace, directory: Path) -> Iterator[str]:
