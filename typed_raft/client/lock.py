@@ -74,6 +74,8 @@ class Contender(Renewed):
         self._unanswered = 0
         """The number of `JOIN` and `STAY` requests that may still execute."""
         self._is_blocked = False
+        self._is_lost = False
+        """True if the lease has ended before any release. A later release does not hide that."""
 
     @property
     def remaining_s(self) -> float:
@@ -86,6 +88,8 @@ class Contender(Renewed):
 
     def end(self, *, is_released: bool = False) -> None:
         """Stop the waiting and the renewals."""
+        if not self._is_ended:
+            self._is_lost = not is_released or self._runtime.now() >= (self._valid_until or math.inf)
         super().end(is_released=is_released)
         if not self.is_inherited:
             self._decided.set()
@@ -156,7 +160,7 @@ class Contender(Renewed):
 
     async def _report_loss(self, callback: Callable[[], object]) -> None:
         await self.wait_lost(None)
-        if not self._is_released:
+        if self._is_lost or not self._is_released:
             try:
                 await self._runtime.call(callback)
             except Exception:  # noqa: BLE001  # the application's code
@@ -265,8 +269,10 @@ class Contender(Renewed):
             self._valid_until = sent_at + self._valid_s
             failures.clear()
             pause_s = self._until_renewal_s()
-        if not self._is_released and (not is_held or self._runtime.now() >= (self._valid_until or 0)):
+        has_expired = not is_held or self._runtime.now() >= (self._valid_until or 0)
+        if has_expired and (self._is_lost or not self._is_released):
             log.warning("%s", self._loss())
+        if has_expired and not self._is_released:
             self._registry.discard(self)
 
     def _until_renewal_s(self) -> float:

@@ -160,6 +160,18 @@ async def test_a_loss_is_logged_and_reported_to_callbacks_before_the_successor_s
 
 
 @virtual
+async def test_lock_that_is_released_right_after_its_loss_still_reports_the_loss(server, caplog):
+    client, calls = VirtualClient(server), []
+    holder = await acquire(client)
+    holder.on_lost(lambda: calls.append("lost"))
+    client.execute = lambda *_, **__: asyncio.sleep(TTL_S)
+    await holder.wait_lost(None)
+    await holder.release()
+    await asyncio.sleep(TTL_S)
+    assert (calls, caplog.messages) == (["lost"], [f"The lease on 'job' with token {holder.token} was lost."])
+
+
+@virtual
 async def test_a_delayed_request_does_not_undo_a_later_change_of_the_value(server):
     client = VirtualClient(server, faults("delayed", None, "delayed"))
     holder = await acquire(client, value="first")
