@@ -295,8 +295,6 @@ class Replicator(Actor):
         """Advance the time to `at`. It never goes back, although messages from different threads may be reordered."""
         self._now = max(self._now, at)
 
-    # --- beyond Figure 2: shortcuts of the replication policies, and snapshots ---------------------------------
-
     def _replicate(self, message: Replicate) -> None:
         """Send new entries at once if all earlier ones were sent. Otherwise they are read from the log store later.
 
@@ -324,6 +322,8 @@ class Replicator(Actor):
         elif has_all_before and self._may_send():
             self._send_entries(fitting(message.entries[: self._settings.batch_entries], self._settings.batch_bytes))
         self._continue()
+
+    # --- beyond Figure 2: heartbeats without a reply, and snapshots --------------------------------------------
 
     def _may_skip_reply(self) -> bool:
         """Return True if this heartbeat needs no reply: never while probing, and at most `QUIET_MAX` in a row."""

@@ -306,7 +306,7 @@ class BatchExecutor:
             command = find(call.arguments)
             if self._permissions is not None or self._is_full or command.needs > FIRST:
                 self._check(command, call, allows_oom=allows_oom)
-            assert command.run is not None, f"{command.name} is handled by the client's node"
+            assert command.run is not None, f"{command.name} reached the leader, but only a gateway can execute it"
             reply, changes = command.run(context, call.arguments)
         except CommandError as error:
             self._work += _COMMAND_WORK + len(call.arguments)

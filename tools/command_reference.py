@@ -90,6 +90,7 @@ DIFFERENCES: Final = {
     ),
     "Streams": (
         "`~` trims in multiples of 100 entries, or of 4 kB, so the count can differ from Redis'.",
+        "With `~`, one trim removes at most 10,000 entries unless `LIMIT` is given, as in Redis.",
         "`XINFO STREAM` derives `radix-tree-keys` and `radix-tree-nodes` from the length.",
         "`XGROUP SETID` wakes blocked consumers. It and `XGROUP DESTROY` count as changes for `WATCH`.",
     ),

@@ -125,6 +125,8 @@ class NodeChecker:
     def _log(self, sample: NodeSample, lag: int) -> CheckResult:
         if sample.serves != sample.raft.term:
             return CheckResult(name="log", holds=False, seen="entries from earlier terms are not applied yet")
+        if sample.raft.leader is None and not self._has_caught_up:
+            return CheckResult(name="log", holds=False, seen="the lag is unknown without a leader")
         verdict = "up to date" if self._has_caught_up else "catching up"
         return CheckResult(name="log", holds=self._has_caught_up, seen=f"{verdict}, {lag} entries behind the leader")
 

@@ -235,7 +235,7 @@ def _table(status: ClusterStatus, *, is_protected: bool = False) -> str:
         return f"{serves}\n{status.nodes[0].address} cannot show details until a leader has confirmed its users.\n"
     clocks = (f"{describe_skew(node, ms)} that of the queried node." for node, ms in status.clocks_ahead_ms.items())
     addresses = [Address.parse(node.address) for node in status.nodes]
-    hint = [failover_hint(addresses, is_protected=is_protected)] if len(addresses) > 1 else []
+    hint = [failover_hint(addresses, is_protected=is_protected)] if len(addresses) > 1 and status.serves else []
     heading = f"cluster {status.cluster[:8]}: {leader}, {serves}"
     return "\n".join((heading, *aligned(rows), *health_lines(status.health), *clocks, *hint, ""))
 

@@ -55,7 +55,7 @@ def test_status_does_not_name_a_killed_leader(said) -> None:
     code, lines = said(killed="0003")
     assert (code, lines[0]) == (0, "cluster c1c1c1c1: leader 0001, available")
     assert lines[-2].split() == ["0003", NODES["0003"], "unreachable"]
-    assert "redis.Sentinel([('127.0.0.1', 7001), ('127.0.0.1', 7002), ('127.0.0.1', 7003)]" in lines[-1]
+    assert "typed_raft.connect('127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003')" in lines[-1]
 
 
 def test_status_without_a_leader_gives_the_reason(said) -> None:
