@@ -17,18 +17,19 @@ skipped. ioredis and Celery are taken from a directory outside the project:
 
 import argparse
 import json
+import os
 import signal
 import sys
 import tempfile
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 from threading import Semaphore
-from typing import Final
+from typing import Final, TypeAlias
 
 import redis
 from redis.backoff import NoBackoff
@@ -48,6 +49,9 @@ TASKS: Final = 3000
 KILLS: Final = 30
 MESSAGES: Final = 10_000
 STUCK_S: Final = 60.0
+
+_Waits: TypeAlias = dict[tuple[str, str], float]
+"""The longest wait in seconds, by client and fault."""
 
 USER: Final = "application"
 _RIGHTS: Final = ("~count:*", "&numbers", "+@connection", "+info", "+incr", "+incrby", "+publish", "+subscribe")
@@ -76,11 +80,12 @@ class Trial:
         self._options: Final = options
         self._directory: Final = directory
         links = stack.enter_context(machines(directory))
+        self._node_authority: Final = str(links.endpoints[0].access["ssl_ca_certs"])
+        os.environ["SSL_CERT_FILE"] = self._node_authority  # redis-py would load the system's CAs for each poll
         self._nodes: Final = stack.enter_context(Nodes(directory, links.endpoints))
         self._nodes.elections.end()
         self._faults: Final = NodeFaults(self._nodes, links)
         self._password: Final = links.password
-        self._node_authority: Final = str(links.endpoints[0].access["ssl_ca_certs"])
         self._user = self._authority = ""
         more: tuple[str, ...] = ()
         if options.secure:
@@ -166,7 +171,7 @@ class Trial:
             ]
             if not counters:
                 return
-            waits_s = self._run_rounds(counters, folder)
+            waits_s = yield from self._run_rounds(counters, folder)
             (folder / "stop").touch()
             until(lambda: not any(each.is_running for each in counters), "a client has not stopped")
         with self._nodes.leader().endpoint.connect() as client:
@@ -174,10 +179,10 @@ class Trial:
                 each.check_total(int(str(client.get(each.key))))
         _print_counts(counters, self._options.faults, waits_s)
         for each in counters:
-            yield from (f"{each.name}: {text}" for text in (*each.wrong, *dict.fromkeys(each.errors)))
+            yield from each.new_failures()
 
-    def _run_rounds(self, counters: Sequence[Counter], folder: Path) -> dict[tuple[str, str], float]:
-        """Inject the faults, and return the longest wait of each client for each kind."""
+    def _run_rounds(self, counters: Sequence[Counter], folder: Path) -> Generator[str, None, _Waits]:
+        """Inject the faults, yield the failures, and return the longest wait of each client for each kind."""
 
         def go_on() -> None:
             since = time.monotonic()
@@ -196,17 +201,18 @@ class Trial:
             go_on()
             victim = self._aim(partial(node_of, counters[number % len(counters)]), is_leader=is_leader)
             go_on()
-            begun, before = time.monotonic(), [len(each.errors) + len(each.wrong) for each in counters]
+            begun = time.monotonic()
             with self._faults.applied(fault, victim):
                 go_on()
             self._wait_until_healed()
             go_on()
-            found = []
-            for each, failures in zip(counters, before, strict=True):
-                wait_s = each.longest_wait_s(begun)
-                waits_s[each.name, fault] = max(waits_s[each.name, fault], wait_s)
-                found.append(f"{each.name} {wait_s:.2f} s{' FAILED' * (len(each.errors) + len(each.wrong) > failures)}")
-            print(f"{number + 1:3} {fault}, {'leader' if is_leader else 'follower'}: {', '.join(found)}", flush=True)
+            found = {each.name: each.longest_wait_s(begun) for each in counters}
+            for name, wait_s in found.items():
+                waits_s[name, fault] = max(waits_s[name, fault], wait_s)
+            text = ", ".join(f"{name} {wait_s:.2f} s" for name, wait_s in found.items())
+            print(f"{number + 1:3} {fault}, {'leader' if is_leader else 'follower'}: {text}", flush=True)
+            for each in counters:
+                yield from each.new_failures()
         return waits_s
 
     # --- tasks and messages ------------------------------------------------------------------------------------
@@ -295,7 +301,7 @@ class Trial:
         return [line for line in self._proxy.log.splitlines() if "127.0.0.1:" in line and "serves clients" not in line]
 
 
-def _print_counts(counters: Sequence[Counter], faults: Sequence[str], waits_s: dict[tuple[str, str], float]) -> None:
+def _print_counts(counters: Sequence[Counter], faults: Sequence[str], waits_s: _Waits) -> None:
     print("\nCounts, and the longest wait in seconds:\n")
     print(f"| Client | Increments | Errors | Wrong counts | {' | '.join(faults)} |\n|{'---|' * (4 + len(faults))}")
     for each in counters:

@@ -34,7 +34,7 @@ def main(name: str, key: str) -> None:
             if name == "connect" and Path("locate").exists():
                 print("at", store.info("raft")["address"], flush=True)
         except redis.RedisError as error:
-            print(repr(error), flush=True)
+            print(f"{type(error).__name__}: {error}", flush=True)
         time.sleep(PAUSE_S)
     return None
 
@@ -47,7 +47,7 @@ async def _count_async(key: str, settings: dict[str, Any]) -> None:
                 if Path("locate").exists():
                     print("at", (await store.info("raft"))["address"], flush=True)
             except redis.RedisError as error:
-                print(repr(error), flush=True)
+                print(f"{type(error).__name__}: {error}", flush=True)
             await asyncio.sleep(PAUSE_S)
 
 

@@ -11,6 +11,7 @@ import subprocess
 import sys
 import threading
 import time
+from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import pairwise
@@ -65,6 +66,7 @@ class Counter:
         self.wrong: Final[list[str]] = []
         """The replies that show a lost or repeated increment. One that ended in an error may have executed."""
         self.node = ""
+        self._unreported: Final[deque[str]] = deque()
         self._last = self._in_doubt = 0
         self._process: Final = process
         self._log: Final = log
@@ -81,11 +83,13 @@ class Counter:
                 self.node = line.removeprefix("at ")
             else:
                 self.errors.append(line)
+                self._unreported.append(line)
                 self._in_doubt += 1
 
     def _check(self, count: int, step: int) -> None:
         if not step <= count - self._last <= step + self._in_doubt:
             self.wrong.append(f"{count} followed {self._last} and {self._in_doubt} errors")
+            self._unreported.append(self.wrong[-1])
         self._last, self._in_doubt = count, 0
 
     @property
@@ -102,6 +106,11 @@ class Counter:
     def longest_wait_s(self, since: float) -> float:
         """Return the longest time between two acknowledgements that ended after `since`."""
         return max(after - before for before, after in pairwise(self.times[:]) if after > since)
+
+    def new_failures(self) -> Iterator[str]:
+        """Yield the errors and wrong counts that have not been yielded before."""
+        while self._unreported:
+            yield f"{self.name}: {self._unreported.popleft()}"
 
     def check_total(self, stored: int) -> None:
         """Compare the final value of the key with the last reply."""
