@@ -4,6 +4,7 @@ import asyncio
 import ssl
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final, Never, cast
 
@@ -23,6 +24,8 @@ UNREAD_BYTES: Final = 2**20
 """Size of a client's unread replies at which nothing more is read from its node."""
 REQUEST_OVERHEAD_BYTES: Final = 300
 """Estimated memory of a parsed request, beyond its encoded size."""
+LINGER_S: Final = 5.0
+"""Seconds for which input is discarded after a protocol error. A client that is reset would not read the error."""
 TICK_S: Final = 0.1
 TIMED_OUT_TICKS: Final = 4
 """Ticks without progress after which a client that disconnects counts as timed out. Ticks are counted instead of
@@ -150,7 +153,7 @@ class Client(asyncio.Protocol):
         self._queued_bytes = self.buffered_bytes = 0
         self._failovers = self._recovered = 0
         self._is_reading = self._is_connected = True
-        self._is_ended = False
+        self._is_ended = self._lingers = False
         self._answered = self._active_at = 0
         """The number of replies, and the tick of the last one or of the last input."""
         self._first: list[Request] = []
@@ -230,7 +233,7 @@ class Client(asyncio.Protocol):
             self._driver.end()
 
     def _reject(self, error: str) -> None:
-        self._is_ended = True
+        self._is_ended = self._lingers = True
         self._submit([refusal(f"ERR Protocol error: {error}")])
         if self._claimed is None:
             self._driver.end()
@@ -238,7 +241,8 @@ class Client(asyncio.Protocol):
     def eof_received(self) -> bool:
         """Finish the requests of a client that has closed its sending side. TLS cannot reply after that."""
         self._on_departure()
-        return self._transport.get_extra_info("ssl_object") is None
+        was_lingering, self._lingers = self._lingers and not self._core.requests, False
+        return not was_lingering and self._transport.can_write_eof()
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Finish the requests of a client that is gone, as Redis does, and free its session."""
@@ -309,7 +313,14 @@ class Client(asyncio.Protocol):
             text = f"Disconnected {self.peer}: {reason}."
             self._clients.warn("client.failed", text, client=self.peer, reason=reason)
         self._is_ended = True
-        self._transport.close()
+        if self._lingers and not self._transport.is_closing():
+            self._transport.resume_reading()
+            if self._transport.can_write_eof():
+                with suppress(OSError):  # the client is gone
+                    self._transport.write_eof()
+            asyncio.get_running_loop().call_later(LINGER_S, self._transport.close)
+        else:
+            self._transport.close()
 
     def on_progress(self) -> None:
         """Update the buffer sizes and the counters, and apply backpressure."""
@@ -357,7 +368,7 @@ class Client(asyncio.Protocol):
                 self._reject("unauthenticated bulk length")
             else:
                 self._driver.submit([ATTACH])  # to learn whether a login is needed
-        should_read = not is_over or (core.is_authenticated and not waiting)
+        should_read = self._lingers or not is_over or (core.is_authenticated and not waiting)
         if should_read != self._is_reading and not self._transport.is_closing():
             self._is_reading = should_read
             (self._transport.resume_reading if should_read else self._transport.pause_reading)()

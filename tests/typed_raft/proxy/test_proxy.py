@@ -115,6 +115,11 @@ def test_largest_value_as_the_first_request_is_stored_and_popped(proxy) -> None:
         assert store.brpop(["big"]) == (b"big", value)
 
 
+def test_client_that_sends_too_large_a_value_reads_the_reason(proxy) -> None:
+    with client_of(proxy) as store, pytest.raises(redis.ResponseError, match="Protocol error"):
+        store.set("huge", b"x" * 20_000_000)
+
+
 def test_pipeline_that_is_sent_whole_before_any_read_does_not_deadlock(proxy) -> None:
     with client_of(proxy) as store:
         pipeline = store.pipeline(transaction=False)
