@@ -10,6 +10,8 @@ import pytest
 import yaml
 
 from benchmarks.support.namespaces import namespaces_available
+from typed_raft.cli import proxy
+from typed_raft.cli.configuration import parse_settings, unknown_variables
 
 DEPLOY = Path(__file__).resolve().parents[2] / "deploy"
 
@@ -43,6 +45,18 @@ def test_memory_limits_of_containers_follow_the_sizing_rule() -> None:
     for variables, limit in limits:
         gibibytes = int(re.fullmatch(r"(\d+)(Gi|g)", limit)[1])
         assert 2.5 * int(variables["TYPED_RAFT_MEMORY"]) + 200 <= gibibytes * 1024
+
+
+def test_proxy_accepts_the_options_of_its_sidecar_and_its_configuration_file(monkeypatch) -> None:
+    parsed, _ = parse_settings(proxy.parser(), ["--config", str(DEPLOY / "proxy.toml")])
+    assert (parsed.nodes, parsed.listen) == ("db1:7001,db2:7001,db3:7001", "127.0.0.1:6379")
+    pod = yaml.safe_load((DEPLOY / "kubernetes-sidecar.yaml").read_text())["spec"]["template"]["spec"]
+    (sidecar,) = pod["initContainers"]
+    for each in sidecar["env"]:
+        monkeypatch.setenv(each["name"], each["value"])
+    parsed, _ = parse_settings(proxy.parser(), [])
+    assert (list(unknown_variables(proxy.parser())), parsed.metrics) == ([], "0.0.0.0:9102")
+    assert 2.5 * parsed.buffers + 100e6 <= int(sidecar["resources"]["limits"]["memory"].removesuffix("Mi")) * 2**20
 
 
 def test_the_image_installs_only_packages_of_the_lock_file() -> None:
