@@ -225,6 +225,6 @@ def test_invalid_options_end_with_exit_code_2_and_their_cause(arguments, cause, 
 
 
 def test_toml_octal_is_not_misread_as_a_mode_that_opens_the_socket_to_all(tmp_path, capfd) -> None:
-    (tmp_path / "proxy.toml").write_text('nodes = ["db1"]\nsocket-mode = 0o660\n')
+    (tmp_path / "proxy.toml").write_text('nodes = ["127.0.0.1:7001"]\nsocket = "/missing/s"\nsocket-mode = 0o660\n')
     code = proxy_command.main(["--config", str(tmp_path / "proxy.toml")])
     assert (code, "write it as 660" in capfd.readouterr().err) == (2, True)
