@@ -108,22 +108,34 @@ class Attachment:
             self.note(str(lost))
             if blames_node or lost.cause != "broken":
                 self._nodes.leave(link.address, link.now)
+            if not blames_node:
+                self._discount_work(lost)
         link.close()
         state.has_lost_watch = state.is_watching
         if link.was_killed or state.is_monitoring:
             raise GiveUpError("the node closed the connection")
 
+    def _discount_work(self, lost: NodeLostError) -> None:
+        """Extend the time limit by the time for which the node was working on the request, which was no outage.
+
+        An error within `reply_timeout_s` means that the node was only waiting for a leader.
+        """
+        working_s = self._link.heard_at - self._link.sent_at
+        if lost.cause not in {"refused", "unknown"} or working_s > self._reply_timeout_s:
+            self.gives_up_at += working_s
+
     def attach(self) -> Steps[None]:
         """Try one node after another until the connection's state is restored on one that reaches a leader."""
         link, silence_s = self._link, self.silence_s
         while True:
-            gap = None
+            gap, was_silent = None, False
             for address in self._nodes.candidates(link.now):
                 self.begin_outage()
                 link.open(address)
                 try:
                     return (yield from self._restore(silence_s))
                 except NodeLostError as lost:
+                    was_silent = was_silent or lost.cause == "silent"
                     self.detach(lost, blames_node=True)
                 except _GapError as error:
                     gap = error
@@ -132,7 +144,8 @@ class Attachment:
                 raise GiveUpError(f"{_MISSED}: {gap}")
             if all(self._reasons.get(address, "").startswith(UNTRUSTED) for address in self._nodes.addresses):
                 raise self.error(NONE_TRUSTED)
-            silence_s = min(2 * silence_s, max(self._reply_timeout_s, SILENCE_S))
+            if was_silent:
+                silence_s = min(2 * silence_s, max(self._reply_timeout_s, SILENCE_S))
             yield from link.sleep(RETRY_PAUSE_S)
 
     def _restore(self, silence_s: float) -> Steps[None]:

@@ -70,7 +70,7 @@ class Link:
     def __init__(self, transport: Transport, nodes: NodeList, now: float) -> None:
         self._transport: Final = transport
         self._nodes: Final = nodes
-        self.now = self.heard_at = now
+        self.now = self.heard_at = self.sent_at = now
         self.deadline = math.inf
         """The time at which the waiting generator must run again, even without an event."""
         self.address: Address | None = None
@@ -119,7 +119,8 @@ class Link:
     def send(self, requests: Iterable[Request]) -> None:
         """Send requests."""
         data = b"".join(map(encode, requests))
-        self.heard_at, self._sending_s = self.now, len(data) / SLOWEST_BYTES_PER_S
+        self.heard_at = self.sent_at = self.now
+        self._sending_s = len(data) / SLOWEST_BYTES_PER_S
         self._transport.send(data)
 
     def poll(self) -> bytes | None:

@@ -3,6 +3,10 @@
 import pytest
 
 from audit.rules.model.snapshot_content import parse_records
+from kvstore.client.connection import ResumableConnection
+from kvstore.client.link import SILENCE_S
+from kvstore.client.nodes import NodeList
+from kvstore.resp import notices
 from messages.gateway import Skipped
 from tests.kvstore.client.application import SessionStage
 
@@ -50,3 +54,41 @@ def test_session_can_delete_above_the_memory_limit(stage) -> None:
     assert app.call("SET small 1").startswith("-OOM")
     app.lose_reply("DEL large")
     assert (app.take(1), app.call("SET small 1")) == ([1], "OK")
+
+
+class ScriptedTransport:
+    """A transport whose node is played by the test."""
+
+    def __init__(self) -> None:
+        self.addresses, self.sent, self.delivered = [], [], []
+        self.connect, self.send, self.deliver = self.addresses.append, self.sent.append, self.delivered.append
+        self.disconnect = self.close = lambda *_: None
+        self.core = ResumableConnection(self, NodeList([("a", 1), ("b", 1)]), 0.0, timeout_s=10.0)
+
+
+ATTACHED = b"+OK\r\n$0\r\n\r\n"
+
+
+@pytest.mark.parametrize("end", [notices.MOVE, "-UNKNOWN leader lost\r\n"])
+def test_time_spent_on_a_slow_first_request_does_not_count_as_an_outage(end) -> None:
+    node = ScriptedTransport()
+    node.core.submit([["INCR", "n"]], 0.0)
+    node.core.received(ATTACHED, 0.0)
+    node.core.received(b"$2\r\nid\r\n", 0.0)
+    for second in range(1, 60):
+        node.core.received(notices.ALIVE.encode(), second)
+    node.core.received(end.encode(), 60.0)
+    node.core.tick(60.2)
+    node.core.received(ATTACHED, 60.2)
+    node.core.received(b"*1\r\n:1\r\n", 60.2)
+    assert (node.delivered, b"RESULT" in node.sent[-1]) == ([b":1\r\n"], True)
+
+
+def test_refused_connections_do_not_lengthen_the_wait_for_a_frozen_node() -> None:
+    node = ScriptedTransport()
+    node.core.submit([["GET", "n"]], 0.0)
+    for second in range(1, 5):
+        node.core.disconnected("refused", second - 0.5)
+        node.core.disconnected("refused", second - 0.5)
+        node.core.tick(second)
+    assert (len(node.addresses), node.core.deadline) == (9, pytest.approx(4 + SILENCE_S, abs=0.01))
