@@ -59,8 +59,8 @@ class Session:
     number: int = 0
     stored_bytes: int = 0
     """An upper bound on the size of the reply that the cluster stores."""
-    has_abandoned_wait: bool = False
-    """True if a blocking command of an earlier connection may still wait for an element."""
+    must_close: bool = False
+    """True if a `SESSION CLOSE` is in doubt, or a blocking command of an earlier connection may still be waiting."""
 
 
 class Failure(NamedTuple):
@@ -554,7 +554,7 @@ class ResumableConnection:
             if not link.has_notices or link.now < self._nodes.has_no_sessions_until:
                 return (yield from self._write_without_session(run, kind, blocks_s))
             return (yield from self._open_session())
-        if session.has_abandoned_wait:
+        if session.must_close:
             yield from self._close_session()
             return None
         session.number += 1
@@ -643,6 +643,7 @@ class ResumableConnection:
         assert self._session is not None
         if self._link.address is None:
             yield from self._attach()
+        self._session.must_close = True
         self._link.send((["SESSION", "CLOSE", self._session.id],))
         yield from self._next_reply()
         self._session = None
@@ -650,7 +651,7 @@ class ResumableConnection:
     def _spare_session(self) -> None:
         session, self._session = self._session, None
         if session is not None and self._spare_sessions is not None:
-            session.has_abandoned_wait |= self._in_doubt > 0 and any(
+            session.must_close |= self._in_doubt > 0 and any(
                 kind_of(request) == "blocking" for request in islice(self.requests, 1)
             )
             self._spare_sessions.append(session)

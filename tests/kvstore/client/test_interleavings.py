@@ -24,6 +24,22 @@ def test_pipeline_of_another_user_than_default_executes_in_that_users_session(st
     assert app.call("INCR n", "INCR n") == [3, 4]
 
 
+def test_session_is_not_used_again_after_the_reply_to_its_closing_was_lost(stage) -> None:
+    app = stage.application()
+    app.call(["RPUSH", "q", "x" * 5000], "LPOP q")  # the idle connection closes its session to free this reply
+    app.drops_replies = True
+    stage.run_until(lambda: not stage.keyspace.sessions.records)
+    app.break_connection()
+
+    def lose_first_write(data) -> None:
+        if b"INCR" in data:
+            app.on_send = lambda _: None
+            stage.cluster.at(stage.cluster.now, app.break_connection)
+
+    app.on_send = lose_first_write
+    assert app.call("INCR n") == 1
+
+
 def test_subscriber_gets_no_position_after_its_node_has_skipped_messages(stage) -> None:
     app = stage.application()
     app.call("SUBSCRIBE news")
