@@ -46,6 +46,7 @@ class Attachment:
         self._timeout_s: Final = timeout_s
         self._reply_timeout_s: Final = reply_timeout_s
         self.state: Final = ConnectionState()
+        link.is_resp3 = self.state.is_resp3
         self.is_authenticated = False
         self.gives_up_at = math.inf
         """The end of the time for the current outage; infinite if there is none."""

@@ -80,6 +80,8 @@ class Link:
         self.was_killed = self.is_paused = False
         self.on_message: Callable[[bytes], None] | None = None
         self.on_replay: Callable[[], None] = lambda: None
+        self.is_resp3: Callable[[], bool] = lambda: False
+        """In RESP3, only a push is a message. An array that looks like one is a reply, such as that to LRANGE."""
         self._splitter = ReplySplitter()
         self._frames: Final[deque[bytes]] = deque()
         self._failure: NodeLostError | None = None
@@ -130,13 +132,16 @@ class Link:
             frame = frames.popleft()
             if self.has_notices and frame.startswith(_NOTICE):
                 self._on_notice(frame.decode("latin-1"))
-            elif self.on_message is not None and frame.startswith(MESSAGES):
+            elif self.on_message is not None and frame.startswith(MESSAGES) and not self._is_resp3_array(frame):
                 self.on_message(frame)
             else:
                 return frame
         if self._failure is not None:
             raise self._failure
         return None
+
+    def _is_resp3_array(self, frame: bytes) -> bool:
+        return frame[:1] == b"*" and self.is_resp3()
 
     def _on_notice(self, notice: str) -> None:
         if notice == notices.MOVE:

@@ -34,10 +34,14 @@ class ConnectionState:
         self.reply_mode: Literal["on", "off", "skip"] = "on"
         self.subscriptions: Final = Subscriptions()
 
+    def is_resp3(self) -> bool:
+        """Return True after HELLO 3."""
+        return self._settings.get("hello") == ["HELLO", "3"]
+
     @property
     def null_array(self) -> bytes:
         """The reply to an EXEC whose watched keys have changed."""
-        return b"_\r\n" if self._settings.get("hello") == ["HELLO", "3"] else b"*-1\r\n"
+        return b"_\r\n" if self.is_resp3() else b"*-1\r\n"
 
     def settings(self) -> list[Request]:
         """Return the requests that restore the login, and then the other settings."""

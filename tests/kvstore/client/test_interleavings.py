@@ -57,6 +57,13 @@ def test_subscriber_gets_no_position_after_its_node_has_skipped_messages(stage) 
     assert [reply for reply in replies if reply[1:2].isdigit() and reply[:1] == b"+"] == []
 
 
+def test_reply_that_looks_like_a_message_completes_its_request_in_resp3(stage) -> None:
+    app = stage.application()
+    app.call("HELLO 3", "RPUSH list message news text", "SUBSCRIBE news")
+    assert app.call("LRANGE list 0 -1", "LLEN list") == [["message", "news", "text"], 3]
+    assert (list(app.core.requests), app.core.failovers) == ([], 0)
+
+
 def test_audit_accepts_session_records_in_a_snapshot(stage) -> None:
     stage.application().call("INCR n")
     records = stage.keyspace.sessions.records
