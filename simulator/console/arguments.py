@@ -228,7 +228,7 @@ def _resolve(names: Sequence[str], *, virtual: bool) -> list[_NamedConfig]:
     found = []
     for name in names:
         if name == "all":
-            found += [_built_in(each) for each in SCENARIOS]
+            found += [_built_in(key) for key, each in SCENARIOS.items() if virtual or not virtual_only(each.config)]
         elif name in SCENARIOS:
             found.append(_built_in(name))
         elif name in _RANDOM:

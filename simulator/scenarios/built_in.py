@@ -21,6 +21,7 @@ from simulator.scenarios.events import (
     Reorder,
     Resume,
 )
+from simulator.scenarios.exactly_once import EXACTLY_ONCE
 from simulator.scenarios.scenario import Scenario, short, typical
 from simulator.scenarios.storage_scenarios import DISKS, SNAPSHOTS
 from simulator.scenarios.story import STORY
@@ -205,6 +206,6 @@ SCENARIOS: Final[dict[str, Scenario]] = (
     | _PROCESSES
     | DISKS
     | SNAPSHOTS
-    | {"story": STORY}
+    | {"story": STORY, "exactly-once": EXACTLY_ONCE}
 )
-"""Every built-in scenario by name, in the order in which `all` runs them."""
+"""Every built-in scenario by name, in the order in which `all` runs them. Only `--virtual` runs `exactly-once`."""

@@ -9,7 +9,7 @@ from typing import Literal, TypeAlias
 
 import msgspec
 
-from simulator.scenarios.events import AnyEvent, Hostile, Restart, RestartAll, Wipe
+from simulator.scenarios.events import AnyEvent, ChangeMembers, Hostile, Restart, RestartAll, Wipe
 
 Thresholds = tuple[float, float, float]
 """Upper limits of the grades bonus, full and partial; a value above the third gets no credit."""
@@ -125,6 +125,13 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """Simulated milliseconds that the store and gateway actors take per unit of work, such as an argument or a
     record.
     """
+    resumable: float = 0.0
+    """Percentage of clients that use the client core of `typed_raft.connect` and the proxy, and so client sessions.
+
+    If not 0, counting applications and subscribers use it too, and `breaks` applies to the sends of both ends.
+    """
+    timeout_s: float = 30.0
+    """Seconds for which resumable clients wait for an outage to end."""
 
 
 class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -189,6 +196,16 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     def uses_streams(self) -> bool:
         """True if Redis clients use streams."""
         return self.redis is not None and self.redis.streams > 0
+
+    @property
+    def needs_data_version(self) -> bool:
+        """True if Redis clients use streams or client sessions."""
+        return self.uses_streams or (self.redis is not None and self.redis.resumable > 0)
+
+    @property
+    def is_upgraded(self) -> bool:
+        """True if the run has an `upgrade` event, so that the cluster starts with an older release."""
+        return any(isinstance(event, ChangeMembers) and event.change == "upgrade" for event in self.all_events)
 
     @property
     def gets(self) -> int:

@@ -99,6 +99,8 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "wrong_clocks_s": (0, 1_000_000_000),
     "large": (0, 100),
     "work_ms": (0, 10),
+    "resumable": (0, 100),
+    "timeout_s": (1, 100),
 }
 _CAPTION_MAX: Final = 200
 _DESCRIPTIONS: Final = ("leader", "follower", "random")
@@ -185,10 +187,11 @@ def _redis_problems(config: Config) -> Iterator[str]:
         yield from _outside(f"redis.{field}", getattr(config.redis, field), low, high)
     if any(isinstance(event, Hostile) for event in config.all_events):
         yield "`redis` cannot be combined with hostile events: Redis nodes use connections, not datagrams."
-    if config.redis.streams and not config.durable:
-        yield "`redis.streams` requires `durable`: only nodes with disks have a data version."
-    if config.redis.streams and any(isinstance(event, Wipe) for event in config.all_events):
-        yield "`redis.streams` cannot be combined with wipe events: a wiped node must join as a new member."
+    for field in (field for field in ("streams", "resumable") if getattr(config.redis, field)):
+        if not config.durable:
+            yield f"`redis.{field}` requires `durable`: only nodes with disks have a data version."
+        if any(isinstance(event, Wipe) for event in config.all_events):
+            yield f"`redis.{field}` cannot be combined with wipe events: a wiped node must join as a new member."
     if config.redis.wrong_clocks_s and (config.founders or config.redis.dates_apart_s):
         yield "`redis.wrong_clocks_s` needs a fixed minority, so it excludes `founders` and `redis.dates_apart_s`."
 

@@ -31,6 +31,7 @@ from tests.mutants.configurations import CONFIGURATIONS
 from tests.mutants.datagrams import DATAGRAMS
 from tests.mutants.disks import DISKS
 from tests.mutants.elections import ELECTIONS
+from tests.mutants.exactly_once import EXACTLY_ONCE
 from tests.mutants.execution import EXECUTION
 from tests.mutants.expiry import EXPIRY
 from tests.mutants.following import FOLLOWING
@@ -92,4 +93,5 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *STREAMS,
     *LOGINS,
     *WORK,
+    *EXACTLY_ONCE,
 )

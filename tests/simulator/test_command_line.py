@@ -143,9 +143,10 @@ def test_a_bad_configuration_file_gets_exit_code_2(tmp_path: Path) -> None:
 
 def test_all_option_runs_every_built_in_scenario_with_each_seed() -> None:
     jobs = parse_arguments(["all", "--repeat", "3", "--seed", "7", "--replica", FLOOR]).jobs
-    assert len(jobs) == 3 * len(SCENARIOS)
+    real = [name for name in SCENARIOS if name != "exactly-once"]  # that one needs virtual time
+    assert len(jobs) == 3 * len(real)
     assert [job.seed for job in jobs[:3]] == [7, 8, 9]
-    assert list(dict.fromkeys(job.scenario for job in jobs)) == list(SCENARIOS)
+    assert list(dict.fromkeys(job.scenario for job in jobs)) == real
 
 
 def test_the_seed_of_a_file_is_used_unless_the_command_line_has_one(tmp_path: Path) -> None:

@@ -33,6 +33,7 @@ from simulator.explore.generation.situations.large_strings import has_large_stri
 from simulator.explore.generation.situations.late_messages import has_late_messages, late_messages
 from simulator.explore.generation.situations.lost_disks import lost_disks
 from simulator.explore.generation.situations.paused_leader import paused_leader
+from simulator.explore.generation.situations.sessions import has_sessions, with_sessions
 from simulator.explore.generation.situations.small_clusters import is_small_cluster, small_cluster
 from simulator.explore.generation.situations.split_votes import split_votes
 from simulator.explore.generation.situations.streams import has_streams, with_streams
@@ -112,6 +113,8 @@ def _scenario(seed: int, *, amnesia: bool) -> Config:
         return large_strings(seed, common) if has_large_strings(seed) else with_read_mode(seed, common)
     if serves_redis(seed) and not amnesia:
         return _server_scenario(seed)
+    if has_sessions(seed) and not amnesia:
+        return with_sessions(seed, _replica_scenario)
     if (name := situation(seed)) is not None and name in COINCIDENCES and not amnesia:
         return arranged(
             seed, name, start_wait=_START_WAIT_S, end_wait=_END_WAIT_S, max_packets=_PACKETS, tests=CORRECTNESS_ONLY
@@ -162,6 +165,8 @@ def situation(seed: int) -> str | None:
             return "latecomers"
         ordinary = "streams" if has_streams(seed) else "redis"
         return "wrong_clocks" if has_wrong_clocks(seed) else focus(seed) or work_situation(seed) or ordinary
+    if has_sessions(seed):
+        return "sessions"
     rare = _rare(Random(f"{seed}/scenario").random())
     name = next((name for name, (_, generate) in _RARE.items() if generate is rare), None)
     return (coincidence(seed) or name) if name in {"feud", "laggards"} else name
@@ -189,6 +194,7 @@ _RARE: Final[Mapping[str, tuple[float, SituationGenerator]]] = {
 
 SITUATIONS: Final = frozenset(
     {*_RARE, *FOCUSED, *COINCIDENCES, *WORK, "small_clusters", "latecomers", "wrong_clocks", "large_strings", "streams"}
+    | {"sessions"}
 )
 
 

@@ -253,7 +253,7 @@ class ConvergenceCheck:
         gone = sum(1 for replica in replicas if replica.state in GONE)
         allowed = (len(replicas) - 1) * (seconds * per_s + _SLACK) + gone * _SLACK_GONE
         # A node with a subscriber reports its counts periodically: a request, a confirmation round and a reply.
-        subscribers = 0 if self._redis is None else len(self._redis.subscribers)
+        subscribers = 0 if self._redis is None else self._redis.subscriber_count
         allowed += subscribers * (seconds * fastest / REPORT_INTERVAL_S) * (2 + 2 * (len(replicas) - 1))
         if sent > allowed:
             sentence = f"{sent} messages in {seconds:.1f} s, but heartbeats need at most {allowed:.0f}"

@@ -33,6 +33,16 @@ _REPEATED: Final = frozenset({"GET", "MGET", "EXISTS", "INCR", "INCRBY", "DEL", 
 """Commands that clients may retry. Writes of string values are excluded, because each value is written only once."""
 
 
+class Socket(Protocol):
+    """A client's end of a connection."""
+
+    def send(self, piece: bytes, /) -> None:
+        """Send bytes."""
+
+    def reset(self) -> None:
+        """Abort the connection."""
+
+
 class ClientEnvironment(Protocol):
     """The services that a simulated client needs from its run: time, scheduling, connections and reporting."""
 
@@ -83,7 +93,8 @@ class Client:
         self._options: Final = options
         self._rng: Final = rng
         self._pause_s: Final = _SLOWLY_S if rng.random() * 100 < options.slow else 0.0
-        self._connection: Connection | None = None
+        self._connection: Socket | None = None
+        self._node: Node
         self._reader = hiredis.Reader()
         self._transcript = clients.transcript(name, None)
         self._to_do: Final[deque[Dialogue]] = deque()
@@ -97,7 +108,7 @@ class Client:
     @property
     def place(self) -> str | None:
         """The id of the node that the client is connected to; None if it has no connection."""
-        return None if self._connection is None else self._connection.node_connections.node.name
+        return None if self._connection is None else self._node.name
 
     @property
     def waiting(self) -> int:
@@ -114,18 +125,24 @@ class Client:
         if self._dialogue is not None or not self._to_do:
             return
         if self._connection is None:
-            self._connection = self._clients.connect(self._on_data, self._pause_s, self._wanted)
-            if self._roams:
-                self._wanted = None
-            if self._connection is None:
+            if (connected := self._connect()) is None:
                 self._clients.later(_TRIES_AGAIN_S, self._go_on)
                 return
-            place = self._connection.node_connections.node.name
-            self._reader, self._transcript = hiredis.Reader(), self._clients.transcript(self.name, place)
+            self._reader, (self._connection, self._transcript) = hiredis.Reader(), connected
             if self._rng.random() < _NEWER_PROTOCOL:
                 self._to_do.appendleft(greeting())
         self._dialogue = self._to_do.popleft()
         self._send_commands(next(self._dialogue))
+
+    def _connect(self) -> tuple[Socket, Transcript] | None:
+        """Return a new connection and its transcript; None if no node is available."""
+        connection = self._clients.connect(self._on_data, self._pause_s, self._wanted)
+        if self._roams:
+            self._wanted = None
+        if connection is None:
+            return None
+        self._node = connection.node_connections.node
+        return connection, self._clients.transcript(self.name, self._node.name)
 
     def leave(self) -> None:
         """Drop the queued dialogues and close the connection."""
@@ -138,7 +155,7 @@ class Client:
     def _send_commands(self, commands: Sequence[Command]) -> None:
         """Send the commands as a pipeline; the connection may randomly break during the send or just after it."""
         assert self._connection is not None
-        data = b"".join(map(_encoded, commands))
+        data = b"".join(map(encoded, commands))
         self._commands_sent = commands
         self._due, self._answers = len(commands), []
         breaks = self._rng.random() * 100 < self._options.breaks
@@ -148,13 +165,13 @@ class Client:
         self._send(data[:whole])
         end = 0
         for command in commands:
-            end += len(_encoded(command))
+            end += len(encoded(command))
             if end <= whole:
                 self._transcript.asked(command, self._clients.now)
         self._wait()
         if breaks:
-            epoch = self._connection.number
-            self._clients.later(self._rng.random() * _SOON_S, lambda: self._lose(epoch))
+            connection = self._connection
+            self._clients.later(self._rng.random() * _SOON_S, lambda: self._lose(connection))
 
     def _send(self, data: bytes) -> None:
         """Send the bytes whole, or split at random points into pieces that may arrive separately."""
@@ -197,8 +214,7 @@ class Client:
         self._epoch += 1
         epoch, since = self._epoch, self._clients.now
         bound_s = self._clients.answered_within_s(sum(map(waits_s, self._commands_sent))) + self._pause_s
-        assert self._connection is not None
-        node = self._connection.node_connections.node
+        node = self._node
 
         def is_late() -> None:
             if epoch == self._epoch and self._transcript.is_waiting:
@@ -227,8 +243,8 @@ class Client:
 
         clients.later(seconds, lambda: when_due(since))
 
-    def _lose(self, number: int) -> None:
-        if self._connection is not None and self._connection.number == number:
+    def _lose(self, connection: Socket) -> None:
+        if self._connection is connection:
             self._forget_connection()
 
     def _forget_connection(self) -> None:
@@ -252,5 +268,6 @@ class Client:
         self._go_on()
 
 
-def _encoded(command: Command) -> bytes:
+def encoded(command: Command) -> bytes:
+    """Encode a command as a RESP array."""
     return b"*%d\r\n" % len(command) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word.encode()) for word in command)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable
 from itertools import count
 from random import Random
@@ -21,6 +22,10 @@ from simulator.virtual.redis.dialogues import Dialogues
 from simulator.virtual.redis.liveness import Liveness
 from simulator.virtual.redis.logins import Logins
 from simulator.virtual.redis.order import ProgramOrder
+from simulator.virtual.redis.resumable.client import ResumableClient
+from simulator.virtual.redis.resumable.counter import Counter
+from simulator.virtual.redis.resumable.pool import ResumablePool
+from simulator.virtual.redis.resumable.subscriber import ResumableSubscriber
 from simulator.virtual.redis.stable_leader import StableLeader
 from simulator.virtual.redis.subscribers import Subscriber
 from simulator.virtual.redis.transcript import Transcript
@@ -31,6 +36,7 @@ from simulator.virtual.world.world import World
 IN_TIME: Final = "a client whose node runs hears something within 4 s, whatever has happened (docs/clients.md)"
 
 _SUBSCRIBERS: Final = 2
+_COUNTERS: Final = 2
 _CLIENTS_FACTOR_MAX: Final = 5
 """Maximum number of clients, as a multiple of the configured number; clients are added to target a specific node."""
 _SLACK_S: Final = 0.4
@@ -63,6 +69,10 @@ class RedisClients:
         self._stable_leader: StableLeader
         self._clients: Final = [Client(f"c{number}", self, options, rng) for number in range(options.clients)]
         self._most: Final = _CLIENTS_FACTOR_MAX * options.clients
+        self._seed: Final = seed
+        self._pool: ResumablePool | None = None
+        self.counters: Final[list[Counter]] = []
+        self.resumable_subscribers: Final[list[ResumableSubscriber]] = []
 
     def enter(self, world: World) -> None:
         """Attach the clients to `world`, and schedule the subscribers and login attempts."""
@@ -71,6 +81,16 @@ class RedisClients:
         for subscriber in self.subscribers:
             self.later(world.run.config.start_wait, subscriber.begin)
         self.logins.begin(world)
+        if self._options.resumable:
+            self._add_resumable(ResumablePool(world, self, Random(f"{self._seed}/resumable")))
+
+    def _add_resumable(self, pool: ResumablePool) -> None:
+        """Make the configured share of the clients resumable, and add the applications that exist only in that form."""
+        self._pool, options = pool, self._options
+        for number in range(math.ceil(options.clients * options.resumable / 100)):
+            self._clients[number] = ResumableClient(f"c{number}", pool, options)
+        self.counters.extend(Counter(f"counter{number}", pool) for number in range(_COUNTERS))
+        self.resumable_subscribers.extend(ResumableSubscriber(f"s{number}", pool) for number in range(_SUBSCRIBERS))
 
     # --- the request source ------------------------------------------------------------------------------------
 
@@ -81,8 +101,17 @@ class RedisClients:
 
     @property
     def in_flight(self) -> int:
-        """The number of dialogues that are queued or in progress, over all clients."""
-        return sum(client.waiting for client in self._clients)
+        """The number of dialogues that are queued or in progress, over all clients, and of other unfinished work."""
+        waiting = sum(client.waiting for client in self._clients)
+        if self._pool is None:
+            return waiting
+        behind = sum(each.is_behind for each in self.resumable_subscribers)
+        return waiting + behind + sum(each.is_running for each in self.counters) + self._pool.busy
+
+    @property
+    def subscriber_count(self) -> int:
+        """The number of pub/sub subscribers."""
+        return len(self.subscribers) + len(self.resumable_subscribers)
 
     def ask(self, _now: float, kind: Kind, whom: RunId | None = None) -> None:
         """Give a new request to a least busy client; with `whom`, prefer or add one connected to that node."""
@@ -194,6 +223,8 @@ class RedisClients:
     def opened(self, node_connections: NodeConnections) -> None:
         """Register the connection endpoint of a node that has just started."""
         self._node_connections[node_connections.node.name] = node_connections
+        if self._pool is not None:
+            self._pool.view.add(node_connections.node, node_connections.gateway)
 
     def lost(self, node: Node) -> None:
         """Close the client connections of a node whose process has ended."""

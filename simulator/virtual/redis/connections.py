@@ -9,6 +9,7 @@ from typing import Final
 from kvstore.session.backpressure import UNREAD_MAX
 from messages.address import Address
 from messages.gateway import Connected, Disconnected, Received, Traffic
+from messages.topology import TopologyChanged
 from simulator.virtual.work import BYTES_PER_UNIT
 from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node
@@ -112,7 +113,7 @@ class NodeConnections:
         self.node = node
         self.name = "connections"
         self.needs_disk = False
-        self.gateway: Address[Traffic]
+        self.gateway: Address[Traffic | TopologyChanged]
         self.wakes_at = 0.0
         self.is_rested = False
         self._open: Final[dict[int, Connection]] = {}

@@ -12,6 +12,7 @@ from simulator.report.verdict import Check
 from simulator.scenarios.events import LateTimers, Pause, Slow, StoreHang, Unseat
 from simulator.virtual.redis.change_feed import HEAR_ALL
 from simulator.virtual.redis.clients import RedisClients
+from simulator.virtual.redis.resumable.counter import EXACTLY_ONCE
 from simulator.virtual.redis.serving import CLOCK_S
 from simulator.virtual.redis.subscribers import HEARD_IN_ORDER
 from simulator.virtual.redis.wall_clocks import WallClocks
@@ -43,6 +44,9 @@ def check_history(world: World, clients: RedisClients, clocks: WallClocks | None
             wrong = each.wrong(world.monitor.entries)
             if wrong is not None:
                 return Check(name=rule, held=False, detail=wrong)
+    for counter in clients.counters:
+        if (wrong := counter.wrong()) is not None:
+            return Check(name=EXACTLY_ONCE, held=False, detail=wrong)
     wrong_s = _wrong_s(world)
     history = with_ends(
         with_draws([*clients.history, *_last_reads(world, clients)]),

@@ -67,7 +67,9 @@ class Transcript:
         `known` maps each script's source to the time since which it must be cached; all clients share it.
         `executed_by(t)` is the time by which the leader must have executed a command that was sent at `t`.
         """
-        self._executed_by: Final = executed_by
+        self.executed_by = executed_by
+        self.has_moved_since: Callable[[float], bool] = lambda _: False
+        """True if a resumable connection has left a node since that time, so that it has lost its watched keys."""
         self._known: Final = known
         self._was_steady: Final = was_steady
         self._client: Final = client
@@ -134,7 +136,7 @@ class Transcript:
         """
         key, name = sent.command[-2], f"{self._client}@{sent.at}"
         first_id = next((id_ for id_, _ in entries_in(answer)), None)
-        self._add((MARK, key, name), first_id, sent.at, min(at, self._executed_by(sent.at)))
+        self._add((MARK, key, name), first_id, sent.at, min(at, self.executed_by(sent.at)))
         self._add((READ_MARKED, key, name), answer, _asked_at(sent, answer, at), at)
 
     def _expected(self, sent: Sent, answer: object) -> None:
@@ -175,7 +177,7 @@ class Transcript:
         if answer is None:
             if not is_watching:
                 self._report(IN_ORDER, f"{self._client} watches no key, but its transaction was aborted")
-            elif len(read) == 1 and not has_failed_watch:
+            elif len(read) == 1 and not has_failed_watch and not self.has_moved_since(self._watched_at):
                 self._refused_for_a_change(sent, *read[0], at)
             return
         if has_failed_watch:

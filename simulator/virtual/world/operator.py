@@ -26,7 +26,6 @@ from messages.members import (
     at_version,
 )
 from messages.versions import FIRST, NEWEST
-from simulator.scenarios.events import ChangeMembers as ChangeMembersAt
 from simulator.scenarios.events import MemberChange
 from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node
@@ -71,7 +70,9 @@ class Operator:
         draw: Callable[[], float],
     ) -> None:
         members = tuple(Member(node=name, disk=f"{name}-1", address=f"{name}:1") for name in names[:founders])
-        self._oldest_release: Final = NEWEST if world.run.config.uses_streams else FIRST
+        config = world.run.config
+        is_newest = config.uses_streams or (config.needs_data_version and not config.is_upgraded)
+        self._oldest_release: Final = NEWEST if is_newest else FIRST
         self._founded: Final = at_version(Configuration(members=members, next=founders), self._oldest_release)
         self._founders: Final = frozenset(names[:founders])
         self._world: Final = world
@@ -86,10 +87,7 @@ class Operator:
         """The queue of pending joins; only the first is in progress."""
         self._numbers: Final = count(1)
         world.monitor.configuration = self._founded
-        self._is_upgraded: Final = any(
-            isinstance(event, ChangeMembersAt) and event.change == "upgrade" for event in world.run.config.all_events
-        )
-        """True if the run has an `upgrade` event, so that the cluster starts with an older release."""
+        self._is_upgraded: Final = config.is_upgraded
         if self._is_upgraded:
             world.at(world.now, self._tell_known, None)
 

@@ -156,6 +156,7 @@ def test_random_scenarios_include_every_rare_situation() -> None:
     assert found.pop("wrong_clocks") > 0
     assert found.pop("large_strings") > 0
     assert found.pop("streams") > 0
+    assert found.pop("sessions") > SEEDS / 15
     assert all(found.pop(name) > 0 for name in (*FOCUSED, *COINCIDENCES, *WORK))
     assert set(found) == {None, "feud", "naps", "laggards", "usurpers", "ballots", "strangers", "redis", "members"}
     assert all(count > SEEDS / 35 for count in found.values())

@@ -57,11 +57,15 @@ def has_streams(seed: int) -> bool:
     return Random(f"{seed}/has streams {_SALT}").random() < _SHARE
 
 
+def keeps_disks(config: Config) -> bool:
+    """Return True if all nodes have disks and none loses its data, as a cluster with a data version requires."""
+    return config.durable and not any(isinstance(event, _LOSES_DISK) for event in config.all_events)
+
+
 def with_streams(seed: int, common: Config) -> Config:
     """Generate a scenario with streams from `common`, an ordinary Redis scenario."""
     rng = Random(f"{seed}/streams")
-    keeps_disks = common.durable and not any(isinstance(event, _LOSES_DISK) for event in common.all_events)
-    if common.redis is not None and keeps_disks and rng.random() < _ORDINARY_FAULTS:
+    if common.redis is not None and keeps_disks(common) and rng.random() < _ORDINARY_FAULTS:
         return with_read_mode(seed, replace(common, redis=replace(common.redis, streams=80.0)))
     clock_error = {one_of(rng, {"dates_apart_s": 2, "wrong_clocks_s": 1}): round(log_uniform(rng, 5, 1e4), 1)}
     clients = Redis(clients=10, pipeline=1, streams=100.0, breaks=one_of(rng, {0.0: 2, 5.0: 1}))
