@@ -19,7 +19,7 @@ from typed_raft.proxy.driver import Driver
 # mypy: allow-untyped-calls
 
 _inherited: Final[list[object]] = []
-"""The streams of a parent process. Finalizing one would use the parent's event loop."""
+"""The streams and generators of a parent process. Finalizing one would use the parent's event loop."""
 
 
 class _AsyncStream(Stream):
@@ -163,10 +163,14 @@ class _TlsConnection(_Connection, redis.asyncio.SSLConnection):
 
 class _Pool(redis.asyncio.ConnectionPool):
     _at_shutdown: AsyncGenerator[None, None] | None = None
+    _pid = 0
+    """The process in which `_at_shutdown` was started."""
 
     async def ensure_connection(self, connection: Any) -> None:
-        if self._at_shutdown is None:
-            self._at_shutdown = self._free_sessions_at_shutdown()
+        if self._pid != os.getpid():
+            if self._pid:
+                _inherited.append(self._at_shutdown)
+            self._pid, self._at_shutdown = os.getpid(), self._free_sessions_at_shutdown()
             await anext(self._at_shutdown)
         await super().ensure_connection(connection)
 
@@ -177,8 +181,8 @@ class _Pool(redis.asyncio.ConnectionPool):
             yield
         finally:
             if pid == os.getpid():
+                self._pid = 0
                 await self.disconnect(inuse_connections=False)
-            self._at_shutdown = None
 
     async def release(self, connection: Any) -> None:
         await connection.disconnect_if_unusable()

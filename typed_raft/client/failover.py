@@ -14,14 +14,13 @@ from pathlib import Path
 from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
-import hiredis
 import redis
 
 from kvstore.client.attachment import NONE_TRUSTED
 from kvstore.client.commands import FREE_SESSIONS, KINDS
 from kvstore.client.connection import Failure, ResumableConnection, Session
 from kvstore.client.nodes import Address, NodeList
-from kvstore.resp.parser import Request
+from kvstore.resp.parser import Limits, ProtocolError, Request, RequestParser
 from typed_raft.client.errors import (
     NoNodeError,
     NoReplyError,
@@ -42,6 +41,7 @@ _REFUSED_OPTIONS: Final = {
     **dict.fromkeys(("retry", "retry_on_error", "retry_on_timeout"), "a resent write could execute twice"),
     **dict.fromkeys(("socket_timeout", "socket_connect_timeout"), "use timeout_s and failover_timeout_s"),
 }
+_LIMITS: Final = Limits()
 _SUBSCRIBING: Final = frozenset({"MONITOR", "monitor"} | {name for name, kind in KINDS.items() if kind == "subscribe"})
 
 _time_limit_s: Final = ContextVar("time_limit_s", default=math.inf)
@@ -126,11 +126,13 @@ class Stream(ABC):
         return not (self._unread_replies or self.is_subscriber or self.is_closed) and self.pid == os.getpid()
 
     def send(self, packed: Iterable[bytes]) -> None:
-        """Send the requests that redis-py has encoded."""
-        reader = hiredis.Reader(encoding="latin-1")
-        for data in packed:
-            reader.feed(data)
-        self._send(list(iter(reader.gets, False)))
+        """Send the requests that redis-py has encoded; or none of them, if a node would disconnect at one."""
+        parser = RequestParser()
+        try:
+            requests = [request for data in packed for request in parser.receive(bytes(data), _LIMITS)]
+        except ProtocolError as error:
+            raise redis.ResponseError(f"Protocol error: {error}") from None
+        self._send(requests)
 
     def free_sessions(self) -> None:
         """Send the request that closes the session of this stream, and the spare ones."""

@@ -57,11 +57,11 @@ class SessionStage(Stage):
 class Application:
     """An application with its transport. `replies` are decoded, with an error as its text after a dash."""
 
-    def __init__(self, stage: SessionStage, first: str, timeout_s: float = 10.0) -> None:
+    def __init__(self, stage: SessionStage, first: str, timeout_s: float = 10.0, **options) -> None:
         self._stage = stage
         self.node, self.latest, self.connection = None, 0.0, None
         self.nodes = NodeList((name, 7001) for name in dict.fromkeys((first, *stage.cluster.nodes)))
-        self.core = ResumableConnection(self, self.nodes, stage.cluster.now, timeout_s=timeout_s)
+        self.core = ResumableConnection(self, self.nodes, stage.cluster.now, timeout_s=timeout_s, **options)
         self.replies = []
         self.close_reason = None
         self.sent = []
@@ -76,8 +76,9 @@ class Application:
 
     # --- the application ---------------------------------------------------------------------------------------
 
-    def submit(self, *lines) -> None:
-        self._event(self.core.submit, [shlex.split(line) if isinstance(line, str) else line for line in lines])
+    def submit(self, *lines, limit_s: float = math.inf) -> None:
+        requests = [shlex.split(line) if isinstance(line, str) else line for line in lines]
+        self._event(lambda now: self.core.submit(requests, now, limit_s))
 
     def take(self, count: int) -> list:
         self._stage.run_until(lambda: len(self.replies) >= count)

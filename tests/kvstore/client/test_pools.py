@@ -1,0 +1,91 @@
+"""The parts of the client core that serve a connection pool: time limits, and sessions that change connections."""
+
+import pytest
+
+from kvstore.client.commands import FREE_SESSIONS
+from kvstore.client.link import UNTRUSTED
+from messages.versions import STREAMS
+from tests.kvstore.client.application import SessionStage
+
+
+@pytest.fixture
+def stage():
+    return SessionStage()
+
+
+@pytest.fixture
+def spare():
+    return []
+
+
+@pytest.fixture
+def app(stage, spare):
+    """A pool's connection that has a session."""
+    app = stage.application(spare_sessions=spare)
+    assert app.call("SET opened 1") == "OK"
+    return app
+
+
+def test_time_limit_ends_a_request_and_leaves_the_silent_node(stage, app) -> None:
+    first, started = app.nodes.current, stage.cluster.now
+    app.holds_requests = True
+    app.submit("INCR n", "SELECT 1", limit_s=0.2)
+    stage.run_until(lambda: app.core.is_done)
+    assert (app.core.failure[1:], round(stage.cluster.now - started, 1)) == ((2, 1), 0.2)
+    assert app.nodes.current != first
+
+
+def test_time_limit_excludes_the_blocking_time_and_ends_with_its_request(stage, app) -> None:
+    app.submit("BLPOP q 3", limit_s=0.2)
+    assert app.take(1) == [None]
+    stage.cluster.run(1.0)
+    assert app.call("INCR n") == 1
+
+
+def test_next_connection_continues_an_abandoned_session_and_fences_its_request(stage, app, spare) -> None:
+    app.holds_requests = True
+    app.submit("INCR n")
+    app.core.abandon()
+    second = stage.application(spare_sessions=spare)
+    assert second.call("SET n 10") == "OK"
+    app.release_held()
+    stage.cluster.run(1.0)
+    assert (second.call("GET n"), len(stage.keyspace.sessions.records)) == ("10", 1)
+
+
+def test_abandoned_wait_takes_no_element_from_the_next_connection(stage, app, spare) -> None:
+    app.submit("BLPOP q 0")
+    stage.cluster.run(0.5)
+    app.held.append((app.node.name, app.connection, b""))  # the node does not notice the disconnect
+    app.core.abandon()
+    second = stage.application(spare_sessions=spare)
+    second.submit("BLPOP q 5")
+    stage.cluster.run(0.5)
+    stage.application().call("RPUSH q a")
+    assert second.take(1) == [["q", "a"]]
+
+
+def test_one_connection_frees_the_sessions_of_all(stage, app, spare) -> None:
+    others = [stage.application(spare_sessions=spare) for _ in range(3)]
+    for other in others:
+        other.call("INCR n")
+    for other in others:
+        other.core.abandon()
+    assert len(stage.keyspace.sessions.records) == 4
+    assert (app.call(FREE_SESSIONS), len(stage.keyspace.sessions.records), spare) == ("OK", 0, [])
+
+
+def test_lost_write_without_a_session_ends_a_pooled_connection_at_once(spare) -> None:
+    app = SessionStage(version=STREAMS).application(spare_sessions=spare)
+    assert app.call("INCR n") == 1
+    app.lose_reply("INCR n")
+    assert (app.core.is_done, app.core.failure.in_doubt) == (True, 1)
+
+
+def test_connection_gives_up_once_every_certificate_was_rejected(stage) -> None:
+    app = stage.application()
+    app.submit("GET n")
+    for _ in app.nodes.addresses:
+        assert app.close_reason is None
+        app.core.disconnected(f"{UNTRUSTED}: expired", stage.cluster.now)
+    assert app.close_reason.startswith("no node's TLS certificate could be verified")
