@@ -256,6 +256,11 @@ class ResumableConnection:
                 yield from self._surviving_loss(self._close_session())
         except GiveUpError as error:
             self._fail_all(str(error))
+        except (Exception, KeyboardInterrupt, SystemExit) as error:  # from a signal handler, at any point
+            self._in_doubt = len(self.requests)
+            self._fail_all(f"the connection was interrupted by {type(error).__name__}")
+            self._finish()
+            raise
         self._finish()
 
     def _finish(self) -> None:
@@ -283,8 +288,9 @@ class ResumableConnection:
                 attempts.suspected.add(self._link.address)
             elif kind != "blocking" and (lost.cause == "unknown" or "possibly for this command" in str(lost)):
                 attempts.suspected.add(len(attempts.suspected))  # a leader
-        if lost.cause == "silent":
+        if lost.cause == "silent" and self._link.address is not None:
             self._node.silence_s *= 2
+            self._nodes.note_silence(self._link.address, self._link.now)
         is_final = self._in_doubt > 0 and self._session is None and self._spare_sessions is not None
         self._node.detach(lost, blames_node=is_final)
         if is_final:

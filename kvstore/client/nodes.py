@@ -8,6 +8,8 @@ Address: TypeAlias = tuple[str, int]
 
 AVOID_S: Final = 10.0
 """Seconds after its failure for which a node is tried last."""
+SKIP_S: Final = 2.0
+"""Seconds for which a silent node is not tried. Waiting for it again would outlast the others' election."""
 
 
 def address_text(address: Address) -> str:
@@ -27,6 +29,7 @@ class NodeList:
         self.addresses = self._given
         self.current = self._given[0]
         self._failed_at: Final[dict[Address, float]] = {}
+        self._silent_at: Final[dict[Address, float]] = {}
         self.has_no_sessions_until = -math.inf
         """The time before which no session is requested, because the cluster's data version had none."""
 
@@ -42,8 +45,12 @@ class NodeList:
         if address == self.current:
             self.current = self._ranked(now)[0]
 
+    def note_silence(self, address: Address, now: float) -> None:
+        """Note that a node seems to be frozen. Call `leave` next."""
+        self._silent_at[address] = now
+
     def candidates(self, now: float) -> list[Address]:
-        """Return all addresses in the order in which to try them."""
+        """Return the addresses in the order in which to try them."""
         return list(dict.fromkeys((self.current, *self._ranked(now))))
 
     def _ranked(self, now: float) -> list[Address]:
@@ -51,4 +58,5 @@ class NodeList:
             failed_at = self._failed_at.get(address, -math.inf)
             return 2 if now < failed_at + AVOID_S else int(address not in self._given), failed_at
 
-        return sorted(self.addresses, key=rank)
+        others = [each for each in self.addresses if now >= self._silent_at.get(each, -math.inf) + SKIP_S]
+        return sorted(others or self.addresses, key=rank)

@@ -123,7 +123,7 @@ class _Connection(redis.asyncio.Connection):
     async def connect(self) -> None:
         if self._writer is not None and self._writer.pid != os.getpid():
             await self.disconnect(nowait=True)
-        await self.connect_check_health()
+        await self.connect_check_health(check_health=False)
 
     async def _connect(self) -> None:
         keepalive: Any = self.socket_keepalive_options if self.socket_keepalive else None
@@ -193,11 +193,14 @@ class _Pool(redis.asyncio.ConnectionPool):
             await self._free_sessions(includes_used=inuse_connections)
         finally:
             await super().disconnect(inuse_connections)
+        if inuse_connections and self._at_shutdown is not None and self._pid == os.getpid():
+            await self._at_shutdown.aclose()  # or its finalizer would start a task
 
     async def _free_sessions(self, *, includes_used: bool) -> None:
         """Disconnect the connections except one, which then closes the sessions of all."""
-        connections: list[Any] = [*self._available_connections, *self._in_use_connections]
-        if not (self.connection_kwargs["nodes"].spare_sessions or any(each.has_session for each in connections)):
+        spare = self.connection_kwargs["nodes"].spare_sessions
+        connections: list[Any] = [*self._available_connections, *(self._in_use_connections if includes_used else ())]
+        if not (spare or any(each.has_session for each in connections)):
             return
         with suppress(redis.RedisError), time_limit(FREEING_TIMEOUT_S):
             last: Any = self.get_available_connection()  # without the pool's lock, which a connecting task may hold
@@ -209,6 +212,7 @@ class _Pool(redis.asyncio.ConnectionPool):
                 await last.free_sessions()
             finally:
                 await self.release(last)
+        spare.clear()
 
 
 class _Pipeline(redis.asyncio.client.Pipeline):

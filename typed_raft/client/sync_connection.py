@@ -51,11 +51,14 @@ class _Connection(redis.Connection):
         self._stream().free_sessions()
         self.read_response()
 
-    def _connect(self) -> Any:
-        self.pid, owner = os.getpid(), weakref.proxy(self)  # a reference cycle would delay the closing of the socket
-        return SyncStream(self._cluster, lambda address, timeout_s: owner.open_socket(address, timeout_s))  # noqa: PLW0108
+    def connect(self) -> None:
+        self.connect_check_health(check_health=False)  # a PING would read a reply of the pipelined handshake
 
-    def open_socket(self, address: Address, timeout_s: float) -> socket.socket:
+    def _connect(self) -> Any:
+        self.pid = os.getpid()
+        return SyncStream(self._cluster, self._open_socket)
+
+    def _open_socket(self, address: Address, timeout_s: float) -> socket.socket:
         """Connect to a node with redis-py's options for TCP and TLS."""
         self.host, self.port = address
         self.socket_timeout = self.socket_connect_timeout = min(timeout_s, 3600)
@@ -126,19 +129,21 @@ class _Pool(redis.ConnectionPool):
     def free_sessions(self, *, includes_used: bool) -> None:
         """Disconnect the connections except one, which then closes the sessions of all."""
         self._checkpid()
-        connections: list[Any] = [*self._available_connections, *self._in_use_connections]
-        if not (self.connection_kwargs["nodes"].spare_sessions or any(each.has_session for each in connections)):
+        spare = self.connection_kwargs["nodes"].spare_sessions
+        used: list[Any] = list(self._in_use_connections) if includes_used else []
+        if not (spare or any(each.has_session for each in (*used, *self._available_connections))):
             return
         with suppress(redis.RedisError), time_limit(FREEING_TIMEOUT_S):
             last: Any = self.get_connection()
             try:
                 super().disconnect(inuse_connections=False)
-                for connection in connections if includes_used else ():
+                for connection in used:
                     if connection is not last:
                         connection.disconnect()
                 last.free_sessions()
             finally:
                 self.release(last)
+        spare.clear()
 
 
 _pools: Final[weakref.WeakSet[_Pool]] = weakref.WeakSet()

@@ -10,7 +10,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final
+from typing import Final, TypeAlias
 
 import redis
 
@@ -27,7 +27,7 @@ _WAIT_S_MAX: Final = 1.0
 _WOULD_BLOCK: Final = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 _Selector: Final = getattr(selectors, "PollSelector", selectors.SelectSelector)  # these need no file descriptor
 
-Opener = Callable[[Address, float], socket.socket]
+Opener: TypeAlias = Callable[[Address, float], socket.socket]
 """A function that connects to a node within a number of seconds."""
 
 
@@ -147,11 +147,15 @@ class SyncStream(Stream):
             self._close_sockets()
         elif not self._drive(self._has_output, 0, may_wait=False):
             self._sockets.shut_down()
+            self._wake()
 
     def _next_bytes(self, size: int) -> memoryview:
         if not self._output:
             until = math.inf if self._timeout_s is None else time.monotonic() + self._timeout_s
-            self._drive(self._has_output, until)
+            if self.is_subscriber or self.core.requests or self._input:
+                self._drive(self._has_output, until)
+            elif self._unread_replies:
+                self.close()  # the replies are switched off
             if not self._output:
                 raise self.error() if self.is_closed else TimeoutError("timed out")
         data = self._output.popleft()
@@ -177,34 +181,34 @@ class SyncStream(Stream):
         if self.pid != os.getpid():
             self.close()
             return True
-        if not self._mutex.acquire(may_wait):
+        if not (may_wait or self._mutex.acquire(blocking=False)):
             return False
         try:
-            if self._is_driven:  # this is a signal handler or a finalizer
-                return False
-            try:
-                self._is_driven = True
-                self._run(is_done, until)
-            finally:
-                self._is_driven = False
-                self.is_closed |= not self._is_intact
-                if self.is_closed:
-                    self._input.clear()
-                    self.core.abandon()
-                    self._close_sockets()
+            with self._mutex:  # unlike `acquire`, this cannot be interrupted before the mutex is sure to be released
+                if self._is_driven:  # this is a signal handler or a finalizer
+                    return False
+                try:
+                    self._is_driven = True
+                    self._run(is_done, until)
+                finally:
+                    self._is_driven = False
+                    if self.is_closed or not self._is_intact:
+                        self._abandon()
         finally:
-            self._mutex.release()
+            if not may_wait:
+                self._mutex.release()
         if self._input or (self.is_closed and not self.core.is_done):  # from another thread, since the last check
             self._drive(lambda: not self.core.requests, math.inf, may_wait=False)
         return True
 
     def _run(self, is_done: Callable[[], bool], until: float) -> None:
         core, sockets = self.core, self._sockets
-        self.is_closed |= not self._is_intact
+        if not self._is_intact:
+            return
         self._is_intact = False
         if self._input and not self.is_closed and core.deadline < math.inf:
             self._read()  # or an earlier request would seem to have had no reply
-        has_waited = False
+        is_drained = False
         while not self.is_closed:
             if self._input:
                 requests, limit_s = self._input.popleft()
@@ -214,10 +218,9 @@ class SyncStream(Stream):
             elif not (sockets.unsent and self._write()):
                 # A subscriber finds its next node now, because the time limit would run on while it does not read.
                 end = math.inf if self.is_subscriber and core.is_in_outage else until
-                if is_done() or (has_waited and time.monotonic() >= end):
+                if is_done() or (is_drained and time.monotonic() >= end):
                     break
-                self._wait(min(end, core.deadline))
-                has_waited = True
+                is_drained = not self._wait(end)
         self._is_intact = True
 
     def _connect(self, address: Address) -> None:
@@ -248,17 +251,17 @@ class SyncStream(Stream):
             self.core.received(b"", time.monotonic())  # a slow upload is no silence
         return True
 
-    def _wait(self, until: float) -> None:
-        """Wait for the socket at most `until` that time, and report the event to the core."""
-        core, node, selector = self.core, self._sockets.node, _Selector()
-        if node is not None and node.fileno() >= 0:
-            selector.register(node.fileno(), selectors.EVENT_READ | selectors.EVENT_WRITE * bool(self._sockets.unsent))
-        if self._wakeup is not None:
-            selector.register(self._wakeup[0], selectors.EVENT_READ, self._wakeup[0])
-        if (seconds := min(until - time.monotonic(), _WAIT_S_MAX)) > 0:
-            if self._unread_replies and not (core.requests or self.is_subscriber):
-                self.is_closed = True  # the replies are switched off
-                return
+    def _wait(self, until: float) -> bool:
+        """Wait for the socket at most `until` that time, and tell the core. Return True if anything has arrived."""
+        core, node = self.core, self._sockets.node
+        # An idle connection's timer would close a session that the next request needs.
+        deadline = core.deadline if core.requests or self.is_subscriber else math.inf
+        if (seconds := min(min(until, deadline) - time.monotonic(), _WAIT_S_MAX)) > 0:
+            selector = _Selector()
+            if node is not None:
+                selector.register(node, selectors.EVENT_READ | selectors.EVENT_WRITE * bool(self._sockets.unsent))
+            if self._wakeup is not None:
+                selector.register(self._wakeup[0], selectors.EVENT_READ, self._wakeup[0])
             self._is_intact = True
             events = selector.select(seconds)
             self._is_intact = False
@@ -266,8 +269,11 @@ class SyncStream(Stream):
                 if key.data is not None:
                     key.data.recv(_READ_BYTES)
         now = time.monotonic()
-        if not (self.is_closed or self._read()) and now >= core.deadline and (core.requests or self.is_subscriber):
+        if self.is_closed or self._read():
+            return True
+        if now >= deadline:
             core.tick(now)
+        return False
 
     def _read(self) -> bool:
         """Report what has arrived, and return True if there was anything."""
@@ -290,6 +296,12 @@ class SyncStream(Stream):
         if (wakeup := self._wakeup) is not None:
             with suppress(OSError):
                 wakeup[1].send(b"!")
+
+    def _abandon(self) -> None:
+        self.is_closed = True
+        self._input.clear()
+        self.core.abandon()
+        self._close_sockets()
 
     def _close_sockets(self) -> None:
         self._sockets.disconnect()

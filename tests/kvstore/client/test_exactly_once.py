@@ -239,6 +239,20 @@ def test_frozen_node_is_left_while_a_request_blocks(stage, app) -> None:
     assert stage.cluster.now - started < 1.5
 
 
+def test_frozen_node_is_not_tried_again_while_the_others_elect_a_leader(stage, app) -> None:
+    frozen, others = app.node, [node for node in stage.cluster.nodes.values() if node is not app.node]
+    frozen.paused_until = stage.cluster.now + 100
+    for node in others:
+        node.is_dead = True
+    started = stage.cluster.now
+    app.submit("INCR n")
+    stage.cluster.run(1.5)
+    for node in others:
+        node.is_dead = False
+    assert app.take(1) == [1]
+    assert stage.cluster.now - started < 3
+
+
 # --- limits and rights -----------------------------------------------------------------------------------------
 
 

@@ -75,6 +75,16 @@ def test_one_connection_frees_the_sessions_of_all(stage, app, spare) -> None:
     assert (app.call(FREE_SESSIONS), len(stage.keyspace.sessions.records), spare) == ("OK", 0, [])
 
 
+def test_exception_from_a_signal_handler_closes_the_connection_instead_of_stalling_it(app) -> None:
+    def interrupt(_):
+        raise KeyboardInterrupt
+
+    app.on_send = interrupt
+    with pytest.raises(KeyboardInterrupt):
+        app.submit("INCR n")
+    assert (app.core.is_done, app.take(1)[0].split()[0]) == (True, "-UNKNOWN")
+
+
 def test_lost_write_without_a_session_ends_a_pooled_connection_at_once(spare) -> None:
     app = SessionStage(version=STREAMS).application(spare_sessions=spare)
     assert app.call("INCR n") == 1
