@@ -75,7 +75,8 @@ _RULES: Final = (
         name="election-restriction",
         section="§5.4.1",
         title="A vote goes only to a candidate with an up-to-date log",
-        advice="Compare the terms of the last entries first, and the lengths of the logs only if the terms are equal.",
+        advice="Compare the terms of the last entries first, and the lengths of the logs only if the terms are equal. "
+        "If voters do that, check that a candidate counts no votes of its earlier campaigns.",
         situations=(elections.shorter_log, elections.longer_older_log),
     ),
     Rule(
