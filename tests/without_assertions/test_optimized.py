@@ -30,7 +30,7 @@ GUARDS: Final = (
     "actors/test_log_store_installs.py::test_log_store_raises_on_snapshot_chunks_that_are_not_consecutive",
     "actors/test_state_machine.py::test_state_machine_refuses_an_index_that_is_not_the_next",
     "actors/test_state_machine_snapshots.py::test_state_machine_refuses_a_snapshot_at_or_below_its_applied_index",
-    "actors/test_state_machine_snapshots.py::test_log_store_raises_on_snapshot_chunks_that_are_not_consecutive",
+    "actors/test_state_machine_snapshots.py::test_state_machine_raises_on_snapshot_chunks_that_are_not_consecutive",
     "actors/consensus/test_log.py::test_log_refuses_to_truncate_committed_entries",
     "actors/consensus/test_log.py::test_commit_index_only_advances_and_stays_within_the_log",
     "actors/consensus/test_log.py::test_log_refuses_a_snapshot_that_would_undo_committed_entries",
