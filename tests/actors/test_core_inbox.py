@@ -76,7 +76,7 @@ def post() -> Iterator[InboxDriver]:
     post.close()
 
 
-def test_pending_datagrams_are_read_as_one_batch_in_arrival_order(post: InboxDriver) -> None:
+def test_inbox_reads_pending_datagrams_as_one_batch_in_arrival_order(post: InboxDriver) -> None:
     before = now()
     post.send(b"a", b"b", b"c")
     assert post.get() == "read"
@@ -85,7 +85,7 @@ def test_pending_datagrams_are_read_as_one_batch_in_arrival_order(post: InboxDri
     assert before <= batch.at <= now()
 
 
-def test_datagram_batch_is_bounded_and_the_rest_forms_the_next_one(
+def test_inbox_bounds_a_datagram_batch_and_the_rest_forms_the_next_one(
     post: InboxDriver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(intake, "DATAGRAMS_AT_ONCE", 4)
@@ -94,7 +94,7 @@ def test_datagram_batch_is_bounded_and_the_rest_forms_the_next_one(
     assert post.payloads() == [(b"0", b"1", b"2", b"3"), (b"4", b"5")]
 
 
-def test_internal_messages_are_handled_before_pending_datagrams(post: InboxDriver) -> None:
+def test_inbox_delivers_internal_messages_before_pending_datagrams(post: InboxDriver) -> None:
     """A flood from outside must not delay the work that is in progress inside the node."""
     post.send(b"a")
     post.tell("one")
@@ -104,7 +104,7 @@ def test_internal_messages_are_handled_before_pending_datagrams(post: InboxDrive
     assert post.get() == "read"
 
 
-def test_busy_core_drains_its_socket_so_that_a_small_buffer_does_not_overflow(post: InboxDriver) -> None:
+def test_busy_event_loop_drains_its_socket_so_that_a_small_buffer_does_not_overflow(post: InboxDriver) -> None:
     """The system's buffer may hold only a few datagrams."""
     post.bound.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16_000)
     payloads = tuple(f"{number:04d}".encode() * 250 for number in range(100))
@@ -156,7 +156,7 @@ class LosslessTransport:
         """Do nothing, because no thread waits."""
 
 
-def test_busy_core_does_not_poll_a_lossless_transport(post: InboxDriver) -> None:
+def test_busy_event_loop_does_not_poll_a_lossless_transport(post: InboxDriver) -> None:
     """Otherwise it would buffer input that backpressure could leave with the senders."""
     patient = LosslessTransport()
     inbox = CoreInbox(post.bound, post.clock, patient)
@@ -166,7 +166,7 @@ def test_busy_core_does_not_poll_a_lossless_transport(post: InboxDriver) -> None
     assert patient.looks == 0
 
 
-def test_empty_datagram_is_not_delivered_to_the_reader(post: InboxDriver) -> None:
+def test_inbox_does_not_deliver_an_empty_datagram_to_the_socket_reader(post: InboxDriver) -> None:
     post.send(b"", b"a", b"", b"b", b"")
     post.get()
     assert post.payloads() == [(b"a", b"b")]
@@ -179,13 +179,13 @@ def test_inbox_counts_as_empty_without_internal_messages_even_if_datagrams_wait(
     assert not post.inbox.empty()
 
 
-def test_largest_datagram_is_delivered_whole(post: InboxDriver) -> None:
+def test_inbox_delivers_the_largest_datagram_whole(post: InboxDriver) -> None:
     post.send(b"x" * 65_507)
     post.get()
     assert post.payloads() == [(b"x" * 65_507,)]
 
 
-def test_messages_to_all_actors_of_the_core_thread_are_handled_in_sending_order(post: InboxDriver) -> None:
+def test_messages_to_all_actors_of_the_event_loop_thread_are_handled_in_sending_order(post: InboxDriver) -> None:
     handled: list[str] = []
     post.tell("one")
     post.inbox.queue(lambda: handled.append("beside"))
@@ -202,7 +202,7 @@ def stamped_at(time: int) -> bytes:
     return stamped(b'{"src":"0001"}', time)
 
 
-def test_datagram_advances_the_logical_clock_before_the_reader_sees_it(post: InboxDriver) -> None:
+def test_received_datagram_advances_the_logical_clock_before_the_socket_reader_sees_it(post: InboxDriver) -> None:
     post.send(stamped_at(7), stamped_at(9), stamped_at(8))
     post.get()
     post.send(stamped_at(3))
@@ -210,7 +210,9 @@ def test_datagram_advances_the_logical_clock_before_the_reader_sees_it(post: Inb
     assert post.reader.times == [10, 11]
 
 
-def test_unstamped_batch_advances_the_logical_clock_by_one_and_a_wake_up_not_at_all(post: InboxDriver) -> None:
+def test_datagrams_without_timestamps_advance_the_logical_clock_once_per_batch_and_empty_ones_do_not(
+    post: InboxDriver,
+) -> None:
     post.send(b"a", b"b")
     post.get()
     post.send(b"")
@@ -222,7 +224,9 @@ def test_unstamped_batch_advances_the_logical_clock_by_one_and_a_wake_up_not_at_
     assert post.clock.value == 1
 
 
-def test_forged_timestamp_does_not_hide_a_valid_one_in_the_same_batch(post: InboxDriver) -> None:
+def test_logical_clock_follows_a_valid_timestamp_despite_a_forged_one_in_the_same_datagram_batch(
+    post: InboxDriver,
+) -> None:
     post.send(stamped_at(10**16 - 1), stamped_at(60), b'{"clock":' + b"9" * 50_000)
     post.get()
     assert post.reader.times == [61]

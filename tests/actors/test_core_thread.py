@@ -87,14 +87,14 @@ def threaded() -> Iterator[Threaded]:
     threaded.close()
 
 
-def test_a_datagram_reaches_the_owner_through_the_reader_on_one_thread(threaded: Threaded) -> None:
+def test_socket_reader_and_consensus_handle_a_datagram_on_the_same_thread(threaded: Threaded) -> None:
     threaded.send(b"a")
     message, owners_thread = threaded.received.get(timeout=GENEROUS_S)
     assert message == ((b"a",), owners_thread)
     assert owners_thread != threading.get_ident()
 
 
-def test_internal_message_wakes_a_core_thread_that_waits_on_the_socket(threaded: Threaded) -> None:
+def test_internal_message_wakes_the_event_loop_thread_while_it_waits_on_the_socket(threaded: Threaded) -> None:
     """The test repeats, because the wake-up is a race that must be won every time."""
     for number in range(2000):
         threaded.owner.tell(str(number))
@@ -125,7 +125,7 @@ def test_concurrent_internal_messages_and_datagrams_are_all_handled(threaded: Th
     assert read == [str(number).encode() for number in range(500)]
 
 
-def test_actor_spawned_beside_the_core_runs_on_the_core_thread(threaded: Threaded) -> None:
+def test_actor_spawned_on_the_event_loop_shares_its_thread_and_message_order(threaded: Threaded) -> None:
     for number in range(100):
         threaded.beside.tell(number)
         threaded.owner.tell(str(number))
@@ -134,7 +134,7 @@ def test_actor_spawned_beside_the_core_runs_on_the_core_thread(threaded: Threade
     assert len({thread for _, thread in received}) == 1
 
 
-def test_failure_of_an_actor_on_the_core_thread_stops_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failure_of_an_actor_on_the_event_loop_thread_stops_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
     died = threads_that_die(monkeypatch)
     threaded = Threaded()
     threaded.runtime.run()

@@ -20,7 +20,7 @@ RENAMED = {
 
 
 @pytest.mark.parametrize(("old", "new"), RENAMED.items())
-def test_an_old_name_is_an_alias_of_the_new_one(old: str, new: str) -> None:
+def test_deprecated_name_is_an_alias_of_the_new_one(old: str, new: str) -> None:
     assert resolve_name(f"actors.{old}") is resolve_name(f"actors.{new}")
 
 

@@ -42,7 +42,7 @@ def clock() -> Clock:
     return Clock()
 
 
-def test_election_timeout_carries_the_epoch_of_its_reset(clock: Clock) -> None:
+def test_election_timeout_message_carries_the_epoch_of_the_timer_reset(clock: Clock) -> None:
     clock.reset(7, 10.0)
     rang_at = clock.ring(late_s=0.25)
     assert clock.consensus.told == [ElectionTimeout(epoch=7, at=rang_at)]
@@ -70,7 +70,7 @@ def test_election_timeouts_are_determined_by_the_seed(other_seed: str, same: boo
     assert (one.timer.alarms == other.timer.alarms) is same
 
 
-def test_campaign_timeout_is_exactly_the_retry_interval(clock: Clock) -> None:
+def test_election_timer_of_a_candidate_fires_after_exactly_the_retry_interval(clock: Clock) -> None:
     clock.reset_short(1, 10.0)
     assert clock.timer.due == at(10.1)
     clock.ring()

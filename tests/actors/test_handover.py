@@ -111,14 +111,14 @@ def start() -> Iterator[Start]:
         stage.bound.close()
 
 
-def test_handlers_share_one_thread_until_the_watchdog_steps_in(start: Start) -> None:
+def test_actors_share_one_thread_until_the_watchdog_detaches_a_slow_handler(start: Start) -> None:
     stage = start(replace(NEVER_STUCK, tick_s=HANG_S))
     for actor in (stage.core, stage.store, stage.gateway):
         actor.tell(lambda: stage.seen.put(threading.get_ident()))
     assert len(set(stage.next(3))) == 1
 
 
-def test_the_core_and_the_network_are_served_while_both_actors_are_busy(start: Start) -> None:
+def test_consensus_and_network_are_served_while_store_and_gateway_are_both_busy(start: Start) -> None:
     stage = start(NEVER_STUCK)
     for actor in (stage.store, stage.gateway):
         actor.tell(stage.block)
@@ -131,7 +131,7 @@ def test_the_core_and_the_network_are_served_while_both_actors_are_busy(start: S
     assert stage.next(2) == ["later", "later"]
 
 
-def test_an_actor_handles_one_message_at_a_time_and_in_order_across_handovers(start: Start) -> None:
+def test_actor_handles_one_message_at_a_time_and_in_order_across_thread_switches(start: Start) -> None:
     stage = start(NEVER_STUCK)
 
     def slow(number: int) -> Callable[[], None]:
@@ -152,7 +152,7 @@ def test_an_actor_handles_one_message_at_a_time_and_in_order_across_handovers(st
     assert stage.next(40) == [*range(1, 21), *range(-1, -21, -1)]
 
 
-def test_an_endless_series_of_short_handlers_does_not_keep_the_network_unread(start: Start) -> None:
+def test_endless_series_of_short_actor_handlers_does_not_keep_the_network_unread(start: Start) -> None:
     stage = start(NEVER_STUCK)
 
     def again() -> None:
@@ -166,7 +166,7 @@ def test_an_endless_series_of_short_handlers_does_not_keep_the_network_unread(st
     stage.check_network()
 
 
-def test_detached_handler_runs_a_call_on_the_core_loop_and_gets_its_result_or_exception(start: Start) -> None:
+def test_detached_handler_runs_a_call_on_the_event_loop_and_gets_its_result_or_exception(start: Start) -> None:
     stage = start(NEVER_STUCK)
     gateway = stage.runtime.detachable["gateway"]
 
@@ -184,7 +184,7 @@ def test_detached_handler_runs_a_call_on_the_core_loop_and_gets_its_result_or_ex
     assert isinstance(failure, ZeroDivisionError)
 
 
-def test_watchdog_does_not_detach_a_handler_during_its_call_on_the_core_loop(start: Start) -> None:
+def test_watchdog_does_not_detach_a_handler_during_its_call_on_the_event_loop(start: Start) -> None:
     stage = start(replace(NEVER_STUCK, tick_s=0.005))
     gateway = stage.runtime.detachable["gateway"]
 
@@ -204,7 +204,7 @@ def test_watchdog_does_not_detach_a_handler_during_its_call_on_the_core_loop(sta
         (Stage.spin, replace(NEVER_STUCK, message_s=0.01), "has not finished a message within 0.01 s"),
     ],
 )
-def test_a_stuck_actor_stops_the_core_until_its_handler_returns(
+def test_stuck_actor_stops_the_event_loop_until_its_handler_returns(
     start: Start, handler: Callable[[Stage], None], limits: WatchdogLimits, reason: str
 ) -> None:
     stage = start(limits)

@@ -40,20 +40,20 @@ def said(changes: tuple[Change, ...], kind: str) -> list[Change]:
 # --- each write once ---------------------------------------------------------------------------------------------
 
 
-def test_repeated_write_changes_nothing() -> None:
+def test_state_machine_ignores_a_repeated_write() -> None:
     """Raft §8: the client did not know the outcome, and another client has written meanwhile."""
     state = applied(put(1, "a", value="first"), put(1, "b", value="second"))
     assert not state.apply(put(1, "a", value="first"))
     assert (state.values, state.last_applied) == ({"k": "second"}, 3)
 
 
-def test_repeated_write_changes_nothing_even_with_a_different_value() -> None:
+def test_state_machine_ignores_a_repeated_write_even_with_a_different_value() -> None:
     state = applied(put(1, "a", value="first"))
     assert not state.apply(put(1, "a", key="other", value="x"))
     assert state.values == {"k": "first"}
 
 
-def test_same_message_id_from_another_client_is_a_different_write() -> None:
+def test_state_machine_treats_the_same_message_id_from_another_client_as_a_different_write() -> None:
     state = applied(put(1, "a", value="first"))
     assert state.apply(Entry(term=Term(1), write=Write(client=ClientId("0016"), MID=RequestId("a"), key="k", value="")))
 
@@ -84,7 +84,7 @@ def test_write_applied_again_after_its_window_is_deduplicated_from_its_second_in
     assert not state.apply(put(1, "a"))
 
 
-def test_long_message_ids_that_differ_only_at_the_end_are_distinct() -> None:
+def test_write_deduplication_distinguishes_long_message_ids_that_differ_only_at_the_end() -> None:
     state = applied(put(1, "x" * 5000 + "1"))
     assert state.apply(put(1, "x" * 5000 + "2"))
     assert not state.apply(put(1, "x" * 5000 + "1"))
@@ -118,14 +118,14 @@ def test_snapshot_changes_record_each_term_once_at_its_first_index() -> None:
     assert said(state.take_changes(), "t/") == []
 
 
-def test_a_no_op_and_a_repeated_write_count_as_applied() -> None:
+def test_no_op_and_repeated_write_count_towards_the_entry_threshold_for_a_snapshot() -> None:
     state = applied(no_op(Term(1)), put(1, "a"), put(1, "a"))
     assert state.changed_entries == 3
     state.take_changes()
     assert state.changed_entries == 0
 
 
-def test_only_effective_writes_count_towards_the_changed_bytes() -> None:
+def test_only_effective_writes_count_towards_the_byte_threshold_for_a_snapshot() -> None:
     state = applied(no_op(Term(1)), put(1, "a", key="key", value="value"), put(1, "a", key="key", value="value"))
     assert state.changed_bytes == len("keyvalue")
     state.take_changes()

@@ -32,7 +32,7 @@ def test_log_store_syncs_all_pending_writes_at_once(store: Store) -> None:
     assert store.disk.done == ["save", "append", "append", "sync"]
 
 
-def test_write_after_a_flush_schedules_another_flush(store: Store) -> None:
+def test_log_store_schedules_another_flush_for_a_write_after_a_flush(store: Store) -> None:
     store.append(0, puts(1, 1))
     store.flush()
     store.append(1, puts(1, 1, first=2))

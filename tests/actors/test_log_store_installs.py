@@ -147,7 +147,7 @@ def test_installed_snapshot_discards_deferred_local_snapshots(store: Store) -> N
     assert (store.ends(), store.image()) == ((31, 33, 35), {**dict(RECORDS), "v/new": "x"})
 
 
-def test_reader_of_a_replaced_snapshot_gets_the_new_one_from_its_first_chunk(store: Store) -> None:
+def test_peer_reading_a_replaced_snapshot_gets_the_new_one_from_its_first_chunk(store: Store) -> None:
     """This node was the leader when the transfer began, and no longer is."""
     store.snapshot(10, *RECORDS)
     store.read(1, bytes_max=1)

@@ -38,7 +38,7 @@ def stepping(monkeypatch: pytest.MonkeyPatch) -> Store:
     return beginning(monkeypatch, replace(SETTINGS, snapshot_entries=1))
 
 
-def test_snapshot_updates_stop_waiting_for_an_idle_reader(short_limits: Store) -> None:
+def test_snapshot_updates_stop_waiting_for_an_idle_peer_that_is_reading_the_snapshot(short_limits: Store) -> None:
     for last in (12, 14):
         short_limits.snapshot(last, ("v/a", str(last)))
     assert short_limits.disk.snapshot_index() == 10
@@ -46,7 +46,7 @@ def test_snapshot_updates_stop_waiting_for_an_idle_reader(short_limits: Store) -
     assert (short_limits.disk.snapshot_index(), short_limits.image()["v/a"]) == (16, "16")
 
 
-def test_many_small_snapshot_updates_are_deferred_until_the_entry_limit_too(short_limits: Store) -> None:
+def test_snapshot_updates_wait_for_an_idle_reader_until_the_entry_limit_is_reached_too(short_limits: Store) -> None:
     for last in (11, 12, 13, 14):
         short_limits.snapshot(last)
     assert short_limits.disk.snapshot_index() == 10
@@ -54,7 +54,7 @@ def test_many_small_snapshot_updates_are_deferred_until_the_entry_limit_too(shor
     assert short_limits.disk.snapshot_index() == 15
 
 
-def test_snapshot_updates_wait_longer_for_a_reader_that_makes_progress(short_limits: Store) -> None:
+def test_snapshot_updates_wait_longer_for_a_peer_that_makes_progress_reading_the_snapshot(short_limits: Store) -> None:
     (first,) = short_limits.given()
     for last in (12, 14):
         short_limits.snapshot(last)
@@ -64,7 +64,7 @@ def test_snapshot_updates_wait_longer_for_a_reader_that_makes_progress(short_lim
     assert short_limits.disk.snapshot_index() == 10
 
 
-def test_snapshot_updates_are_not_deferred_indefinitely_for_any_reader(short_limits: Store) -> None:
+def test_snapshot_updates_are_not_deferred_indefinitely_for_a_peer_reading_the_snapshot(short_limits: Store) -> None:
     """Otherwise the log would grow for as long as any peer reads."""
     (part,) = short_limits.given()
     for last in (12, 14, 16, 18, 20):
@@ -78,7 +78,7 @@ def test_snapshot_updates_are_not_deferred_indefinitely_for_any_reader(short_lim
     assert [(anew.last_included_index, anew.offset) for anew in short_limits.given()] == [(22, 0)]
 
 
-def test_overdue_snapshot_updates_are_all_saved_even_if_a_new_reader_starts(
+def test_overdue_snapshot_updates_are_all_saved_even_if_another_peer_starts_reading_the_snapshot(
     stepping: Store,
 ) -> None:
     """Otherwise the log would grow by the same amount again with each new reader."""
@@ -106,7 +106,7 @@ def test_flush_messages_do_not_accumulate_while_deferred_snapshot_updates_are_sa
     assert max(waiting) <= 2
 
 
-def test_snapshot_updates_wait_only_for_the_active_one_of_two_readers(short_limits: Store) -> None:
+def test_snapshot_updates_wait_only_for_the_active_one_of_two_peers_reading_the_snapshot(short_limits: Store) -> None:
     for last in (12, 14, 16):
         short_limits.read(1, bytes_max=1, peer=OTHER)
         short_limits.snapshot(last)

@@ -22,7 +22,7 @@ def store() -> Store:
 # --- keeping it up to date ---------------------------------------------------------------------------------------
 
 
-def test_saving_a_snapshot_compacts_the_log_down_to_the_margin(store: Store) -> None:
+def test_saving_a_snapshot_compacts_the_log_down_to_the_retention_margin(store: Store) -> None:
     store.snapshot(10, *RECORDS)
     assert store.ends() == (8, 10, 20)
     assert store.image() == dict(RECORDS)
@@ -86,7 +86,7 @@ def test_pending_snapshot_delays_no_acknowledgement(store: Store) -> None:
     assert store.said() == [accepted(1, 20)]
 
 
-def test_read_within_the_margin_returns_entries_and_an_older_one_the_snapshot(store: Store) -> None:
+def test_log_read_returns_entries_within_the_retention_margin_and_the_snapshot_before_it(store: Store) -> None:
     store.snapshot(10, *RECORDS)
     store.read(8)
     store.read(7, peer=OTHER)
@@ -185,7 +185,7 @@ def test_each_step_of_deferred_snapshot_updates_is_bounded_in_size() -> None:
     assert store.disk.snapshot_index() == 14
 
 
-def test_new_reader_can_start_between_two_steps_of_deferred_snapshot_updates() -> None:
+def test_peer_can_start_reading_the_snapshot_between_two_steps_of_deferred_snapshot_updates() -> None:
     store = filled_store(replace(SETTINGS, snapshot_entries=1))
     store.snapshot(10, *RECORDS)
     store.read(1, bytes_max=1)
@@ -228,7 +228,7 @@ def test_last_chunk_comes_from_the_snapshot_being_read_and_not_from_the_deferred
     assert (last.last_included_index, last.records, last.done) == (10, RECORDS[1:], True)
 
 
-def test_reader_of_a_superseded_snapshot_gets_the_first_chunk_of_the_new_one(store: Store) -> None:
+def test_peer_reading_a_superseded_snapshot_gets_the_first_chunk_of_the_new_one(store: Store) -> None:
     store.snapshot(10, *RECORDS)
     store.read(1, bytes_max=1)
     (first,) = store.given()

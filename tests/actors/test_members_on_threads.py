@@ -122,7 +122,7 @@ def storage(request, tmp_path) -> Iterator[MemoryStorage | SqliteStorage]:
 
 
 @pytest.mark.parametrize("is_recorded", [False, True])
-def test_single_replica_commits_alone_until_a_second_member_joins(storage, is_recorded) -> None:
+def test_single_replica_on_real_threads_commits_alone_until_a_second_member_joins(storage, is_recorded) -> None:
     with closing(SingleReplica(storage, is_recorded=is_recorded)) as replica:
         replica.asks("put", "p1", value="1")
         assert replica.until("p1")[-1]["type"] == "ok"

@@ -10,10 +10,10 @@ def entries_of(changes: int) -> tuple[Entry, ...]:
     return (Entry(term=Term(1), batch=Batch(changes=(("name", "text"),) * changes, answers=())),)
 
 
-def test_payload_size_of_a_huge_entry_is_extrapolated() -> None:
+def test_payload_size_estimate_of_a_huge_entry_is_extrapolated() -> None:
     assert estimated_characters(entries_of(3 * SAMPLED_CHANGES)) == 8 * 3 * SAMPLED_CHANGES
 
 
-def test_payload_size_counts_an_overhead_for_each_small_change() -> None:
+def test_payload_size_estimate_counts_an_overhead_for_each_small_change() -> None:
     assert weight_of(entries_of(ORDINARY_CHANGES)) == 8 * ORDINARY_CHANGES
     assert weight_of(entries_of(2 * ORDINARY_CHANGES)) > 50 * 2 * ORDINARY_CHANGES

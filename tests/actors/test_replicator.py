@@ -60,7 +60,7 @@ def test_replicator_starts_streaming_after_the_first_acknowledgement(stage: Stag
     assert shape(stage.read()) == [(8, 3)]
 
 
-def test_rejected_probe_moves_back_to_where_the_logs_may_match(stage: Stage) -> None:
+def test_rejected_append_probe_moves_the_next_index_back_to_where_the_logs_may_match(stage: Stage) -> None:
     stage.lead(last=20)
     assert stage.reject(20, next_prev=12) == []
     assert shape(stage.read()) == [(12, 4)]
@@ -70,7 +70,7 @@ def test_rejected_probe_moves_back_to_where_the_logs_may_match(stage: Stage) -> 
     assert shape(stage.read()) == [(7, 4)]
 
 
-def test_rejection_by_a_shorter_log_is_followed_by_an_empty_probe(stage: Stage) -> None:
+def test_append_rejection_by_a_shorter_log_is_followed_by_an_empty_probe(stage: Stage) -> None:
     stage.catch_up(last=4)
     stage.replicate()
     stage.now += 0.001
@@ -79,7 +79,7 @@ def test_rejection_by_a_shorter_log_is_followed_by_an_empty_probe(stage: Stage) 
     )
 
 
-def test_rejection_of_an_append_sent_before_backtracking_is_ignored(stage: Stage) -> None:
+def test_replicator_ignores_the_rejection_of_an_append_sent_before_backtracking(stage: Stage) -> None:
     """Scenario 8: the second of two replies to one probe is stale."""
     stage.lead(last=20)
     sent_at = stage.now
@@ -91,7 +91,7 @@ def test_rejection_of_an_append_sent_before_backtracking_is_ignored(stage: Stage
     assert [event["prev_log_index"] for event in stage.audit.events("append.rejection_ignored")] == [20]
 
 
-def test_rejection_below_the_match_index_is_ignored(stage: Stage) -> None:
+def test_replicator_ignores_an_append_rejection_below_the_match_index(stage: Stage) -> None:
     stage.catch_up(last=9)
     stage.now += 0.01
     assert stage.reject(10, next_prev=3) == []
@@ -99,7 +99,7 @@ def test_rejection_below_the_match_index_is_ignored(stage: Stage) -> None:
     assert shape(stage.replicate()) == [(10, 1)]
 
 
-def test_rejection_never_moves_the_next_index_below_the_match_index(stage: Stage) -> None:
+def test_append_rejection_never_moves_the_next_index_below_the_match_index(stage: Stage) -> None:
     stage.catch_up(last=9)
     stage.replicate(2)
     stage.now += 0.01
@@ -117,13 +117,13 @@ def test_replicator_sends_new_entries_at_once_in_one_datagram(stage: Stage) -> N
     assert stage.reads.told == []
 
 
-def test_appends_in_flight_never_exceed_the_window(stage: Stage) -> None:
+def test_appends_in_flight_never_exceed_the_replication_window(stage: Stage) -> None:
     stage.catch_up()
     assert [shape(stage.replicate()) for _ in range(5)] == [[(1, 1)], [(2, 1)], [(3, 1)], [], []]
     assert stage.reads.told == []
 
 
-def test_acknowledgement_opens_the_window_and_waiting_entries_are_sent_together(stage: Stage) -> None:
+def test_acknowledgement_opens_the_replication_window_and_waiting_entries_are_sent_together(stage: Stage) -> None:
     stage.catch_up()
     for _ in range(5):
         stage.replicate()
@@ -131,7 +131,7 @@ def test_acknowledgement_opens_the_window_and_waiting_entries_are_sent_together(
     assert shape(stage.read()) == [(4, 2)]
 
 
-def test_one_acknowledgement_may_cover_the_whole_window(stage: Stage) -> None:
+def test_one_acknowledgement_may_cover_the_whole_replication_window(stage: Stage) -> None:
     stage.catch_up()
     for _ in range(9):
         stage.replicate()
@@ -198,13 +198,13 @@ def test_replicator_resends_entries_sent_by_consensus_if_no_reply_comes(stage: S
     assert shape(stage.wait()) == [(1, 1)]
 
 
-def test_entries_sent_by_consensus_count_towards_the_window(stage: Stage) -> None:
+def test_entries_sent_directly_by_consensus_count_towards_the_replicators_window(stage: Stage) -> None:
     stage.catch_up()
     stage.replicate(sent=True)
     assert [shape(stage.replicate()) for _ in range(3)] == [[(2, 1)], [(3, 1)], []]
 
 
-def test_entries_sent_by_consensus_postpone_the_next_heartbeat(stage: Stage) -> None:
+def test_entries_sent_directly_by_consensus_postpone_the_replicators_next_heartbeat(stage: Stage) -> None:
     stage.catch_up()
     stage.now = 100.15
     stage.replicate(sent=True)
@@ -213,7 +213,7 @@ def test_entries_sent_by_consensus_postpone_the_next_heartbeat(stage: Stage) -> 
     assert stage.now == pytest.approx(100.35)
 
 
-def test_entries_sent_by_consensus_after_a_gap_are_resent_in_order(stage: Stage) -> None:
+def test_replicator_resends_in_order_the_entries_that_consensus_sent_after_a_gap(stage: Stage) -> None:
     stage.catch_up(last=9)
     stage.replicate(2)
     stage.alarm()

@@ -29,7 +29,7 @@ def test_heartbeat_is_an_empty_append_at_the_match_index_with_the_commit_index(s
     assert (sent.prev_log_index, sent.prev_log_term, sent.entries, sent.commit_index) == (4, TERM, (), 4)
 
 
-def test_heartbeat_is_sent_although_the_window_is_full_and_does_not_count_towards_it(stage: Stage) -> None:
+def test_heartbeat_is_sent_although_the_replication_window_is_full_and_does_not_count_towards_it(stage: Stage) -> None:
     stage.catch_up()
     for _ in range(3):
         stage.replicate()

@@ -43,7 +43,7 @@ def test_replicator_reports_each_overdue_append_reply_to_consensus(stage: Stage)
     assert stage.consensus.told == [AnswerOverdue(peer=PEER, term=Term(TERM), at=at(stage.now))]
 
 
-def test_replication_recovers_after_all_replies_to_a_window_are_lost(stage: Stage) -> None:
+def test_replication_recovers_after_all_replies_to_a_replication_window_are_lost(stage: Stage) -> None:
     """Scenario 32."""
     stage.catch_up()
     for _ in range(9):
@@ -55,7 +55,7 @@ def test_replication_recovers_after_all_replies_to_a_window_are_lost(stage: Stag
     assert shape(stage.replicate()) == [(10, 1)]
 
 
-def test_window_whose_replies_were_lost_is_not_resent_once_the_peer_acknowledges_it(stage: Stage) -> None:
+def test_appends_whose_replies_were_lost_are_not_resent_once_the_peer_acknowledges_them(stage: Stage) -> None:
     """Scenario 32: the peer has all entries, and says so in its reply to the probe."""
     stage.catch_up()
     for _ in range(3):
@@ -75,7 +75,7 @@ def test_replicator_sends_a_single_probe_after_a_loss(stage: Stage) -> None:
     assert stage.reads.told == []
 
 
-def test_partial_acknowledgement_of_a_window_is_kept_when_the_rest_is_lost(stage: Stage) -> None:
+def test_partial_acknowledgement_of_a_replication_window_is_kept_when_the_rest_is_lost(stage: Stage) -> None:
     stage.catch_up()
     for _ in range(3):
         stage.replicate()
@@ -83,7 +83,7 @@ def test_partial_acknowledgement_of_a_window_is_kept_when_the_rest_is_lost(stage
     assert shape(stage.wait()) == [(3, 1)]
 
 
-def test_lost_first_probe_of_a_term_is_resent_unchanged(stage: Stage) -> None:
+def test_replicator_resends_a_lost_first_append_of_a_term_unchanged(stage: Stage) -> None:
     """Most peers have all but the last entries: one lost datagram is no reason to send them the whole log."""
     stage.lead(last=500)
     assert shape(stage.wait()) == [(500, 1)]
@@ -115,7 +115,7 @@ def test_acknowledgement_resets_the_retransmission_backoff(stage: Stage) -> None
     assert retry_times(stage, 1) == pytest.approx([0.04])
 
 
-def test_rejection_also_resets_the_retransmission_backoff(stage: Stage) -> None:
+def test_append_rejection_also_resets_the_retransmission_backoff(stage: Stage) -> None:
     stage.lead(last=50)
     retry_times(stage, 12)
     stage.reject(50, next_prev=20)
@@ -211,7 +211,7 @@ def test_replicator_always_has_a_timer_set_for_the_next_retransmission(
     raise AssertionError("it sleeps for ever with entries to send")
 
 
-def test_slightly_earlier_timestamp_does_not_make_a_rejection_stale(stage: Stage) -> None:
+def test_replicator_does_not_treat_a_rejection_as_stale_for_a_slightly_earlier_timestamp(stage: Stage) -> None:
     """The timer's thread and Consensus each stamp their own messages, which may be reordered."""
     stage.lead(last=50)
     stage.alarm()
@@ -223,7 +223,7 @@ def test_slightly_earlier_timestamp_does_not_make_a_rejection_stale(stage: Stage
     assert [wanted.first for wanted in stage.reads.told] == [21]
 
 
-def test_log_read_from_before_a_loss_is_not_mistaken_for_the_one_requested_after_it(stage: Stage) -> None:
+def test_replicator_does_not_mistake_a_log_read_from_before_a_message_loss_for_a_later_one(stage: Stage) -> None:
     stage.catch_up(last=19)
     stage.replicate(6)
     (early,) = stage.reads.take()

@@ -45,12 +45,12 @@ def test_probably_lost_entry_is_piggybacked_on_the_next_append(stage: Stage) -> 
     assert [event["prev_log_index"] for event in stage.audit.events("append.goes_along")] == [5]
 
 
-def test_entry_whose_reply_is_not_yet_late_is_not_piggybacked(stage: Stage) -> None:
+def test_entry_whose_reply_is_not_yet_late_is_not_piggybacked_on_the_next_append(stage: Stage) -> None:
     late(stage, seconds=0.0005)
     assert shape(stage.replicate()) == [(6, 1)]
 
 
-def test_nothing_is_piggybacked_while_several_appends_are_in_flight(stage: Stage) -> None:
+def test_no_unacknowledged_entry_is_piggybacked_on_a_new_append_while_several_are_in_flight(stage: Stage) -> None:
     """Under load, a late reply does not indicate a loss."""
     stage.replicate()
     late(stage)
@@ -128,7 +128,9 @@ def test_overdue_peer_is_not_sent_an_append_for_each_new_entry(stage: Stage) -> 
 
 
 @pytest.mark.parametrize("seconds", [PATIENCE_S - 0.0005, PATIENCE_S + 0.01])
-def test_entry_at_or_past_its_retransmission_timeout_is_not_piggybacked(stage: Stage, seconds: float) -> None:
+def test_entry_past_its_retransmission_timeout_is_not_piggybacked_on_the_next_append(
+    stage: Stage, seconds: float
+) -> None:
     """The timer may be late, and its handler decides where to resend the entry."""
     late(stage, seconds)
     assert shape(stage.replicate()) == [(6, 1)]
@@ -136,7 +138,7 @@ def test_entry_at_or_past_its_retransmission_timeout_is_not_piggybacked(stage: S
     assert [type(told) for told in stage.consensus.told] == [AnswerOverdue]
 
 
-def test_append_sent_by_consensus_piggybacks_nothing(stage: Stage) -> None:
+def test_append_sent_directly_by_consensus_piggybacks_no_earlier_entry(stage: Stage) -> None:
     """Consensus sends to a peer that has acknowledged everything, which its replicator may learn later."""
     stage.replicate(sent=True)
     sent_at = stage.now
@@ -146,7 +148,7 @@ def test_append_sent_by_consensus_piggybacks_nothing(stage: Stage) -> None:
     assert (stage.reads.told, stage.audit.events("append.goes_along")) == ([], [])
 
 
-def test_unacknowledged_heartbeat_causes_no_piggybacking(stage: Stage) -> None:
+def test_unacknowledged_heartbeat_causes_no_entry_to_be_piggybacked_on_the_next_append(stage: Stage) -> None:
     stage.heartbeat()
     asked_at = stage.now
     stage.now += 0.02
@@ -213,7 +215,7 @@ def test_retransmission_timeout_restarts_in_a_new_term(stage: Stage) -> None:
     assert stage.now >= began + PATIENCE_S
 
 
-def test_nothing_is_piggybacked_while_the_next_batch_is_being_read(stage: Stage) -> None:
+def test_no_unacknowledged_entry_is_piggybacked_on_an_append_while_the_next_batch_is_being_read(stage: Stage) -> None:
     assert shape(stage.replicate(8)) == [(5, 4)]
     assert len(stage.reads.told) == 1
     stage.now += 0.02
@@ -223,7 +225,7 @@ def test_nothing_is_piggybacked_while_the_next_batch_is_being_read(stage: Stage)
     assert stage.audit.events("append.goes_along") == []
 
 
-def test_nothing_is_piggybacked_during_a_snapshot_transfer() -> None:
+def test_no_unacknowledged_entry_is_piggybacked_on_an_append_during_a_snapshot_transfer() -> None:
     """A chunk is resent at its timeout, whatever clients write meanwhile."""
     stage = SnapshotStage()
     stage.go_on(stage.begin())

@@ -162,7 +162,7 @@ def test_snapshot_chunk_read_out_of_order_is_not_sent(stage: SnapshotStage) -> N
     assert [part.offset for part in stage.gives()] == [2]
 
 
-def test_nothing_is_read_after_the_last_snapshot_chunk(stage: SnapshotStage) -> None:
+def test_replicator_reads_nothing_after_the_last_snapshot_chunk(stage: SnapshotStage) -> None:
     """The peer acknowledges the whole snapshot once it is durable."""
     last = stage.go_on(stage.go_on(stage.begin()))
     assert stage.takes(last) == []

@@ -126,7 +126,7 @@ def test_contact_with_a_peer_that_replies_in_time_resends_no_snapshot_chunk(stag
     assert stage.sent() == []
 
 
-def test_nothing_times_out_while_the_next_snapshot_chunk_is_being_read(stage: SnapshotStage) -> None:
+def test_replicator_reports_no_timeout_while_the_next_snapshot_chunk_is_being_read(stage: SnapshotStage) -> None:
     stage.takes(stage.begin())
     for _ in range(3):
         stage.alarm()
@@ -180,7 +180,7 @@ def test_each_snapshot_chunk_postpones_the_next_heartbeat(stage: SnapshotStage) 
     assert stage.now == pytest.approx(float(following.at) + 0.2)
 
 
-def test_heartbeats_during_a_snapshot_transfer_are_never_quiet(stage: SnapshotStage) -> None:
+def test_heartbeats_during_a_snapshot_transfer_always_need_a_reply(stage: SnapshotStage) -> None:
     """Their replies show that a peer is alive although its chunk replies are lost."""
     part = stage.begin()
     assert [sent.quiet for _ in range(5) for sent in stage.heartbeat(quiet=True)] == [False] * 5

@@ -29,12 +29,12 @@ def quiet_heartbeat(stage: Stage) -> AppendEntries:
 # --- quiet heartbeats --------------------------------------------------------------------------------------------
 
 
-def test_only_a_quiet_heartbeat_needs_no_reply(stage: Stage) -> None:
+def test_heartbeat_needs_a_reply_unless_it_is_marked_as_quiet(stage: Stage) -> None:
     assert quiet_heartbeat(stage).quiet
     assert [sent.quiet for sent in stage.heartbeat()] == [False]
 
 
-def test_quiet_heartbeat_starts_no_retransmission_timeout(stage: Stage) -> None:
+def test_heartbeat_that_needs_no_reply_starts_no_retransmission_timeout(stage: Stage) -> None:
     """The next timer is that of the next heartbeat."""
     quiet_heartbeat(stage)
     since = stage.now
@@ -43,14 +43,16 @@ def test_quiet_heartbeat_starts_no_retransmission_timeout(stage: Stage) -> None:
     assert stage.dues() == 1
 
 
-def test_quiet_heartbeat_carries_deferred_entries_once(stage: Stage) -> None:
+def test_heartbeat_that_needs_no_reply_carries_deferred_entries_once(stage: Stage) -> None:
     stage.write_thriftily(2)
     sent = quiet_heartbeat(stage)
     assert (sent.quiet, shape([sent])) == (True, [(1, 2)])
     assert shape([quiet_heartbeat(stage)]) == [(3, 0)]
 
 
-def test_entries_of_a_lost_quiet_heartbeat_are_resent_when_the_peer_rejects_the_next(stage: Stage) -> None:
+def test_entries_of_a_lost_heartbeat_that_needed_no_reply_are_resent_when_the_peer_rejects_the_next(
+    stage: Stage,
+) -> None:
     stage.write_thriftily(2)
     quiet_heartbeat(stage)
     stage.now += 0.2
@@ -60,12 +62,12 @@ def test_entries_of_a_lost_quiet_heartbeat_are_resent_when_the_peer_rejects_the_
     assert (sent.quiet, shape([sent])) == (False, [(1, 2)])
 
 
-def test_heartbeat_needs_a_reply_after_the_maximum_number_of_quiet_ones(stage: Stage) -> None:
+def test_heartbeat_needs_a_reply_after_the_maximum_number_of_heartbeats_without_one(stage: Stage) -> None:
     loud = [not quiet_heartbeat(stage).quiet for _ in range(QUIET_MAX + 1)]
     assert loud == [False] * QUIET_MAX + [True]
 
 
-def test_heartbeat_after_the_quiet_ones_covers_all_entries_that_they_carried(stage: Stage) -> None:
+def test_heartbeat_that_needs_a_reply_covers_all_entries_of_the_earlier_ones_that_needed_none(stage: Stage) -> None:
     stage.write_thriftily(2)
     for _ in range(QUIET_MAX):
         quiet_heartbeat(stage)
@@ -74,13 +76,13 @@ def test_heartbeat_after_the_quiet_ones_covers_all_entries_that_they_carried(sta
     )
 
 
-def test_no_heartbeat_is_quiet_before_the_match_index_is_known() -> None:
+def test_every_heartbeat_needs_a_reply_until_the_match_index_is_known() -> None:
     stage = Stage(replace(SETTINGS, thrifty=1))
     stage.lead(last=3)
     assert [sent.quiet for sent in stage.heartbeat(quiet=True)] == [False]
 
 
-def test_heartbeat_is_not_quiet_if_the_peer_lacks_more_than_one_datagram(stage: Stage) -> None:
+def test_heartbeat_needs_a_reply_if_the_peer_lacks_more_than_one_datagram_of_entries(stage: Stage) -> None:
     """Only replies keep a leader from sending faster than the peer can store."""
     stage.write_thriftily(SETTINGS.batch_entries + 1)
     stage.heartbeat(quiet=True)
@@ -88,12 +90,12 @@ def test_heartbeat_is_not_quiet_if_the_peer_lacks_more_than_one_datagram(stage: 
     assert (sent.quiet, len(sent.entries)) == (False, SETTINGS.batch_entries)
 
 
-def test_entries_that_a_majority_needs_are_never_sent_quietly(stage: Stage) -> None:
+def test_entries_that_a_majority_needs_are_always_sent_with_a_request_for_a_reply(stage: Stage) -> None:
     quiet_heartbeat(stage)
     assert [sent.quiet for sent in stage.replicate()] == [False]
 
 
-def test_heartbeat_that_needs_a_reply_is_not_made_quiet_by_a_later_one(stage: Stage) -> None:
+def test_pending_heartbeat_still_needs_a_reply_after_a_later_one_that_needs_none_is_requested(stage: Stage) -> None:
     stage.write_thriftily(1)
     stage.heartbeat()
     stage.heartbeat(quiet=True)
@@ -135,7 +137,7 @@ def test_thrifty_replicator_resends_an_overdue_append_with_the_next_heartbeat(st
     assert [sent.quiet for sent in (*stage.heartbeat(quiet=True), *stage.read())] == [False]
 
 
-def test_heartbeat_without_a_reply_is_reported_as_overdue(stage: Stage) -> None:
+def test_replicator_reports_a_heartbeat_without_a_reply_as_overdue(stage: Stage) -> None:
     """An idle leader learns as quickly as a busy one that a follower is down."""
     stage.now += 0.2
     stage.heartbeat()

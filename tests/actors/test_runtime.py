@@ -23,7 +23,7 @@ def tell_all(address: Address[str], name: str) -> None:
 # --- delivery ---
 
 
-def test_messages_of_one_sender_are_handled_in_sending_order(stage: Stage) -> None:
+def test_actor_handles_the_messages_of_one_sender_in_sending_order(stage: Stage) -> None:
     address, recorder = stage.record()
     stage.runtime.run()
     for number in range(1000):
@@ -31,7 +31,7 @@ def test_messages_of_one_sender_are_handled_in_sending_order(stage: Stage) -> No
     assert [next_of(recorder) for _ in range(1000)] == [str(number) for number in range(1000)]
 
 
-def test_messages_of_several_senders_are_all_handled_in_each_senders_order(stage: Stage) -> None:
+def test_actor_handles_all_messages_of_several_senders_in_each_senders_order(stage: Stage) -> None:
     address, recorder = stage.record()
     stage.runtime.run()
     senders = [threading.Thread(target=tell_all, args=(address, name)) for name in "abc"]
@@ -44,7 +44,7 @@ def test_messages_of_several_senders_are_all_handled_in_each_senders_order(stage
         sender.join()
 
 
-def test_no_message_is_handled_before_the_runtime_runs(stage: Stage) -> None:
+def test_no_actor_handles_a_message_before_the_runtime_is_started(stage: Stage) -> None:
     address, recorder = stage.record()
     address.tell("early")
     assert recorder.received.empty()

@@ -37,7 +37,7 @@ def test_environment_variable_is_the_name_of_its_setting_in_upper_case() -> None
 
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("text", ["x", "-1", "1.5", "1e3", " 5", "+5", "٣", "9" * 5000, "0x10"])
-def test_setting_that_is_not_an_integer_in_range_is_refused_in_one_sentence(name: str, text: str) -> None:
+def test_setting_that_is_not_an_integer_in_range_is_refused_with_a_one_sentence_error(name: str, text: str) -> None:
     sentence = refusal({variable(name): text})
     assert sentence.startswith(f"{variable(name)} must be a whole number from ")
     assert sentence.endswith(".")
@@ -67,12 +67,12 @@ def test_three_heartbeats_must_fit_into_the_minimum_election_timeout() -> None:
 
 
 @pytest.mark.parametrize("name", PROFILES)
-def test_profile_provides_the_defaults_that_single_settings_override(name: str) -> None:
+def test_settings_profile_provides_the_defaults_that_single_settings_override(name: str) -> None:
     assert settings_from({"RAFT_PROFILE": name}) == PROFILES[name]
     assert settings_from({"RAFT_PROFILE": name, "RAFT_WINDOW": "3"}) == replace(PROFILES[name], window=3)
 
 
-def test_the_simulators_profile_is_the_default() -> None:
+def test_default_settings_profile_is_the_one_for_simulators() -> None:
     assert settings_from({}) == PROFILES["simulator"] == Settings()
 
 
@@ -123,12 +123,12 @@ def test_every_environment_variable_that_a_node_reads_is_accepted() -> None:
     assert settings_from(dict.fromkeys(known_variables(), "")) == Settings()
 
 
-def test_seed_comes_from_the_environment_or_else_from_the_caller() -> None:
+def test_random_seed_comes_from_the_environment_or_else_from_the_caller() -> None:
     assert seed_from({"RAFT_SEED": "any printable text 1"}, otherwise="another") == "any printable text 1"
     assert seed_from({}, otherwise="another") == "another"
 
 
 @pytest.mark.parametrize("text", ["\udcff", "é", "a\n", "x" * 101])
-def test_seed_that_is_not_short_printable_ascii_is_refused(text: str) -> None:
+def test_random_seed_that_is_not_short_printable_ascii_is_refused(text: str) -> None:
     with pytest.raises(SettingsError, match=r"^RAFT_SEED must be at most 100 printable ASCII characters\.$"):
         seed_from({"RAFT_SEED": text}, otherwise="another")

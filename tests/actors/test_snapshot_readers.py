@@ -44,19 +44,19 @@ def keeps(readers: SnapshotReaders, first: int = 10**9) -> int:
     return readers.kept_from(index(first))
 
 
-def test_snapshot_updates_are_not_deferred_without_a_reader(readers: SnapshotReaders) -> None:
+def test_snapshot_updates_are_not_deferred_while_no_peer_reads_the_snapshot(readers: SnapshotReaders) -> None:
     assert not readers.are_waited_for
     assert keeps(readers, 7) == 7
 
 
-def test_snapshot_updates_wait_for_a_reader_until_its_last_chunk(readers: SnapshotReaders) -> None:
+def test_snapshot_updates_wait_for_a_reading_peer_until_its_last_chunk(readers: SnapshotReaders) -> None:
     readers.reads(PEER, index(100))
     assert readers.are_waited_for
     readers.has_read(PEER, index(100), index(130))
     assert not readers.are_waited_for
 
 
-def test_snapshot_updates_wait_for_all_readers(readers: SnapshotReaders) -> None:
+def test_snapshot_updates_wait_for_all_peers_that_read_the_snapshot(readers: SnapshotReaders) -> None:
     for peer in (PEER, OTHER):
         readers.reads(peer, index(100))
     readers.has_read(PEER, index(100), index(100))
@@ -91,7 +91,7 @@ def test_reading_a_chunk_resets_the_idle_limit_of_a_snapshot_reader(readers: Sna
 
 
 @pytest.mark.parametrize(("count", "waited"), [(HELD_BACK_MAX, True), (HELD_BACK_MAX + 1, False)])
-def test_active_snapshot_reader_is_dropped_at_the_overall_limit(
+def test_active_snapshot_reader_is_dropped_at_the_overall_limit_of_deferred_updates(
     readers: SnapshotReaders, count: int, waited: bool
 ) -> None:
     """The log grows for as long as the snapshot stays unchanged."""
@@ -158,7 +158,9 @@ def test_no_entries_are_retained_for_a_snapshot_reader_that_stays_idle(
     assert keeps(readers) == kept
 
 
-def test_reading_entries_resets_the_idle_limit_of_a_catching_up_peer(readers: SnapshotReaders) -> None:
+def test_reading_entries_resets_the_idle_limit_for_retaining_the_log_for_a_catching_up_peer(
+    readers: SnapshotReaders,
+) -> None:
     reading_on(readers)
     last = 100
     for _ in range(3):
@@ -168,7 +170,7 @@ def test_reading_entries_resets_the_idle_limit_of_a_catching_up_peer(readers: Sn
 
 
 @pytest.mark.parametrize(("behind", "kept"), [(HELD_BACK_ENTRIES_MAX, 101), (HELD_BACK_ENTRIES_MAX + 1, 10**9)])
-def test_no_entries_are_retained_for_an_active_reader_that_is_too_far_behind(
+def test_no_entries_are_retained_for_an_active_snapshot_reader_that_is_too_far_behind(
     readers: SnapshotReaders, behind: int, kept: int
 ) -> None:
     reading_on(readers).told_of(index(101 + behind))

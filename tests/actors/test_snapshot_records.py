@@ -55,13 +55,13 @@ def test_applied_writes_survive_a_round_trip_through_a_snapshot_record(writes: l
 
 
 @pytest.mark.parametrize("record", [("t/", "1"), ("t/one", "1"), ("t/0000000000000001", ""), ("t/1", "one")])
-def test_malformed_term_record_raises_value_error(record: Record) -> None:
+def test_malformed_term_record_of_a_snapshot_raises_value_error(record: Record) -> None:
     with pytest.raises(ValueError, match="invalid literal"):
         list(terms_in([record]))
 
 
 @pytest.mark.parametrize("content", ["", "x", "[", "{}", "[1]", "[[1]]", '[["1","0015","m"]]', '[[1,"0015","m",2]]'])
-def test_malformed_writes_record_raises_value_error(content: str) -> None:
+def test_malformed_deduplication_record_of_a_snapshot_raises_value_error(content: str) -> None:
     with pytest.raises(ValueError, match=r"JSON|Expected|truncated"):
         list(writes_in([("w/0000000000000001", content)]))
 
@@ -70,25 +70,25 @@ def test_malformed_writes_record_raises_value_error(content: str) -> None:
 
 
 @given(st.text(max_size=32))
-def test_message_id_of_usual_length_is_stored_unchanged(mid: str) -> None:
+def test_message_id_of_usual_length_is_stored_unchanged_in_a_deduplication_record(mid: str) -> None:
     assert remembered_mid(mid) == mid
 
 
 @given(st.text(min_size=33, max_size=80))
-def test_long_message_id_is_stored_as_a_digest_that_no_short_one_equals(mid: str) -> None:
+def test_deduplication_record_stores_a_long_message_id_as_a_digest_that_no_short_id_equals(mid: str) -> None:
     assert len(remembered_mid(mid)) == 33
 
 
 @given(st.text(max_size=80), st.text(max_size=80))
-def test_different_message_ids_are_stored_as_different_values(one: str, other: str) -> None:
+def test_different_message_ids_are_stored_as_different_values_in_a_deduplication_record(one: str, other: str) -> None:
     assert (remembered_mid(one) == remembered_mid(other)) == (one == other)
 
 
-def test_message_id_that_looks_like_a_digest_does_not_collide_with_it() -> None:
+def test_deduplication_record_distinguishes_a_digest_from_a_message_id_that_looks_like_one() -> None:
     digest = remembered_mid("x" * 40)
     assert remembered_mid(digest) != digest
 
 
-def test_writes_record_is_named_after_the_index_of_its_first_write() -> None:
+def test_deduplication_record_is_named_after_the_index_of_its_first_write() -> None:
     name, _ = writes_record([(index(12), ClientId("0015"), "a"), (index(15), ClientId("0015"), "b")])
     assert name == "w/0000000000000012"

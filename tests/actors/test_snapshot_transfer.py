@@ -55,7 +55,7 @@ def test_snapshot_transfer_rejects_chunks_that_do_not_continue_it(transfer: Snap
     assert not transfer.fits(part(2, 4, last=12))
 
 
-def test_chunk_checksum_covers_all_records_up_to_the_end_of_the_chunk(transfer: SnapshotTransfer) -> None:
+def test_snapshot_chunk_checksum_covers_all_records_up_to_the_end_of_the_chunk(transfer: SnapshotTransfer) -> None:
     first = records_checksum(RECORDS[:2], 0)
     assert transfer.checksum == first
     transfer.proceed(part(2, 5))
@@ -64,7 +64,7 @@ def test_chunk_checksum_covers_all_records_up_to_the_end_of_the_chunk(transfer: 
     assert transfer.checksum == first
 
 
-def test_chunk_counts_as_accepted_when_the_peer_requests_the_next_offset(transfer: SnapshotTransfer) -> None:
+def test_snapshot_chunk_counts_as_accepted_when_the_peer_requests_the_next_offset(transfer: SnapshotTransfer) -> None:
     assert transfer.has_received(taken(2))
     assert not transfer.has_received(taken(1))
     assert not transfer.has_received(taken(2, last=12))
@@ -84,7 +84,7 @@ def test_snapshot_transfer_restarts_when_the_peer_replies_to_the_current_chunk_w
     assert not transfer.must_restart(taken(2, sent_at=2.0))
 
 
-def test_lost_chunk_is_retried_a_bounded_number_of_times_and_then_waits_for_the_peer(
+def test_lost_snapshot_chunk_is_retried_a_bounded_number_of_times_and_then_waits_for_the_peer(
     transfer: SnapshotTransfer,
 ) -> None:
     waits = []

@@ -65,7 +65,7 @@ def test_peer_datagram_with_a_wrong_checksum_is_dropped(reader: Reader) -> None:
     assert reader.rejections() == [("damaged", "$"), ("damaged", "$")]
 
 
-def test_client_datagrams_need_no_valid_checksum(reader: Reader) -> None:
+def test_socket_reader_accepts_client_datagrams_without_a_valid_checksum(reader: Reader) -> None:
     (inbound,) = reader.receive(get("a"), b'{"clock":3,"crc":"00000000",' + get("b")[1:])
     assert [request.MID for request in inbound.requests] == ["a", "b"]
 
@@ -81,18 +81,20 @@ def test_client_datagrams_need_no_valid_checksum(reader: Reader) -> None:
         get(src=NOBODY),
     ],
 )
-def test_message_from_an_invalid_sender_is_dropped_and_audited(reader: Reader, payload: bytes) -> None:
+def test_socket_reader_drops_and_audits_a_message_from_an_invalid_sender(reader: Reader, payload: bytes) -> None:
     assert reader.receive(payload) == []
     assert reader.rejections() == [("foreign_source", "$.src")]
 
 
 @pytest.mark.parametrize("payload", [vote(dst=PEER), get(dst=PEER), get(dst="0015")])
-def test_message_for_another_node_is_dropped_and_audited(reader: Reader, payload: bytes) -> None:
+def test_socket_reader_drops_and_audits_a_message_for_another_node(reader: Reader, payload: bytes) -> None:
     assert reader.receive(payload) == []
     assert reader.rejections() == [("foreign_destination", "$.dst")]
 
 
-def test_malformed_datagram_is_audited_with_its_reason_and_does_not_affect_its_batch(reader: Reader) -> None:
+def test_socket_reader_audits_a_malformed_datagram_with_its_reason_and_keeps_the_rest_of_its_batch(
+    reader: Reader,
+) -> None:
     (inbound,) = reader.receive(b'{"type": "\xff', get("good"))
     assert [request.MID for request in inbound.requests] == ["good"]
     (event,) = reader.audit.events("datagram.rejected")
@@ -100,7 +102,7 @@ def test_malformed_datagram_is_audited_with_its_reason_and_does_not_affect_its_b
     assert event["head"] == repr(b'{"type": "\xff')
 
 
-def test_only_the_start_of_a_large_malformed_datagram_is_audited(reader: Reader) -> None:
+def test_socket_reader_audits_only_the_start_of_a_large_malformed_datagram(reader: Reader) -> None:
     reader.receive(b"x" * 60_000)
     (event,) = reader.audit.events("datagram.rejected")
     assert event["head"] == repr(b"x" * 64)
@@ -115,7 +117,7 @@ def test_batch_without_valid_messages_is_not_passed_to_consensus(reader: Reader)
     assert reader.receive(b"", b"{}", encode(Hello(src=PEER, dst=ME, leader=NOBODY))) == []
 
 
-def test_single_datagram_is_passed_on_without_waiting_for_a_batch(reader: Reader) -> None:
+def test_socket_reader_passes_on_a_single_datagram_without_waiting_for_a_batch(reader: Reader) -> None:
     (inbound,) = reader.receive(vote(1))
     assert (len(inbound.peers), inbound.requests) == (1, ())
 
@@ -126,7 +128,7 @@ def test_socket_reader_passes_on_duplicate_datagrams(reader: Reader) -> None:
     assert (len(inbound.peers), len(inbound.requests)) == (2, 2)
 
 
-def test_rejected_datagram_does_not_affect_later_ones(reader: Reader) -> None:
+def test_socket_reader_accepts_later_datagrams_after_a_rejected_one(reader: Reader) -> None:
     reader.receive(vote(src="0009"), get(dst=PEER), b"\xff")
     (inbound,) = reader.receive(get("good"), vote(3), seconds=2.0)
     assert ([request.MID for request in inbound.requests], [peer.src for peer in inbound.peers]) == (["good"], [PEER])

@@ -58,7 +58,7 @@ def test_read_reply_goes_to_its_client_with_its_message_id(machine: Machine) -> 
     assert machine.wire.sent == [GetOk(src=ME, dst=CLIENT, leader=PEER, MID=RequestId("x"), value="1")]
 
 
-def test_a_no_op_takes_an_index_and_changes_nothing(machine: Machine) -> None:
+def test_state_machine_applies_a_no_op_by_advancing_its_index_and_changing_nothing_else(machine: Machine) -> None:
     machine.apply(1, put(1, "a", key="x", value="1"), no_op(Term(2)))
     machine.apply(3, put(2, "b", key="y", value="2"))
     assert machine.read("x", "y") == ["1", "2"]

@@ -51,7 +51,7 @@ def test_snapshot_is_taken_after_the_configured_number_of_entries() -> None:
     assert [snapshot.last_included_index for snapshot in saved(store)] == [3]
 
 
-def test_snapshots_are_taken_at_their_due_indexes_within_one_large_apply() -> None:
+def test_snapshots_are_taken_at_their_due_indexes_within_one_large_batch_of_applied_entries() -> None:
     store = machine(entries=3)
     store.apply(1, *puts(1, 10))
     assert [snapshot.last_included_index for snapshot in saved(store)] == [3, 6, 9]
@@ -161,7 +161,7 @@ def test_state_machine_raises_on_snapshot_chunks_that_are_not_consecutive() -> N
 # --- each write once ---------------------------------------------------------------------------------------------
 
 
-def test_a_repeated_write_takes_an_index_and_is_audited_with_it() -> None:
+def test_state_machine_advances_its_index_for_a_repeated_write_and_audits_it_with_that_index() -> None:
     store = machine()
     store.apply(1, put(1, "a", value="first"), put(1, "b", value="second"), put(1, "a", value="first"))
     assert store.read("k") == ["second"]
@@ -181,13 +181,13 @@ def answer(store: Machine, since: int | None) -> GetOk:
 
 
 @pytest.mark.parametrize("since", [0, 1, 99])
-def test_read_with_a_since_index_gets_the_applied_index_in_the_reply(since: int) -> None:
+def test_read_with_a_deduplication_since_index_gets_the_applied_index_in_the_reply(since: int) -> None:
     store = machine()
     store.apply(1, put(1, "a"), no_op(Term(2)))
     assert answer(store, since).index == 2
 
 
-def test_read_without_a_since_index_gets_no_index_in_the_reply() -> None:
+def test_read_without_a_deduplication_since_index_gets_no_index_in_the_reply() -> None:
     """Third-party clients may expect only the fields of the simulator protocol."""
     store = machine()
     store.apply(1, put(1, "a"))

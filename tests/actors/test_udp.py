@@ -76,7 +76,7 @@ def test_sending_to_a_closed_udp_port_is_no_error(network: Network) -> None:
     assert network.audit.names() == []
 
 
-def test_each_datagram_carries_the_next_time_of_the_nodes_logical_clock(network: Network) -> None:
+def test_each_sent_datagram_carries_the_next_time_of_the_nodes_logical_clock(network: Network) -> None:
     for _ in range(2):
         network.datagrams.send(HELLO)
     network.clock.heard([40])
@@ -84,7 +84,7 @@ def test_each_datagram_carries_the_next_time_of_the_nodes_logical_clock(network:
     assert [stamp_of(network.socket.recv(70_000)) for _ in range(3)] == [1, 2, 42]
 
 
-def test_prestamped_datagram_is_sent_with_its_stamp(network: Network) -> None:
+def test_datagram_that_already_has_a_logical_timestamp_is_sent_with_that_timestamp(network: Network) -> None:
     """The recorder needs the logical time of a message before it is sent."""
     network.datagrams.transmit(HELLO, 17)
     assert network.socket.recv(70_000) == stamped(encode(HELLO), 17)

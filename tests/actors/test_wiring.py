@@ -113,7 +113,7 @@ def node() -> Node:
     return Node()
 
 
-def test_wiring_gives_every_actor_a_unique_name(node: Node) -> None:
+def test_node_wiring_gives_every_actor_a_unique_name(node: Node) -> None:
     others = {"consensus", "election_timer", "log_store", "socket_reader", "state_machine"}
     assert sorted(node.runtime.names) == sorted({*others, *(f"replicator/{peer}" for peer in PEERS)})
 
@@ -122,18 +122,18 @@ def test_wiring_gives_every_actor_a_unique_name(node: Node) -> None:
     ("kind", "count"),
     [(Consensus, 1), (ElectionTimer, 1), (LogStore, 1), (StateMachine, 1), (SocketReader, 1), (Replicator, 2)],
 )
-def test_wiring_builds_one_actor_of_each_kind_and_a_replicator_for_each_peer(
+def test_node_wiring_builds_one_actor_of_each_kind_and_a_replicator_for_each_peer(
     node: Node, kind: type, count: int
 ) -> None:
     assert sum(isinstance(actor, kind) for actor in node.runtime.built) == count
 
 
-def test_nothing_happens_before_the_runtime_runs_and_start_is_the_first_message(node: Node) -> None:
+def test_wired_node_sends_nothing_before_its_runtime_runs_and_has_only_start_queued(node: Node) -> None:
     assert node.wire.sent == []
     assert [message for _, message in node.runtime.waiting] == [Start(at=at(50.0))]
 
 
-def test_a_started_replica_says_hello_and_waits(node: Node) -> None:
+def test_started_replica_sends_hello_and_delays_its_first_election(node: Node) -> None:
     node.runtime.settle()
     assert node.wire.sent == [Hello(src=ME, dst=NOBODY, leader=NOBODY)]
     (due,) = node.runtime.dues()

@@ -151,7 +151,7 @@ def test_cluster_is_safe_at_every_step_and_live_once_faults_end(seed: int) -> No
 
 
 @pytest.mark.sweep
-def test_random_cluster_runs_include_leader_changes_and_completed_writes() -> None:
+def test_random_raft_cluster_simulations_include_leader_changes_and_completed_writes() -> None:
     """A run in which nothing happens could not fail."""
     for seed in range(10):
         if seed not in EVENTS:
@@ -161,7 +161,7 @@ def test_random_cluster_runs_include_leader_changes_and_completed_writes() -> No
 
 
 @pytest.mark.sweep
-def test_random_cluster_run_is_determined_by_its_seed() -> None:
+def test_simulated_raft_cluster_run_is_determined_by_its_seed() -> None:
     """A failure can be reproduced from its seed."""
 
     def final_state(seed: int) -> object:

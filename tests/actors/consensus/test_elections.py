@@ -23,7 +23,7 @@ from tests.actors.consensus.driver import STARTED_AT, Replica, campaigns, candid
 # --- the start -------------------------------------------------------------------------------------------------
 
 
-def test_first_message_of_a_replica_is_hello() -> None:
+def test_replica_sends_hello_to_the_simulator_before_any_other_message() -> None:
     """Nothing may be delivered to a replica before its hello."""
     replica = Replica()
     assert replica.wire.take() == [Hello(src=A, dst=NOBODY, leader=NOBODY)]

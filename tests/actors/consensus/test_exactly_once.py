@@ -43,14 +43,14 @@ def refused(replica: Replica) -> list[str]:
 # --- index in answers --------------------------------------------------------------------------------------------
 
 
-def test_write_with_a_since_index_gets_the_index_of_its_entry_in_the_reply() -> None:
+def test_write_with_a_deduplication_since_index_gets_the_index_of_its_entry_in_the_reply() -> None:
     replica = serving(log=3)
     replica.asked(put("1", since=0), put("2", since=3))
     commit(replica)
     assert [(answer.MID, answer.index) for answer in replica.says(PutOk)] == [("1", 4), ("2", 5)]
 
 
-def test_write_without_a_since_index_gets_no_index_in_the_reply() -> None:
+def test_write_without_a_deduplication_since_index_gets_no_index_in_the_reply() -> None:
     """Third-party clients may expect only the fields of the simulator protocol."""
     replica = serving()
     replica.asked(put("1"))
@@ -58,14 +58,14 @@ def test_write_without_a_since_index_gets_no_index_in_the_reply() -> None:
     assert [answer.index for answer in replica.says(PutOk)] == [UNSET]
 
 
-def test_read_with_a_since_index_reaches_the_state_machine_unchanged() -> None:
+def test_read_with_a_deduplication_since_index_reaches_the_state_machine_unchanged() -> None:
     """Only the state machine knows how far it has applied the log."""
     replica = serving()
     replica.asked(get("1", since=0))
     assert [request.since for message in replica.state_machine.only(Read) for request in message.requests] == [0]
 
 
-def test_since_index_of_a_write_is_not_stored_in_the_log() -> None:
+def test_deduplication_since_index_of_a_write_is_not_stored_in_the_log() -> None:
     replica, other = serving(), serving()
     replica.asked(put("1", since=1))
     other.asked(put("1"))
@@ -108,7 +108,7 @@ def test_write_is_refused_once_it_is_older_than_the_deduplication_window() -> No
     assert len(replica.log_terms) == 7
 
 
-def test_write_refused_for_its_age_gets_no_entry_and_is_audited() -> None:
+def test_write_refused_as_too_old_to_deduplicate_gets_no_entry_and_is_audited() -> None:
     replica = serving(log=8)
     replica.asked(put("1", since=0))
     assert len(replica.log_terms) == 8
@@ -117,7 +117,7 @@ def test_write_refused_for_its_age_gets_no_entry_and_is_audited() -> None:
     assert event["reason"] == "whether it was applied before is forgotten"
 
 
-def test_write_refused_for_its_age_is_accepted_with_a_newer_since_index() -> None:
+def test_write_refused_as_too_old_to_deduplicate_is_accepted_with_a_newer_since_index() -> None:
     replica = serving(log=8)
     replica.asked(put("1", since=0))
     replica.asked(put("1", since=8))
@@ -148,14 +148,14 @@ def test_deduplication_window_of_a_held_write_is_checked_when_it_is_appended() -
     assert client_replies(replica) == [("young", "ok")]
 
 
-def test_write_without_a_since_index_is_never_refused_for_its_age() -> None:
+def test_write_without_a_since_index_is_never_refused_as_too_old_to_deduplicate() -> None:
     replica = serving(log=50)
     replica.asked(put("1"))
     commit(replica)
     assert client_replies(replica) == [("1", "ok")]
 
 
-def test_write_with_a_since_index_beyond_the_log_is_accepted() -> None:
+def test_write_with_a_deduplication_since_index_beyond_the_log_is_accepted() -> None:
     """The client has the index from a newer leader, or is mistaken."""
     replica = serving()
     replica.asked(put("1", since=10**9))
@@ -163,7 +163,7 @@ def test_write_with_a_since_index_beyond_the_log_is_accepted() -> None:
     assert client_replies(replica) == [("1", "ok")]
 
 
-def test_a_read_is_never_refused_for_its_age() -> None:
+def test_read_is_never_refused_for_being_older_than_the_deduplication_window() -> None:
     replica = serving(log=50)
     replica.asked(get("1", since=0))
     assert replica.read() == ["1"]

@@ -86,13 +86,13 @@ def test_follower_stores_and_acknowledges_entries_after_a_matching_previous_entr
     assert matches(replica) == [3]
 
 
-def test_follower_stores_a_quiet_append_without_acknowledging_it() -> None:
+def test_follower_stores_an_append_marked_as_needing_no_reply_without_acknowledging_it() -> None:
     replica = follower(1)
     replica.hears(replace(append(B, term=1, prev=(1, 1), entries=entries(1), commit=1), quiet=True))
     assert (replica.log_terms, replica.commit_index, matches(replica)) == ([1, 1], 1, [])
 
 
-def test_follower_rejects_a_mismatching_append_even_if_it_is_quiet() -> None:
+def test_follower_rejects_a_mismatching_append_even_if_it_is_marked_as_needing_no_reply() -> None:
     """The leader would not notice otherwise that something was lost."""
     replica = follower(1)
     replica.hears(replace(append(B, term=1, prev=(3, 1)), quiet=True))

@@ -38,20 +38,20 @@ def replicated(replica: Replica, peer: NodeId) -> list[tuple[int, int]]:
 
 
 @pytest.mark.parametrize("size", [3, 4, 5])
-def test_under_load_an_entry_goes_only_to_the_followers_that_a_majority_needs(size: int) -> None:
+def test_hedged_leader_under_load_sends_an_entry_only_to_the_followers_that_a_majority_needs(size: int) -> None:
     replica = busy_leader(size)
     replica.asked(put("a"))
     assert tuple(peer for peer in replica.peers if replicated(replica, peer)) == replica.peers[: size // 2]
 
 
-def test_an_entry_after_a_pause_goes_to_all_followers() -> None:
+def test_hedged_leader_sends_an_entry_after_an_idle_period_to_all_followers() -> None:
     replica = busy_leader()
     replica.passes(INTERVAL_MS / 2)
     replica.asked(put("a"))
     assert replicated(replica, B) == replicated(replica, C) == [(3, 1)]
 
 
-def test_deferred_entries_are_sent_together_within_the_hedging_interval() -> None:
+def test_hedged_leader_sends_deferred_entries_together_within_the_hedging_interval() -> None:
     replica = busy_leader()
     replica.asked(put("a"))
     began = replica.now
@@ -63,7 +63,7 @@ def test_deferred_entries_are_sent_together_within_the_hedging_interval() -> Non
     assert replicated(replica, C) == [(3, 2)]
 
 
-def test_a_follower_that_overtakes_the_preferred_one_commits_the_entry_and_replaces_it() -> None:
+def test_hedged_leader_commits_by_a_faster_follower_and_prefers_it_from_then_on() -> None:
     replica = busy_leader()
     replica.asked(put("a"))
     is_due(replica, C)
@@ -75,7 +75,7 @@ def test_a_follower_that_overtakes_the_preferred_one_commits_the_entry_and_repla
     assert (replicated(replica, B), replicated(replica, C)) == ([], [(5, 1)])
 
 
-def test_a_read_is_confirmed_by_the_preferred_follower_without_its_replicator() -> None:
+def test_hedged_leader_confirms_a_read_with_its_preferred_follower_bypassing_the_replicator() -> None:
     replica = busy_leader()
     replica.asked(get("r"))
     (request,) = replica.says(AppendEntries)
@@ -86,7 +86,7 @@ def test_a_read_is_confirmed_by_the_preferred_follower_without_its_replicator() 
     assert replica.told(B, Acknowledged) == []
 
 
-def test_the_other_follower_confirms_a_read_if_the_preferred_one_is_silent() -> None:
+def test_hedged_leader_confirms_a_read_with_another_follower_if_the_preferred_one_is_silent() -> None:
     replica = busy_leader()
     replica.asked(get("r"))
     assert len(replica.told(C, ScheduleHeartbeat)) == 1
@@ -96,7 +96,7 @@ def test_the_other_follower_confirms_a_read_if_the_preferred_one_is_silent() -> 
     assert replica.read() == ["r"]
 
 
-def test_a_read_after_a_write_schedules_the_commit_index_for_the_preferred_follower() -> None:
+def test_read_after_a_write_makes_a_hedged_leader_schedule_a_heartbeat_to_its_preferred_follower() -> None:
     replica = busy_leader()
     replica.asked(get("r"))
     assert len(replica.told(B, ScheduleHeartbeat)) == 1

@@ -56,20 +56,20 @@ def following_with_pauses_expected() -> Replica:
     return replica
 
 
-def test_a_follower_waits_out_a_bounded_pause_of_its_leader() -> None:
+def test_follower_delays_its_election_for_a_bounded_time_while_leader_pauses_are_expected() -> None:
     replica = following_with_pauses_expected()
     replica.times_out(after_ms=900)
     assert replica.says(PreVote)
 
 
-def test_a_follower_campaigns_as_usual_once_pauses_are_no_longer_expected() -> None:
+def test_follower_campaigns_at_the_usual_timeout_once_leader_pauses_are_no_longer_expected() -> None:
     replica = following_with_pauses_expected()
     replica.tell(ExpectPauses(is_on=False))
     replica.times_out(after_ms=1)
     assert replica.says(PreVote)
 
 
-def test_a_leader_waits_out_a_bounded_pause_of_its_followers() -> None:
+def test_leader_delays_its_step_down_for_a_bounded_time_while_follower_pauses_are_expected() -> None:
     replica = leader(3)
     replica.tell(ExpectPauses(is_on=True))
     replica.times_out(after_ms=1900)

@@ -46,7 +46,7 @@ def outcomes(replica: Replica) -> list[NodeId | None]:
 # --- the leader ------------------------------------------------------------------------------------------------------
 
 
-def test_transfer_sends_timeout_now_to_the_first_up_to_date_follower_that_replies() -> None:
+def test_leadership_transfer_sends_timeout_now_to_the_first_up_to_date_follower_to_reply() -> None:
     replica = settled_leader()
     replica.begins_transfer()
     assert [len(replica.told(peer, Heartbeat)) for peer in replica.peers] == [1, 1]
@@ -56,7 +56,7 @@ def test_transfer_sends_timeout_now_to_the_first_up_to_date_follower_that_replie
     assert told(replica) == [C]
 
 
-def test_transfer_ignores_replies_to_appends_sent_before_it_began() -> None:
+def test_leadership_transfer_ignores_replies_to_appends_sent_before_it_began() -> None:
     replica = settled_leader()
     before = replica.now
     replica.begins_transfer()
@@ -64,7 +64,7 @@ def test_transfer_ignores_replies_to_appends_sent_before_it_began() -> None:
     assert told(replica) == []
 
 
-def test_transfer_sends_no_timeout_now_before_a_follower_has_the_whole_log() -> None:
+def test_leadership_transfer_sends_no_timeout_now_before_a_follower_has_the_whole_log() -> None:
     replica = settled_leader(5)
     replica.asked(put("1"))
     replica.begins_transfer()
@@ -77,7 +77,7 @@ def test_transfer_sends_no_timeout_now_before_a_follower_has_the_whole_log() -> 
     assert told(replica) == [C]
 
 
-def test_writes_during_a_transfer_are_held_for_the_next_leader() -> None:
+def test_writes_during_a_leadership_transfer_are_held_for_the_next_leader() -> None:
     replica = transferring_leader()
     replica.asked(put("1"))
     assert replica.core.log.last_index == 1
@@ -104,7 +104,7 @@ def test_reads_use_the_lease_until_timeout_now_is_sent_and_need_confirmation_aft
     assert [event["mid"] for event in replica.audit.events("request.held")] == ["held"]
 
 
-def test_leader_resumes_without_a_lease_if_the_transfer_times_out() -> None:
+def test_leader_resumes_without_a_lease_if_the_leadership_transfer_times_out() -> None:
     replica = transferring_leader()
     replica.asked(put("1"))
     replica.hears(accepted(C, term=1, match=1, at=replica.now))
@@ -128,7 +128,7 @@ def test_timeout_now_is_resent_to_a_successor_that_does_not_campaign() -> None:
     assert told(replica) == [B]
 
 
-def test_transfer_picks_another_successor_when_the_first_has_crashed() -> None:
+def test_leadership_transfer_picks_another_successor_when_the_first_has_crashed() -> None:
     """One missing reply may be a loss; the second decides."""
     replica = transferring_leader()
     replica.hears(accepted(C, term=1, match=1, at=replica.now))
@@ -139,14 +139,14 @@ def test_transfer_picks_another_successor_when_the_first_has_crashed() -> None:
     assert told(replica) == [C]
 
 
-def test_transfer_picks_another_successor_when_the_first_has_left_the_cluster() -> None:
+def test_leadership_transfer_picks_another_successor_when_the_first_has_left_the_cluster() -> None:
     replica = transferring_leader()
     replica.hears(accepted(C, term=1, match=1, at=replica.now))
     replica.tell(ReplaceMembers(members=(A, C), at=Instant(replica.now)))
     assert told(replica) == [C]
 
 
-def test_transfer_is_abandoned_if_no_follower_replies() -> None:
+def test_leadership_transfer_is_abandoned_if_no_follower_replies() -> None:
     replica = settled_leader()
     replica.begins_transfer()
     for peer in (B, C, B, C):
@@ -158,14 +158,14 @@ def test_transfer_is_abandoned_if_no_follower_replies() -> None:
     assert replica.core.log.last_index == 2
 
 
-def test_transfer_does_not_begin_without_recent_contact_with_a_follower() -> None:
+def test_leadership_transfer_does_not_begin_without_recent_contact_with_a_follower() -> None:
     replica = settled_leader()
     replica.passes(replica.settings.election_timeout_min_ms)
     replica.begins_transfer()
     assert outcomes(replica) == [A]
 
 
-def test_transfer_in_a_single_node_cluster_keeps_the_leader() -> None:
+def test_leadership_transfer_in_a_single_node_cluster_keeps_the_leader() -> None:
     replica = Replica(1)
     replica.times_out()
     replica.begins_transfer()
@@ -173,7 +173,7 @@ def test_transfer_in_a_single_node_cluster_keeps_the_leader() -> None:
 
 
 @pytest.mark.parametrize("leads", [B, None])
-def test_transfer_request_to_a_follower_changes_nothing(leads: NodeId | None) -> None:
+def test_leadership_transfer_request_to_a_follower_changes_nothing(leads: NodeId | None) -> None:
     replica = Replica()
     if leads is not None:
         replica.hears(append(leads, term=1))
@@ -182,21 +182,21 @@ def test_transfer_request_to_a_follower_changes_nothing(leads: NodeId | None) ->
     assert [event["leader"] for event in replica.audit.events("leadership.not_held")] == [leads or NOBODY]
 
 
-def test_repeated_transfer_request_reports_one_outcome() -> None:
+def test_repeated_leadership_transfer_request_reports_one_outcome() -> None:
     replica = transferring_leader()
     replica.begins_transfer()
     replica.hears(append(B, term=2, prev=(1, 1)))
     assert outcomes(replica) == [B]
 
 
-def test_transfer_reports_no_leader_if_no_successor_appears_after_the_step_down() -> None:
+def test_leadership_transfer_reports_no_leader_if_no_successor_appears_after_the_step_down() -> None:
     replica = transferring_leader()
     replica.hears(request_vote(B, term=2, last=(1, 1), transfer=True))
     replica.times_out()
     assert outcomes(replica) == [None]
 
 
-def test_proposal_during_a_transfer_is_appended_if_the_transfer_fails() -> None:
+def test_proposal_during_a_leadership_transfer_is_appended_if_the_transfer_fails() -> None:
     replica = transferring_leader()
     batch = Batch(changes=(("k", "v"),), answers=())
     replica.log_store.take()
@@ -207,7 +207,7 @@ def test_proposal_during_a_transfer_is_appended_if_the_transfer_fails() -> None:
     assert [entry.batch for message in replica.log_store.only(Append) for entry in message.entries] == [batch]
 
 
-def test_proposal_during_a_transfer_is_dropped_if_another_node_takes_over() -> None:
+def test_proposal_during_a_leadership_transfer_is_dropped_if_another_node_takes_over() -> None:
     replica = transferring_leader()
     replica.tell(Propose(term=Term(1), after=LogIndex(1), batch=Batch(changes=(), answers=())))
     replica.hears(append(B, term=2, prev=(1, 1)))
@@ -236,7 +236,7 @@ def test_timeout_now_starts_an_election_without_a_pre_vote() -> None:
     assert [message.transfer for message in said if isinstance(message, RequestVote)] == [True, True]
 
 
-def test_successor_saves_its_own_vote_before_it_requests_others() -> None:
+def test_leadership_transfer_target_saves_its_own_vote_before_it_requests_others() -> None:
     replica = follower(prompt_disk=False)
     replica.hears(timeout_now(B, term=1))
     assert replica.says(RequestVote) == []
@@ -260,7 +260,7 @@ def test_timeout_now_is_accepted_only_from_the_current_leader(who: NodeId) -> No
     assert [event["refusal"] for event in replica.audit.events("takeover.asked")] == ["it was not followed"]
 
 
-def test_election_after_a_failed_transfer_uses_a_pre_vote_again() -> None:
+def test_election_after_a_failed_leadership_transfer_uses_a_pre_vote_again() -> None:
     """Only the leader of that term has given up its lease."""
     replica = follower()
     replica.hears(timeout_now(B, term=1))
@@ -277,27 +277,27 @@ def test_election_after_a_failed_transfer_uses_a_pre_vote_again() -> None:
 
 
 @pytest.mark.parametrize("transfer", [True, False])
-def test_transfer_vote_request_is_granted_although_the_leader_is_alive(transfer: bool) -> None:
+def test_leadership_transfer_vote_request_is_granted_although_the_leader_is_alive(transfer: bool) -> None:
     replica = follower()
     replica.hears(request_vote(C, term=2, transfer=transfer))
     assert replica.core.voted_for == (C if transfer else None)
 
 
-def test_voter_that_already_entered_the_transfer_term_votes_only_once() -> None:
+def test_voter_that_already_entered_the_term_of_a_leadership_transfer_votes_only_once() -> None:
     replica = follower()
     replica.hears(append(B, term=1), request_vote(C, term=2, last=(0, 0), transfer=True))
     replica.hears(request_vote(B, term=2, transfer=True))
     assert replica.core.voted_for == C, "the replica must vote only once in a term"
 
 
-def test_transfer_vote_request_is_rejected_in_a_term_that_has_a_leader() -> None:
+def test_leadership_transfer_vote_request_is_rejected_in_a_term_that_has_a_leader() -> None:
     replica = follower()
     replica.hears(append(C, term=2))
     replica.hears(request_vote(B, term=2, transfer=True))
     assert replica.core.voted_for is None
 
 
-def test_transfer_vote_request_with_an_outdated_log_is_rejected() -> None:
+def test_leadership_transfer_vote_request_with_an_outdated_log_is_rejected() -> None:
     replica = settled_leader()
     replica.hears(request_vote(B, term=2, transfer=True))
     assert (replica.role(), replica.core.voted_for) == (Role.FOLLOWER, None)

@@ -33,13 +33,13 @@ class Network:
         return self.reach
 
 
-def test_fan_out_without_loss_is_just_a_majority():
+def test_replication_fan_out_without_message_loss_is_just_a_majority():
     reach = Network(loss=0.0).carry(puts=100)
     assert not reach.is_lossy
     assert reach.fan_out(2, 4) == FanOut(followers=2, copies=1)
 
 
-def test_crashed_followers_do_not_count_as_message_loss():
+def test_loss_estimator_does_not_count_crashed_followers_as_message_loss():
     assert not Network(loss=0.0, gone=PEERS[:2]).carry(puts=100).is_lossy
 
 
@@ -55,19 +55,21 @@ def test_crashed_followers_do_not_count_as_message_loss():
     ],
 )
 @pytest.mark.parametrize("copies", [1, 2])
-def test_higher_loss_raises_the_fan_out_and_then_the_number_of_copies(loss, followers, effort, copies):
+def test_higher_message_loss_raises_the_replication_fan_out_and_then_the_number_of_copies(
+    loss, followers, effort, copies
+):
     """Each copy counts in the estimate, so that sending copies does not distort it."""
     assert Network(loss).carry(puts=300, copies=copies).fan_out(2, followers) == effort
 
 
-def test_fan_out_returns_to_a_majority_soon_after_the_last_loss():
+def test_replication_fan_out_returns_to_a_majority_soon_after_the_last_message_loss():
     network = Network(loss=0.3)
     assert network.carry(puts=50).is_lossy
     network.loss = 0.0
     assert not network.carry(puts=100).is_lossy
 
 
-def test_late_reply_does_not_count_as_message_loss():
+def test_loss_estimator_does_not_count_a_late_reply_as_message_loss():
     reach, before = LossEstimator(), Instant(0.0)
     for number in range(1, 100):
         now = Instant(number * PAUSE_S)
@@ -77,5 +79,5 @@ def test_late_reply_does_not_count_as_message_loss():
     assert not reach.is_lossy
 
 
-def test_too_few_followers_under_loss_each_get_the_maximum_number_of_copies():
+def test_leader_with_too_few_followers_under_message_loss_sends_each_the_maximum_number_of_copies():
     assert Network(loss=0.3).carry(puts=100).fan_out(2, 1) == FanOut(2, 3)

@@ -45,7 +45,7 @@ class Leader:
 
 
 @pytest.mark.parametrize(("size", "needed"), [(2, 1), (3, 1), (4, 2), (5, 2)])
-def test_a_read_waits_for_a_majority_even_just_after_an_acknowledgement(size: int, needed: int) -> None:
+def test_read_index_read_waits_for_a_majority_even_just_after_an_acknowledgement(size: int, needed: int) -> None:
     leader = Leader(size)
     leader.read(1)
     (sent_at,) = leader.rounds()
@@ -62,7 +62,7 @@ def test_a_single_voter_confirms_reads_at_once() -> None:
     assert leader.confirmed() == [1, 2]
 
 
-def test_a_heartbeat_sent_before_the_read_at_the_same_instant_confirms_nothing() -> None:
+def test_heartbeat_sent_before_a_read_at_the_same_instant_does_not_confirm_the_read() -> None:
     leader = Leader()
     leader.replica.is_due_a_heartbeat(B, 1)
     (sent_at,) = leader.rounds()
@@ -72,7 +72,7 @@ def test_a_heartbeat_sent_before_the_read_at_the_same_instant_confirms_nothing()
     assert leader.confirmed() == []
 
 
-def test_a_late_acknowledgement_of_the_previous_round_confirms_nothing() -> None:
+def test_late_acknowledgement_of_the_previous_read_index_round_confirms_no_read() -> None:
     leader = Leader()
     leader.read(1)
     (first,) = leader.rounds()
@@ -82,7 +82,7 @@ def test_a_late_acknowledgement_of_the_previous_round_confirms_nothing() -> None
     assert leader.confirmed() == [1]
 
 
-def test_reads_that_arrive_during_a_round_share_the_next_one() -> None:
+def test_reads_that_arrive_during_a_read_index_round_share_the_next_one() -> None:
     leader = Leader()
     for number in (1, 2, 3):
         leader.read(number)
@@ -94,7 +94,7 @@ def test_reads_that_arrive_during_a_round_share_the_next_one() -> None:
     assert (leader.confirmed(), leader.rounds()) == ([1, 2, 3], [])
 
 
-def test_the_next_heartbeat_replaces_a_lost_round_even_for_a_follower_that_is_otherwise_quiet() -> None:
+def test_next_heartbeat_replaces_a_lost_read_index_round_and_requires_a_reply() -> None:
     leader = Leader()
     leader.read(1)
     forget(leader.replica)
@@ -105,7 +105,7 @@ def test_the_next_heartbeat_replaces_a_lost_round_even_for_a_follower_that_is_ot
     assert leader.confirmed() == [1]
 
 
-def test_a_leader_that_was_deposed_during_the_pause_confirms_no_read() -> None:
+def test_leader_deposed_during_a_read_index_round_confirms_no_read() -> None:
     leader = Leader()
     leader.read(1)
     (sent_at,) = leader.rounds()

@@ -100,7 +100,7 @@ def test_added_members_get_time_to_reply_before_check_quorum_fails() -> None:
     assert replica.role() is Role.FOLLOWER
 
 
-def test_members_are_saved_to_disk() -> None:
+def test_cluster_members_are_saved_to_disk() -> None:
     replica = Replica(3, prompt_disk=False)
     with_members(replica, A, B)
     assert [message.members for message in replica.log_store.only(SaveMembers)] == [(A, B)]
@@ -115,7 +115,7 @@ def test_single_member_elects_itself_and_serves_requests() -> None:
     assert [type(asked) for asked in replica.timer.told][-1] is Reset
 
 
-def test_members_must_be_unique_and_include_the_replica_itself() -> None:
+def test_configured_members_must_be_unique_and_include_the_replica_itself() -> None:
     with pytest.raises(ValueError, match="named once"):
         Members(A, (B, B))
     with pytest.raises(ValueError, match="does not belong"):

@@ -17,7 +17,7 @@ def test_two_majorities_always_share_a_replica(cluster_size: int) -> None:
 
 
 @given(st.lists(st.integers(0, 20), min_size=1, max_size=21))
-def test_majority_value_is_the_highest_that_a_majority_has_reached(values: list[int]) -> None:
+def test_quorum_value_is_the_highest_that_a_majority_has_reached(values: list[int]) -> None:
     """Raft §5.3: the highest index that a majority stores."""
 
     def have_reached(value: int) -> int:
@@ -29,7 +29,7 @@ def test_majority_value_is_the_highest_that_a_majority_has_reached(values: list[
 
 
 @given(st.lists(st.tuples(_VOTERS, st.booleans()), max_size=30))
-def test_ballot_counts_only_the_first_reply_of_each_voter(answers: list[tuple[NodeId, bool]]) -> None:
+def test_vote_tally_counts_only_the_first_reply_of_each_voter(answers: list[tuple[NodeId, bool]]) -> None:
     """Scenario 3: votes are a set, not a counter (Raft §5.2)."""
     ballot = Ballot(cluster_size=7)
     first: dict[NodeId, bool] = {}
@@ -41,12 +41,12 @@ def test_ballot_counts_only_the_first_reply_of_each_voter(answers: list[tuple[No
         assert all(ballot.has_answered(each) for each in first)
 
 
-def test_new_ballot_lists_every_voter_as_pending() -> None:
+def test_new_vote_tally_lists_every_voter_as_pending() -> None:
     """So every voter is sent a request."""
     assert not Ballot(cluster_size=3).has_answered(NodeId("0001"))
 
 
-def test_duplicate_vote_does_not_win_a_ballot() -> None:
+def test_duplicate_vote_does_not_complete_a_majority_in_the_vote_tally() -> None:
     """Scenario 3: three of five are needed, and one voter is one."""
     ballot = Ballot(cluster_size=5)
     for _ in range(3):

@@ -53,7 +53,7 @@ def test_lease_is_shorter_than_the_election_timeout_by_the_allowed_clock_error()
     assert replica.read() == []
 
 
-def test_the_lease_counts_from_when_the_confirmed_message_was_sent() -> None:
+def test_leader_lease_counts_from_when_the_acknowledged_append_was_sent() -> None:
     """Thesis §6.4.1: a delayed reply confirms the past, not the present."""
     replica = serving()
     sent_at = replica.now
@@ -75,7 +75,7 @@ def test_one_follower_of_four_does_not_renew_the_lease() -> None:
     assert replica.read() == ["1"]
 
 
-def test_a_rejection_in_the_leaders_term_renews_the_lease_too() -> None:
+def test_append_rejection_in_the_leaders_term_renews_the_lease_too() -> None:
     """A follower that rejects mismatching entries still follows, and refuses its vote to others."""
     replica = serving()
     replica.passes(LEASE_MS + 10)
@@ -174,7 +174,7 @@ def test_read_confirmation_round_is_not_reused_after_a_change_of_leader() -> Non
     assert "2" in replica.read()
 
 
-def test_a_new_leader_inherits_no_confirmation_from_its_earlier_term() -> None:
+def test_reelected_leader_inherits_no_read_confirmation_from_its_earlier_term() -> None:
     """Scenario 17: the recent confirmation is of term 1; that of term 3 is for a much earlier instant."""
     replica = serving()
     replica.hears(append(B, term=2, prev=(1, 1)))

@@ -80,7 +80,7 @@ def test_a_heartbeat_that_was_due_in_an_older_term_is_not_sent() -> None:
     assert replica.told(B, Heartbeat) == []
 
 
-def test_leader_responds_to_a_leader_check_of_a_follower() -> None:
+def test_leader_sends_a_heartbeat_to_a_follower_that_asks_whether_it_is_alive() -> None:
     """A follower redirects clients only to a leader that it has just heard."""
     replica = leader(3)
     replica.hears(leader_check(C, term=1))
@@ -201,7 +201,7 @@ def test_thrifty_leader_replaces_a_follower_whose_reply_is_overdue() -> None:
     assert sent_entries(replica) == [C, D]
 
 
-def test_follower_that_replies_again_ranks_after_those_that_always_replied() -> None:
+def test_thrifty_leader_ranks_a_returning_follower_after_those_that_always_replied() -> None:
     """Switching back to it would cost messages without any gain."""
     replica = thrifty()
     overdue(replica, B)
@@ -221,7 +221,7 @@ def test_thrifty_leader_prefers_the_followers_that_reply_first() -> None:
     assert sent_entries(replica) == [E, C]
 
 
-def test_silent_follower_without_a_replacement_is_retried_on_every_timeout() -> None:
+def test_thrifty_leader_retries_a_silent_follower_on_every_timeout_if_it_has_no_replacement() -> None:
     """It may only have lost a datagram, while the other follower may be down."""
     replica = leader(3)
     replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in replica.peers))
@@ -246,7 +246,7 @@ def test_thrifty_leader_contacts_all_followers_when_its_lease_is_about_to_expire
     )
 
 
-def test_returning_follower_that_is_needed_gets_its_missing_entries_at_once() -> None:
+def test_returning_follower_that_a_majority_needs_gets_its_missing_entries_at_once() -> None:
     replica = leader(3)
     replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in replica.peers))
     overdue(replica, B)
@@ -274,7 +274,7 @@ def test_follower_that_lacks_an_entry_needed_for_a_majority_must_reply_to_heartb
     assert [heartbeat_is_quiet(replica, peer) for peer in (B, C, D)] == [False, False, True]
 
 
-def test_replacement_for_a_silent_follower_is_contacted_at_once_if_the_lease_needs_it() -> None:
+def test_thrifty_leader_contacts_the_replacement_for_a_silent_follower_at_once_if_the_lease_needs_it() -> None:
     replica = thrifty()
     replica.passes(replica.settings.election_timeout_min_ms * 0.6)
     forget(replica)
@@ -282,7 +282,7 @@ def test_replacement_for_a_silent_follower_is_contacted_at_once_if_the_lease_nee
     assert [beat.quiet for beat in replica.told(D, Heartbeat)] == [False]
 
 
-def test_silent_follower_that_is_not_needed_is_retried_with_its_next_heartbeat() -> None:
+def test_silent_follower_that_no_majority_needs_is_retried_with_its_next_heartbeat() -> None:
     """It may only have lost one datagram."""
     replica = thrifty()
     replica.asked(put("1"))
@@ -302,27 +302,27 @@ def heartbeat_is_quiet(replica: Replica, peer: NodeId) -> bool:
     return beat.quiet
 
 
-def test_followers_outside_the_majority_get_quiet_heartbeats() -> None:
+def test_followers_outside_the_majority_get_heartbeats_that_need_no_reply() -> None:
     replica = thrifty()
     replica.passes(replica.settings.election_timeout_min_ms * 0.6)
     assert [heartbeat_is_quiet(replica, peer) for peer in (B, C, D, E)] == [False, False, True, True]
 
 
-def test_followers_that_just_confirmed_the_leader_get_quiet_heartbeats() -> None:
+def test_followers_that_just_confirmed_the_leader_get_heartbeats_that_need_no_reply() -> None:
     """They replied within half the minimum election timeout, so the lease holds until their next reply."""
     replica = thrifty()
     replica.passes(replica.settings.election_timeout_min_ms * 0.4)
     assert [heartbeat_is_quiet(replica, peer) for peer in (B, C)] == [True, True]
 
 
-def test_replacement_for_a_silent_follower_must_reply_to_heartbeats() -> None:
+def test_follower_that_a_thrifty_leader_picks_to_replace_a_silent_one_must_reply_to_heartbeats() -> None:
     replica = thrifty()
     overdue(replica, B)
     replica.passes(replica.settings.election_timeout_min_ms * 0.6)
     assert not heartbeat_is_quiet(replica, D)
 
 
-def test_without_thrifty_replication_no_heartbeat_is_quiet() -> None:
+def test_without_thrifty_replication_every_heartbeat_needs_a_reply() -> None:
     replica = leader(5, settings=Settings(thrifty=0))
     replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in replica.peers))
     replica.passes(replica.settings.election_timeout_min_ms * 0.6)

@@ -31,7 +31,7 @@ def follower() -> Replica:
 # --- without a leader ----------------------------------------------------------------------------------------------
 
 
-def test_requests_without_a_leader_are_held() -> None:
+def test_replica_holds_client_requests_while_it_knows_no_leader() -> None:
     """There is no leader to redirect them to."""
     replica = Replica(3)
     replica.asked(put("1"), get("2"))
@@ -40,7 +40,7 @@ def test_requests_without_a_leader_are_held() -> None:
     assert [event["mid"] for event in replica.audit.events("request.held")] == ["1", "2"]
 
 
-def test_held_requests_are_redirected_in_order_when_a_leader_is_heard() -> None:
+def test_held_client_requests_are_redirected_in_order_when_a_leader_is_heard() -> None:
     """Raft §8: the leader is the sender of AppendEntries."""
     replica = Replica(3)
     replica.asked(put("1"), get("2"))
@@ -49,7 +49,7 @@ def test_held_requests_are_redirected_in_order_when_a_leader_is_heard() -> None:
     assert client_replies(replica) == [("1", B), ("2", B), ("3", B)]
 
 
-def test_held_requests_are_served_in_order_by_a_replica_that_is_elected_itself() -> None:
+def test_held_client_requests_are_served_in_order_by_a_replica_that_is_elected_itself() -> None:
     """Writes in the order in which they came; reads when the no-op has committed."""
     replica = Replica(3)
     replica.asked(put("1"), get("2"), put("3"), get("4"))
@@ -71,7 +71,7 @@ def test_replica_cut_off_from_the_leader_redirects_clients_to_the_leader_that_a_
     assert client_replies(replica) == [("1", B)]
 
 
-def test_leader_name_that_is_not_a_member_is_ignored() -> None:
+def test_replica_ignores_a_named_leader_that_is_not_a_member() -> None:
     """A forged name must not become a client's next address."""
     replica = follower()
     replica.asked(put("1"))
@@ -102,7 +102,7 @@ def test_request_that_arrives_with_a_message_from_the_leader_is_redirected_at_on
     ]
 
 
-def test_many_held_requests_share_one_leader_check() -> None:
+def test_many_requests_held_by_a_follower_share_one_liveness_probe_of_the_leader() -> None:
     """Messages between replicas are expensive."""
     replica = follower()
     for mid in range(20):
@@ -110,7 +110,7 @@ def test_many_held_requests_share_one_leader_check() -> None:
     assert len(replica.says(LeaderCheck)) == 1
 
 
-def test_lost_leader_check_is_resent_after_a_heartbeat_interval() -> None:
+def test_follower_resends_a_lost_liveness_probe_of_the_leader_after_a_heartbeat_interval() -> None:
     """If the leader lives, its own heartbeat is due by then."""
     replica = follower()
     replica.asked(put("1"))
@@ -163,7 +163,7 @@ def test_requests_beyond_the_pending_limit_are_refused() -> None:
     assert [answer.MID for answer in replica.says(Fail)] == ["3", "4"]
 
 
-def test_completed_request_frees_a_slot_for_another() -> None:
+def test_completed_request_frees_a_slot_under_the_pending_request_limit() -> None:
     """Scenario 34: the limit covers pending requests: held, in the log, or waiting to be read."""
     replica = leader(3, settings=Settings(requests_open_max=2))
     replica.asked(put("1"), get("2"))
@@ -174,7 +174,7 @@ def test_completed_request_frees_a_slot_for_another() -> None:
     assert not replica.says(Fail)
 
 
-def test_every_kind_of_reply_releases_its_pending_request() -> None:
+def test_every_kind_of_client_reply_frees_the_slot_of_its_pending_request() -> None:
     """Scenario 34: nothing is kept of a completed request."""
     replica = leader(3)
     replica.asked(put("1"), get("2"), put("large", "x" * 70_000))

@@ -156,7 +156,7 @@ def test_flood_of_requests_is_bounded_and_causes_no_leader_change(seed: int) -> 
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_replica_that_starts_two_seconds_late_is_sent_nothing_before_its_hello(seed: int) -> None:
+def test_replica_that_starts_two_seconds_late_is_sent_nothing_before_it_announces_itself(seed: int) -> None:
     """Scenario 38: a strict network would drop it otherwise. It then follows like the others."""
     cluster = Cluster(5, seed, Settings())
     late = list(cluster.nodes.values())[-1]

@@ -67,7 +67,7 @@ def test_snapshot_reply_confirms_the_leadership() -> None:
     assert replica.read() == ["1"]
 
 
-def test_snapshot_reply_of_an_unregistered_follower_does_not_confirm_the_leadership() -> None:
+def test_snapshot_reply_of_a_follower_with_an_unregistered_disk_does_not_confirm_the_leadership() -> None:
     replica = serving()
     replica.passes(5000)
     replica.asked(get("1"))

@@ -55,7 +55,7 @@ def test_thrifty_leader_does_not_rely_on_a_follower_that_is_receiving_a_snapshot
     assert asked_to_store(replica) == [B]
 
 
-def test_follower_that_was_late_once_is_preferred_to_one_receiving_a_snapshot() -> None:
+def test_thrifty_leader_prefers_a_follower_that_was_late_once_to_one_receiving_a_snapshot() -> None:
     replica = serving(answering=(B,))
     replies_to_chunk(replica, C)
     is_overdue(replica, B)
@@ -64,7 +64,7 @@ def test_follower_that_was_late_once_is_preferred_to_one_receiving_a_snapshot() 
     assert asked_to_store(replica) == [B]
 
 
-def test_follower_that_finished_a_snapshot_ranks_after_those_that_replied_meanwhile() -> None:
+def test_thrifty_leader_ranks_a_follower_that_finished_a_snapshot_after_those_that_replied_meanwhile() -> None:
     replica = serving()
     replies_to_chunk(replica, C)
     replica.hears(accepted(C, term=1, match=2, at=replica.now))
@@ -105,7 +105,7 @@ def test_follower_that_finished_a_snapshot_no_longer_counts_as_silent() -> None:
     assert demoted == [C], "the follower should be demoted only by this timeout"
 
 
-def test_only_follower_that_can_store_entries_is_retried_when_its_reply_is_overdue() -> None:
+def test_leader_retries_the_only_follower_that_can_store_entries_when_its_reply_is_overdue() -> None:
     """A follower that is receiving a snapshot cannot replace it."""
     replica = serving()
     replies_to_chunk(replica, C)
@@ -144,7 +144,7 @@ def test_needed_follower_gets_the_missed_entries_as_soon_as_its_snapshot_is_inst
     assert len(replica.told(C, Heartbeat)) == 1
 
 
-def test_follower_receiving_a_snapshot_is_relied_on_if_the_others_are_too_few() -> None:
+def test_thrifty_leader_relies_on_a_follower_receiving_a_snapshot_if_the_others_are_too_few() -> None:
     """It may finish before any other follower returns."""
     replica = serving(5, answering=(B, C, D, E), storing=(B, D))
     replies_to_chunk(replica, C)
@@ -159,7 +159,7 @@ def test_snapshot_progress_of_one_follower_does_not_change_the_preferred_followe
         assert asked_to_store(replica) == [B, C]
 
 
-def test_leader_still_picks_followers_if_all_are_receiving_a_snapshot() -> None:
+def test_thrifty_leader_still_picks_followers_if_all_are_receiving_a_snapshot() -> None:
     replica = serving(5, answering=(B, C, D, E), storing=(D, E))
     replies_to_chunk(replica, B, C)
     is_overdue(replica, D, E)

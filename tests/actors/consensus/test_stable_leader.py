@@ -34,7 +34,7 @@ def test_a_single_node_keeps_leading_when_the_timer_fires_during_a_write() -> No
         replica.disk()
 
 
-def test_the_time_that_a_request_was_queued_does_not_count_against_the_disk() -> None:
+def test_queueing_time_of_a_request_does_not_count_towards_the_disk_stall_timeout() -> None:
     replica = single_leader()
     arrived = replica.now
     propose(replica, at=arrived)

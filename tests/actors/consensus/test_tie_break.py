@@ -52,7 +52,7 @@ def test_pre_candidates_with_different_logs_do_not_use_the_tie_break(last: tuple
     assert replica.role() is Role.PRE_CANDIDATE
 
 
-def test_tie_break_yields_only_once_to_a_rival_that_cannot_win() -> None:
+def test_pre_vote_tie_break_yields_only_once_to_a_rival_that_cannot_win() -> None:
     replica = pre_candidate()
     pre_votes_cross(replica, C)
     assert replica.role() is Role.FOLLOWER
@@ -62,7 +62,7 @@ def test_tie_break_yields_only_once_to_a_rival_that_cannot_win() -> None:
     assert replica.role() is Role.CANDIDATE
 
 
-def test_tie_break_does_not_reset_the_election_timer_of_a_follower() -> None:
+def test_pre_vote_tie_break_does_not_reset_the_election_timer_of_a_follower() -> None:
     replica = Replica(3, settings=replace(SETTINGS, tie_break=1))
     replica.hears(append(B, term=1, entries=entries(1, 1)))
     replica.passes(SETTINGS.election_timeout_min_ms)

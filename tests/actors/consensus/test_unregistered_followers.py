@@ -20,7 +20,7 @@ def unregistered(answer: AppendAccepted, disk: str = "new") -> AppendAccepted:
     return replace(answer, disk=disk, introduced=False)
 
 
-def test_entries_stored_by_an_unregistered_follower_do_not_count_for_commits() -> None:
+def test_entries_of_a_follower_with_an_unregistered_disk_do_not_count_for_commits() -> None:
     replica = leader(5)
     replica.hears(
         accepted(B, term=1, match=1, at=replica.now), unregistered(accepted(C, term=1, match=1, at=replica.now))
@@ -30,13 +30,13 @@ def test_entries_stored_by_an_unregistered_follower_do_not_count_for_commits() -
     assert replica.commit_index == 1
 
 
-def test_unregistered_follower_still_receives_entries() -> None:
+def test_follower_with_an_unregistered_disk_still_receives_entries() -> None:
     replica = leader()
     replica.hears(unregistered(accepted(B, term=1, match=1, at=replica.now)))
     assert [message.match_index for message in replica.told(B, Acknowledged)] == [1]
 
 
-def test_unregistered_follower_does_not_count_for_check_quorum() -> None:
+def test_follower_with_an_unregistered_disk_does_not_count_for_check_quorum() -> None:
     """Otherwise a leader with only such followers would lead forever, and commit nothing."""
     replica = leader()
     for _ in range(6):
@@ -46,7 +46,7 @@ def test_unregistered_follower_does_not_count_for_check_quorum() -> None:
     assert replica.role() is Role.FOLLOWER
 
 
-def test_unregistered_follower_does_not_confirm_reads() -> None:
+def test_follower_with_an_unregistered_disk_does_not_confirm_reads() -> None:
     replica = leader()
     replica.hears(accepted(C, term=1, match=1, at=replica.now))
     replica.passes(replica.settings.lease_ms)
@@ -84,7 +84,7 @@ def test_entries_acknowledged_from_a_replaced_disk_no_longer_count() -> None:
     assert replica.commit_index == 0
 
 
-def test_thrifty_leader_does_not_prefer_an_unregistered_follower() -> None:
+def test_thrifty_leader_does_not_prefer_a_follower_with_an_unregistered_disk() -> None:
     replica = leader(5)
     replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in (C, D)))
     replica.hears(unregistered(accepted(B, term=1, match=1, at=replica.now)))

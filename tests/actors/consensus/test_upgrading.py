@@ -80,7 +80,7 @@ def test_data_version_is_raised_when_all_members_support_it() -> None:
         ({B: NEW}, f"node {C} at {C}:7001 cannot be asked which version of the data it knows: start or remove it"),
     ],
 )
-def test_upgrade_waits_for_and_names_members_that_have_not_confirmed_support(
+def test_data_version_upgrade_waits_for_and_names_members_that_have_not_confirmed_support(
     others: dict[str, int], reason: str
 ) -> None:
     replica = leading()
@@ -144,7 +144,7 @@ def test_store_learns_the_usable_data_version_before_it_learns_the_leader() -> N
     assert store.take() == [], "an unchanged version must not be reported again"
 
 
-def test_proposal_that_needs_a_newer_data_version_is_displaced_by_the_upgrade_entry() -> None:
+def test_proposal_that_needs_a_newer_data_version_first_makes_the_leader_append_the_upgrade_entry() -> None:
     store = Probe[ToStore]()
     replica = leading(store=store)
     know(replica, **{B: NEW, C: NEW})
