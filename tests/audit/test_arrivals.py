@@ -45,13 +45,13 @@ def asked() -> tuple[Replica, Replica, str]:
     return first, second, first.sends(0.1, "consensus", n, "request_vote", "0002", **ASKED)
 
 
-def test_datagram_received_as_sent_is_no_violation_even_if_duplicated(tmp_path: Path) -> None:
+def test_audit_accepts_a_datagram_received_as_sent_even_if_duplicated(tmp_path: Path) -> None:
     first, second, payload = asked()
     second.receives(0.2, payload, payload)
     assert found(tmp_path, first, second) == ([], ())
 
 
-def test_altered_datagram_with_a_valid_checksum_is_blamed_on_its_sender(tmp_path: Path) -> None:
+def test_audit_blames_the_sender_for_an_altered_datagram_with_a_valid_checksum(tmp_path: Path) -> None:
     first, second, payload = asked()
     second.receives(0.2, resealed(payload, last_log_index=7))
     (sentence,), _ = found(tmp_path, first, second)
@@ -61,7 +61,7 @@ def test_altered_datagram_with_a_valid_checksum_is_blamed_on_its_sender(tmp_path
     )
 
 
-def test_reencoded_datagram_with_the_same_content_matches_the_sent_one(tmp_path: Path) -> None:
+def test_audit_matches_a_reencoded_datagram_to_the_sent_one_with_the_same_content(tmp_path: Path) -> None:
     first, second, payload = asked()
     message = json.loads(payload)
     body = {name: message[name] for name in sorted(message) if name not in {"clock", "crc"}}
@@ -70,7 +70,9 @@ def test_reencoded_datagram_with_the_same_content_matches_the_sent_one(tmp_path:
 
 
 @pytest.mark.parametrize(("introduced", "count"), [(True, 0), (False, 1)])
-def test_damaged_field_name_is_reported_only_if_it_changes_the_content(tmp_path, introduced, count) -> None:
+def test_audit_reports_a_damaged_field_name_in_a_datagram_only_if_it_changes_the_content(
+    tmp_path, introduced, count
+) -> None:
     """If the field had its default value, the datagram decodes and checksums as it was sent."""
     first, second, _ = replicas()
     accepted = {"term": 1, "match_index": 1, "commit_index": 0, "at": 1.0, "disk": "", "introduced": introduced}
@@ -79,13 +81,13 @@ def test_damaged_field_name_is_reported_only_if_it_changes_the_content(tmp_path,
     assert len(found(tmp_path, first, second)[0]) == count
 
 
-def test_datagram_corrupted_in_transit_is_not_blamed_on_its_sender(tmp_path: Path) -> None:
+def test_audit_does_not_blame_the_sender_for_a_datagram_corrupted_in_transit(tmp_path: Path) -> None:
     first, second, payload = asked()
     second.receives(0.2, payload.replace('"term":1', '"term":2'))
     assert found(tmp_path, first, second) == ([], ())
 
 
-def test_datagram_received_but_never_sent_is_reported(tmp_path: Path) -> None:
+def test_audit_reports_datagram_received_but_never_sent(tmp_path: Path) -> None:
     first, second, payload = asked()
     del first.records[-1]
     first.says(0.1, "node.stopped", "node")
@@ -94,7 +96,7 @@ def test_datagram_received_but_never_sent_is_reported(tmp_path: Path) -> None:
     assert sentence == "0002 received the request_vote with clock 1 in the name of 0001, which never sent it"
 
 
-def test_unrecorded_send_is_excused_by_a_gap_in_the_senders_trail(tmp_path: Path) -> None:
+def test_audit_excuses_an_unrecorded_send_if_the_senders_trail_has_a_gap(tmp_path: Path) -> None:
     first, second, payload = asked()
     del first.records[-1]
     first.says(0.1, "trail.shed", "node", count=1)
@@ -102,7 +104,7 @@ def test_unrecorded_send_is_excused_by_a_gap_in_the_senders_trail(tmp_path: Path
     assert found(tmp_path, first, second) == ([], ())
 
 
-def test_altered_datagram_is_reported_despite_a_gap_in_the_trail(tmp_path: Path) -> None:
+def test_audit_reports_altered_datagram_despite_a_gap_in_the_trail(tmp_path: Path) -> None:
     first, second, payload = asked()
     first.says(0.1, "trail.shed", "node", count=1)
     second.receives(0.2, resealed(payload, term=4))
@@ -110,13 +112,13 @@ def test_altered_datagram_is_reported_despite_a_gap_in_the_trail(tmp_path: Path)
     assert " term 1 became 4;" in sentence
 
 
-def test_datagram_from_a_replica_without_a_trail_is_not_checked(tmp_path: Path) -> None:
+def test_audit_does_not_check_datagram_from_a_replica_without_a_trail(tmp_path: Path) -> None:
     _, second, payload = asked()
     second.receives(0.2, payload)
     assert found(tmp_path, second) == ([], ())
 
 
-def test_codec_that_changes_a_message_while_encoding_is_reported(
+def test_audit_reports_codec_that_changes_a_message_while_encoding(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def forgetful(message: Outbound) -> bytes:
@@ -146,7 +148,7 @@ def story(directory: Path) -> Path:
 @pytest.mark.parametrize(
     "cut", [lambda lines: lines[: len(lines) // 2], lambda lines: lines[:1]], ids=["half", "opened"]
 )
-def test_truncated_trail_is_reported_as_incomplete(cut: Callable[[list[bytes]], list[bytes]], tmp_path: Path) -> None:
+def test_audit_reports_truncated_trail_as_incomplete(cut: Callable[[list[bytes]], list[bytes]], tmp_path: Path) -> None:
     path = story(tmp_path)
     sealing.write(path, cut(sealing.lines(path)))
     verdict = verify(read(tmp_path))
@@ -155,7 +157,7 @@ def test_truncated_trail_is_reported_as_incomplete(cut: Callable[[list[bytes]], 
     assert sentence.startswith("the end of the trail of 0001 is missing: others received datagrams from it until 5.9")
 
 
-def test_stop_record_does_not_hide_later_datagrams_from_that_replica(tmp_path: Path) -> None:
+def test_audit_reports_a_trail_as_incomplete_if_datagrams_follow_its_stop_record(tmp_path: Path) -> None:
     path = story(tmp_path)
     lines = sealing.lines(path)
     half = lines[: len(lines) // 2]
@@ -166,7 +168,7 @@ def test_stop_record_does_not_hide_later_datagrams_from_that_replica(tmp_path: P
     assert len(_ends(verify(read(tmp_path)))) == 1
 
 
-def test_killed_replica_may_lose_the_last_second_of_its_trail(tmp_path: Path) -> None:
+def test_audit_allows_a_killed_replica_to_lose_the_last_second_of_its_trail(tmp_path: Path) -> None:
     path = story(tmp_path)
     lines = sealing.lines(path)
     end_s = json.loads(lines[-1])["at"]
@@ -174,7 +176,7 @@ def test_killed_replica_may_lose_the_last_second_of_its_trail(tmp_path: Path) ->
     assert verify(read(tmp_path)).code == HELD
 
 
-def test_late_receipt_by_a_paused_replica_does_not_imply_a_truncated_sender(tmp_path: Path) -> None:
+def test_audit_does_not_infer_a_truncated_sender_trail_from_a_late_receipt_by_a_paused_replica(tmp_path: Path) -> None:
     """The sender was killed before its final flush, and the receiver was paused for long."""
     first, second, payload = asked()
     del first.records[-1]
@@ -191,7 +193,7 @@ def test_late_receipt_by_a_paused_replica_does_not_imply_a_truncated_sender(tmp_
         ("events", ()),
     ],
 )
-def test_late_receipt_by_an_active_replica_implies_a_truncated_sender(
+def test_audit_infers_a_truncated_sender_trail_from_a_late_receipt_by_an_active_replica(
     level: str, missing: tuple[str, ...], tmp_path: Path
 ) -> None:
     """A trail of events alone may fall silent, and says of itself that it does not show everything."""

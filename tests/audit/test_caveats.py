@@ -48,11 +48,11 @@ AFTER = ["its trail ends at 4.000 s, before this point: its last known state is 
         ("-1", []),
     ],
 )
-def test_caveat_names_a_replica_that_was_not_running_at_the_point(trails, point, of_second) -> None:
+def test_audit_warns_about_a_replica_that_was_not_running_at_the_requested_point(trails, point, of_second) -> None:
     assert of_replicas(trails, point) == [[], of_second]
 
 
-def test_caveat_names_a_point_outside_the_run(trails: Trails) -> None:
+def test_audit_warns_about_a_requested_point_outside_the_run(trails: Trails) -> None:
     assert of_run(trails, "-1") == [
         "-1 lies before the run, which began at 0: actors are shown in their initial state."
     ]
@@ -61,11 +61,11 @@ def test_caveat_names_a_point_outside_the_run(trails: Trails) -> None:
         assert of_run(trails, point) == []
 
 
-def test_caveat_gives_the_clock_offset_of_a_replica(trails: Trails) -> None:
+def test_audit_warns_about_the_clock_offset_of_a_replica(trails: Trails) -> None:
     assert [Caveats(trails).clock(trail) for trail in trails.nodes] == ["its clock was 700.000 when the run began"] * 2
 
 
-def test_caveats_give_each_machine_its_own_clock_offset(tmp_path: Path) -> None:
+def test_audit_warnings_give_each_machine_its_own_clock_offset(tmp_path: Path) -> None:
     for node, at in (("0001", 100.0), ("0002", 7000.0)):
         peers = [peer for peer in ("0001", "0002") if peer != node]
         (tmp_path / f"{node}.jsonl").write_bytes(encoded([opened(node, peers, at=at)]))

@@ -20,7 +20,7 @@ def audit(*arguments: str, into: int = subprocess.PIPE) -> "subprocess.Completed
 
 
 @pytest.mark.parametrize("command", ["summary", "timeline"])
-def test_missing_trail_directory_is_a_one_line_error_with_exit_code_2(
+def test_missing_audit_trail_directory_is_a_one_line_error_with_exit_code_2(
     command: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main([command, str(tmp_path / "nowhere")]) == 2
@@ -29,7 +29,7 @@ def test_missing_trail_directory_is_a_one_line_error_with_exit_code_2(
     assert captured.err == f"{tmp_path}/nowhere: no such directory.\n"
 
 
-def test_the_newest_run_is_read_when_none_is_named(
+def test_audit_reads_the_newest_run_when_none_is_named(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -55,7 +55,7 @@ def test_audit_without_any_run_explains_how_to_get_one(
 
 
 @pytest.mark.parametrize("named", [[], ["runs"]])
-def test_unreadable_runs_directory_is_a_one_line_error(
+def test_audit_reports_an_unreadable_runs_directory_in_one_line(
     named: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -65,7 +65,7 @@ def test_unreadable_runs_directory_is_a_one_line_error(
     assert capsys.readouterr().err == "runs: the directory cannot be read: permission denied.\n"
 
 
-def test_unreadable_run_does_not_hide_the_other_runs(
+def test_audit_still_finds_the_other_runs_if_one_is_unreadable(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -103,7 +103,7 @@ def test_invalid_audit_command_line_exits_with_2(arguments: list[str], capsys: p
 
 
 @pytest.mark.processes
-def test_closed_stdout_pipe_exits_141_without_a_traceback(tmp_path: Path) -> None:
+def test_audit_exits_141_without_a_traceback_on_a_closed_stdout_pipe(tmp_path: Path) -> None:
     """The output is larger than the pipe's buffer, and the read end is closed."""
     small_run(tmp_path)
     path = tmp_path / "0001.jsonl"

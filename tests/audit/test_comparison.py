@@ -29,14 +29,14 @@ def trail(tmp_path_factory: pytest.TempPathFactory) -> NodeTrail:
 # --- agreement --------------------------------------------------------------------------------------------------
 
 
-def test_unaltered_trail_replays_without_divergence(trail: NodeTrail) -> None:
+def test_unaltered_audit_trail_replays_without_divergence(trail: NodeTrail) -> None:
     result = check_replay(trail)
     assert (result.divergence, result.failure, result.stopped) == (None, None, None)
     assert result.replayed == sum(isinstance(record, Took | Did) for record in records(trail)) > 500
     assert result.actors == 7
 
 
-def test_trail_cut_at_any_record_replays_without_divergence(trail: NodeTrail) -> None:
+def test_audit_trail_cut_at_any_record_replays_without_divergence(trail: NodeTrail) -> None:
     """A killed replica's trail may end anywhere."""
     whole = records(trail)
     for end in range(2, len(whole), 7):
@@ -47,7 +47,7 @@ def test_trail_cut_at_any_record_replays_without_divergence(trail: NodeTrail) ->
 # --- what actors do ---------------------------------------------------------------------------------------------
 
 
-def test_missing_port_call_is_blamed_on_its_actor(trail: NodeTrail) -> None:
+def test_replay_blames_an_actor_for_an_output_missing_from_its_audit_trail(trail: NodeTrail) -> None:
     place, kept = place_of(trail, is_done), records(trail)
     gone = kept.pop(place)
     assert isinstance(gone, Did)
@@ -56,7 +56,7 @@ def test_missing_port_call_is_blamed_on_its_actor(trail: NodeTrail) -> None:
     assert bytes(gone.value).decode() in divergence.expected
 
 
-def test_extra_port_call_is_blamed_on_its_actor(trail: NodeTrail) -> None:
+def test_replay_blames_an_actor_for_an_extra_output_in_its_audit_trail(trail: NodeTrail) -> None:
     place, kept = place_of(trail, is_done), records(trail)
     twice = kept[place]
     assert isinstance(twice, Did)
@@ -69,7 +69,7 @@ def test_extra_port_call_is_blamed_on_its_actor(trail: NodeTrail) -> None:
     assert divergence.expected == f"{twice.actor} makes no further port call"
 
 
-def test_reordered_port_calls_are_a_divergence(trail: NodeTrail) -> None:
+def test_replay_diverges_on_reordered_actor_outputs(trail: NodeTrail) -> None:
     kept = records(trail)
     place = next(
         place
@@ -80,7 +80,7 @@ def test_reordered_port_calls_are_a_divergence(trail: NodeTrail) -> None:
     assert diverging(check_replay(of(trail, kept))).at.position == place
 
 
-def test_changed_port_call_is_shown_beside_the_expected_one(trail: NodeTrail) -> None:
+def test_replay_shows_a_changed_actor_output_beside_the_expected_one(trail: NodeTrail) -> None:
     kept = records(trail)
     place = place_of(trail, lambda record: is_done(record) and record.call == "save_hard_state", number=0)
     other = kept[place]
@@ -95,7 +95,7 @@ def test_changed_port_call_is_shown_beside_the_expected_one(trail: NodeTrail) ->
 # --- what actors tell -------------------------------------------------------------------------------------------
 
 
-def test_changed_message_is_blamed_on_its_sender(trail: NodeTrail) -> None:
+def test_replay_blames_the_sender_of_a_changed_message(trail: NodeTrail) -> None:
     kept = records(trail)
     place = place_of(trail, lambda record: is_told(record) and record.type == "Apply", number=2)
     applied = kept[place]
@@ -109,7 +109,7 @@ def test_changed_message_is_blamed_on_its_sender(trail: NodeTrail) -> None:
     assert '{"first":1,"entries":[]}' in divergence.got
 
 
-def test_delivery_that_no_actor_sent_is_a_divergence(trail: NodeTrail) -> None:
+def test_replay_diverges_on_a_delivered_message_that_no_actor_sent(trail: NodeTrail) -> None:
     teller = last(trail, "election_timer")
     extra = took(trail, "state_machine", "Apply", b'{"first":1,"entries":[]}', ("election_timer", teller.n))
     divergence = diverging(check_replay(of(trail, [*records(trail), extra])))
@@ -118,13 +118,13 @@ def test_delivery_that_no_actor_sent_is_a_divergence(trail: NodeTrail) -> None:
     assert divergence.expected.endswith("sends state_machine nothing more")
 
 
-def test_internal_message_without_a_sender_is_a_divergence(trail: NodeTrail) -> None:
+def test_replay_diverges_on_an_internal_message_without_a_sender(trail: NodeTrail) -> None:
     extra = took(trail, "state_machine", "Apply", b'{"first":1,"entries":[]}')
     divergence = diverging(check_replay(of(trail, [*records(trail), extra])))
     assert divergence.got == "one without a sender"
 
 
-def test_inserted_message_is_blamed_on_the_delivery_that_sent_it(trail: NodeTrail) -> None:
+def test_replay_blames_an_inserted_message_on_the_delivery_that_sent_it(trail: NodeTrail) -> None:
     """This holds even if the sender has since sent its next message."""
     kept = records(trail)
     place = place_of(trail, lambda record: is_told(record) and record.type == "Apply", number=2)
@@ -139,7 +139,7 @@ def test_inserted_message_is_blamed_on_the_delivery_that_sent_it(trail: NodeTrai
 @pytest.mark.parametrize(
     "kind", [HardStateSaved, HeartbeatDue, Appended, SaveHardState, Append, Apply, Acknowledged, Reset]
 )
-def test_message_lost_between_two_actors_is_a_divergence(
+def test_replay_diverges_on_message_lost_between_two_actors(
     kind: type[object], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The sender's next message to that actor reveals it, or any later one, because mailboxes keep their order."""

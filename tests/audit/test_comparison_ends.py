@@ -25,7 +25,7 @@ def trail(tmp_path_factory: pytest.TempPathFactory) -> NodeTrail:
 # --- what cannot be ---------------------------------------------------------------------------------------------
 
 
-def test_skipped_delivery_number_is_a_divergence_unless_a_gap_is_known(trail: NodeTrail) -> None:
+def test_replay_diverges_on_skipped_delivery_number_unless_a_gap_is_known(trail: NodeTrail) -> None:
     kept = records(trail)
     place = place_of(trail, lambda record: isinstance(record, Took))
     gone = kept.pop(place)
@@ -39,13 +39,13 @@ def test_skipped_delivery_number_is_a_divergence_unless_a_gap_is_known(trail: No
     assert stopped.stopped == f"records are missing before {divergence.at.place}"
 
 
-def test_delivery_to_an_unknown_actor_is_a_divergence(trail: NodeTrail) -> None:
+def test_replay_diverges_on_delivery_to_an_unknown_actor(trail: NodeTrail) -> None:
     stranger = changed(last(trail, "state_machine"), actor="oracle", n=1)
     divergence = diverging(check_replay(of(trail, [*records(trail), stranger])))
     assert divergence.got == "no actor named 'oracle'"
 
 
-def test_undecodable_message_is_a_divergence(trail: NodeTrail) -> None:
+def test_replay_diverges_on_undecodable_message(trail: NodeTrail) -> None:
     rang = took(trail, "election_timer", "Rang", b'{"epoch":"one"}')
     divergence = diverging(check_replay(of(trail, [*records(trail), rang])))
     assert divergence.got.startswith("none: Expected `int`, got `str`")
@@ -60,7 +60,7 @@ def failing(trail: NodeTrail) -> list[Record]:
     return [*records(trail), took(trail, "consensus", "Rang", RINGS)]
 
 
-def test_reproduced_actor_failure_is_no_divergence(trail: NodeTrail) -> None:
+def test_replay_accepts_reproduced_actor_failure(trail: NodeTrail) -> None:
     failed = event(trail, "node.failed", error="AssertionError()", handling=["consensus", 1])
     result = check_replay(of(trail, [*failing(trail), failed]))
     assert result.divergence is None
@@ -74,14 +74,14 @@ def test_reproduced_actor_failure_is_no_divergence(trail: NodeTrail) -> None:
     assert str(result.failure).endswith(f"({result.failure.at.place})")
 
 
-def test_replay_finds_an_actor_failure_that_the_trail_did_not_record(trail: NodeTrail) -> None:
+def test_replay_finds_an_actor_failure_that_the_audit_trail_did_not_record(trail: NodeTrail) -> None:
     result = check_replay(of(trail, failing(trail)))
     assert result.divergence is None
     assert result.failure is not None
     assert result.failure.at is None
 
 
-def test_trail_that_continues_after_a_failing_delivery_is_a_divergence(trail: NodeTrail) -> None:
+def test_replay_diverges_on_audit_trail_that_continues_after_a_failing_delivery(trail: NodeTrail) -> None:
     more = failing(trail)
     before = more[-1]
     assert isinstance(before, Took)
@@ -90,7 +90,7 @@ def test_trail_that_continues_after_a_failing_delivery_is_a_divergence(trail: No
     assert divergence.got == "it keeps running"
 
 
-def test_recorded_failure_that_does_not_reproduce_blames_its_actor(trail: NodeTrail) -> None:
+def test_replay_blames_the_actor_whose_recorded_failure_does_not_reproduce(trail: NodeTrail) -> None:
     stopped = last(trail, "log_store")
     failed = event(trail, "node.failed", error="AssertionError('gap')", handling=["log_store", stopped.n])
     result = check_replay(of(trail, [*records(trail), failed]))
@@ -100,7 +100,7 @@ def test_recorded_failure_that_does_not_reproduce_blames_its_actor(trail: NodeTr
     assert result.failure is not None
 
 
-def test_a_failure_that_names_no_delivery_blames_no_actor(trail: NodeTrail) -> None:
+def test_replay_blames_no_actor_for_a_recorded_failure_that_names_no_delivery(trail: NodeTrail) -> None:
     failed = event(trail, "node.failed", error="OSError(28)")
     divergence = diverging(check_replay(of(trail, [*records(trail), failed])))
     assert divergence.guilty == f"an invalid record of {trail.name}"
@@ -139,14 +139,14 @@ def test_replay_stops_at_an_unreadable_line(trail: NodeTrail) -> None:
     assert result.stopped == f"the records before {trail.node}.jsonl:{place + 2} cannot be read"
 
 
-def test_replay_stops_at_a_missing_trail_part(trail: NodeTrail) -> None:
+def test_replay_stops_at_a_missing_audit_trail_part(trail: NodeTrail) -> None:
     opened = trail.opened
     assert opened is not None
     result = check_replay(of(trail, [*records(trail)[:50], changed(opened, part=3)]))
     assert result.stopped == f"a part before {trail.node}.jsonl:51 is missing"
 
 
-def test_trail_without_its_beginning_is_not_replayed(trail: NodeTrail) -> None:
+def test_audit_trail_without_its_beginning_is_not_replayed(trail: NodeTrail) -> None:
     result = check_replay(replace(trail, is_complete_from_start=False))
     assert (result.replayed, result.stopped) == (0, "its beginning is missing")
 
@@ -159,7 +159,7 @@ def test_trail_without_its_beginning_is_not_replayed(trail: NodeTrail) -> None:
         ({"settings": {"patience_ms": 5}}, "The recorded settings are incompatible with this version: "),
     ],
 )
-def test_trail_unsupported_by_this_version_is_not_replayed(
+def test_audit_trail_unsupported_by_this_version_is_not_replayed(
     others: dict[str, object], sentence: str, trail: NodeTrail
 ) -> None:
     opened = trail.opened
@@ -170,7 +170,7 @@ def test_trail_unsupported_by_this_version_is_not_replayed(
     assert result.stopped.startswith(sentence)
 
 
-def test_recorded_failure_is_reported_even_if_replay_is_impossible(trail: NodeTrail) -> None:
+def test_audit_reports_a_recorded_failure_even_if_replay_is_impossible(trail: NodeTrail) -> None:
     failed = event(trail, "node.failed", error="AssertionError()")
     result = check_replay(of(trail, [*records(trail), failed], is_complete_from_start=False))
     assert result.failure is not None
@@ -188,7 +188,7 @@ def silenced(trail: NodeTrail, actor: str, from_s: float) -> list[Record]:
     ]
 
 
-def test_idle_in_memory_log_store_with_pending_messages_is_a_divergence(tmp_path: Path) -> None:
+def test_replay_diverges_on_idle_in_memory_log_store_with_pending_messages(tmp_path: Path) -> None:
     """This is a follower, whose log store acknowledges to the leader and reports to no local actor."""
     stories.short(tmp_path)
     follower = min(read(tmp_path).nodes, key=lambda node: len(node.records))
@@ -198,14 +198,14 @@ def test_idle_in_memory_log_store_with_pending_messages_is_a_divergence(tmp_path
     assert divergence.got == "log_store is idle and never received it"
 
 
-def test_actor_that_stops_receiving_its_messages_is_a_divergence(trail: NodeTrail) -> None:
+def test_replay_diverges_on_actor_that_stops_receiving_its_messages(trail: NodeTrail) -> None:
     divergence = diverging(check_replay(of(trail, silenced(trail, "state_machine", 0.0))))
     assert divergence.guilty.startswith(f"consensus of {trail.name}, delivery ")
     assert " sends state_machine Apply " in divergence.expected
     assert divergence.got == "state_machine is idle and never received it"
 
 
-def test_briefly_idle_actor_with_pending_messages_is_no_divergence(trail: NodeTrail) -> None:
+def test_replay_accepts_briefly_idle_actor_with_pending_messages(trail: NodeTrail) -> None:
     applies = [each.at for each in records(trail) if is_told(each) and each.type == "Apply"]
     begins_s = next(at for at in applies if at > applies[-1] - 0.9)
     kept = silenced(trail, "state_machine", begins_s)
@@ -213,7 +213,7 @@ def test_briefly_idle_actor_with_pending_messages_is_no_divergence(trail: NodeTr
     assert check_replay(of(trail, kept)).divergence is None
 
 
-def test_pending_messages_of_a_replica_paused_until_its_end_are_no_divergence(trail: NodeTrail) -> None:
+def test_replay_accepts_pending_messages_of_a_replica_paused_until_its_end(trail: NodeTrail) -> None:
     """The replica was paused, and exited as soon as it resumed."""
     applies = [each.at for each in records(trail) if is_told(each) and each.type == "Apply"]
     kept = [each for each in silenced(trail, "state_machine", applies[0]) if each.at <= applies[0] + 0.6]
@@ -222,7 +222,7 @@ def test_pending_messages_of_a_replica_paused_until_its_end_are_no_divergence(tr
     assert check_replay(of(trail, kept)).divergence is None
 
 
-def test_backlog_of_a_busy_actor_is_no_divergence(trail: NodeTrail) -> None:
+def test_replay_accepts_backlog_of_a_busy_actor(trail: NodeTrail) -> None:
     """The actor is still handling old messages, one after another."""
     backlog = [each for each in records(trail) if isinstance(each, Took) and each.actor == "state_machine"]
     kept = silenced(trail, "state_machine", 0.0)

@@ -41,13 +41,15 @@ def _kind(record: Record) -> str:
 
 
 @pytest.mark.sweep
-def test_trails_before_and_after_a_restart_replay_without_divergence(run: RestartedRun) -> None:
+def test_audit_trails_before_and_after_a_restart_replay_without_divergence(run: RestartedRun) -> None:
     results = [check_replay(trail) for trail in run.trails.nodes]
     assert [(each.divergence, each.failure, each.stopped) for each in results] == [(None, None, None)] * 6
     assert min(each.replayed for each in results) > 100
 
 
-def test_run_with_snapshots_and_restarts_verifies(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_run_with_snapshots_and_restarts_passes_audit_trail_verification(
+    run: RestartedRun, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert main(["verify", str(run.directory)]) == 0
     assert "held    A snapshot equals the result of applying the log up to its last index" in capsys.readouterr().out
 
@@ -114,7 +116,7 @@ FORGED: Final = [
 
 @pytest.mark.sweep
 @pytest.mark.parametrize(("kind", "path", "value"), FORGED)
-def test_forged_snapshot_record_is_a_divergence(run: RestartedRun, kind: str, path: str, value: object) -> None:
+def test_replay_diverges_on_forged_snapshot_record(run: RestartedRun, kind: str, path: str, value: object) -> None:
     trail = with_kind(run, kind)
     forged = records(trail)
     place = max(place for place, each in enumerate(forged) if _kind(each) == kind)
@@ -136,7 +138,7 @@ def _forged(record: Record, path: str, value: object) -> Record:
     return changed(record, message=forged) if isinstance(record, Took) else changed(record, value=forged)
 
 
-def test_forged_restored_snapshot_diverges_at_its_first_effect(run: RestartedRun) -> None:
+def test_replay_diverges_at_the_first_effect_of_a_forged_restored_snapshot(run: RestartedRun) -> None:
     """No actor sent it, but its content is passed on to the state machine."""
     trail = with_kind(run, "RestoredChunk")
     forged = records(trail)
@@ -146,7 +148,7 @@ def test_forged_restored_snapshot_diverges_at_its_first_effect(run: RestartedRun
     assert "TakeChunk" in divergence.expected
 
 
-def test_missing_save_snapshot_call_is_a_divergence(run: RestartedRun) -> None:
+def test_replay_diverges_on_missing_save_snapshot_call(run: RestartedRun) -> None:
     trail = with_kind(run, "save_snapshot")
     kept = [each for each in records(trail) if _kind(each) != "save_snapshot"]
     assert "save_snapshot" in diverging(check_replay(of(trail, kept))).expected
@@ -165,7 +167,7 @@ def stuck(trail: NodeTrail, call: str) -> list[Record]:
 
 
 @pytest.mark.parametrize("call", ["append", "sync"])
-def test_log_store_blocked_on_its_disk_is_no_divergence(run: RestartedRun, call: str) -> None:
+def test_replay_accepts_log_store_blocked_on_its_disk(run: RestartedRun, call: str) -> None:
     trail = run.trail("0000")
     assert trail.opened is not None
     assert trail.opened.storage != MEMORY

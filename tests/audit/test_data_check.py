@@ -25,14 +25,16 @@ def lines(capsys: pytest.CaptureFixture[str]) -> list[str]:
     return captured.out.splitlines()
 
 
-def test_check_reports_no_problems_for_intact_directories(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_data_check_reports_no_problems_for_intact_data_directories(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     kept(tmp_path)
     SqliteStorage.open(tmp_path, me=PEER, cluster=[ME, *PEERS]).close()
     assert main(["check", str(tmp_path)]) == 0
     assert lines(capsys) == [f"{tmp_path}/0000: no problems found.", f"{tmp_path}/0001: no problems found."]
 
 
-def test_check_names_every_damaged_record(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_data_directory_check_names_every_damaged_record(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     altered(
         kept(tmp_path),
         "UPDATE entries SET term = 9 WHERE log_index = 1",
@@ -52,7 +54,9 @@ def test_check_names_every_damaged_record(tmp_path: Path, capsys: pytest.Capture
 
 
 @pytest.mark.processes
-def test_check_reads_a_read_only_copy_without_its_wal_index(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_data_directory_check_reads_a_read_only_copy_without_its_wal_index(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     with closing(opened(tmp_path / "running")) as storage:
         storage.append((put(1, "M1"),))
         storage.sync()
@@ -64,7 +68,9 @@ def test_check_reads_a_read_only_copy_without_its_wal_index(tmp_path: Path, caps
         assert "entries 1 to 1" in capsys.readouterr().out
 
 
-def test_check_continues_after_a_damaged_directory(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_data_check_continues_after_a_damaged_data_directory(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     altered(kept(tmp_path), "DELETE FROM entries")
     SqliteStorage.open(tmp_path, me=PEER, cluster=[ME, *PEERS]).close()
     assert main(["check", str(tmp_path)]) == 1
@@ -74,7 +80,9 @@ def test_check_continues_after_a_damaged_directory(tmp_path: Path, capsys: pytes
     ]
 
 
-def test_check_reports_malformed_database_pages(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_data_directory_check_reports_malformed_database_pages(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     """The number of cells of the page with the entries."""
     replica = kept(tmp_path)
     with closing(sqlite3.connect(replica / DATABASE)) as connection:
@@ -85,7 +93,9 @@ def test_check_reports_malformed_database_pages(tmp_path: Path, capsys: pytest.C
     assert first.startswith(f"{replica}: damaged: raft.sqlite is malformed (")
 
 
-def test_check_reports_a_wal_damaged_in_the_middle(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_data_directory_check_reports_a_wal_damaged_in_the_middle(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     storage = opened(tmp_path / "running")
     for number in range(1, 4):
         storage.append((put(1, str(number)),))
@@ -99,7 +109,7 @@ def test_check_reports_a_wal_damaged_in_the_middle(tmp_path: Path, capsys: pytes
     ]
 
 
-def test_check_reports_a_missing_wal(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_data_directory_check_reports_a_missing_wal(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     storage = opened(tmp_path / "running")
     storage.append((put(1, "1"),))
     storage.sync()
@@ -111,13 +121,15 @@ def test_check_reports_a_missing_wal(tmp_path: Path, capsys: pytest.CaptureFixtu
     assert f"{ACKNOWLEDGED} says that 1 transactions were acknowledged, and only 0 are there" in line
 
 
-def test_check_reports_a_database_that_is_a_directory(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_data_directory_check_reports_a_database_that_is_a_directory(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     (tmp_path / ME / DATABASE).mkdir(parents=True)
     assert main(["check", str(tmp_path)]) == 1
     assert lines(capsys) == [f"{tmp_path}/0000: damaged: raft.sqlite is not a file."]
 
 
-def test_check_reports_a_directory_named_after_another_replica(
+def test_data_check_reports_a_data_directory_named_after_another_replica(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     replica = kept(tmp_path).rename(tmp_path / PEER)
@@ -129,7 +141,9 @@ def test_check_reports_a_directory_named_after_another_replica(
         assert line == f"{replica if named == tmp_path else named} {whose}"
 
 
-def test_check_reports_damage_in_a_misnamed_directory_too(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_data_check_reports_damage_in_a_misnamed_data_directory_too(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     altered(kept(tmp_path).rename(tmp_path / PEER), "DELETE FROM entries")
     assert main(["check", str(tmp_path)]) == 1
     damaged, misnamed = lines(capsys)
@@ -137,7 +151,9 @@ def test_check_reports_damage_in_a_misnamed_directory_too(tmp_path: Path, capsys
     assert "is the directory of replica 0000" in misnamed
 
 
-def test_check_accepts_a_copy_with_any_other_name(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_data_check_accepts_a_copied_data_directory_with_any_other_name(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     copy = kept(tmp_path).rename(tmp_path / "copy of 0000")
     assert main(["check", str(copy)]) == 0
     assert lines(capsys) == [f"{copy}: no problems found."]
@@ -147,7 +163,7 @@ LOOKS = sized(10, sample=4)
 
 
 @pytest.mark.sweep
-def test_check_passes_while_a_replica_writes(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_data_directory_check_passes_while_a_replica_writes(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """The check runs repeatedly during checkpoints and restarts of the WAL."""
     storage = opened(tmp_path)
     is_over = threading.Event()

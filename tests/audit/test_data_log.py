@@ -33,7 +33,7 @@ def data(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_log_command_shows_all_replicas_in_turn(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_raft_log_dump_shows_all_replicas_in_turn(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["log", str(data)]) == 0
     captured = capsys.readouterr()
     assert captured.err == ""
@@ -59,7 +59,7 @@ def test_log_command_shows_all_replicas_in_turn(data: Path, capsys: pytest.Captu
     )
 
 
-def test_log_command_lists_the_known_disks_of_other_replicas_in_order(
+def test_raft_log_dump_lists_the_known_disks_of_other_replicas_in_order(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def line() -> str:
@@ -79,7 +79,7 @@ def test_log_command_lists_the_known_disks_of_other_replicas_in_order(
     assert line() == others
 
 
-def test_log_help_says_that_last_is_an_index_not_a_count(capsys: pytest.CaptureFixture[str]) -> None:
+def test_raft_log_dump_help_says_that_last_is_an_index_not_a_count(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["log", "--help"])
     help_ = " ".join(capsys.readouterr().out.split())
@@ -87,12 +87,12 @@ def test_log_help_says_that_last_is_an_index_not_a_count(capsys: pytest.CaptureF
     assert "--first 100 --last 104" in help_
 
 
-def test_log_command_shows_only_the_requested_range(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_raft_log_dump_shows_only_the_requested_range(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["log", str(data / ME), "--first", "2", "--last", "2"]) == 0
     assert [line.split()[0] for line in capsys.readouterr().out.splitlines()[6:]] == ["2"]
 
 
-def test_log_json_has_one_line_per_replica(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_raft_log_dump_as_json_has_one_line_per_replica(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["log", str(data), "--json"]) == 0
     full, empty = map(json.loads, capsys.readouterr().out.splitlines())
     assert (full["replica"], full["members"], full["term"], full["voted_for"]) == (ME, [ME, *PEERS], 4, PEER)
@@ -121,7 +121,7 @@ def shown(capsys: pytest.CaptureFixture[str], *arguments: object, code: int = 0)
 SNAPSHOT = "  snapshot of the entries up to 4, of term 3; 4 records"
 
 
-def test_log_command_shows_the_snapshot_and_the_retained_entries(tmp_path, capsys) -> None:
+def test_raft_log_dump_shows_the_snapshot_and_the_retained_entries(tmp_path, capsys) -> None:
     assert shown(capsys, compacted(tmp_path)) == [
         SNAPSHOT,
         "  entries 4 to 5; 2 transactions",
@@ -131,7 +131,7 @@ def test_log_command_shows_the_snapshot_and_the_retained_entries(tmp_path, capsy
     ]
 
 
-def test_log_command_shows_snapshot_records_on_request(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_raft_log_dump_shows_snapshot_records_on_request(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     replica = compacted(tmp_path)
     with closing(opened(tmp_path)) as storage:
         storage.save_snapshot(index(5), (("v/ two\nlines", "a\nb"), ("v/size", "x" * 99)), index(6))
@@ -148,7 +148,9 @@ def test_log_command_shows_snapshot_records_on_request(tmp_path: Path, capsys: p
     ]
 
 
-def test_log_json_has_the_full_snapshot_and_records(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_raft_log_dump_as_json_has_the_full_snapshot_and_records(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert main(["log", str(compacted(tmp_path)), "--records", "--json"]) == 0
     said = json.loads(capsys.readouterr().out)
     assert said["snapshot"] == {"last_included_index": 4, "last_included_term": 3, "record_count": 4}
@@ -169,7 +171,7 @@ def test_log_json_has_the_full_snapshot_and_records(tmp_path: Path, capsys: pyte
         (("--first", 10**30), (f"  the log ends before entry {2**63 - 1}",)),
     ],
 )
-def test_log_command_explains_requested_entries_that_were_compacted(
+def test_raft_log_dump_explains_requested_entries_that_were_compacted(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], arguments: tuple[object, ...], expected: tuple[object, ...]
 ) -> None:
     lines = shown(capsys, compacted(tmp_path), *arguments)[2:]
@@ -192,7 +194,7 @@ def test_log_command_explains_requested_entries_that_were_compacted(
         (("--last", "x"), "argument --last: 'x' is not a valid log index: expected an integer of at least 1\n"),
     ],
 )
-def test_log_command_rejects_an_invalid_range(
+def test_raft_log_dump_rejects_an_invalid_range(
     data: Path, capsys: pytest.CaptureFixture[str], arguments: tuple[str, ...], told: str
 ) -> None:
     try:
@@ -217,7 +219,7 @@ def test_log_command_rejects_an_invalid_range(
         ("DELETE FROM records", ["MISSING: 0 of 3 records found"]),
     ],
 )
-def test_log_command_marks_missing_entries_and_records(
+def test_raft_log_dump_marks_missing_entries_and_records(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], change: str, marked: list[str]
 ) -> None:
     replica = kept(tmp_path)
@@ -229,7 +231,9 @@ def test_log_command_marks_missing_entries_and_records(
     assert len(said["missing"]) == sum("MISSING" in each and "records" not in each for each in marked)
 
 
-def test_log_command_marks_only_gaps_in_the_requested_range(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_raft_log_dump_marks_only_gaps_in_the_requested_range(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     replica = kept(tmp_path)
     altered(replica, "DELETE FROM entries WHERE log_index BETWEEN 2 AND 3")
     assert "       3  MISSING" not in shown(capsys, replica, "--first", 4)
@@ -239,7 +243,7 @@ def test_log_command_marks_only_gaps_in_the_requested_range(tmp_path: Path, caps
     ]
 
 
-def test_log_command_shows_a_version_1_directory_without_migrating_it(tmp_path, capsys) -> None:
+def test_raft_log_dump_shows_a_version_1_directory_without_migrating_it(tmp_path, capsys) -> None:
     replica = made_by_1(tmp_path)
     before = (replica / "raft.sqlite").read_bytes()
     assert shown(capsys, replica, "--records")[:2] == ["  no snapshot", "  entries 1 to 3; 2 transactions"]
@@ -247,7 +251,7 @@ def test_log_command_shows_a_version_1_directory_without_migrating_it(tmp_path, 
     assert (replica / "raft.sqlite").read_bytes() == before
 
 
-def test_log_command_shows_only_synced_entries_of_a_running_replica(data, capsys) -> None:
+def test_raft_log_dump_shows_only_synced_entries_of_a_running_replica(data, capsys) -> None:
     with closing(SqliteStorage.open(data, me=ME, cluster=PEERS)) as storage:
         storage.append((put(4, "M3"),))
         storage.sync()
@@ -265,7 +269,7 @@ def test_log_command_shows_only_synced_entries_of_a_running_replica(data, capsys
         ("DELETE FROM identity", "/0000: identity DAMAGED"),
     ],
 )
-def test_log_command_marks_damage_and_shows_the_rest(
+def test_raft_log_dump_marks_damage_and_shows_the_rest(
     data: Path, capsys: pytest.CaptureFixture[str], change: str, shown: str
 ) -> None:
     altered(data / ME, change)
@@ -277,7 +281,7 @@ def test_log_command_marks_damage_and_shows_the_rest(
     assert main(["log", str(data), "--json"]) == 1
 
 
-def test_log_command_reports_a_corrupt_wal_header_that_sqlite_ignores(data, capsys) -> None:
+def test_raft_log_dump_reports_a_corrupt_wal_header_that_sqlite_ignores(data, capsys) -> None:
     (data / ME / "raft.sqlite-wal").write_bytes(b"no header" * 9)
     assert main(["log", str(data / ME)]) == 1
     captured = capsys.readouterr()
@@ -285,7 +289,7 @@ def test_log_command_reports_a_corrupt_wal_header_that_sqlite_ignores(data, caps
     assert "blue" in captured.out
 
 
-def test_log_command_reports_a_lost_log_end_after_the_remaining_entries(tmp_path, capsys) -> None:
+def test_raft_log_dump_reports_a_lost_log_end_after_the_remaining_entries(tmp_path, capsys) -> None:
     """Without the end of the write-ahead log, or all of it, the database is whole, and older."""
     with closing(opened(tmp_path / "running")) as storage:
         for number in range(1, 4):
@@ -308,7 +312,9 @@ def test_log_command_reports_a_lost_log_end_after_the_remaining_entries(tmp_path
                 assert fault.startswith(said)
 
 
-def test_log_command_reports_a_missing_acknowledged_file(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_raft_log_dump_reports_a_missing_last_commit_marker_file(
+    data: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     (data / ME / "ACKNOWLEDGED").unlink()
     assert main(["log", str(data / ME)]) == 1
     captured = capsys.readouterr()
@@ -320,7 +326,7 @@ def test_log_command_reports_a_missing_acknowledged_file(data: Path, capsys: pyt
 
 @pytest.mark.parametrize("name", ["ACKNOWLEDGED", "raft.sqlite-wal"])
 @pytest.mark.parametrize("command", ["log", "check"])
-def test_unreadable_data_file_is_a_one_line_error(
+def test_raft_log_dump_reports_unreadable_data_file_in_one_line(
     data: Path, capsys: pytest.CaptureFixture[str], name: str, command: str
 ) -> None:
     path = data / ME / name
@@ -331,7 +337,9 @@ def test_unreadable_data_file_is_a_one_line_error(
     assert (captured.out, captured.err) == ("", f"{path}: cannot be read: is a directory.\n")
 
 
-def test_log_and_check_do_not_modify_the_data_directory(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_raft_log_dump_and_data_check_do_not_modify_the_data_directory(
+    data: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     def files() -> dict[str, bytes]:
         return {path.name: path.read_bytes() for path in (data / ME).iterdir()}
 
@@ -355,7 +363,7 @@ def test_log_and_check_do_not_modify_the_data_directory(data: Path, capsys: pyte
     ],
 )
 @pytest.mark.parametrize("command", ["log", "check"])
-def test_directory_without_data_is_a_one_line_error_with_exit_code_2(
+def test_raft_log_dump_reports_directory_without_data_in_one_line_with_exit_code_2(
     data: Path, capsys: pytest.CaptureFixture[str], name: str, told: str, command: str
 ) -> None:
     for each in ("other", "foreign", "empty"):
@@ -373,14 +381,16 @@ def test_directory_without_data_is_a_one_line_error_with_exit_code_2(
     assert captured.err.count("\n") == 1
 
 
-def test_database_without_read_permission_is_a_one_line_error(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_raft_log_dump_reports_database_without_read_permission_in_one_line(
+    data: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     with locked(data / ME / "raft.sqlite"):
         assert main(["log", str(data / ME)]) == 2
     assert capsys.readouterr().err.count("\n") == 1
 
 
 @pytest.mark.parametrize("command", ["log", "check"])
-def test_unreadable_replica_directory_does_not_hide_the_others(
+def test_raft_log_dump_shows_the_other_replicas_if_one_directory_is_unreadable(
     data: Path, capsys: pytest.CaptureFixture[str], command: str
 ) -> None:
     """The message and the exit code are the same as when that directory is named alone."""
@@ -393,7 +403,7 @@ def test_unreadable_replica_directory_does_not_hide_the_others(
 
 
 @pytest.mark.parametrize("options", [(), ("--json",)])
-def test_empty_database_file_is_reported_as_empty(
+def test_raft_log_dump_reports_empty_database_file_as_empty(
     data: Path, capsys: pytest.CaptureFixture[str], options: tuple[str, ...]
 ) -> None:
     """SQLite would initialize it as a new database without an owner."""

@@ -68,7 +68,7 @@ def lagging(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.parametrize("shown", commands(PAGE, "audit"), ids=name_of)
-def test_debugging_guide_shows_real_output_lines_in_order(
+def test_output_quoted_in_the_debugging_guide_matches_the_real_output_in_order(
     shown: Shown, lagging: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(lagging)
@@ -78,7 +78,7 @@ def test_debugging_guide_shows_real_output_lines_in_order(
     assert missing is None, f"update docs/debugging.md: the output lacks {missing!r}"
 
 
-def test_prose_of_the_debugging_guide_matches_its_run(
+def test_prose_of_the_debugging_guide_matches_the_simulation_that_it_describes(
     lagging: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """The sentences are rebuilt from the summary and the timeline."""

@@ -49,7 +49,7 @@ def test_replica_and_network_trails_agree_under_all_network_faults(run: Path) ->
     assert (verdict.code, verdict.violations) == (HELD, ())
 
 
-def test_verify_explains_a_datagram_delivered_but_never_read(tmp_path: Path) -> None:
+def test_audit_verify_explains_a_datagram_delivered_but_never_read(tmp_path: Path) -> None:
     slow = (Buffers(time=0.5, datagrams=1), Slow(time=0.5, rate=0.5, max_ms=50.0), KillLeader(time=3.0))
     simulate(msgspec.structs.replace(TROUBLED, extra_events=slow), 1, trails=tmp_path)
     verdict = verify(read(tmp_path))
@@ -79,19 +79,21 @@ def changed(run: Path, directory: Path, change: Callable[[str], str], marks: str
         ('"request.sent"', r".*\n", ""),
     ],
 )
-def test_changed_network_trail_line_is_a_violation(run: Path, tmp_path: Path, marks: str, old: str, new: str) -> None:
+def test_audit_flags_a_changed_network_trail_line_as_a_violation(
+    run: Path, tmp_path: Path, marks: str, old: str, new: str
+) -> None:
     verdict = changed(run, tmp_path, lambda line: re.sub(old, new, line, count=1), marks)
     assert verdict.code == BROKEN
     assert {violation.rule for violation in verdict.violations} == {Rule.TRAILS_AGREE}
 
 
-def test_damaged_network_trail_line_is_reported_but_is_no_violation(run: Path, tmp_path: Path) -> None:
+def test_audit_reports_a_damaged_network_trail_line_as_damage_and_not_as_a_violation(run: Path, tmp_path: Path) -> None:
     verdict = changed(run, tmp_path, lambda _: "rubbish\n", "datagram.sent")
     assert (verdict.code, verdict.violations) == (BROKEN, ())
     assert verdict.trails.is_damaged
 
 
-def test_run_without_a_network_trail_verifies(run: Path, tmp_path: Path) -> None:
+def test_run_without_a_network_trail_passes_verification(run: Path, tmp_path: Path) -> None:
     shutil.copytree(run, tmp_path, dirs_exist_ok=True)
     (tmp_path / FILE).unlink()
     assert verify(read(tmp_path)).code == HELD

@@ -107,12 +107,12 @@ def inbound(request: Json) -> Took:
         (sent("ok", **TO_CLIENT), "sends ok M1 → 0010"),
     ],
 )
-def test_snapshot_record_is_described_with_its_index_and_chunk(record: Record, line: str) -> None:
+def test_audit_describes_a_snapshot_record_with_its_index_and_chunk(record: Record, line: str) -> None:
     words = describe_record(record, content_of(record))
     assert f"{words.what} {words.essentials}" == line
 
 
-def test_snapshot_storage_calls_are_decoded_in_full() -> None:
+def test_audit_decodes_recorded_snapshot_storage_calls_in_full() -> None:
     saved = content_of(did("storage", "save_snapshot", last_included=4, changes=[VALUE, ("w/1", None)], first=2))
     assert saved == SavedSnapshot(last_included=4, changes=(VALUE, ("w/1", None)), first=2)
     installed = content_of(did("storage", "install_snapshot", last_included=4, term=2, records=[TERM]))
@@ -129,12 +129,12 @@ def test_snapshot_storage_calls_are_decoded_in_full() -> None:
         took("consensus", "RestoredChunk", chunk=None),
     ],
 )
-def test_invalid_snapshot_record_is_described_as_undecodable(record: Record) -> None:
+def test_audit_describes_an_invalid_snapshot_record_as_undecodable(record: Record) -> None:
     content = content_of(record)
     assert isinstance(content, Undecodable)
     assert describe_record(record, content).essentials.startswith("cannot be decoded: ")
 
 
-def test_chunk_messages_round_trip_through_the_decoder() -> None:
+def test_snapshot_chunk_messages_round_trip_through_the_audit_decoder() -> None:
     message = took("state_machine", "TakeChunk", chunk=LAST)
     assert msgspec.json.encode(content_of(message)) == bytes(message.message)

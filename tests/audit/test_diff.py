@@ -16,7 +16,7 @@ def diff(run: NotedRun, *arguments: str) -> int:
 
 
 @pytest.mark.parametrize("point", ["end", "2.5", "0000/consensus/100", "0001.jsonl:1"])
-def test_diff_of_a_point_with_itself_shows_no_difference(run, capsys, point) -> None:
+def test_actor_state_diff_of_a_point_in_time_with_itself_shows_no_difference(run, capsys, point) -> None:
     assert diff(run, "--at", point, "--to", point) == 0
     lines = [line for line in capsys.readouterr().out.splitlines() if " clock was " not in line]
     assert lines == [
@@ -24,14 +24,18 @@ def test_diff_of_a_point_with_itself_shows_no_difference(run, capsys, point) -> 
     ]
 
 
-def test_diff_of_a_replica_with_itself_shows_no_difference(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_actor_state_diff_of_a_replica_with_itself_shows_no_difference(
+    run: NotedRun, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert diff(run, "--at", "end", "--node", "0001", "--with", "0001") == 0
     head, clock, *rest = capsys.readouterr().out.splitlines()
     assert (head, rest) == ("0001 and 0001, at end:", ["  no difference"])
     assert clock.startswith("  0001: its clock was ")
 
 
-def test_diff_across_one_delivery_shows_only_its_actor(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_actor_state_diff_across_one_delivered_message_shows_only_the_receiving_actor(
+    run: NotedRun, capsys: pytest.CaptureFixture[str]
+) -> None:
     n = next(n for n in range(2, 50) if run.noted["0001", "log_store", n] != run.noted["0001", "log_store", n - 1])
     took = run.deliveries("0001", "log_store")[n - 1]
     (place,) = [located for located in run.trail("0001").records if located.record is took]
@@ -45,7 +49,9 @@ def test_diff_across_one_delivery_shows_only_its_actor(run: NotedRun, capsys: py
     assert capsys.readouterr().out.splitlines()[2:] == ["  no difference"]
 
 
-def test_diff_of_two_replicas_shows_their_differing_fields(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_actor_state_diff_of_two_replicas_shows_their_differing_fields(
+    run: NotedRun, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert diff(run, "--at", "end", "--node", "0000", "--with", "0001", "--actor", "consensus") == 0
     head, first, second, *changes = capsys.readouterr().out.splitlines()
     assert head == "0000 and 0001, at end:"
@@ -55,7 +61,9 @@ def test_diff_of_two_replicas_shows_their_differing_fields(run: NotedRun, capsys
     assert any(change.startswith("  consensus  core.now: ") for change in changes)
 
 
-def test_diff_warns_once_per_point_outside_the_run(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_actor_state_diff_warns_once_per_point_outside_the_run(
+    run: NotedRun, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert diff(run, "--at", "-3", "--to", "99") == 0
     before, after = capsys.readouterr().err.splitlines()
     assert before.startswith("-3 lies before the run")
@@ -77,7 +85,7 @@ def test_diff_warns_once_per_point_outside_the_run(run: NotedRun, capsys: pytest
         (["--at", "1", "--to", "2", "--actor", "brain"], "There is no actor 'brain'; there are "),
     ],
 )
-def test_diff_rejects_invalid_arguments_with_one_line_and_exit_code_2(
+def test_actor_state_diff_rejects_invalid_arguments_with_one_line_and_exit_code_2(
     run: NotedRun, capsys: pytest.CaptureFixture[str], arguments: list[str], told: str
 ) -> None:
     assert diff(run, *arguments) == 2
@@ -102,7 +110,7 @@ def test_diff_rejects_invalid_arguments_with_one_line_and_exit_code_2(
         ({"of": {"0001": {"a": 1}}}, {"of": {}}, [("of.0001", '{"a":1}', "(absent)")]),
     ],
 )
-def test_diff_shows_each_differing_path_with_both_values(
+def test_actor_state_diff_shows_each_differing_path_with_both_values(
     before: Plain, after: Plain, found: list[tuple[str, str, str]]
 ) -> None:
     assert list(differences(before, after)) == found
@@ -128,7 +136,7 @@ LAST_OF_3 = '{"term":1,"write":{"client":"0010","MID":"3"}}'
         (["a" * 70], ["a" * 70] * 2, f"2 items: 1 added, the last: {json.dumps('a' * 70)}"),
     ],
 )
-def test_diff_of_long_lists_shows_removed_and_added_items(before: Plain, after: Plain, told: str) -> None:
+def test_actor_state_diff_of_long_lists_shows_removed_and_added_items(before: Plain, after: Plain, told: str) -> None:
     """A compacted log is shown as the same log with items removed, not as different at every position."""
     ((path, left, right),) = differences({"log": before}, {"log": after})
     assert isinstance(before, list)

@@ -59,12 +59,12 @@ def outcome(source: str) -> AssertionError | None:
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("actor", ACTORS)
-def test_extracted_test_of_all_deliveries_passes(trail: NodeTrail, actor: str) -> None:
+def test_test_generated_from_all_deliveries_of_an_audit_trail_passes(trail: NodeTrail, actor: str) -> None:
     assert outcome(extracted(trail, actor)) is None
 
 
 @pytest.mark.parametrize("actor", ACTORS)
-def test_extracted_test_of_a_late_range_passes(trail: NodeTrail, run: NotedRun, actor: str) -> None:
+def test_test_generated_from_a_late_range_of_an_audit_trail_passes(trail: NodeTrail, run: NotedRun, actor: str) -> None:
     taken = len(run.deliveries("0000", actor))
     for first, last in ((taken // 2, taken // 2 + 3), (taken, taken), (2, 2)):
         source = extracted(trail, actor, first, last)
@@ -73,7 +73,7 @@ def test_extracted_test_of_a_late_range_passes(trail: NodeTrail, run: NotedRun, 
 
 
 @pytest.mark.processes
-def test_extracted_test_passes_lint_and_runs_under_pytest(run, tmp_path, capsys) -> None:
+def test_test_generated_from_an_audit_trail_passes_lint_and_runs_under_pytest(run, tmp_path, capsys) -> None:
     """The project's own lint rules for tests apply."""
     for number, actor in enumerate(("consensus", "socket_reader")):
         command = ["extract", str(run.directory), "--node", "0000", "--actor", actor, "--from", "3", "--to", "200"]
@@ -94,7 +94,7 @@ def test_extracted_test_passes_lint_and_runs_under_pytest(run, tmp_path, capsys)
 # --- it fails ---
 
 
-def test_extracted_test_fails_when_the_actor_behaves_differently(trail, monkeypatch) -> None:
+def test_test_generated_from_an_audit_trail_fails_when_the_actor_behaves_differently(trail, monkeypatch) -> None:
     source = extracted(trail, "state_machine")
     right = StateMachine._apply
 
@@ -108,7 +108,9 @@ def test_extracted_test_fails_when_the_actor_behaves_differently(trail, monkeypa
     assert str(error).startswith("delivery ")
 
 
-def test_extracted_test_fails_when_the_actor_raises(trail: NodeTrail, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_test_generated_from_an_audit_trail_fails_when_the_actor_raises(
+    trail: NodeTrail, monkeypatch: pytest.MonkeyPatch
+) -> None:
     source = extracted(trail, "log_store")
 
     def fail(store: LogStore, message: Append) -> None:
@@ -119,7 +121,9 @@ def test_extracted_test_fails_when_the_actor_raises(trail: NodeTrail, monkeypatc
 
 
 @pytest.mark.parametrize("place", [0, 7, -1])
-def test_extracted_test_fails_when_an_input_message_is_changed(trail: NodeTrail, place: int) -> None:
+def test_test_generated_from_an_audit_trail_fails_when_an_input_message_is_changed(
+    trail: NodeTrail, place: int
+) -> None:
     """Entries of another term are written, early in the stretch or at its end."""
     lines = extracted(trail, "log_store").splitlines()
     appends = [number for number, line in enumerate(lines) if line.startswith("    ('Append'")]
@@ -129,7 +133,7 @@ def test_extracted_test_fails_when_an_input_message_is_changed(trail: NodeTrail,
     assert outcome("\n".join(lines)) is not None
 
 
-def test_extracted_test_expects_the_recorded_output_not_the_current_one(
+def test_test_generated_from_an_audit_trail_expects_the_recorded_output_not_the_current_one(
     trail: NodeTrail, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The extracting code differs from the recorded one: its extra message is a failure, not an expectation."""
@@ -150,7 +154,7 @@ def test_extracted_test_expects_the_recorded_output_not_the_current_one(
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("actor", ACTORS)
-def test_extracted_test_passes_wherever_the_trail_ends(trail: NodeTrail, actor: str) -> None:
+def test_test_generated_from_an_audit_trail_passes_wherever_the_trail_ends(trail: NodeTrail, actor: str) -> None:
     """Outputs that the trail no longer shows are expected as the actor produces them now."""
     held = 0
     for count in sampled(range(40, 700, 7), every=3):
@@ -181,21 +185,21 @@ def small(tmp_path: Path, *, cut: int = 0) -> NodeTrail:
 
 
 @pytest.mark.parametrize("cut", [0, 1, 2])
-def test_extracted_test_passes_when_the_trail_ends_mid_delivery(tmp_path: Path, cut: int) -> None:
+def test_test_generated_from_an_audit_trail_that_ends_mid_delivery_passes(tmp_path: Path, cut: int) -> None:
     source = extracted(small(tmp_path, cut=cut), "log_store")
     assert outcome(source) is None
     assert source.count("'Appended'") == source.count("('append'") == 2
 
 
 @pytest.mark.parametrize(("missing", "why"), [(2, "a port is done with before the next message"), (3, "told earlier")])
-def test_extract_does_not_treat_a_missing_record_as_the_end_of_the_trail(tmp_path, missing, why) -> None:
+def test_test_extraction_does_not_treat_a_missing_record_as_the_end_of_the_audit_trail(tmp_path, missing, why) -> None:
     whole = small(tmp_path)
     records = [located for located in whole.records if located.position != missing]
     assert outcome(extracted(replace(whole, records=records), "log_store")) is not None, why
     assert outcome(extracted(replace(whole, records=records, has_gaps=True), "log_store")) is None, "records were shed"
 
 
-def test_extract_does_not_excuse_a_missing_port_call_before_the_last_delivery(tmp_path: Path) -> None:
+def test_test_extraction_does_not_excuse_a_missing_actor_output_before_the_last_delivery(tmp_path: Path) -> None:
     """Nothing later is known of that port, but the actor has taken its next message since."""
     replica = Replica(node="0001", peers=["0002", "0003"])
     replica.records[0] = opened("0001", ["0002", "0003"], settings={})
@@ -227,7 +231,7 @@ def test_extract_does_not_excuse_a_missing_port_call_before_the_last_delivery(tm
         (["--node", "0000", "--actor", "consensus", "--to", "99999"], "The trail of 0000 holds deliveries 1 to "),
     ],
 )
-def test_extract_rejects_an_unknown_node_actor_or_range_with_exit_code_2(
+def test_test_extraction_rejects_an_unknown_node_actor_or_range_with_exit_code_2(
     run: NotedRun, tmp_path: Path, capsys: pytest.CaptureFixture[str], arguments: list[str], told: str
 ) -> None:
     assert main(["extract", str(run.directory), *arguments, "-o", str(tmp_path / "test_it.py")]) == 2
@@ -239,7 +243,7 @@ def test_extract_rejects_an_unknown_node_actor_or_range_with_exit_code_2(
 
 
 @pytest.mark.parametrize(("first", "last", "wrong"), [(9999, None, 9999), (1, 9999, 9999), (0, 5, 0), (-3, None, -3)])
-def test_extract_out_of_range_names_the_available_deliveries(
+def test_test_extraction_out_of_range_names_the_available_deliveries(
     run: NotedRun, trail: NodeTrail, first: int, last: int | None, wrong: int
 ) -> None:
     there = len(run.deliveries("0000", "consensus"))
@@ -250,7 +254,7 @@ def test_extract_out_of_range_names_the_available_deliveries(
     )
 
 
-def test_extract_reports_a_delivery_missing_before_the_range(trail: NodeTrail) -> None:
+def test_test_extraction_reports_a_delivery_missing_before_the_range(trail: NodeTrail) -> None:
     records = [
         each
         for each in trail.records
@@ -264,7 +268,9 @@ def test_extract_reports_a_delivery_missing_before_the_range(trail: NodeTrail) -
     assert extract_range(gap, "consensus", 2, 6).last == 6
 
 
-def test_extract_does_not_overwrite_a_file(run: NotedRun, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_test_extraction_does_not_overwrite_a_file(
+    run: NotedRun, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     file = tmp_path / "test_it.py"
     file.write_text("mine")
     command = ["extract", str(run.directory), "--node", "0000", "--actor", "election_timer", "-o", str(file)]
@@ -273,7 +279,7 @@ def test_extract_does_not_overwrite_a_file(run: NotedRun, tmp_path: Path, capsys
     assert file.read_text() == "mine"
 
 
-def test_extracted_file_is_named_after_actor_node_and_range_by_default(
+def test_extracted_test_file_is_named_after_actor_node_and_range_by_default(
     run: NotedRun, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -293,19 +299,21 @@ def test_extracted_file_is_named_after_actor_node_and_range_by_default(
     assert [file.name for file in tmp_path.iterdir()] == ["test_replicator_0001_of_0000_from_2_to_4.py"]
 
 
-def test_extract_refuses_a_trail_without_its_beginning(trail: NodeTrail) -> None:
+def test_test_extraction_refuses_an_audit_trail_without_its_beginning(trail: NodeTrail) -> None:
     with pytest.raises(ReadError, match="The beginning of the trail of 0000 is missing"):
         extracted(replace(trail, is_complete_from_start=False), "consensus")
 
 
-def test_extract_refuses_a_damaged_record(tmp_path: Path) -> None:
+def test_test_extraction_refuses_a_damaged_record(tmp_path: Path) -> None:
     whole = small(tmp_path)
     for position in (1, 2, 3):
         with pytest.raises(ReadError, match=rf"the record at 0001\.jsonl:{position + 1} is damaged"):
             extracted(replace(whole, damaged=frozenset({position})), "log_store")
 
 
-def test_a_trail_without_messages_has_nothing_to_extract(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_test_extraction_refuses_an_audit_trail_without_messages(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     records = [opened(level="events", settings={}), event("0001", 1.0, 1, "node.stopped")]
     (tmp_path / "0001.jsonl").write_bytes(encoded(records))
     assert main(["extract", str(tmp_path), "--node", "0001", "--actor", "consensus"]) == 2

@@ -23,7 +23,7 @@ LINES = (
 
 
 @pytest.mark.parametrize("newest", [1, 2])
-def test_a_trail_of_the_first_release_is_read_also_when_a_newer_format_is_written(
+def test_a_audit_trail_of_the_first_release_is_read_also_when_a_newer_format_is_written(
     newest: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(incarnation, "FORMAT", newest)

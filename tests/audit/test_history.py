@@ -25,7 +25,7 @@ def get(facts: Facts, node: int, mid: str, value: str) -> None:
     facts.answers(node, "ok", mid, "state_machine", value=value)
 
 
-def test_correct_history_has_no_violation() -> None:
+def test_audit_accepts_a_correct_client_history() -> None:
     facts = Facts()
     get(facts, 0, "g0", "")
     put(facts, 0, "p1", 1, "one")
@@ -39,7 +39,7 @@ def test_correct_history_has_no_violation() -> None:
     assert (found.violations, found.unchecked) == ((), ())
 
 
-def test_stale_read_violates_linearizability() -> None:
+def test_audit_reports_a_stale_read_as_a_linearizability_violation() -> None:
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     put(facts, 0, "p2", 2, "two")
@@ -50,7 +50,7 @@ def test_stale_read_violates_linearizability() -> None:
     assert "0001.jsonl:2" in found[0].places
 
 
-def test_unanswered_put_may_or_may_not_take_effect() -> None:
+def test_audit_allows_an_unanswered_put_to_take_effect_or_not() -> None:
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     facts.asks(0, "put", "p2", "two")
@@ -61,7 +61,7 @@ def test_unanswered_put_may_or_may_not_take_effect() -> None:
     assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_reading_a_redirected_put_violates_linearizability() -> None:
+def test_audit_reports_reading_a_redirected_put_as_a_linearizability_violation() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "one")
     facts.answers(0, "redirect", "p1")
@@ -69,21 +69,21 @@ def test_reading_a_redirected_put_violates_linearizability() -> None:
     assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_unanswered_get_is_left_out_of_the_history() -> None:
+def test_audit_leaves_an_unanswered_get_out_of_the_client_history() -> None:
     facts = Facts()
     facts.asks(0, "get", "g1")
     assert facts.history().operations() == []
     assert facts.history_violations() == []
 
 
-def test_operation_lasts_from_its_arrival_to_its_reply() -> None:
+def test_audit_times_a_client_operation_from_its_arrival_to_its_reply() -> None:
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     expected = Operation(client=CLIENT, mid="p1", kind="put", key="k", value="one", invoked_at=0.001, returned_at=0.003)
     assert facts.history().operations() == [expected]
 
 
-def test_request_is_invoked_when_the_socket_reader_receives_it() -> None:
+def test_audit_dates_a_request_from_when_the_socket_reader_receives_it() -> None:
     """A leader reads what was committed by then, though its Consensus may take the request much later."""
     facts = Facts()
     put(facts, 0, "p1", 1, "old")
@@ -95,7 +95,7 @@ def test_request_is_invoked_when_the_socket_reader_receives_it() -> None:
     assert facts.history_violations() == []
 
 
-def test_request_is_not_dated_by_an_earlier_socket_reader_delivery() -> None:
+def test_audit_does_not_date_a_request_by_an_earlier_socket_reader_delivery() -> None:
     facts = Facts()
     facts.took(1, "socket_reader", "Datagrams", {})
     put(facts, 0, "p1", 1, "old")
@@ -106,7 +106,7 @@ def test_request_is_not_dated_by_an_earlier_socket_reader_delivery() -> None:
     assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_linearizability_is_not_checked_when_replica_clocks_differ() -> None:
+def test_audit_does_not_check_linearizability_when_replica_clocks_differ() -> None:
     facts = Facts()
     facts.opened(1, incarnation=2, wall=0.06)
     put(facts, 0, "p1", 1, "one")
@@ -116,7 +116,7 @@ def test_linearizability_is_not_checked_when_replica_clocks_differ() -> None:
     assert found.unchecked == ("The replicas' clocks differ by 0.060 s: linearizability was not checked.",)
 
 
-def test_history_of_one_machine_is_checked_although_its_date_was_set_back() -> None:
+def test_audit_checks_the_history_of_one_machine_although_its_date_was_set_back() -> None:
     facts = Facts()
     facts.killed.add(1)
     facts.opened(1, incarnation=2, wall=-30.0)
@@ -127,7 +127,7 @@ def test_history_of_one_machine_is_checked_although_its_date_was_set_back() -> N
     assert found.unchecked == ()
 
 
-def test_reply_without_a_request_is_a_violation() -> None:
+def test_audit_flags_reply_without_a_request() -> None:
     facts = Facts()
     facts.asks(1, "get", "g1")
     facts.answers(0, "ok", "g1", value="")
@@ -136,7 +136,7 @@ def test_reply_without_a_request_is_a_violation() -> None:
     assert found[0].sentence == "0000 answers ok to g1 of 0010, which was never requested"
 
 
-def test_second_reply_to_a_request_is_a_violation() -> None:
+def test_audit_flags_second_reply_to_a_request() -> None:
     facts = Facts()
     facts.asks(0, "get", "g1")
     facts.answers(0, "redirect", "g1")
@@ -147,7 +147,7 @@ def test_second_reply_to_a_request_is_a_violation() -> None:
     assert found[0].places == ("0000.jsonl:3", "0000.jsonl:4")
 
 
-def test_request_received_twice_before_its_reply_is_one_request() -> None:
+def test_audit_counts_a_request_received_twice_before_its_reply_as_one_request() -> None:
     facts = Facts()
     facts.asks(0, "get", "g1")
     facts.asks(0, "get", "g1")
@@ -158,14 +158,14 @@ def test_request_received_twice_before_its_reply_is_one_request() -> None:
     assert facts.history_violations() == [Rule.ONE_REPLY]
 
 
-def test_request_received_again_after_its_reply_is_a_new_request() -> None:
+def test_audit_counts_a_request_received_again_after_its_reply_as_a_new_request() -> None:
     facts = Facts()
     get(facts, 0, "g1", "")
     get(facts, 0, "g1", "")
     assert facts.history_violations() == []
 
 
-def test_put_applied_after_its_rejection_is_a_violation() -> None:
+def test_audit_flags_put_applied_after_its_rejection() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "v")
     facts.answers(0, "redirect", "p1")
@@ -175,7 +175,7 @@ def test_put_applied_after_its_rejection_is_a_violation() -> None:
     assert found[0].sentence == "0001 applies the put p1 of 0010, which was rejected"
 
 
-def test_put_rejected_after_being_applied_is_a_violation() -> None:
+def test_audit_flags_put_rejected_after_being_applied() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "v")
     facts.applies(1, 1, entry(1, "p1"))
@@ -183,7 +183,7 @@ def test_put_rejected_after_being_applied_is_a_violation() -> None:
     assert facts.history_violations() == [Rule.REJECTED_NOT_APPLIED]
 
 
-def test_put_redirected_by_one_replica_may_succeed_at_another() -> None:
+def test_audit_allows_put_redirected_by_one_replica_to_succeed_at_another() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "v")
     facts.answers(0, "redirect", "p1")
@@ -191,7 +191,7 @@ def test_put_redirected_by_one_replica_may_succeed_at_another() -> None:
     assert facts.history_violations() == []
 
 
-def test_ok_for_an_uncommitted_put_is_a_violation() -> None:
+def test_audit_flags_an_acknowledged_but_uncommitted_put() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "v")
     facts.asks(0, "put", "p2", "v")
@@ -203,7 +203,7 @@ def test_ok_for_an_uncommitted_put_is_a_violation() -> None:
     assert found[0].sentence == "0000 answers ok to the put p1 of 0010, which is not committed"
 
 
-def test_ok_for_a_put_that_is_never_applied_is_a_violation() -> None:
+def test_audit_flags_an_acknowledged_put_that_is_never_applied() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "v")
     facts.answers(0, "ok", "p1")
@@ -211,14 +211,14 @@ def test_ok_for_a_put_that_is_never_applied_is_a_violation() -> None:
     assert facts.history_violations() == [Rule.OK_MEANS_COMMITTED]
 
 
-def test_ok_for_a_put_at_the_end_of_the_trail_is_no_violation() -> None:
+def test_audit_accepts_an_acknowledged_put_if_the_trail_ends_before_it_is_applied() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "v")
     facts.answers(0, "ok", "p1")
     assert facts.history_violations() == []
 
 
-def test_apply_sent_before_the_ok_need_not_contain_the_put() -> None:
+def test_audit_accepts_a_put_acknowledged_while_an_earlier_apply_without_it_is_still_queued() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "v")
     earlier = facts.took(0, "consensus", "Appended", {})
@@ -229,7 +229,7 @@ def test_apply_sent_before_the_ok_need_not_contain_the_put() -> None:
     assert facts.history_violations() == []
 
 
-def test_applying_an_unrequested_put_is_a_violation() -> None:
+def test_audit_flags_applying_an_unrequested_put() -> None:
     facts = Facts()
     facts.applies(0, 1, entry(1, "p1"))
     found = facts.history().violations
@@ -237,7 +237,7 @@ def test_applying_an_unrequested_put_is_a_violation() -> None:
     assert found[0].sentence == "0000 applies the put p1 of 0010, which was never requested"
 
 
-def test_unrequested_put_is_excused_if_a_replica_was_killed() -> None:
+def test_audit_excuses_an_applied_put_without_a_request_if_a_replica_was_killed() -> None:
     facts = Facts()
     facts.killed.add(2)
     facts.asks(1, "get", "g0")
@@ -246,7 +246,7 @@ def test_unrequested_put_is_excused_if_a_replica_was_killed() -> None:
     assert facts.history_violations() == []
 
 
-def test_unrequested_put_is_excused_if_a_replica_has_no_trail() -> None:
+def test_audit_excuses_an_applied_put_without_a_request_if_a_replica_has_no_trail() -> None:
     facts = Facts()
     facts.names.append("0003")
     facts.applies(0, 1, entry(1, "p1", "one"))
@@ -255,7 +255,7 @@ def test_unrequested_put_is_excused_if_a_replica_has_no_trail() -> None:
     assert found.unchecked == ("0003 left no trail: its replies to clients were not checked.",)
 
 
-def test_requests_that_may_lie_in_a_trail_gap_are_not_checked() -> None:
+def test_audit_does_not_check_requests_that_may_lie_in_a_trail_gap() -> None:
     facts = Facts()
     shed = Event(at=0.0, clock=0, node="0000", event="trail.shed", level="warning", fields={"count": 1})
     facts.write(shed)
@@ -270,7 +270,7 @@ def test_requests_that_may_lie_in_a_trail_gap_are_not_checked() -> None:
     ]
 
 
-def test_undecodable_request_counts_as_a_trail_gap() -> None:
+def test_audit_treats_an_undecodable_request_as_a_trail_gap() -> None:
     facts = Facts()
     facts.took(0, "consensus", "Inbound", {"requests": [{"type": "got"}]})
     assert facts.history().unchecked == (
@@ -278,7 +278,7 @@ def test_undecodable_request_counts_as_a_trail_gap() -> None:
     )
 
 
-def test_messages_between_replicas_are_not_client_replies() -> None:
+def test_audit_does_not_take_messages_between_replicas_for_client_replies() -> None:
     facts = Facts()
     facts.sends(0, "vote_reply", 1, term=1, granted=True)
     assert facts.history_violations() == []

@@ -14,7 +14,7 @@ def applied(facts: Facts, first: int, *mids: str) -> None:
     facts.applies(0, first, *(entry(1, mid, mid) for mid in mids))
 
 
-def test_resent_put_is_one_operation() -> None:
+def test_audit_counts_a_resent_put_as_one_operation() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "one")
     facts.asks(1, "put", "p1", "one")
@@ -26,7 +26,7 @@ def test_resent_put_is_one_operation() -> None:
     assert (second.invoked_at, second.returned_at) == (0.001, facts.at - 0.001)
 
 
-def test_deduplicated_put_has_no_effect_on_reads() -> None:
+def test_audit_expects_a_deduplicated_put_to_have_no_effect_on_reads() -> None:
     """The first sending was committed and not answered; the second is answered ok, and changes nothing."""
     facts = Facts()
     facts.asks(0, "put", "p1", "one")
@@ -39,7 +39,7 @@ def test_deduplicated_put_has_no_effect_on_reads() -> None:
     assert facts.history_violations() == []
 
 
-def test_resent_put_that_takes_effect_again_is_a_violation() -> None:
+def test_audit_flags_resent_put_that_takes_effect_again() -> None:
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     put(facts, 0, "p2", 2, "two")
@@ -48,7 +48,9 @@ def test_resent_put_that_takes_effect_again_is_a_violation() -> None:
     assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_put_resent_after_the_deduplication_window_takes_effect_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_audit_expects_a_put_resent_after_the_deduplication_window_to_take_effect_again(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(effects, "DEDUPLICATION_WINDOW", 2)
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
@@ -61,7 +63,9 @@ def test_put_resent_after_the_deduplication_window_takes_effect_again(monkeypatc
     assert sorted(each.mid for each in operations if each.kind == "put") == ["p1", "p1", "p2", "p3"]
 
 
-def test_put_resent_at_the_edge_of_the_window_must_be_deduplicated(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_audit_requires_deduplication_of_a_put_resent_at_the_edge_of_the_window(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(effects, "DEDUPLICATION_WINDOW", 2)
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
@@ -71,7 +75,7 @@ def test_put_resent_at_the_edge_of_the_window_must_be_deduplicated(monkeypatch: 
     assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_later_apply_at_another_replica_adds_no_second_effect(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_audit_counts_a_put_applied_at_two_replicas_as_one_effect(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(effects, "DEDUPLICATION_WINDOW", 2)
     facts = Facts()
     facts.asks(0, "put", "p1", "p1")
@@ -82,7 +86,7 @@ def test_later_apply_at_another_replica_adds_no_second_effect(monkeypatch: pytes
     assert [each.mid for each in facts.history().operations()].count("p1") == 1
 
 
-def test_put_rejected_by_every_replica_has_no_effect() -> None:
+def test_audit_expects_a_put_rejected_by_every_replica_to_have_no_effect() -> None:
     facts = Facts()
     for node in (0, 1):
         facts.asks(node, "put", "p1", "one")
@@ -92,7 +96,7 @@ def test_put_rejected_by_every_replica_has_no_effect() -> None:
     assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_put_rejected_on_resend_may_have_been_applied_the_first_time() -> None:
+def test_audit_allows_put_rejected_on_resend_to_have_been_applied_the_first_time() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "p1", since=0)
     applied(facts, 1, "p1")
@@ -102,7 +106,7 @@ def test_put_rejected_on_resend_may_have_been_applied_the_first_time() -> None:
     assert facts.history_violations() == []
 
 
-def test_resent_put_without_a_reply_stays_an_open_operation() -> None:
+def test_audit_keeps_a_resent_put_without_a_reply_as_an_open_operation() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "one")
     facts.asks(1, "put", "p1", "one")
@@ -110,7 +114,7 @@ def test_resent_put_without_a_reply_stays_an_open_operation() -> None:
     assert (operation.invoked_at, operation.returned_at) == (0.001, None)
 
 
-def test_either_of_two_puts_with_the_same_mid_may_take_effect() -> None:
+def test_audit_allows_either_of_two_puts_with_the_same_message_id_to_take_effect() -> None:
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     put(facts, 0, "p1", 2, "other")
@@ -120,7 +124,7 @@ def test_either_of_two_puts_with_the_same_mid_may_take_effect() -> None:
     assert facts.history_violations() == []
 
 
-def test_put_marked_as_resent_may_have_reached_a_killed_replica() -> None:
+def test_audit_allows_a_put_marked_as_resent_to_have_reached_a_killed_replica() -> None:
     """0000 was asked, and killed; its client asks 0001 again, which redirects it."""
     facts = Facts()
     facts.killed.add(0)
@@ -146,18 +150,18 @@ def after_a_kill(*, repeats: bool, later_s: float = 0.0) -> Facts:
     return facts
 
 
-def test_repeating_client_may_have_reached_a_replica_just_before_its_kill() -> None:
+def test_audit_allows_a_resending_client_to_have_reached_a_replica_just_before_its_kill() -> None:
     assert after_a_kill(repeats=True).history_violations() == []
     assert after_a_kill(repeats=True, later_s=effects.LAST_REQUESTS_S).history_violations() == [
         Rule.REJECTED_NOT_APPLIED
     ]
 
 
-def test_rejected_put_of_a_client_without_repeats_must_not_be_applied() -> None:
+def test_audit_flags_an_applied_put_that_was_rejected_if_its_client_never_resends() -> None:
     assert after_a_kill(repeats=False).history_violations() == [Rule.REJECTED_NOT_APPLIED]
 
 
-def test_rejected_put_must_not_be_applied_if_all_trails_are_complete() -> None:
+def test_audit_flags_an_applied_put_that_was_rejected_if_all_trails_are_complete() -> None:
     facts = Facts()
     facts.asks(1, "put", "p1", "one", since=0)
     facts.answers(1, "fail", "p1")
@@ -165,7 +169,7 @@ def test_rejected_put_must_not_be_applied_if_all_trails_are_complete() -> None:
     assert facts.history_violations() == [Rule.REJECTED_NOT_APPLIED]
 
 
-def test_put_resent_during_its_reply_may_get_a_second_reply() -> None:
+def test_audit_allows_put_resent_during_its_reply_to_get_a_second_reply() -> None:
     """The first is redirected because of what a replica says in the same message, and the second is taken then."""
     facts = Facts()
     facts.asks(0, "put", "p1", "one")
@@ -177,7 +181,7 @@ def test_put_resent_during_its_reply_may_get_a_second_reply() -> None:
     assert facts.history_violations() == [Rule.ONE_REPLY]
 
 
-def test_put_resent_during_its_rejection_may_take_effect() -> None:
+def test_audit_allows_put_resent_during_its_rejection_to_take_effect() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "one")
     facts.asks(0, "put", "p1", "one")
@@ -187,7 +191,7 @@ def test_put_resent_during_its_rejection_may_take_effect() -> None:
     assert facts.history_violations() == []
 
 
-def test_put_resent_before_its_reply_gets_only_one_reply() -> None:
+def test_audit_allows_only_one_reply_to_a_put_resent_before_its_reply() -> None:
     facts = Facts()
     facts.asks(0, "put", "p1", "one")
     facts.asks(0, "put", "p1", "one")
@@ -198,7 +202,7 @@ def test_put_resent_before_its_reply_gets_only_one_reply() -> None:
     assert facts.history_violations() == [Rule.ONE_REPLY]
 
 
-def test_get_resent_while_the_state_machine_reads_is_a_new_request() -> None:
+def test_audit_counts_a_get_resent_while_the_state_machine_reads_as_a_new_request() -> None:
     """Consensus has finished with the first by then."""
     facts = Facts()
     facts.asks(0, "get", "g1")
@@ -215,7 +219,7 @@ def test_get_resent_while_the_state_machine_reads_is_a_new_request() -> None:
     assert facts.history_violations() == [Rule.ONE_REPLY]
 
 
-def test_put_resent_after_a_trail_gap_may_take_effect_again() -> None:
+def test_audit_allows_put_resent_after_a_trail_gap_to_take_effect_again() -> None:
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
     put(facts, 0, "p2", 2, "two")

@@ -25,7 +25,7 @@ def installed(facts: Facts, node: int, value: str = "old") -> int:
     return told
 
 
-def test_value_from_the_initial_snapshot_may_be_read() -> None:
+def test_audit_accepts_a_read_of_a_value_from_the_initial_snapshot() -> None:
     facts = Facts()
     restored(facts)
     get(facts, 0, "g1", "old")
@@ -34,14 +34,14 @@ def test_value_from_the_initial_snapshot_may_be_read() -> None:
     assert facts.history_violations() == []
 
 
-def test_value_absent_from_the_initial_snapshot_must_not_be_read() -> None:
+def test_audit_flags_a_read_of_a_value_absent_from_the_initial_snapshot() -> None:
     facts = Facts()
     restored(facts)
     get(facts, 0, "g1", "other")
     assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_read_must_not_go_back_to_the_snapshot_value() -> None:
+def test_audit_flags_a_read_that_goes_back_to_an_overwritten_snapshot_value() -> None:
     facts = Facts()
     restored(facts)
     put(facts, 0, "p6", 6, "newest")
@@ -51,7 +51,7 @@ def test_read_must_not_go_back_to_the_snapshot_value() -> None:
     assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_restored_snapshot_is_no_excuse_if_the_earlier_trail_is_complete() -> None:
+def test_audit_flags_a_stale_read_after_a_snapshot_restore_if_the_earlier_trail_is_complete() -> None:
     """Its trail is there, and shows all that was asked."""
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
@@ -61,13 +61,13 @@ def test_restored_snapshot_is_no_excuse_if_the_earlier_trail_is_complete() -> No
     assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_snapshot_keys_that_are_never_read_add_no_operations() -> None:
+def test_audit_adds_no_operations_to_the_history_for_snapshot_keys_that_are_never_read() -> None:
     facts = Facts()
     restored(facts)
     assert facts.history().operations() == []
 
 
-def test_snapshot_of_a_leader_without_a_trail_may_be_read() -> None:
+def test_audit_accepts_a_read_from_the_snapshot_of_a_leader_without_a_trail() -> None:
     facts = Facts()
     facts.names.append("0003")
     installed(facts, 0)
@@ -75,7 +75,7 @@ def test_snapshot_of_a_leader_without_a_trail_may_be_read() -> None:
     assert facts.history_violations() == []
 
 
-def test_killed_replica_does_not_excuse_a_forged_snapshot_value() -> None:
+def test_audit_flags_a_forged_snapshot_value_although_a_replica_was_killed() -> None:
     """What was committed is applied by others, too."""
     facts = Facts()
     facts.killed.add(2)
@@ -85,7 +85,7 @@ def test_killed_replica_does_not_excuse_a_forged_snapshot_value() -> None:
     assert facts.history_violations() == [Rule.LINEARIZABLE]
 
 
-def test_unwritten_snapshot_value_is_a_violation_if_trails_are_complete() -> None:
+def test_audit_flags_unwritten_snapshot_value_if_trails_are_complete() -> None:
     facts = Facts()
     installed(facts, 0, "forged")
     get(facts, 0, "g1", "forged")
@@ -103,19 +103,19 @@ def answered_behind_a_snapshot(facts: Facts, *, others_apply: bool = False) -> N
     facts.applies(0, 5, entry(1, "p5"))
 
 
-def test_ok_for_a_put_in_a_snapshot_is_valid_if_a_replica_applied_it() -> None:
+def test_audit_accepts_an_acknowledged_put_in_a_snapshot_if_a_replica_applied_it() -> None:
     facts = Facts()
     answered_behind_a_snapshot(facts, others_apply=True)
     assert facts.history_violations() == []
 
 
-def test_ok_for_a_put_that_no_replica_applied_is_a_violation_despite_a_snapshot() -> None:
+def test_audit_flags_an_acknowledged_put_that_no_replica_applied_despite_a_snapshot() -> None:
     facts = Facts()
     answered_behind_a_snapshot(facts)
     assert facts.history_violations() == [Rule.OK_MEANS_COMMITTED]
 
 
-def test_ok_is_excused_only_within_the_snapshot_of_a_leader_without_a_trail() -> None:
+def test_audit_excuses_an_unapplied_acknowledged_put_only_within_the_snapshot_of_an_unrecorded_leader() -> None:
     facts = Facts()
     facts.names.append("0003")
     answered_behind_a_snapshot(facts)

@@ -85,7 +85,7 @@ class RestoredCluster:
         return [violation.rule for violation in self.violations.kept]
 
 
-def test_correct_replicas_starting_from_snapshots_violate_no_rule() -> None:
+def test_audit_accepts_correct_replicas_starting_from_snapshots() -> None:
     cluster = RestoredCluster()
     cluster.goes_on(0, 1, 2)
     for number in range(3):
@@ -94,7 +94,7 @@ def test_correct_replicas_starting_from_snapshots_violate_no_rule() -> None:
 
 
 @pytest.mark.parametrize("bases", [(3, 5, 4), (5, 4, 3), (4, 4, 4), (3, 4, 5)])
-def test_initial_snapshots_pass_in_any_order_of_their_indexes(bases: tuple[int, int, int]) -> None:
+def test_audit_accepts_initial_snapshots_in_any_order_of_their_indexes(bases: tuple[int, int, int]) -> None:
     cluster = RestoredCluster(bases=bases)
     cluster.goes_on(0, 1, 2)
     for number in range(3):
@@ -102,30 +102,30 @@ def test_initial_snapshots_pass_in_any_order_of_their_indexes(bases: tuple[int, 
     assert cluster.said == []
 
 
-def test_initial_snapshots_at_one_index_must_have_equal_content() -> None:
+def test_audit_requires_equal_content_of_initial_snapshots_at_one_index() -> None:
     cluster = RestoredCluster(bases=(5, 5, 5), told={1: instead(records(LOG, 5), "v/x", "1")})
     assert cluster.said == ["in the snapshot of 0001 up to 5, the key x has the wrong value"]
 
 
-def test_initial_snapshots_must_agree_on_terms() -> None:
+def test_audit_requires_initial_snapshots_to_agree_on_terms() -> None:
     cluster = RestoredCluster(bases=(3, 5, 5), told={1: instead(records(LOG, 5), "t/0000000000000001", "2")})
     assert cluster.broken[0] == Rule.SNAPSHOT_MATCHES_LOG
     assert cluster.said[0] == "in the snapshot of 0001 up to 5, the terms differ from the log"
 
 
-def test_initial_snapshot_must_contain_the_term_of_its_last_entry() -> None:
+def test_audit_requires_an_initial_snapshot_to_contain_the_term_of_its_last_entry() -> None:
     cluster = RestoredCluster(bases=(5, 4, 3), told={0: without(records(LOG, 5), "t/0000000000000004")})
     assert cluster.said[0] == "in the snapshot of 0000 up to 5, the terms differ from the log"
 
 
-def test_log_matching_is_checked_across_different_snapshot_bases() -> None:
+def test_audit_checks_log_matching_between_replicas_that_start_from_different_snapshots() -> None:
     cluster = RestoredCluster()
     cluster.appends(0, *LOG[5:7])
     cluster.appends(1, LOG[5], written(3, "d", "z", "other"))
     assert cluster.broken == [Rule.LOG_MATCHING]
 
 
-def test_log_matching_covers_entries_before_the_first_seen_base() -> None:
+def test_audit_checks_log_matching_for_entries_before_the_first_snapshot_that_it_saw() -> None:
     """0000 is seen first, with its log after 5; the others show entry 5 later."""
     cluster = RestoredCluster(bases=(5, 4, 3))
     cluster.goes_on(0)
@@ -136,20 +136,20 @@ def test_log_matching_covers_entries_before_the_first_seen_base() -> None:
     assert other.broken == [Rule.LOG_MATCHING]
 
 
-def test_applying_a_different_entry_after_a_snapshot_base_is_a_violation() -> None:
+def test_audit_flags_applying_a_different_entry_after_an_initial_snapshot() -> None:
     cluster = RestoredCluster()
     cluster.goes_on(0, 1)
     cluster.applies(2, 5, LOG[4], written(3, "a", "x", "other"))
     assert cluster.broken == [Rule.STATE_MACHINE_SAFETY]
 
 
-def test_entries_committed_before_the_trails_begin_are_not_compared() -> None:
+def test_audit_does_not_compare_entries_committed_before_the_trails_begin() -> None:
     cluster = RestoredCluster()
     cluster.applies(0, 4, LOG[3], written(3, "c", "x", "other"))
     assert cluster.said == []
 
 
-def test_leader_must_have_entries_committed_before_the_trails_begin() -> None:
+def test_audit_requires_a_leader_to_have_the_entries_committed_before_the_trails_begin() -> None:
     cluster = RestoredCluster(bases=(5, 5, 3), end=3)
     cluster.rules.led(cluster.replicas[2], 4, HERE)
     assert Rule.LEADER_COMPLETENESS in cluster.broken
@@ -168,7 +168,9 @@ def test_leader_must_have_entries_committed_before_the_trails_begin() -> None:
         ((("v/z", "4"), ("v/y", "5"), ("t/6", "3")), "the terms after 5 differ from the log"),
     ],
 )
-def test_snapshot_changes_after_the_base_are_checked(told: tuple[tuple[str, str | None], ...], complaint: str) -> None:
+def test_audit_checks_snapshot_changes_after_the_initial_snapshot(
+    told: tuple[tuple[str, str | None], ...], complaint: str
+) -> None:
     """The write `a` was applied before the trails begin, and its repetition at 6 changes nothing."""
     cluster = RestoredCluster()
     cluster.goes_on(1, 2)
@@ -177,7 +179,7 @@ def test_snapshot_changes_after_the_base_are_checked(told: tuple[tuple[str, str 
     assert complaint in said
 
 
-def test_snapshot_changes_are_checked_as_far_as_the_state_is_known() -> None:
+def test_audit_checks_snapshot_changes_as_far_as_the_state_is_known() -> None:
     """0000 has a snapshot up to 3; what the entries 4 and 5 say is only known from that of 0001."""
     right = changes(LOG, 3, 5)
     for told, count in (
@@ -192,14 +194,14 @@ def test_snapshot_changes_are_checked_as_far_as_the_state_is_known() -> None:
         assert len(cluster.said) == count, cluster.said
 
 
-def test_snapshot_below_the_known_base_is_checked_only_by_its_terms() -> None:
+def test_audit_checks_a_snapshot_older_than_the_known_state_only_by_its_terms() -> None:
     cluster = RestoredCluster(bases=(5, 3, 3))
     cluster.applies(1, 4, LOG[3])
     cluster.saves(1, 4)
     assert cluster.said == []
 
 
-def test_unseen_snapshot_may_come_from_a_replica_without_a_trail() -> None:
+def test_audit_allows_an_unseen_snapshot_to_come_from_a_replica_without_a_trail() -> None:
     cluster = RestoredCluster(bases=(3, 3, 3), end=3, missing=("0003",))
     cluster.rules.snapshot_installed(cluster.replicas[1], 5, 3, records(LOG, 5), HERE)
     assert cluster.said == []
@@ -207,20 +209,20 @@ def test_unseen_snapshot_may_come_from_a_replica_without_a_trail() -> None:
     assert cluster.broken == [Rule.SNAPSHOT_MATCHES_LOG]
 
 
-def test_unseen_snapshot_is_a_violation_if_all_replicas_have_trails() -> None:
+def test_audit_flags_unseen_snapshot_if_all_replicas_have_trails() -> None:
     cluster = RestoredCluster(bases=(3, 3, 3), end=3)
     cluster.rules.snapshot_installed(cluster.replicas[1], 5, 3, records(LOG, 5), HERE)
     assert cluster.broken == [Rule.SNAPSHOT_COMMITTED]
 
 
-def test_truncating_applied_entries_below_another_base_is_a_violation() -> None:
+def test_audit_flags_truncating_applied_entries_below_another_replicas_initial_snapshot() -> None:
     cluster = RestoredCluster(bases=(3, 5, 5))
     cluster.applies(0, 4, *LOG[3:5])
     cluster.rules.truncated(cluster.replicas[0], 4, HERE)
     assert cluster.broken == [Rule.COMMITTED_NOT_TRUNCATED]
 
 
-def test_wrong_snapshot_after_a_restored_base_is_found_in_trail_records() -> None:
+def test_audit_finds_a_wrong_snapshot_that_follows_a_restored_one_in_trail_records() -> None:
     facts = Facts(storage=DISK)
     state = (("t/0000000000000001", "1"), ("v/k", "one"), ("w/0000000000000002", f'[[2,"{CLIENT}","p1"]]'))
     back: Json = {"term": 1, "voted_for": "0000", "first": 3, "entries": [entry(1, "p2", "two")]}
@@ -238,7 +240,9 @@ def test_wrong_snapshot_after_a_restored_base_is_found_in_trail_records() -> Non
 # --- the model ---
 
 
-def test_state_model_allows_forgotten_writes_in_a_snapshot(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_audit_state_model_allows_a_snapshot_to_forget_writes_outside_the_deduplication_window(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(state_model, "DEDUPLICATION_WINDOW", 2)
     model = state_model.StateModel()
     model.begin(5, {"x": "3"}, {5: 77}, {})
@@ -246,7 +250,7 @@ def test_state_model_allows_forgotten_writes_in_a_snapshot(monkeypatch: pytest.M
     assert not model.has_write(5, 78)
 
 
-def test_log_terms_can_be_restarted_at_a_snapshot() -> None:
+def test_audit_model_of_log_terms_can_restart_at_a_snapshot() -> None:
     log = LogTerms()
     for term in (1, 1, 2):
         log.append(term)
@@ -265,7 +269,9 @@ def test_log_terms_can_be_restarted_at_a_snapshot() -> None:
     cuts=st.lists(st.integers(1, 30), min_size=3, max_size=3),
 )
 @settings(max_examples=sized(150), deadline=None)
-def test_correct_replicas_pass_for_any_snapshot_bases(log: list[tuple[bool, str, str, str]], cuts: list[int]) -> None:
+def test_audit_accepts_correct_replicas_for_any_initial_snapshots(
+    log: list[tuple[bool, str, str, str]], cuts: list[int]
+) -> None:
     term = 1
     entries: list[LoggedEntry] = [LoggedEntry(term=term)]
     for begins, mid, key, value in log:

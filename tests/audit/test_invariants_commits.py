@@ -15,7 +15,7 @@ def stored(*nodes: int, size: int = 3) -> Facts:
     return facts
 
 
-def test_correct_commit_violates_no_rule() -> None:
+def test_audit_accepts_correct_commit() -> None:
     facts = stored(0, 1)
     facts.applies(0, 1, entry(1), entry(1, "a"))
     facts.applies(1, 1, entry(1))
@@ -23,7 +23,7 @@ def test_correct_commit_violates_no_rule() -> None:
     assert facts.broken() == []
 
 
-def test_replicas_applying_different_entries_at_one_index_is_a_violation() -> None:
+def test_audit_flags_replicas_applying_different_entries_at_one_index() -> None:
     facts = stored(0, 1)
     facts.applies(0, 1, entry(1), entry(1, "a"))
     facts.applies(1, 1, entry(1), entry(1, "b"))
@@ -33,14 +33,14 @@ def test_replicas_applying_different_entries_at_one_index_is_a_violation() -> No
     assert found[0].places == ("0000.jsonl:10", "0001.jsonl:6")
 
 
-def test_applying_an_entry_other_than_the_stored_one_is_a_violation() -> None:
+def test_audit_flags_applying_an_entry_other_than_the_stored_one() -> None:
     facts = stored(0, 1)
     facts.applies(0, 1, entry(1), entry(1, "b"))
     assert facts.broken() == [Rule.STATE_MACHINE_SAFETY]
 
 
 @pytest.mark.parametrize("first", [1, 3])
-def test_applying_an_entry_twice_or_out_of_order_is_a_violation(first: int) -> None:
+def test_audit_flags_applying_an_entry_twice_or_out_of_order(first: int) -> None:
     facts = stored(0, 1, 2)
     facts.appends(0, entry(1, "b"))
     facts.appends(1, entry(1, "b"))
@@ -50,13 +50,13 @@ def test_applying_an_entry_twice_or_out_of_order_is_a_violation(first: int) -> N
     assert facts.broken() == [Rule.APPLIED_IN_ORDER]
 
 
-def test_applying_must_start_at_the_first_entry() -> None:
+def test_audit_requires_applying_to_start_at_the_first_entry() -> None:
     facts = stored(0, 1)
     facts.applies(0, 2, entry(1, "a"))
     assert facts.broken() == [Rule.APPLIED_IN_ORDER]
 
 
-def test_a_commit_needs_a_majority() -> None:
+def test_audit_flags_a_commit_without_a_majority() -> None:
     facts = stored(0)
     facts.applies(0, 1, entry(1), entry(1, "a"))
     found = facts.invariants().violations
@@ -64,7 +64,7 @@ def test_a_commit_needs_a_majority() -> None:
     assert found[0].sentence == "0000 applies up to 2, an entry of term 1, which is stored by 0000, but needs 2"
 
 
-def test_commit_of_an_entry_that_no_replica_stored_is_a_violation() -> None:
+def test_audit_flags_commit_of_an_entry_that_no_replica_stored() -> None:
     facts = Facts()
     facts.applies(0, 1, entry(1))
     found = facts.invariants().violations
@@ -72,34 +72,34 @@ def test_commit_of_an_entry_that_no_replica_stored_is_a_violation() -> None:
     assert found[0].sentence == "0000 applies up to 1, an entry of term 1, which is stored by no replica, but needs 2"
 
 
-def test_commit_of_an_entry_stored_only_with_another_term_is_a_violation() -> None:
+def test_audit_flags_commit_of_an_entry_stored_only_with_another_term() -> None:
     facts = stored(0, 1)
     facts.applies(1, 1, entry(2))
     assert facts.broken() == [Rule.COMMIT_BY_MAJORITY]
 
 
-def test_read_sent_to_the_state_machine_is_not_a_commit() -> None:
+def test_audit_does_not_take_a_read_sent_to_the_state_machine_for_a_commit() -> None:
     facts = Facts()
     facts.took(0, "state_machine", "Read", {"requests": [], "leader": "0000"}, ("consensus", 1))
     found = facts.invariants()
     assert (found.violations, found.unchecked) == ((), ())
 
 
-def test_entry_of_another_term_does_not_count_towards_a_commit_majority() -> None:
+def test_audit_does_not_count_entry_of_another_term_towards_a_commit_majority() -> None:
     facts = stored(0)
     facts.appends(1, entry(1), entry(2))
     facts.applies(0, 1, entry(1), entry(1, "a"))
     assert facts.broken() == [Rule.COMMIT_BY_MAJORITY]
 
 
-def test_truncated_entry_does_not_count_towards_a_commit_majority() -> None:
+def test_audit_does_not_count_truncated_entry_towards_a_commit_majority() -> None:
     facts = stored(0, 1)
     facts.truncates(1, 1)
     facts.applies(0, 1, entry(1), entry(1, "a"))
     assert facts.broken() == [Rule.COMMIT_BY_MAJORITY]
 
 
-def test_unsynced_entry_does_not_count_towards_a_commit_majority() -> None:
+def test_audit_does_not_count_unsynced_entry_towards_a_commit_majority() -> None:
     facts = stored(0, 1)
     facts.syncs(0)
     facts.syncs(1)
@@ -111,7 +111,7 @@ def test_unsynced_entry_does_not_count_towards_a_commit_majority() -> None:
     assert facts.broken() == [Rule.COMMIT_BY_MAJORITY]
 
 
-def test_a_leader_does_not_commit_by_counting_an_older_term() -> None:
+def test_audit_flags_a_leader_that_commits_an_older_term_by_counting_replicas() -> None:
     facts = stored(0, 1)
     facts.wins(0, 2, voters=(1, 2))
     facts.applies(0, 1, entry(1), entry(1, "a"))
@@ -120,7 +120,7 @@ def test_a_leader_does_not_commit_by_counting_an_older_term() -> None:
     assert found[0].sentence == "0000, leading term 2, commits up to 2, an entry of term 1"
 
 
-def test_a_leader_commits_an_older_term_with_an_entry_of_its_own() -> None:
+def test_audit_accepts_a_leader_that_commits_an_older_term_with_an_entry_of_its_own() -> None:
     facts = stored(0, 1)
     facts.wins(0, 2, voters=(1, 2))
     facts.appends(0, entry(2))
@@ -129,14 +129,14 @@ def test_a_leader_commits_an_older_term_with_an_entry_of_its_own() -> None:
     assert facts.broken() == []
 
 
-def test_a_follower_may_commit_an_older_term_by_itself() -> None:
+def test_audit_allows_a_follower_to_commit_an_older_term_by_itself() -> None:
     facts = stored(0, 1)
     facts.wins(0, 2, voters=(1, 2))
     facts.applies(1, 1, entry(1), entry(1, "a"))
     assert facts.broken() == []
 
 
-def test_own_term_rule_uses_the_role_at_commit_time_not_apply_time() -> None:
+def test_audit_checks_the_own_term_commit_rule_by_the_role_at_commit_time_not_apply_time() -> None:
     facts = stored(0, 1)
     told = facts.took(0, "consensus", "Inbound", {"peers": [], "requests": [], "at": 0.0})
     facts.wins(0, 2, voters=(1, 2))
@@ -144,7 +144,7 @@ def test_own_term_rule_uses_the_role_at_commit_time_not_apply_time() -> None:
     assert facts.broken() == []
 
 
-def test_own_term_rule_applies_to_a_leader_that_has_since_stepped_down() -> None:
+def test_audit_applies_the_own_term_commit_rule_to_a_leader_that_has_since_stepped_down() -> None:
     facts = stored(0, 1)
     facts.wins(0, 2, voters=(1, 2))
     told = facts.took(0, "consensus", "Inbound", {"peers": [], "requests": [], "at": 0.0})
@@ -153,7 +153,7 @@ def test_own_term_rule_applies_to_a_leader_that_has_since_stepped_down() -> None
     assert facts.broken() == [Rule.COMMIT_OWN_TERM]
 
 
-def test_replica_may_commit_as_follower_in_the_delivery_that_deposes_it() -> None:
+def test_audit_allows_a_commit_as_follower_in_the_step_that_deposes_a_leader() -> None:
     facts = stored(0, 1)
     facts.wins(0, 2, voters=(1, 2))
     told = facts.follows(0, 3)
@@ -161,7 +161,7 @@ def test_replica_may_commit_as_follower_in_the_delivery_that_deposes_it() -> Non
     assert facts.broken() == []
 
 
-def test_replica_may_commit_as_follower_in_the_delivery_that_elects_it() -> None:
+def test_audit_allows_a_commit_as_follower_in_the_step_that_elects_a_leader() -> None:
     facts = stored(0, 1)
     facts.votes(1, 0, 2)
     facts.saves(0, 2, 0)
@@ -170,7 +170,7 @@ def test_replica_may_commit_as_follower_in_the_delivery_that_elects_it() -> None
     assert facts.broken() == []
 
 
-def test_second_step_down_does_not_extend_a_past_leadership() -> None:
+def test_audit_does_not_treat_a_commit_between_two_step_downs_as_a_leaders_commit() -> None:
     facts = stored(0, 1)
     facts.wins(0, 2, voters=(1, 2))
     facts.follows(0, 3)
@@ -181,14 +181,14 @@ def test_second_step_down_does_not_extend_a_past_leadership() -> None:
 
 
 @pytest.mark.parametrize("by", [None, ("log_store", 99)])
-def test_own_term_rule_ignores_an_apply_not_sent_by_consensus(by: tuple[str, int] | None) -> None:
+def test_audit_own_term_commit_rule_ignores_an_apply_not_sent_by_consensus(by: tuple[str, int] | None) -> None:
     facts = stored(0, 1)
     facts.wins(0, 2, voters=(1, 2))
     facts.took(0, "state_machine", "Apply", {"first": 1, "entries": [entry(1)]}, by)
     assert facts.broken() == []
 
 
-def test_later_leader_without_a_committed_entry_is_a_violation() -> None:
+def test_audit_flags_later_leader_without_a_committed_entry() -> None:
     facts = stored(0, 1)
     facts.applies(0, 1, entry(1), entry(1, "a"))
     facts.wins(2, 2, voters=(0, 1))
@@ -199,14 +199,14 @@ def test_later_leader_without_a_committed_entry_is_a_violation() -> None:
     )
 
 
-def test_later_leader_with_all_committed_entries_is_no_violation() -> None:
+def test_audit_accepts_later_leader_with_all_committed_entries() -> None:
     facts = stored(0, 1)
     facts.applies(0, 1, entry(1), entry(1, "a"))
     facts.wins(1, 2, voters=(0, 2))
     assert facts.broken() == []
 
 
-def test_later_leader_with_a_different_entry_at_a_committed_index_is_a_violation() -> None:
+def test_audit_flags_later_leader_with_a_different_entry_at_a_committed_index() -> None:
     facts = stored(0, 1)
     facts.appends(2, entry(1), entry(2))
     facts.applies(0, 1, entry(1), entry(1, "a"))
@@ -216,14 +216,14 @@ def test_later_leader_with_a_different_entry_at_a_committed_index_is_a_violation
     assert "term 1 at 2" in found[0].sentence
 
 
-def test_leader_completeness_covers_a_commit_seen_after_the_election() -> None:
+def test_audit_checks_leader_completeness_for_a_commit_seen_after_the_election() -> None:
     facts = stored(0, 1)
     facts.wins(2, 2, voters=(1,))
     facts.applies(0, 1, entry(1), entry(1, "a"))
     assert facts.broken() == [Rule.LEADER_COMPLETENESS]
 
 
-def test_leader_need_not_have_entries_committed_in_a_later_term() -> None:
+def test_audit_does_not_require_a_leader_to_have_entries_committed_in_a_later_term() -> None:
     facts = stored(0, 1)
     facts.wins(2, 2, voters=(0, 1))
     facts.says(1, "term.advanced", term=2, previous=1)
@@ -235,7 +235,7 @@ def test_leader_need_not_have_entries_committed_in_a_later_term() -> None:
     assert facts.broken() == []
 
 
-def test_leader_seen_late_need_not_have_what_a_later_term_committed() -> None:
+def test_audit_does_not_require_a_leader_seen_late_to_have_entries_of_a_later_term() -> None:
     facts = Facts()
     facts.saves(2, 2, 2)
     facts.votes(1, 2, 2)
@@ -247,7 +247,7 @@ def test_leader_seen_late_need_not_have_what_a_later_term_committed() -> None:
     assert facts.broken() == []
 
 
-def test_leader_completeness_covers_a_leader_known_only_by_its_appends() -> None:
+def test_audit_checks_leader_completeness_for_a_leader_known_only_by_its_appends() -> None:
     facts = stored(0, 1)
     facts.applies(0, 1, entry(1), entry(1, "a"))
     facts.votes(0, 2, 2)

@@ -19,13 +19,13 @@ def of(invariants: Invariants) -> list[str]:
     return [sentence.partition(": ")[0] for sentence in invariants.unchecked]
 
 
-def test_whole_trails_leave_nothing_unchecked() -> None:
+def test_audit_leaves_nothing_unchecked_if_trails_are_complete() -> None:
     facts = Facts()
     facts.wins(0, 1, voters=(1,))
     assert facts.invariants().unchecked == ()
 
 
-def test_log_of_a_replica_with_shed_records_is_not_checked() -> None:
+def test_audit_does_not_check_the_log_of_a_replica_whose_trail_dropped_records() -> None:
     facts = Facts()
     facts.saves(1, 1, 0)
     facts.appends(0, entry(1), entry(1, "a"))
@@ -39,14 +39,14 @@ def test_log_of_a_replica_with_shed_records_is_not_checked() -> None:
     assert of(found) == ["For 0001, it dropped records that it could not write fast enough"]
 
 
-def test_violation_before_a_trail_gap_is_still_reported() -> None:
+def test_audit_still_reports_a_violation_before_a_trail_gap() -> None:
     facts = Facts()
     facts.applies(1, 7, entry(1))
     shed(facts, 1)
     assert facts.broken() == [Rule.APPLIED_IN_ORDER]
 
 
-def test_double_vote_after_a_trail_gap_is_still_reported() -> None:
+def test_audit_still_reports_a_double_vote_after_a_trail_gap() -> None:
     facts = Facts()
     shed(facts, 1)
     facts.saves(1, 1, 0)
@@ -54,7 +54,7 @@ def test_double_vote_after_a_trail_gap_is_still_reported() -> None:
     assert facts.broken() == [Rule.ONE_VOTE]
 
 
-def test_a_replica_with_a_gap_may_be_part_of_a_majority() -> None:
+def test_audit_allows_a_replica_with_a_trail_gap_to_be_part_of_a_majority() -> None:
     facts = Facts()
     shed(facts, 1)
     facts.saves(0, 1, 0)
@@ -64,7 +64,7 @@ def test_a_replica_with_a_gap_may_be_part_of_a_majority() -> None:
     assert facts.broken() == []
 
 
-def test_promise_after_a_trail_gap_may_have_been_saved_in_the_gap() -> None:
+def test_audit_assumes_that_votes_and_entries_acknowledged_after_a_trail_gap_were_saved_in_it() -> None:
     facts = Facts()
     shed(facts, 1)
     facts.sends(1, "request_vote", 0, term=1, last_log_index=0, last_log_term=0)
@@ -73,14 +73,14 @@ def test_promise_after_a_trail_gap_may_have_been_saved_in_the_gap() -> None:
     assert facts.broken() == []
 
 
-def test_only_the_first_gap_of_a_trail_is_reported() -> None:
+def test_audit_reports_only_the_first_gap_of_a_trail() -> None:
     facts = Facts()
     shed(facts, 1)
     facts.opened(1, part=3)
     assert of(facts.invariants()) == ["For 0001, it dropped records that it could not write fast enough"]
 
 
-def test_leader_with_a_trail_gap_is_assumed_to_have_all_commits() -> None:
+def test_audit_assumes_that_a_leader_with_a_trail_gap_has_all_committed_entries() -> None:
     facts = Facts()
     shed(facts, 2)
     facts.wins(0, 1, voters=(1,))
@@ -91,7 +91,7 @@ def test_leader_with_a_trail_gap_is_assumed_to_have_all_commits() -> None:
     assert facts.broken() == []
 
 
-def test_a_replica_that_was_killed_may_have_stored_more_than_its_trail_shows() -> None:
+def test_audit_allows_a_replica_that_was_killed_to_have_stored_more_than_its_trail_shows() -> None:
     facts = Facts()
     facts.wins(0, 1, voters=(1,))
     facts.appends(0, entry(1))
@@ -101,7 +101,7 @@ def test_a_replica_that_was_killed_may_have_stored_more_than_its_trail_shows() -
     assert facts.broken() == []
 
 
-def test_trail_without_its_beginning_is_reported_as_unchecked() -> None:
+def test_audit_reports_trail_without_its_beginning_as_unchecked() -> None:
     facts = Facts()
     del facts.records[1]
     facts.applies(1, 7, entry(1))
@@ -110,7 +110,7 @@ def test_trail_without_its_beginning_is_reported_as_unchecked() -> None:
     assert of(found) == ["For 0001, the beginning of its trail is missing"]
 
 
-def test_trail_with_a_missing_part_is_reported_as_unchecked() -> None:
+def test_audit_reports_trail_with_a_missing_part_as_unchecked() -> None:
     facts = Facts()
     facts.opened(1, part=3)
     facts.applies(1, 7, entry(1))
@@ -119,14 +119,14 @@ def test_trail_with_a_missing_part_is_reported_as_unchecked() -> None:
     assert of(found) == ["For 0001, part 2 of its trail is missing"]
 
 
-def test_consecutive_trail_parts_are_no_gap() -> None:
+def test_audit_sees_no_gap_between_consecutive_trail_files() -> None:
     facts = Facts()
     facts.opened(1, part=2)
     facts.opened(1, part=3)
     assert facts.invariants().unchecked == ()
 
 
-def test_events_only_trail_is_reported_as_unchecked() -> None:
+def test_audit_reports_a_trail_with_events_but_no_messages_as_unchecked() -> None:
     facts = Facts(level="events")
     facts.wins(0, 1, voters=())
     facts.says(1, "role.changed", role="leader", term=1)
@@ -135,13 +135,13 @@ def test_events_only_trail_is_reported_as_unchecked() -> None:
     assert of(found) == [f"For 000{n}, its trail was written at level events, without messages" for n in range(3)]
 
 
-def test_replica_without_a_trail_is_reported_as_unchecked() -> None:
+def test_audit_reports_replica_without_a_trail_as_unchecked() -> None:
     facts = Facts()
     facts.names.append("0003")
     assert of(facts.invariants()) == ["0003 left no trail"]
 
 
-def test_gap_found_by_the_reader_is_reported_as_unchecked() -> None:
+def test_audit_reports_a_gap_found_by_the_trail_reader_as_unchecked() -> None:
     facts = Facts()
     facts.applies(1, 7, entry(1))
     found = facts.invariants({"0001": "a line is missing"})
@@ -150,7 +150,7 @@ def test_gap_found_by_the_reader_is_reported_as_unchecked() -> None:
 
 
 @pytest.mark.parametrize("value", [{"after": "seven"}, {}, []])
-def test_undecodable_record_counts_as_a_trail_gap(value: object) -> None:
+def test_audit_treats_an_undecodable_record_as_a_trail_gap(value: object) -> None:
     facts = Facts()
     facts.did(1, "log_store", "storage", "truncate", value)
     facts.applies(1, 7, entry(1))
@@ -160,20 +160,20 @@ def test_undecodable_record_counts_as_a_trail_gap(value: object) -> None:
 
 
 @pytest.mark.parametrize("term", ["one", None])
-def test_event_without_a_valid_term_is_ignored(term: object) -> None:
+def test_audit_ignores_event_without_a_valid_term(term: object) -> None:
     facts = Facts()
     facts.says(0, "role.changed", role="leader", term=term)
     facts.says(0, "term.advanced", term=term)
     assert facts.broken() == []
 
 
-def test_restarted_durable_replica_leaves_nothing_unchecked() -> None:
+def test_audit_leaves_nothing_unchecked_for_a_restarted_durable_replica() -> None:
     facts = Facts(storage="disk")
     facts.opened(1, incarnation=2, storage="disk")
     assert of(facts.invariants()) == []
 
 
-def test_first_violations_of_each_rule_are_kept_and_all_are_counted() -> None:
+def test_audit_keeps_the_first_violations_of_each_rule_and_counts_all() -> None:
     facts = Facts()
     for _ in range(50):
         facts.applies(1, 7, entry(1))

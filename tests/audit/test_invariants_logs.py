@@ -4,7 +4,7 @@ from audit.rules.invariants import Rule
 from tests.audit.facts import Facts, entry
 
 
-def test_equal_logs_violate_no_rule() -> None:
+def test_audit_accepts_equal_logs() -> None:
     facts = Facts()
     for node in range(3):
         facts.appends(node, entry(1), entry(1, "a"))
@@ -12,7 +12,7 @@ def test_equal_logs_violate_no_rule() -> None:
     assert facts.broken() == []
 
 
-def test_logs_may_differ_at_an_index_if_the_terms_differ() -> None:
+def test_audit_allows_logs_to_differ_at_an_index_if_the_terms_differ() -> None:
     facts = Facts()
     facts.appends(0, entry(1), entry(1, "a"))
     facts.appends(1, entry(1), entry(2, "b"))
@@ -22,7 +22,7 @@ def test_logs_may_differ_at_an_index_if_the_terms_differ() -> None:
     assert facts.broken() == []
 
 
-def test_different_entries_with_one_index_and_term_violate_log_matching() -> None:
+def test_audit_reports_different_entries_with_one_index_and_term_as_a_log_matching_violation() -> None:
     facts = Facts()
     facts.appends(0, entry(1), entry(1, "a"))
     facts.appends(1, entry(1))
@@ -33,7 +33,7 @@ def test_different_entries_with_one_index_and_term_violate_log_matching() -> Non
     assert found[0].places == ("0000.jsonl:2", "0001.jsonl:3")
 
 
-def test_log_matching_is_checked_for_every_term_seen_at_an_index() -> None:
+def test_audit_checks_log_matching_for_every_term_seen_at_an_index() -> None:
     facts = Facts()
     facts.appends(0, entry(1, "a"))
     facts.appends(1, entry(2, "b"))
@@ -41,7 +41,7 @@ def test_log_matching_is_checked_for_every_term_seen_at_an_index() -> None:
     assert facts.broken() == [Rule.LOG_MATCHING]
 
 
-def test_different_predecessors_of_one_entry_violate_log_matching() -> None:
+def test_audit_reports_different_predecessors_of_one_entry_as_a_log_matching_violation() -> None:
     facts = Facts()
     facts.appends(0, entry(1), entry(3))
     facts.appends(1, entry(2), entry(3))
@@ -52,7 +52,7 @@ def test_different_predecessors_of_one_entry_violate_log_matching() -> None:
     )
 
 
-def test_leader_truncating_its_log_is_a_violation() -> None:
+def test_audit_flags_leader_truncating_its_log() -> None:
     facts = Facts()
     facts.appends(0, entry(1), entry(1, "a"))
     facts.wins(0, 2, voters=(1,))
@@ -60,7 +60,7 @@ def test_leader_truncating_its_log_is_a_violation() -> None:
     assert facts.broken() == [Rule.LEADER_APPEND_ONLY]
 
 
-def test_former_leader_may_truncate_its_log() -> None:
+def test_audit_allows_former_leader_to_truncate_its_log() -> None:
     facts = Facts()
     facts.appends(0, entry(1), entry(1, "a"))
     facts.wins(0, 2, voters=(1,))
@@ -69,7 +69,7 @@ def test_former_leader_may_truncate_its_log() -> None:
     assert facts.broken() == []
 
 
-def test_truncating_an_applied_entry_is_a_violation() -> None:
+def test_audit_flags_truncating_an_applied_entry() -> None:
     facts = Facts()
     for node in range(3):
         facts.appends(node, entry(1), entry(1, "a"))
@@ -80,7 +80,7 @@ def test_truncating_an_applied_entry_is_a_violation() -> None:
     assert facts.broken() == [Rule.COMMITTED_NOT_TRUNCATED]
 
 
-def test_storage_may_truncate_an_uncommitted_entry_after_a_later_apply() -> None:
+def test_audit_allows_storage_to_truncate_an_uncommitted_entry_after_a_later_apply() -> None:
     facts = Facts()
     facts.appends(0, entry(1, "never"))
     for node in (1, 2):
@@ -102,14 +102,14 @@ def of_a_later_term() -> Facts:
     return facts
 
 
-def test_replica_unaware_of_a_commit_may_truncate_for_an_older_leader() -> None:
+def test_audit_allows_replica_unaware_of_a_commit_to_truncate_for_an_older_leader() -> None:
     facts = of_a_later_term()
     facts.saves(2, 2)
     facts.truncates(2, 1)
     assert facts.broken() == []
 
 
-def test_truncating_an_entry_in_the_term_of_its_commit_is_a_violation() -> None:
+def test_audit_flags_truncating_an_entry_in_the_term_of_its_commit() -> None:
     facts = of_a_later_term()
     facts.saves(2, 3)
     facts.truncates(2, 1)
@@ -125,7 +125,7 @@ def lagging() -> Facts:
     return facts
 
 
-def test_lagging_storage_may_truncate_an_applied_entry_for_an_older_leader() -> None:
+def test_audit_allows_lagging_storage_to_truncate_an_applied_entry_for_an_older_leader() -> None:
     """The truncation was decided earlier, and the later leader's entries follow it; a majority has them meanwhile."""
     facts = lagging()
     facts.truncates(2, 1)
@@ -133,14 +133,14 @@ def test_lagging_storage_may_truncate_an_applied_entry_for_an_older_leader() -> 
     assert facts.broken() == []
 
 
-def test_truncating_an_applied_entry_in_the_term_that_committed_it_is_a_violation() -> None:
+def test_audit_flags_truncating_an_applied_entry_in_the_term_that_committed_it() -> None:
     facts = lagging()
     facts.saves(2, 3)
     facts.truncates(2, 1)
     assert facts.broken() == [Rule.COMMITTED_NOT_TRUNCATED]
 
 
-def test_decreasing_terms_along_a_log_are_a_violation() -> None:
+def test_audit_flags_decreasing_terms_along_a_log() -> None:
     facts = Facts()
     facts.appends(0, entry(2), entry(2))
     assert facts.broken() == []

@@ -38,7 +38,7 @@ def change(facts: Facts, *said: str, by: tuple[int, ...] = (0, 1), named: int | 
     store(facts, {"term": 1, "write": None, "configuration": configuration}, *by)
 
 
-def test_newcomer_may_be_promoted_once_it_has_the_entry_that_added_it() -> None:
+def test_audit_allows_promoting_a_new_member_once_it_has_the_entry_that_added_it() -> None:
     facts = led()
     store(facts, entry(1), 3)
     change(facts, *FOUNDERS, "0003 newcomer", by=(0, 1, 3))
@@ -46,7 +46,7 @@ def test_newcomer_may_be_promoted_once_it_has_the_entry_that_added_it() -> None:
     assert facts.broken() == []
 
 
-def test_promoting_a_newcomer_that_lacks_its_entry_is_a_violation() -> None:
+def test_audit_flags_promoting_a_new_member_that_lacks_the_entry_that_added_it() -> None:
     facts = led()
     store(facts, entry(1), 3)
     change(facts, *FOUNDERS, "0003 newcomer")
@@ -56,7 +56,7 @@ def test_promoting_a_newcomer_that_lacks_its_entry_is_a_violation() -> None:
     assert found[0].sentence == "0000 promotes 0003 to voter, although it lacks the entry at 2 that added it"
 
 
-def test_two_node_ids_for_one_data_directory_are_a_violation() -> None:
+def test_audit_flags_two_node_ids_for_one_data_directory() -> None:
     facts = led()
     change(facts, *FOUNDERS, "0003 newcomer disk")
     assert facts.broken() == []
@@ -66,7 +66,7 @@ def test_two_node_ids_for_one_data_directory_are_a_violation() -> None:
     assert found[0].sentence == "0000 gives one data directory the names 0003 and 0004"
 
 
-def test_reusing_a_node_id_is_a_violation() -> None:
+def test_audit_flags_reusing_a_node_id() -> None:
     facts = led()
     change(facts, *FOUNDERS, "0003 learner")
     change(facts, *FOUNDERS, named=4)
@@ -75,7 +75,7 @@ def test_reusing_a_node_id_is_a_violation() -> None:
     assert facts.broken() == [Rule.NODE_ID_NOT_REUSED]
 
 
-def test_voters_must_change_one_at_a_time_after_the_previous_change_commits() -> None:
+def test_audit_requires_voters_to_change_one_at_a_time_after_the_previous_change_commits() -> None:
     facts = led()
     change(facts, "0000 voter", by=(0,), named=3)
     assert facts.broken() == [Rule.SINGLE_SERVER_CHANGE]

@@ -35,7 +35,7 @@ def story(patch: pytest.MonkeyPatch, seed: int) -> tuple[RandomRun, Watch]:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_correct_cluster_under_faults_violates_no_rule(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_audit_accepts_correct_cluster_under_faults(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     told, watch = story(monkeypatch, seed)
     told.inject_faults()
     told.settle()
@@ -175,7 +175,7 @@ def broken_in(patch: pytest.MonkeyPatch, seed: int) -> Mapping[Rule, int]:
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("fault", sampled(FAULTS, every=3), ids=lambda fault: fault.__name__)
-def test_bug_injected_into_the_actors_violates_its_rule(
+def test_audit_reports_the_rule_that_a_bug_injected_into_the_actors_violates(
     fault: Callable[[pytest.MonkeyPatch], None], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fault(monkeypatch)

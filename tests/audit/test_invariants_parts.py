@@ -22,7 +22,7 @@ def log_of(entries: list[int]) -> LogTerms:
 
 
 @given(st.lists(st.one_of(st.integers(1, 3), st.integers(-8, 0)), max_size=30))
-def test_log_terms_behave_like_a_plain_list(steps: list[int]) -> None:
+def test_audit_model_of_log_terms_behaves_like_a_plain_list(steps: list[int]) -> None:
     """A positive step appends an entry of that term; a step -n truncates after index n."""
     log, plain = LogTerms(), list[int]()
     for step in steps:
@@ -37,14 +37,14 @@ def test_log_terms_behave_like_a_plain_list(steps: list[int]) -> None:
 
 
 @given(terms, terms, st.integers(0, 14))
-def test_first_difference_of_log_terms_matches_that_of_plain_lists(one, other, up_to) -> None:
+def test_audit_model_of_log_terms_finds_the_same_first_difference_as_plain_lists(one, other, up_to) -> None:
     end = [0] * 14
     pairs = list(zip([*one, *end], [*other, *end], strict=False))[:up_to]
     expected = next((index for index, (a, b) in enumerate(pairs, start=1) if a != b), None)
     assert log_of(one).first_difference(log_of(other), up_to) == expected
 
 
-def test_copy_of_log_terms_is_independent_of_the_original() -> None:
+def test_copy_of_the_audit_model_of_log_terms_is_independent_of_the_original() -> None:
     log = log_of([1, 1, 2])
     copy = log.copy()
     log.truncate(1)
@@ -53,7 +53,7 @@ def test_copy_of_log_terms_is_independent_of_the_original() -> None:
 
 
 @given(st.lists(st.tuples(st.integers(1, 4), st.integers(1, 2), st.integers(0, 1), st.integers(0, 1)), max_size=30))
-def test_the_ledger_knows_the_first_entry_of_each_index_and_term(
+def test_audit_remembers_the_first_entry_seen_at_each_index_and_term(
     writes: list[tuple[int, int, int, int]],
 ) -> None:
     """Indexes are written without gaps, as logs are."""
@@ -107,12 +107,14 @@ def node_trail(*, whole: bool = True, gaps: bool = False, shed: int = 0) -> Node
         (node_trail(gaps=True, shed=3), {"0001.2": "records of its trail are missing or damaged"}),
     ],
 )
-def test_trail_gaps_are_taken_from_the_reader(trail: NodeTrail, expected: dict[str, str]) -> None:
+def test_invariant_checker_takes_audit_trail_gaps_from_the_trail_reader(
+    trail: NodeTrail, expected: dict[str, str]
+) -> None:
     assert gaps([trail]) == expected
 
 
 @pytest.mark.parametrize("count", [1, 2])
-def test_feed_ends_a_replica_after_the_last_record_of_its_last_part(count: int) -> None:
+def test_invariant_checker_ends_a_replica_after_the_last_record_of_its_last_audit_trail_file(count: int) -> None:
     def line(file: str, number: int) -> Located:
         event = Event(at=0, clock=0, node="0001", event="e", level="info")
         return Located(record=event, file=file, line=number, position=0)

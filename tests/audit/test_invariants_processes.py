@@ -16,20 +16,22 @@ def witnesses(count: int = 3) -> ObservedProcesses[Replica]:
 
 
 @pytest.mark.parametrize(("members", "majority"), [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (21, 11)])
-def test_majority_is_more_than_half_of_all_members_seen_or_not(members: int, majority: int) -> None:
+def test_audit_computes_the_majority_from_all_members_whether_they_have_a_trail_or_not(
+    members: int, majority: int
+) -> None:
     known = witnesses(members)
     known.enter("0000", 1)
     assert known.majority == majority
 
 
-def test_registered_process_is_listed_with_its_name() -> None:
+def test_audit_lists_a_registered_replica_process_with_its_name() -> None:
     known = witnesses()
     replica = known.enter("0001", 1)
     assert list(known) == [replica]
     assert (replica.node, replica.incarnation, replica.name) == ("0001", 1, "0001")
 
 
-def test_second_incarnation_is_another_process_of_the_same_member() -> None:
+def test_audit_treats_a_restarted_replica_as_another_process_of_the_same_member() -> None:
     known = witnesses()
     first, second = known.enter("0001", 1), known.enter("0001", 2)
     assert list(known) == [first, second]
@@ -37,13 +39,13 @@ def test_second_incarnation_is_another_process_of_the_same_member() -> None:
     assert known.silent == ["0000", "0002"]
 
 
-def test_new_process_is_fully_observed_and_volatile() -> None:
+def test_audit_assumes_that_a_new_replica_process_is_fully_recorded_and_has_no_disk() -> None:
     replica = witnesses().enter("0001", 1)
     assert replica.is_fully_observed
     assert replica.is_volatile
 
 
-def test_cluster_is_fully_observed_once_all_members_are_registered() -> None:
+def test_audit_treats_a_cluster_as_fully_recorded_once_all_members_have_a_trail() -> None:
     known = witnesses()
     shown = []
     for name in CLUSTER:
@@ -52,7 +54,7 @@ def test_cluster_is_fully_observed_once_all_members_are_registered() -> None:
     assert shown == [False, False, True]
 
 
-def test_registering_an_incarnation_twice_is_an_error() -> None:
+def test_audit_raises_if_the_same_replica_process_is_registered_twice() -> None:
     known = witnesses()
     known.enter("0001", 2)
     with pytest.raises(AssertionError, match="already registered"):

@@ -57,14 +57,14 @@ def log(*terms: int) -> tuple[LoggedEntry, ...]:
     return tuple(LoggedEntry(term=term) for term in terms)
 
 
-def test_restoring_all_durable_state_is_no_violation() -> None:
+def test_audit_accepts_restoring_all_durable_state() -> None:
     cluster = Restarting()
     cluster.synced(1, 1, 2, term=3, vote="0002")
     cluster.comes_back(1, 1, 2, term=3, vote="0002")
     assert cluster.broken == []
 
 
-def test_restart_may_restore_more_than_was_known_to_be_durable() -> None:
+def test_audit_allows_restart_to_restore_more_than_was_known_to_be_durable() -> None:
     """A transaction can be on disk without having been acknowledged."""
     cluster = Restarting()
     cluster.synced(1, term=3)
@@ -82,21 +82,21 @@ def test_restart_may_restore_more_than_was_known_to_be_durable() -> None:
         ((), 3, "0002"),  # none
     ],
 )
-def test_durable_state_lost_in_a_restart_is_a_violation(terms: tuple[int, ...], term: int, vote: str | None) -> None:
+def test_audit_flags_durable_state_lost_in_a_restart(terms: tuple[int, ...], term: int, vote: str | None) -> None:
     cluster = Restarting()
     cluster.synced(1, 1, 2, term=3, vote="0002")
     cluster.comes_back(*terms, term=term, vote=vote)
     assert Rule.RESTORED_AFTER_RESTART in cluster.broken
 
 
-def test_restoring_a_different_log_of_the_same_length_is_a_violation() -> None:
+def test_audit_flags_restoring_a_different_log_of_the_same_length() -> None:
     cluster = Restarting()
     cluster.synced(1, 1, 2, term=3)
     cluster.comes_back(1, 1, 3, term=3)
     assert cluster.broken == [Rule.RESTORED_AFTER_RESTART]
 
 
-def test_unsynced_state_may_be_lost_in_a_restart() -> None:
+def test_audit_allows_unsynced_state_to_be_lost_in_a_restart() -> None:
     cluster = Restarting()
     cluster.synced(1, term=1)
     cluster.rules.saved(cluster.replicas["0001"], HardState(5, "0000"), HERE)
@@ -105,7 +105,7 @@ def test_unsynced_state_may_be_lost_in_a_restart() -> None:
     assert cluster.broken == []
 
 
-def test_second_vote_in_a_term_after_a_restart_is_a_violation() -> None:
+def test_audit_flags_second_vote_in_a_term_after_a_restart() -> None:
     cluster = Restarting()
     cluster.synced(term=3, vote="0002")
     replica = cluster.comes_back(term=3, vote="0002")
@@ -116,7 +116,7 @@ def test_second_vote_in_a_term_after_a_restart_is_a_violation() -> None:
     assert set(cluster.broken) == {Rule.ONE_VOTE}
 
 
-def test_unsynced_vote_lost_in_a_restart_does_not_count() -> None:
+def test_audit_does_not_count_an_unsynced_vote_lost_in_a_restart() -> None:
     cluster = Restarting()
     cluster.synced(term=3)
     cluster.rules.saved(cluster.replicas["0001"], HardState(4, "0001"), HERE)
@@ -125,7 +125,7 @@ def test_unsynced_vote_lost_in_a_restart_does_not_count() -> None:
     assert cluster.broken == []
 
 
-def test_restored_log_counts_once_towards_a_majority() -> None:
+def test_audit_counts_a_restored_log_once_towards_a_majority() -> None:
     """The process that is gone stores nothing any more; the one that took its place does."""
     cluster = Restarting()
     cluster.synced(1, term=1)
@@ -140,7 +140,7 @@ def test_restored_log_counts_once_towards_a_majority() -> None:
     assert cluster.broken == []
 
 
-def test_state_lost_in_a_restart_is_found_in_trail_records() -> None:
+def test_audit_finds_state_lost_in_a_restart_in_trail_records() -> None:
     facts = Facts(storage=DISK)
     facts.saves(1, 4, 2)
     facts.appends(1, entry(1), entry(4))
@@ -151,7 +151,7 @@ def test_state_lost_in_a_restart_is_found_in_trail_records() -> None:
     assert set(facts.broken()) == {Rule.RESTORED_AFTER_RESTART}
 
 
-def test_replica_starting_from_the_data_of_an_earlier_run_is_no_violation() -> None:
+def test_audit_accepts_replica_starting_from_the_data_of_an_earlier_run() -> None:
     facts = Facts(storage=DISK)
     for node in range(3):
         facts.comes_back(node, {"term": 3, "voted_for": None, "first": 1, "entries": [entry(1), entry(3)]})

@@ -72,7 +72,7 @@ def facts() -> Snapshots:
 # --- what storages are told ---
 
 
-def test_correct_snapshot_violates_no_rule(facts: Snapshots) -> None:
+def test_audit_accepts_correct_snapshot(facts: Snapshots) -> None:
     facts.snaps(0, 3, *RECORDS, first=2)
     facts.syncs(0)
     facts.applies(0, 4, LOG[3])
@@ -97,7 +97,7 @@ def test_correct_snapshot_violates_no_rule(facts: Snapshots) -> None:
         ),
     ],
 )
-def test_snapshot_with_wrong_content_or_range_is_a_violation(
+def test_audit_flags_snapshot_with_wrong_content_or_range(
     facts: Snapshots, last: int, changes: tuple[tuple[str, str | None], ...], first: int, complaint: str
 ) -> None:
     facts.snaps(0, last, *changes, first=first)
@@ -105,7 +105,7 @@ def test_snapshot_with_wrong_content_or_range_is_a_violation(
     assert said.endswith(complaint)
 
 
-def test_snapshot_older_than_the_previous_one_is_a_violation(facts: Snapshots) -> None:
+def test_audit_flags_snapshot_older_than_the_previous_one(facts: Snapshots) -> None:
     facts.snaps(0, 3, *RECORDS)
     facts.snaps(0, 2, ("v/k", "1"))
     assert "0000 takes a snapshot up to 2, but already had one up to 3" in facts.complaints
@@ -127,7 +127,7 @@ def acknowledges(facts: Snapshots, match_index: int) -> None:
     facts.sends(2, "append_accepted", 0, "log_store", term=1, match_index=match_index, commit_index=match_index)
 
 
-def test_durable_installed_snapshot_may_be_acknowledged_and_appended_to(facts: Snapshots) -> None:
+def test_audit_allows_acknowledging_and_appending_to_a_durable_installed_snapshot(facts: Snapshots) -> None:
     taken(facts, *RECORDS)
     facts.syncs(2)
     acknowledges(facts, 3)
@@ -137,7 +137,7 @@ def test_durable_installed_snapshot_may_be_acknowledged_and_appended_to(facts: S
 
 
 @pytest.mark.parametrize("step", ["not synced", "beyond it"])
-def test_acknowledging_beyond_the_durable_snapshot_is_a_violation(facts: Snapshots, step: str) -> None:
+def test_audit_flags_acknowledging_beyond_the_durable_snapshot(facts: Snapshots, step: str) -> None:
     taken(facts, *RECORDS)
     if step == "beyond it":
         facts.syncs(2)
@@ -158,14 +158,14 @@ def test_acknowledging_beyond_the_durable_snapshot_is_a_violation(facts: Snapsho
         (RECORDS, 4, 1, "0002 installs a snapshot up to 4, of term 1, but the log is committed only up to 3"),
     ],
 )
-def test_installed_snapshot_that_differs_from_the_log_is_a_violation(
+def test_audit_flags_installed_snapshot_that_differs_from_the_log(
     facts: Snapshots, records: tuple[tuple[str, str], ...], last: int, term: int, complaint: str
 ) -> None:
     taken(facts, *records, last=last, term=term)
     assert facts.complaints == [complaint]
 
 
-def test_snapshot_load_is_checked_only_at_its_last_chunk(facts: Snapshots) -> None:
+def test_audit_checks_a_loaded_snapshot_only_at_its_last_chunk(facts: Snapshots) -> None:
     told = facts.took(1, "consensus", "Inbound", {"peers": [], "requests": [], "at": facts.at})
     facts.takes_chunk(1, chunk(3, TERMS, done=False), told)
     assert facts.complaints == []
@@ -173,7 +173,9 @@ def test_snapshot_load_is_checked_only_at_its_last_chunk(facts: Snapshots) -> No
     assert facts.complaints == ["0001 loads a snapshot up to 3, but has already applied 3"]
 
 
-def test_snapshot_sent_by_a_second_node_violates_election_safety(facts: Snapshots) -> None:
+def test_audit_reports_a_snapshot_from_a_second_leader_of_a_term_as_an_election_safety_violation(
+    facts: Snapshots,
+) -> None:
     facts.sends(1, "install_snapshot", 2, "replicator/0002", **chunk(3, *RECORDS), term=1)
     assert facts.broken()[0] == Rule.ELECTION_SAFETY
 
@@ -181,7 +183,7 @@ def test_snapshot_sent_by_a_second_node_violates_election_safety(facts: Snapshot
 # --- what a process is given back ---
 
 
-def test_restart_may_restore_the_log_with_or_without_compacted_entries(facts: Snapshots) -> None:
+def test_audit_allows_restart_to_restore_the_log_with_or_without_compacted_entries(facts: Snapshots) -> None:
     for first in (2, 4):
         again = Snapshots()
         again.snaps(0, 3, *RECORDS, first=first)
@@ -200,7 +202,7 @@ def test_restart_may_restore_the_log_with_or_without_compacted_entries(facts: Sn
         ({"first": 3, "entries": (LOG[1], LOG[3])}, chunk(3, *RECORDS), {Rule.RESTORED_AFTER_RESTART}),
     ],
 )
-def test_snapshot_or_log_changed_by_a_restart_is_a_violation(
+def test_audit_flags_snapshot_or_log_changed_by_a_restart(
     facts: Snapshots, restored: Json, snapshot: Json | None, rules: set[Rule]
 ) -> None:
     facts.snaps(0, 3, *RECORDS, first=2)
@@ -209,7 +211,7 @@ def test_snapshot_or_log_changed_by_a_restart_is_a_violation(
     assert set(facts.broken()) == rules
 
 
-def test_unsynced_snapshot_may_be_lost_in_a_restart(facts: Snapshots) -> None:
+def test_audit_allows_unsynced_snapshot_to_be_lost_in_a_restart(facts: Snapshots) -> None:
     facts.snaps(0, 3, *RECORDS, first=4)
     facts.dies(0, {"first": 1, "entries": LOG}, None)
     assert facts.complaints == []
@@ -219,7 +221,7 @@ def test_unsynced_snapshot_may_be_lost_in_a_restart(facts: Snapshots) -> None:
 
 
 @pytest.mark.parametrize("call", ["save_snapshot", "install_snapshot"])
-def test_undecodable_snapshot_record_leaves_the_replica_unchecked(facts: Snapshots, call: str) -> None:
+def test_audit_leaves_a_replica_unchecked_after_an_undecodable_snapshot_record(facts: Snapshots, call: str) -> None:
     facts.did(0, "log_store", "storage", call, {"last_included": "three"})
     facts.snaps(0, 3, TERMS)
     watching = facts.invariants()
@@ -244,7 +246,7 @@ indexes = st.sampled_from([-1, 0, 1, 2, 3, 4, 5, 9, 10**9])
     )
 )
 @settings(max_examples=sized(150), deadline=None)
-def test_rule_checker_never_raises_on_arbitrary_snapshot_calls(
+def test_invariant_checker_never_raises_on_arbitrary_snapshot_calls(
     told: list[tuple[str, int, int, list[tuple[str, str]]]],
 ) -> None:
     """A faulty replica's records are checked like any others, and do not stop the check of the other replicas."""

@@ -53,19 +53,19 @@ def cluster() -> Snapshotting:
     return Snapshotting(LOG)
 
 
-def test_correct_incremental_store_snapshots_violate_no_rule(cluster: Snapshotting) -> None:
+def test_audit_accepts_correct_incremental_store_snapshots(cluster: Snapshotting) -> None:
     for up_to in range(1, LAST + 1):
         cluster.saves(up_to, changes(up_to - 1, up_to), first=up_to)
     assert cluster.broken == []
 
 
-def test_store_snapshot_may_hold_leftovers_of_a_flushed_database(cluster: Snapshotting) -> None:
+def test_audit_allows_store_snapshot_to_hold_leftovers_of_a_flushed_database(cluster: Snapshotting) -> None:
     cluster.installs(LAST, ALL)
     cluster.installs(LAST, (*ALL, ("k/1.0/a", "s3::else")), name="0002")
     assert cluster.broken == []
 
 
-def test_store_snapshot_may_hold_leftovers_of_a_deleted_key(cluster: Snapshotting) -> None:
+def test_audit_allows_store_snapshot_to_hold_leftovers_of_a_deleted_key(cluster: Snapshotting) -> None:
     cluster.installs(LAST, (*ALL, ("m/0.0/6.1/a", "")))
     assert cluster.broken == []
 
@@ -81,7 +81,7 @@ def test_store_snapshot_may_hold_leftovers_of_a_deleted_key(cluster: Snapshottin
         (instead(changes(0, LAST), "m/0.0/6.0/x", "1"), "the record m/0.0/6.0/x has the wrong content"),
     ],
 )
-def test_store_snapshot_changes_that_differ_from_the_log_are_a_violation(
+def test_audit_flags_store_snapshot_changes_that_differ_from_the_log(
     cluster: Snapshotting, told: tuple[Change, ...], complaint: str
 ) -> None:
     cluster.saves(LAST, told)
@@ -90,7 +90,7 @@ def test_store_snapshot_changes_that_differ_from_the_log_are_a_violation(
 
 
 @pytest.mark.parametrize("name", ["k/1.1/c", "m/0.0/6.0/x", "m/0.0/f6.0/x"])
-def test_installed_store_snapshot_with_a_missing_record_is_a_violation(cluster: Snapshotting, name: str) -> None:
+def test_audit_flags_installed_store_snapshot_with_a_missing_record(cluster: Snapshotting, name: str) -> None:
     cluster.installs(LAST, without(ALL, name))
     assert cluster.broken == [Rule.SNAPSHOT_MATCHES_LOG]
     assert f"the record {name} is missing" in cluster.said

@@ -4,7 +4,7 @@ from audit.rules.invariants import Rule
 from tests.audit.facts import Facts
 
 
-def test_correct_elections_violate_no_rule() -> None:
+def test_audit_accepts_correct_elections() -> None:
     facts = Facts()
     facts.wins(0, 1, voters=(1,))
     facts.sends(0, "append", 1, term=1, commit_index=0)
@@ -12,7 +12,7 @@ def test_correct_elections_violate_no_rule() -> None:
     assert facts.broken() == []
 
 
-def test_two_leaders_in_one_term_are_a_violation() -> None:
+def test_audit_flags_two_leaders_in_one_term() -> None:
     facts = Facts()
     facts.wins(0, 1, voters=(1,))
     facts.sends(2, "append", 1, "replicator/0001", term=1, commit_index=0)
@@ -22,7 +22,7 @@ def test_two_leaders_in_one_term_are_a_violation() -> None:
     assert found[0].places == ("0000.jsonl:6", "0002.jsonl:2")
 
 
-def test_announcement_and_appends_of_one_leader_count_as_one_leader() -> None:
+def test_audit_counts_the_announcement_and_the_appends_of_one_leader_as_one_leader() -> None:
     facts = Facts()
     facts.wins(0, 1, voters=(1,))
     facts.sends(0, "append", 1, "replicator/0001", term=1, commit_index=0)
@@ -30,7 +30,7 @@ def test_announcement_and_appends_of_one_leader_count_as_one_leader() -> None:
     assert facts.broken() == []
 
 
-def test_a_leader_needs_the_votes_of_a_majority() -> None:
+def test_audit_flags_a_leader_without_the_votes_of_a_majority() -> None:
     facts = Facts(5)
     facts.wins(0, 1, voters=(1,))
     found = facts.invariants().violations
@@ -38,7 +38,7 @@ def test_a_leader_needs_the_votes_of_a_majority() -> None:
     assert found[0].sentence == "0000 leads term 1 with the votes of 0000, 0001, but needs 3"
 
 
-def test_leader_without_any_vote_is_a_violation() -> None:
+def test_audit_flags_leader_without_any_vote() -> None:
     facts = Facts()
     facts.leads(0, 1)
     assert [each.sentence for each in facts.invariants().violations] == [
@@ -46,7 +46,7 @@ def test_leader_without_any_vote_is_a_violation() -> None:
     ]
 
 
-def test_repeated_vote_counts_once_towards_a_majority() -> None:
+def test_audit_counts_a_repeated_vote_once_towards_a_majority() -> None:
     facts = Facts(5)
     facts.saves(0, 1, 0)
     facts.votes(1, 0, 1)
@@ -55,7 +55,7 @@ def test_repeated_vote_counts_once_towards_a_majority() -> None:
     assert facts.broken() == [Rule.ELECTED_BY_A_MAJORITY]
 
 
-def test_votes_of_replicas_with_incomplete_trails_may_have_been_granted() -> None:
+def test_audit_assumes_that_replicas_with_incomplete_trails_may_have_granted_votes() -> None:
     facts = Facts(5)
     facts.names.append("0005")  # it left no trail
     facts.killed.add(4)
@@ -63,7 +63,7 @@ def test_votes_of_replicas_with_incomplete_trails_may_have_been_granted() -> Non
     assert facts.broken() == []
 
 
-def test_saving_two_votes_in_one_term_is_a_violation() -> None:
+def test_audit_flags_saving_two_votes_in_one_term() -> None:
     facts = Facts()
     facts.saves(1, 1, 0)
     facts.saves(1, 1, 2)
@@ -72,7 +72,7 @@ def test_saving_two_votes_in_one_term_is_a_violation() -> None:
     assert found[0].sentence == "0001 voted for 0000 and for 0002 in term 1"
 
 
-def test_granting_two_votes_in_one_term_is_a_violation() -> None:
+def test_audit_flags_granting_two_votes_in_one_term() -> None:
     facts = Facts()
     facts.votes(1, 0, 1)
     facts.saves(1, 2, None)
@@ -80,14 +80,14 @@ def test_granting_two_votes_in_one_term_is_a_violation() -> None:
     assert Rule.ONE_VOTE in facts.broken()
 
 
-def test_vote_refusal_does_not_count_as_a_vote() -> None:
+def test_audit_does_not_count_a_vote_refusal_as_a_vote() -> None:
     facts = Facts()
     facts.votes(1, 0, 1)
     facts.sends(1, "vote_reply", 2, term=1, granted=False)
     assert facts.broken() == []
 
 
-def test_same_vote_may_be_granted_again() -> None:
+def test_audit_allows_granting_the_same_vote_again() -> None:
     facts = Facts()
     facts.votes(1, 0, 1)
     facts.votes(1, 0, 1)
@@ -95,7 +95,7 @@ def test_same_vote_may_be_granted_again() -> None:
     assert facts.broken() == []
 
 
-def test_a_replica_that_forgot_its_votes_must_not_vote() -> None:
+def test_audit_flags_a_vote_by_a_replica_that_lost_its_earlier_votes() -> None:
     facts = Facts()
     facts.opened(1, incarnation=2)
     facts.saves(1, 3, 0, incarnation=2)
@@ -105,27 +105,27 @@ def test_a_replica_that_forgot_its_votes_must_not_vote() -> None:
     assert found[0].places == ("0001.2.jsonl:2",)
 
 
-def test_a_replica_that_forgot_its_votes_may_enter_terms() -> None:
+def test_audit_allows_a_replica_that_lost_its_votes_to_enter_new_terms() -> None:
     facts = Facts()
     facts.opened(1, incarnation=2)
     facts.saves(1, 3, None, incarnation=2)
     assert facts.broken() == []
 
 
-def test_durable_replica_may_vote_after_a_restart() -> None:
+def test_audit_allows_durable_replica_to_vote_after_a_restart() -> None:
     facts = Facts(storage="disk")
     facts.opened(1, incarnation=2, storage="disk")
     facts.saves(1, 3, 0, incarnation=2)
     assert facts.broken() == []
 
 
-def test_replica_with_an_unreadable_first_line_is_not_assumed_amnesiac() -> None:
+def test_audit_does_not_assume_that_a_replica_with_an_unreadable_trail_header_lost_its_state() -> None:
     facts = Facts()
     facts.saves(1, 3, 0, incarnation=2)
     assert facts.broken() == []
 
 
-def test_two_votes_in_one_term_across_a_restart_are_a_violation() -> None:
+def test_audit_flags_two_votes_in_one_term_across_a_restart() -> None:
     facts = Facts(storage="disk")
     facts.opened(1, incarnation=2, storage="disk")
     facts.saves(1, 3, 0)

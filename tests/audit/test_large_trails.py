@@ -84,7 +84,7 @@ COMMANDS = [
 @pytest.mark.sweep
 @pytest.mark.parametrize("command", COMMANDS, ids=" ".join)
 @pytest.mark.parametrize("is_damaged", [False, True], ids=["whole", "damaged"])
-def test_every_command_gives_the_same_output_for_a_streamed_trail(
+def test_every_audit_command_gives_the_same_output_for_a_streamed_trail(
     run, command, is_damaged, tmp_path, capsys, monkeypatch
 ) -> None:
     directory = damaged(run, tmp_path) if is_damaged else run
@@ -96,7 +96,7 @@ def test_every_command_gives_the_same_output_for_a_streamed_trail(
     assert len(said[0][1].out) > 100
 
 
-def test_streamed_records_behave_like_a_list(run, monkeypatch, large) -> None:
+def test_streamed_audit_trail_records_behave_like_a_list(run, monkeypatch, large) -> None:
     there = [trail.records for trail in read(run).nodes]
     monkeypatch.setattr(reading, "KEPT_BYTES_MAX", 10**9)
     for records, kept in zip(there, [trail.records for trail in read(run).nodes], strict=True):
@@ -109,7 +109,7 @@ def test_streamed_records_behave_like_a_list(run, monkeypatch, large) -> None:
             records[len(kept)]
 
 
-def test_records_appended_after_opening_a_trail_are_not_read(run, tmp_path, large) -> None:
+def test_records_appended_after_opening_an_audit_trail_are_not_read(run, tmp_path, large) -> None:
     directory = damaged(run, tmp_path)
     trails = read(directory)
     before = [len([*trail.records]) for trail in trails.nodes]
@@ -119,7 +119,7 @@ def test_records_appended_after_opening_a_trail_are_not_read(run, tmp_path, larg
     assert [len([*trail.records]) for trail in trails.nodes] == before
 
 
-def test_summary_and_page_count_the_same_lost_messages(run) -> None:
+def test_audit_summary_and_html_report_count_the_same_lost_messages(run) -> None:
     trails = read(run)
     messages = summary_of(trails, now_s=0.0).messages
     drawn = Counter(picture(select_records(trails)).messages[5])
@@ -128,7 +128,7 @@ def test_summary_and_page_count_the_same_lost_messages(run) -> None:
     assert drawn[Fate.REPEATED] == sum(each.repeated for each in messages) > 0
 
 
-def test_a_page_can_show_a_part_of_the_run(run, tmp_path, capsys) -> None:
+def test_html_report_can_show_a_part_of_the_run(run, tmp_path, capsys) -> None:
     assert main(["page", str(run), "-o", str(tmp_path / "run.html"), "--from", "4", "--to", "5"]) == 0
     capsys.readouterr()
     shown = select_records(read(run), begin=4.0, end=5.0)
@@ -138,7 +138,7 @@ def test_a_page_can_show_a_part_of_the_run(run, tmp_path, capsys) -> None:
     assert "leader" in roles, "the leader at the start of the range is known"
 
 
-def test_page_of_a_huge_run_falls_back_to_named_events(run, tmp_path, capsys, monkeypatch) -> None:
+def test_html_report_of_a_huge_run_shows_only_events_and_no_messages(run, tmp_path, capsys, monkeypatch) -> None:
     size = sum(path.stat().st_size for path in run.iterdir())
     monkeypatch.setattr(selection, "RECORDS_BYTES_MAX", size // 2)
     out = tmp_path / "run.html"
@@ -153,7 +153,7 @@ def test_page_of_a_huge_run_falls_back_to_named_events(run, tmp_path, capsys, mo
     assert not out.exists()
 
 
-def test_verify_reports_its_memory_need_before_starting(run, capsys, monkeypatch, large) -> None:
+def test_audit_verify_reports_its_memory_need_before_starting(run, capsys, monkeypatch, large) -> None:
     monkeypatch.setattr(memory, "KEPT_BYTES_MAX", 0)
     monkeypatch.setattr(memory, "_WARNING_BYTES", 0)
     assert main(["verify", str(run)]) == 0

@@ -23,7 +23,7 @@ def datagram(*calls: Call | str) -> bytes:
 RECORDED = datagram(call("INCR", "n"), "+uptime 5\r\n")
 
 
-def test_replay_tolerates_a_differing_local_reply() -> None:
+def test_replay_tolerates_a_difference_in_a_reply_that_the_gateway_computed_locally() -> None:
     assert differ_only_in_local_replies("send", datagram(call("INCR", "n"), "+\r\n"), RECORDED)
 
 
@@ -38,5 +38,5 @@ def test_replay_tolerates_a_differing_local_reply() -> None:
     ],
     ids=["argument", "order", "missing reply", "call for a reply", "invalid"],
 )
-def test_replay_reports_any_difference_outside_local_replies(replayed: bytes) -> None:
+def test_replay_reports_any_difference_outside_replies_that_the_gateway_computed_locally(replayed: bytes) -> None:
     assert not differ_only_in_local_replies("send", replayed, RECORDED)

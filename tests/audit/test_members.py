@@ -45,7 +45,7 @@ def run(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_summary_lists_the_membership_changes(run: Path, capsys) -> None:
+def test_audit_summary_lists_the_membership_changes(run: Path, capsys) -> None:
     assert main(["summary", str(run)]) == 0, "all of these trails belong together"
     section = capsys.readouterr().out.partition("\nMembers\n")[2].partition("\n\n")[0]
     assert [line.strip() for line in section.splitlines()] == [
@@ -70,12 +70,14 @@ def test_summary_lists_the_membership_changes(run: Path, capsys) -> None:
         ("end", "0002 (leader, stopped), 0003 (learner, stopped)"),
     ],
 )
-def test_state_command_starts_with_the_members_at_that_point(run: Path, capsys, point: str, members: str) -> None:
+def test_audit_state_command_first_prints_the_members_at_the_requested_point(
+    run: Path, capsys, point: str, members: str
+) -> None:
     assert main(["state", str(run), "--at", point]) == 0
     assert capsys.readouterr().out.partition("\n")[0] == f"Members: {members}"
 
 
-def test_members_are_known_from_an_events_only_trail(run: Path, capsys) -> None:
+def test_audit_finds_the_members_in_a_trail_with_events_but_no_messages(run: Path, capsys) -> None:
     """This is the default trail level, at which no actor can be replayed."""
     for file in run.glob("*.jsonl"):
         records = map(json.loads, file.read_text().splitlines())
@@ -90,14 +92,14 @@ def test_members_are_known_from_an_events_only_trail(run: Path, capsys) -> None:
 
 
 @pytest.mark.parametrize("begin", [None, 4.5])
-def test_page_marks_learners_and_removed_members(run: Path, begin: float | None) -> None:
+def test_html_report_marks_learners_and_removed_members(run: Path, begin: float | None) -> None:
     drawn = picture(select_records(read(run), begin=begin))
     lanes, _, _, roles, _ = drawn.bands
     last = {drawn.lanes[lane]: drawn.roles[role] for lane, role in zip(lanes, roles, strict=True)}
     assert last == {"0001": "removed", "0002": "leader", "0003": "learner"}
 
 
-def test_trails_of_another_cluster_are_detected_despite_membership_changes(run: Path, capsys) -> None:
+def test_audit_trails_of_another_cluster_are_detected_despite_membership_changes(run: Path, capsys) -> None:
     node("0010", "0011").write(run)
     assert main(["summary", str(run)]) == 1
     assert "(they list different replicas)" in capsys.readouterr().out

@@ -54,7 +54,7 @@ def played(steps: list[tuple[str, int, int, float]]) -> tuple[Trails, list[tuple
 
 @given(STEPS)
 @settings(max_examples=sized(60), deadline=None)
-def test_merge_puts_no_effect_before_its_cause_whatever_the_clocks_say(steps) -> None:
+def test_audit_trail_merge_puts_no_effect_before_its_cause_whatever_the_clocks_say(steps) -> None:
     trails, caused = played(steps)
     order = {located.place: place for place, located in enumerate(merged(trails))}
     assert all(order[sent] < order[received] for sent, received in caused)
@@ -62,7 +62,7 @@ def test_merge_puts_no_effect_before_its_cause_whatever_the_clocks_say(steps) ->
 
 @given(STEPS)
 @settings(max_examples=sized(60), deadline=None)
-def test_merge_keeps_every_record_and_each_replicas_order(steps: list[tuple[str, int, int, float]]) -> None:
+def test_audit_trail_merge_keeps_every_record_and_each_replicas_order(steps: list[tuple[str, int, int, float]]) -> None:
     trails, _ = played(steps)
     order = merged(trails)
     for trail in trails.nodes:
@@ -70,19 +70,19 @@ def test_merge_keeps_every_record_and_each_replicas_order(steps: list[tuple[str,
     assert len(order) == sum(len(trail.records) for trail in trails.nodes)
 
 
-def test_merge_orders_unrelated_records_by_replica_name(tmp_path: Path) -> None:
+def test_audit_trail_merge_orders_unrelated_records_by_replica_name(tmp_path: Path) -> None:
     chatter(tmp_path, seed=1, messages=0)
     assert [located.place for located in merged(read(tmp_path))] == ["0001.jsonl:1", "0002.jsonl:1", "0003.jsonl:1"]
 
 
-def test_merge_keeps_a_record_with_an_older_clock_in_file_order(tmp_path: Path) -> None:
+def test_audit_trail_merge_keeps_a_record_with_an_older_clock_in_file_order(tmp_path: Path) -> None:
     """Another thread had moved the clock on when a slower one wrote its record with an older reading."""
     records = [opened("0001", ()), event("0001", 1, 5, "term.advanced"), event("0001", 1, 3, "role.changed")]
     (tmp_path / "0001.jsonl").write_bytes(encoded(records))
     assert [located.line for located in merged(read(tmp_path))] == [1, 2, 3]
 
 
-def test_damaged_clock_value_does_not_reorder_the_merge(tmp_path: Path) -> None:
+def test_damaged_clock_value_does_not_reorder_merged_audit_trails(tmp_path: Path) -> None:
     """One flipped digit must not move all later records to the end."""
     cluster = replicas(2)
     for replica in cluster:
@@ -99,7 +99,7 @@ def test_damaged_clock_value_does_not_reorder_the_merge(tmp_path: Path) -> None:
     assert [located.place for located in merged(trails)][-2] == "0001.jsonl:6"
 
 
-def test_merge_puts_every_send_before_its_receipt(tmp_path: Path) -> None:
+def test_audit_trail_merge_puts_every_send_before_its_receipt(tmp_path: Path) -> None:
     chatter(tmp_path, seed=7, messages=200)
     sent: set[tuple[str, int]] = set()
     came = 0

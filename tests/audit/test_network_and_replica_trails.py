@@ -38,7 +38,7 @@ def shown(capsys: pytest.CaptureFixture[str], directory: Path, *arguments: str) 
     return capsys.readouterr().out.splitlines()
 
 
-def test_timeline_counts_from_the_first_request_and_matches_scenario_times(
+def test_audit_timeline_counts_from_the_first_request_and_matches_scenario_times(
     run: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     lines = shown(capsys, run, "--node", "net")
@@ -48,13 +48,13 @@ def test_timeline_counts_from_the_first_request_and_matches_scenario_times(
     assert any(re.search(r"killed \d{4}, the leader", note) and at == 3.0 for note, at in notes.items())
 
 
-def test_timeline_says_why_a_sent_message_was_lost(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_says_why_a_sent_message_was_lost(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     lines = shown(capsys, run, "--kind", "append", "--kind", "append_accepted")
     lost = {line.rpartition(", lost: ")[2] for line in lines if ", lost: " in line}
     assert lost == {"dropped", "cut off", "to nobody"}
 
 
-def test_a_request_is_shown_with_all_its_attempts(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_shows_a_request_with_all_its_attempts(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     asked = [seen for _, seen in lines_of(run) if isinstance(seen, RequestSent)]
     first = next(seen.first for seen in asked if f'"MID":"{seen.first}"'.encode() not in bytes(seen.message))
     attempts = [bytes(seen.message) for seen in asked if seen.first == first]
@@ -63,7 +63,7 @@ def test_a_request_is_shown_with_all_its_attempts(run: Path, capsys: pytest.Capt
     assert len([line for line in lines if "← 00" in line]) >= len(attempts)
 
 
-def test_network_records_are_merged_among_replica_records_by_time(run: Path) -> None:
+def test_audit_timeline_merges_network_records_with_replica_records_by_time(run: Path) -> None:
     trails = read(run)
     order = list(whole_run(trails))
     ended = next(place for place, each in enumerate(order) if getattr(each.record, "event", "") == "process.ended")
@@ -73,7 +73,7 @@ def test_network_records_are_merged_among_replica_records_by_time(run: Path) -> 
     assert after == []
 
 
-def test_without_the_networks_trail_seconds_count_from_the_first_record(
+def test_audit_timeline_without_a_network_trail_counts_seconds_from_the_first_record(
     run: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for path in run.glob("*.jsonl"):

@@ -28,7 +28,7 @@ def block(text: str, name: str) -> str:
     return gzip.decompress(base64.b64decode(found[1])).decode()
 
 
-def test_every_record_is_in_the_page_whole_and_in_order() -> None:
+def test_html_report_contains_every_audit_trail_record_whole_and_in_order() -> None:
     run = run_of()
     lines = block(page(run, title="", summary=""), "records").split("\n")
     assert len(lines) == len(run)
@@ -38,11 +38,11 @@ def test_every_record_is_in_the_page_whole_and_in_order() -> None:
         assert record["node"] == located.record.node
 
 
-def test_the_same_run_gives_the_same_page() -> None:
+def test_same_run_gives_the_same_html_report() -> None:
     assert page(run_of(seed=3), title="t", summary="s") == page(run_of(seed=3), title="t", summary="s")
 
 
-def test_page_escapes_title_and_summary() -> None:
+def test_html_report_escapes_title_and_summary() -> None:
     text = page([], title=HOSTILE, summary=HOSTILE)
     assert text.count("<script") == page([], title="", summary="").count("<script")
     title = re.search("<title>(.*)</title>", text)
@@ -51,7 +51,7 @@ def test_page_escapes_title_and_summary() -> None:
 
 
 @given(st.text())
-def test_page_escapes_the_text_of_records(hostile: str) -> None:
+def test_html_report_escapes_the_text_of_records(hostile: str) -> None:
     recorder = Recorder()
     recorder.opened("0001")
     recorder.event("0001", "datagram.rejected", head=hostile + HOSTILE)
@@ -60,7 +60,7 @@ def test_page_escapes_the_text_of_records(hostile: str) -> None:
     assert json.loads(block(text, "records").split("\n")[1])["fields"]["head"] == hostile + HOSTILE
 
 
-def test_page_references_no_external_resource() -> None:
+def test_html_report_references_no_external_resource() -> None:
     text = page(run_of(), title="", summary="")
     without_data = re.sub(r'(id="data-\w+">)[^<]*', r"\1", text)
     assert re.findall(r"(?:https?:)?//[a-z]+\.", without_data) == []
@@ -68,7 +68,7 @@ def test_page_references_no_external_resource() -> None:
     assert "default-src 'none'" in text
 
 
-def test_the_page_of_a_damaged_trail_is_written_and_gives_exit_code_1(tmp_path: Path) -> None:
+def test_html_report_of_a_damaged_audit_trail_is_written_and_gives_exit_code_1(tmp_path: Path) -> None:
     small_run(tmp_path)
     out = tmp_path / "run.html"
     assert main(["page", str(tmp_path), "-o", str(out)]) == 0
@@ -79,13 +79,13 @@ def test_the_page_of_a_damaged_trail_is_written_and_gives_exit_code_1(tmp_path: 
     assert out.stat().st_size > 0
 
 
-def test_unwritable_page_path_is_a_one_line_error(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_unwritable_html_report_path_is_a_one_line_error(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     small_run(tmp_path)
     assert main(["page", str(tmp_path), "-o", str(tmp_path)]) == 2
     assert capsys.readouterr().err == f"Cannot write the page to {tmp_path}: is a directory.\n"
 
 
-def test_page_summary_fits_the_width_of_its_panel(tmp_path: Path) -> None:
+def test_html_report_summary_fits_the_width_of_its_panel(tmp_path: Path) -> None:
     small_run(tmp_path)
     page_of(read(tmp_path), tmp_path / "run.html", title="run")
     found = re.search(r"<pre>(.*?)\nApplied entries", (tmp_path / "run.html").read_text(encoding="utf-8"), re.DOTALL)
@@ -93,16 +93,16 @@ def test_page_summary_fits_the_width_of_its_panel(tmp_path: Path) -> None:
     assert max(map(len, unescape(found[1]).splitlines())) <= SUMMARY_WIDTH
 
 
-def test_every_script_of_the_assets_is_in_the_page() -> None:
+def test_html_report_embeds_every_script_of_its_assets() -> None:
     assert sorted(SCRIPTS) == sorted(path.name for path in ASSETS.glob("*.js"))
 
 
-def test_unencodable_title_characters_are_replaced_in_the_page(tmp_path: Path) -> None:
+def test_html_report_replaces_unencodable_title_characters(tmp_path: Path) -> None:
     out = tmp_path / "run.html"
     write_page(out, [], title="run \udcff", summary="")
     assert "run ?" in out.read_text(encoding="utf-8")
 
 
 @pytest.mark.sweep
-def test_page_of_a_hundred_thousand_records_stays_under_8_mb() -> None:
+def test_html_report_of_a_hundred_thousand_records_stays_under_8_mb() -> None:
     assert len(page(run_of(records=100_000), title="", summary="")) < 8_000_000

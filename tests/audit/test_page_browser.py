@@ -113,18 +113,18 @@ def opened(chrome: Browser, page: Path) -> Shown:
     return Shown(chrome)
 
 
-def test_page_opens_from_disk_without_errors_or_network_requests(small: Shown, small_page: Path) -> None:
+def test_html_report_opens_from_disk_without_errors_or_network_requests(small: Shown, small_page: Path) -> None:
     assert small.describe("lanes") == ["0001", "0002", "0003", "0004", "0005"]
     assert small.number("drawn.messages") == small.number("messages") > 100
     assert small.browser.errors == []
     assert small.browser.requested == [small_page.as_uri()]
 
 
-def test_page_shows_the_summary_as_plain_text(small: Shown) -> None:
+def test_html_report_shows_the_summary_as_plain_text(small: Shown) -> None:
     assert small.text("#panel-summary pre") == "two leaders\n<b>no markup</b>"
 
 
-def test_hovering_over_an_arrow_shows_its_record(small: Shown) -> None:
+def test_hovering_over_an_arrow_shows_its_record_in_the_html_report(small: Shown) -> None:
     small.show(0.0, 0.02)
     small.browser.move(*small.place("message", 0))
     assert small.describe("hover") == {"type": "message", "id": 0}
@@ -135,7 +135,7 @@ def test_hovering_over_an_arrow_shows_its_record(small: Shown) -> None:
     assert small.browser.evaluate("document.getElementById('tip').hidden") is True
 
 
-def test_click_pins_a_record_and_escape_unpins_it(small: Shown) -> None:
+def test_click_pins_a_record_and_escape_unpins_it_in_the_html_report(small: Shown) -> None:
     small.show(0.0, 0.02)
     small.browser.click(*small.place("message", 0))
     assert small.describe("pinned") == {"type": "message", "id": 0}
@@ -144,7 +144,7 @@ def test_click_pins_a_record_and_escape_unpins_it(small: Shown) -> None:
     assert small.describe("pinned") is None
 
 
-def test_j_and_k_step_through_records_in_causal_order(small: Shown) -> None:
+def test_j_and_k_step_through_records_in_causal_order_in_the_html_report(small: Shown) -> None:
     small.browser.press("j")
     small.browser.press("j")
     assert small.describe("pinned") == {"type": "record", "id": 1}
@@ -152,7 +152,7 @@ def test_j_and_k_step_through_records_in_causal_order(small: Shown) -> None:
     assert small.describe("pinned") == {"type": "record", "id": 0}
 
 
-def test_page_navigates_from_a_receipt_to_its_send(small: Shown) -> None:
+def test_html_report_navigates_from_a_receipt_to_its_send(small: Shown) -> None:
     small.show(0.0, 0.02)
     small.browser.click(*small.place("message", 0))
     small.press_button(".ways button:nth-child(2)")
@@ -170,7 +170,7 @@ def test_page_navigates_from_a_receipt_to_its_send(small: Shown) -> None:
     assert small.browser.evaluate("window.viewer.record(window.viewer.describe().pinned.id).value.type") == "append"
 
 
-def test_page_search_by_mid_finds_exactly_the_records_of_that_request(small: Shown) -> None:
+def test_html_report_search_by_message_id_finds_exactly_the_records_of_that_request(small: Shown) -> None:
     mid = f"{CLIENT}-000003"
     small.search("mid", mid)
     found = small.describe("found.list")
@@ -182,7 +182,7 @@ def test_page_search_by_mid_finds_exactly_the_records_of_that_request(small: Sho
     assert "request.answered" in small.text("#panel-found")
 
 
-def test_a_search_by_index_finds_the_commit_and_by_term_the_election(small: Shown) -> None:
+def test_html_report_search_finds_the_commit_by_index_and_the_election_by_term(small: Shown) -> None:
     small.search("index", "5")
     assert "entry.committed" in small.text("#panel-found")
     small.search("term", "2")
@@ -190,12 +190,12 @@ def test_a_search_by_index_finds_the_commit_and_by_term_the_election(small: Show
     assert "role.changed" in small.text("#panel-found")
 
 
-def test_page_search_without_a_match_finds_nothing(small: Shown) -> None:
+def test_html_report_search_without_a_match_finds_nothing(small: Shown) -> None:
     small.search("text", "no such thing")
     assert small.describe("found.list") == []
 
 
-def test_page_filter_hides_a_message_type_and_shows_it_again(small: Shown) -> None:
+def test_html_report_filter_hides_a_message_type_and_shows_it_again(small: Shown) -> None:
     everything = small.number("drawn.messages")
     box = "#filters [data-filter=messages] [data-value=append]"
     small.press_button(box)
@@ -204,14 +204,14 @@ def test_page_filter_hides_a_message_type_and_shows_it_again(small: Shown) -> No
     assert small.number("drawn.messages") == everything
 
 
-def test_page_filter_shows_how_many_messages_it_hides(small: Shown) -> None:
+def test_html_report_filter_shows_how_many_messages_it_hides(small: Shown) -> None:
     hidden = small.text("#filters [data-filter=messages] label:has([data-value=append]) .count")
     everything = small.number("drawn.messages")
     small.press_button("#filters [data-filter=messages] [data-value=append]")
     assert small.number("drawn.messages") == everything - int(hidden)
 
 
-def test_lost_message_is_drawn_with_a_cross(small: Shown) -> None:
+def test_html_report_draws_a_lost_message_with_a_cross(small: Shown) -> None:
     lost = small.browser.evaluate(f"window.viewer.messages({LOST})")
     assert isinstance(lost, list)
     assert small.number("drawn.crosses") == len(lost) > 0
@@ -220,7 +220,9 @@ def test_lost_message_is_drawn_with_a_cross(small: Shown) -> None:
     assert small.number("drawn.crosses") == 0
 
 
-def test_message_to_a_replica_whose_trail_has_ended_gets_no_cross(chrome: Browser, tmp_path: Path) -> None:
+def test_html_report_draws_no_loss_mark_for_a_message_to_a_replica_whose_audit_trail_has_ended(
+    chrome: Browser, tmp_path: Path
+) -> None:
     recorder = Recorder()
     for node in ("0001", "0002"):
         recorder.opened(node)
@@ -233,7 +235,7 @@ def test_message_to_a_replica_whose_trail_has_ended_gets_no_cross(chrome: Browse
     assert shown.number("drawn.crosses") == 0
 
 
-def test_replica_lane_expands_to_its_actors_and_collapses_again(small: Shown) -> None:
+def test_replica_lane_expands_to_its_actors_and_collapses_again_in_the_html_report(small: Shown) -> None:
     assert small.number("drawn.inner") == 0
     small.browser.press("1")
     assert small.describe("open") == ["0001"]
@@ -243,7 +245,7 @@ def test_replica_lane_expands_to_its_actors_and_collapses_again(small: Shown) ->
     assert small.number("drawn.inner") == 0
 
 
-def test_the_wheel_zooms_at_the_pointer_and_dragging_moves(small: Shown) -> None:
+def test_html_report_zooms_at_the_pointer_with_the_wheel_and_pans_by_dragging(small: Shown) -> None:
     before = small.describe("view")
     small.browser.mouse("mouseWheel", 600, 400, deltaX=0, deltaY=-240)
     small.browser.settle()
@@ -261,7 +263,9 @@ def test_the_wheel_zooms_at_the_pointer_and_dragging_moves(small: Shown) -> None
     assert moved[1] - moved[0] == pytest.approx(closer[1] - closer[0])
 
 
-def test_a_trail_of_events_only_shows_bands_and_says_what_is_missing(chrome: Browser, tmp_path: Path) -> None:
+def test_html_report_of_an_audit_trail_without_messages_shows_roles_and_says_what_is_missing(
+    chrome: Browser, tmp_path: Path
+) -> None:
     recorder = Recorder()
     recorder.opened("0001", level="events")
     recorder.event("0001", "role.changed", role="leader", previous="follower", term=1, reason="elected")
@@ -274,13 +278,13 @@ def test_a_trail_of_events_only_shows_bands_and_says_what_is_missing(chrome: Bro
     assert "Messages were not recorded" in shown.text("#notice")
 
 
-def test_page_of_a_run_without_records_opens(chrome: Browser, tmp_path: Path) -> None:
+def test_html_report_of_a_run_without_records_opens(chrome: Browser, tmp_path: Path) -> None:
     write_page(tmp_path / "run.html", [], title="Nothing", summary="")
     assert opened(chrome, tmp_path / "run.html").number("records") == 0
     assert chrome.errors == []
 
 
-def test_hostile_text_in_a_record_is_shown_and_never_run(chrome: Browser, tmp_path: Path) -> None:
+def test_html_report_shows_hostile_text_of_a_record_and_never_runs_it(chrome: Browser, tmp_path: Path) -> None:
     hostile = "</script><script>window.broken = 1</script>\u2028'\"`${1}<!--\N{GRINNING FACE}\N{RIGHT-TO-LEFT OVERRIDE}"
     recorder = Recorder()
     recorder.opened("0001")
@@ -297,7 +301,7 @@ def test_hostile_text_in_a_record_is_shown_and_never_run(chrome: Browser, tmp_pa
     assert chrome.errors == []
 
 
-def test_page_of_a_hundred_thousand_records_draws_a_bounded_number_per_frame(large: Shown) -> None:
+def test_html_report_of_a_hundred_thousand_records_draws_a_bounded_number_per_frame(large: Shown) -> None:
     assert large.number("records") >= LARGE_RUN_RECORDS
     assert large.number("drawn.messagesInView") > DRAWN_MAX
     assert drawn(large) < DRAWN_MAX
@@ -308,7 +312,7 @@ def test_page_of_a_hundred_thousand_records_draws_a_bounded_number_per_frame(lar
     assert large.browser.errors == []
 
 
-def test_page_draws_only_the_messages_in_view_after_panning(large: Shown) -> None:
+def test_html_report_draws_only_the_messages_in_view_after_panning(large: Shown) -> None:
     large.show(2.0, 2.05)
     before = large.number("frames")
     large.browser.press("ArrowRight")
@@ -317,7 +321,7 @@ def test_page_draws_only_the_messages_in_view_after_panning(large: Shown) -> Non
     assert 0 < large.number("drawn.messages") < 200
 
 
-def test_a_search_in_a_hundred_thousand_records_finds_one_request(large: Shown) -> None:
+def test_html_report_search_finds_one_request_in_a_hundred_thousand_records(large: Shown) -> None:
     large.search("mid", f"{CLIENT}-000042")
     found = large.describe("found.list")
     assert isinstance(found, list)
@@ -328,7 +332,7 @@ def drawn(shown: Shown) -> int:
     return sum(shown.number(f"drawn.{part}") for part in ("messages", "events", "requests", "inner"))
 
 
-def test_page_finds_a_third_party_duplicate_reply_by_its_mid(watched: Shown) -> None:
+def test_html_report_finds_a_duplicate_reply_of_a_third_party_replica_by_its_message_id(watched: Shown) -> None:
     assert f"{SECOND}: duplicate" in watched.text("#panel-summary pre")
     watched.search("mid", SECOND)
     watched.press_button("#panel-found li:last-child button")
@@ -336,7 +340,7 @@ def test_page_finds_a_third_party_duplicate_reply_by_its_mid(watched: Shown) -> 
     assert watched.browser.errors == []
 
 
-def test_page_follows_a_redirected_request_from_attempt_to_attempt(watched: Shown) -> None:
+def test_html_report_follows_a_redirected_request_from_attempt_to_attempt(watched: Shown) -> None:
     watched.search("mid", FIRST)
     assert watched.number("found.requests") == 2
     watched.browser.click(*watched.place("request", 0))
@@ -345,7 +349,7 @@ def test_page_follows_a_redirected_request_from_attempt_to_attempt(watched: Show
     assert watched.text("#panel-record h3").startswith(f"put {SECOND} at 0000: duplicate")
 
 
-def test_lost_third_party_message_is_drawn_with_a_cross_and_its_reason(watched: Shown) -> None:
+def test_html_report_draws_a_lost_message_of_a_third_party_replica_with_a_cross_and_its_reason(watched: Shown) -> None:
     assert watched.number("drawn.crosses") == 1
     (lost,) = list(watched.browser.evaluate("window.viewer.messages(1)"))  # type: ignore[call-overload]
     watched.show(1.0015, 1.0025)
@@ -353,7 +357,7 @@ def test_lost_third_party_message_is_drawn_with_a_cross_and_its_reason(watched: 
     assert "lost: cut off" in watched.text("#panel-record")
 
 
-def test_page_shows_replica_output_at_its_time_as_plain_text(watched: Shown) -> None:
+def test_html_report_shows_replica_output_at_its_time_as_plain_text(watched: Shown) -> None:
     watched.search("text", "not I")
     found = watched.text("#panel-found li")
     assert found.startswith("1.0000000001prints not I: <script>")
@@ -363,7 +367,7 @@ def test_page_shows_replica_output_at_its_time_as_plain_text(watched: Shown) -> 
     assert watched.browser.errors == []
 
 
-def test_time_axis_of_a_simulator_run_starts_at_the_first_request(watched: Shown) -> None:
+def test_html_report_time_axis_of_a_simulator_run_starts_at_the_first_request(watched: Shown) -> None:
     view = watched.describe("view")
     assert isinstance(view, list)
     assert view[0] < -2.0 < 5.0 < view[1]

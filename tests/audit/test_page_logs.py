@@ -48,12 +48,12 @@ def log_of(page, node):
     return page.browser.evaluate(f"{boxes}.map((e) => e.textContent + (e.matches('.committed') ? '' : '?')).join(' ')")
 
 
-def test_append_of_several_terms_gives_one_change_per_term():
+def test_html_report_shows_an_append_of_several_terms_as_one_log_change_per_term():
     changes = [each[1:4] for each in log_changes(conflict().records) if each.term]
     assert changes == [(1, 2, 1), (1, 2, 1), (3, 3, 2), (3, 3, 3)]
 
 
-def test_trail_without_entries_has_no_logs():
+def test_html_report_shows_no_raft_logs_for_an_audit_trail_without_entries():
     recorder = Recorder()
     recorder.opened("0001", level="events")
     recorder.event("0001", "entry.committed", first=1, last=2)
@@ -61,7 +61,7 @@ def test_trail_without_entries_has_no_logs():
 
 
 @pytest.mark.parametrize("event", ["process.ended", "node.stopped"])
-def test_killed_replica_is_labelled_as_killed(event):
+def test_html_report_labels_a_killed_replica_as_killed(event):
     recorder = Recorder()
     recorder.opened("0001")
     recorder.event("0001", "node.stopped", actor="node")
@@ -71,14 +71,14 @@ def test_killed_replica_is_labelled_as_killed(event):
 
 
 @pytest.mark.processes
-def test_logs_are_shown_as_of_the_right_edge_of_the_view(page):
+def test_html_report_shows_the_raft_logs_as_of_the_end_of_the_visible_time_range(page):
     assert [log_of(page, node) for node in ("0001", "0002", "0003")] == ["1? 1?", "1 1 3?", "· ·"]
     page.show(0, 5)
     assert [log_of(page, node) for node in ("0002", "0003")] == ["1 1 2?", ""]
 
 
 @pytest.mark.processes
-def test_steps_zoom_to_a_short_election_and_update_the_logs(page):
+def test_html_report_stepping_zooms_to_a_short_election_and_updates_the_raft_logs(page):
     page.show(5, 15)
     page.browser.press(".")
     begin, end = page.describe("view")
@@ -94,7 +94,7 @@ def test_steps_zoom_to_a_short_election_and_update_the_logs(page):
 
 
 @pytest.mark.processes
-def test_playing_stops_after_the_last_step(page):
+def test_html_report_playback_stops_after_the_last_step(page):
     page.show(15, 25)
     page.press_button("#step-play")
     paused = "document.getElementById('step-play').textContent === 'Play'"
@@ -104,7 +104,7 @@ def test_playing_stops_after_the_last_step(page):
 
 
 @pytest.mark.processes
-def test_lost_message_is_drawn_past_other_lanes_to_its_receiver(page):
+def test_html_report_draws_a_lost_message_past_other_replicas_to_its_receiver(page):
     page.show(9.999, 10.003)
     _, middle = page.place("message", 0)
     lane = page.browser.evaluate("document.querySelector('[data-lane=\"1\"]').getBoundingClientRect().toJSON()")

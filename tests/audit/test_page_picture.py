@@ -54,32 +54,34 @@ def recorder() -> Recorder:
     return made
 
 
-def test_send_and_receipt_are_drawn_as_one_message(recorder: Recorder) -> None:
+def test_html_report_draws_send_and_receipt_as_one_message(recorder: Recorder) -> None:
     datagram = recorder.send("0001", "consensus", 1, "append", "0002", term=1)
     recorder.receive("0002", datagram)
     sent = Message(send=3, receive=4, source="0001", target="0002", kind="append (empty)", fate=Fate.RECEIVED)
     assert messages(recorder.records) == [sent]
 
 
-def test_datagrams_that_arrive_together_are_several_messages(recorder: Recorder) -> None:
+def test_html_report_draws_datagrams_that_arrive_together_as_several_messages(recorder: Recorder) -> None:
     first = recorder.send("0001", "consensus", 1, "pre_vote", "0002", term=1)
     second = recorder.send("0003", "consensus", 1, "pre_vote", "0002", term=1)
     recorder.receive("0002", first, second)
     assert [(each.source, each.receive) for each in messages(recorder.records)] == [("0001", 5), ("0003", 5)]
 
 
-def test_message_never_received_is_drawn_as_lost(recorder: Recorder) -> None:
+def test_html_report_draws_message_never_received_as_lost(recorder: Recorder) -> None:
     recorder.send("0001", "consensus", 1, "vote_reply", "0002", term=1)
     recorder.event("0002", "role.changed", role="candidate", term=1)
     assert [each.fate for each in messages(recorder.records)] == [Fate.LOST]
 
 
-def test_a_message_sent_after_its_receivers_trail_ended_is_not_called_lost(recorder: Recorder) -> None:
+def test_html_report_does_not_call_a_message_lost_that_was_sent_after_its_receivers_audit_trail_ended(
+    recorder: Recorder,
+) -> None:
     recorder.send("0001", "consensus", 1, "vote_reply", "0002", term=1)
     assert [each.fate for each in messages(recorder.records)] == [Fate.UNRECORDED]
 
 
-def test_a_message_that_came_twice_is_one_received_and_one_repeated(recorder: Recorder) -> None:
+def test_html_report_draws_a_message_that_arrived_twice_as_one_received_and_one_repeated(recorder: Recorder) -> None:
     datagram = recorder.send("0001", "consensus", 1, "append", "0002", term=1)
     recorder.receive("0002", datagram)
     recorder.receive("0002", datagram)
@@ -89,12 +91,12 @@ def test_a_message_that_came_twice_is_one_received_and_one_repeated(recorder: Re
     ]
 
 
-def test_message_without_a_recorded_send_is_drawn_at_its_receiver(recorder: Recorder) -> None:
+def test_html_report_draws_message_without_a_recorded_send_at_its_receiver(recorder: Recorder) -> None:
     recorder.receive("0002", {"clock": 9, "src": "0003", "dst": "0002", "type": "append"})
     assert [(each.send, each.source, each.fate) for each in messages(recorder.records)] == [(-1, "0003", Fate.UNSENT)]
 
 
-def test_broadcast_is_drawn_only_to_the_replicas_that_received_it(recorder: Recorder) -> None:
+def test_html_report_draws_broadcast_only_to_the_replicas_that_received_it(recorder: Recorder) -> None:
     datagram = recorder.send("0001", "consensus", 1, "hello", "FFFF")
     recorder.event("0003", "role.changed", role="candidate", term=1)
     assert messages(recorder.records) == []
@@ -102,22 +104,22 @@ def test_broadcast_is_drawn_only_to_the_replicas_that_received_it(recorder: Reco
     assert [each.target for each in messages(recorder.records)] == ["0002"]
 
 
-def test_client_replies_are_not_drawn_as_replica_messages(recorder: Recorder) -> None:
+def test_html_report_does_not_draw_client_replies_as_replica_messages(recorder: Recorder) -> None:
     recorder.send("0001", "consensus", 1, "ok", CLIENT, MID="m")
     assert messages(recorder.records) == []
 
 
 @pytest.mark.parametrize("payload", ['{"type": 7}', "[]", "", "no json", '{"type":"append","entries":3}'])
-def test_hostile_payload_yields_no_received_message(recorder: Recorder, payload: str) -> None:
+def test_html_report_draws_no_received_message_for_a_hostile_payload(recorder: Recorder, payload: str) -> None:
     recorder.took("0002", "socket_reader", "Datagrams", {"payloads": [payload, {"base64": "/w=="}], "at": 1.0})
     assert content_of(recorder.records[-1].record).received == ()
 
 
-def test_page_times_are_microseconds_since_the_first_record(recorder: Recorder) -> None:
+def test_html_report_times_are_microseconds_since_the_first_record(recorder: Recorder) -> None:
     assert timed(recorder.records).times_us == [0, round(STEP_S * 1e6), round(2 * STEP_S * 1e6)]
 
 
-def test_page_moves_an_effect_after_its_cause_whatever_the_clocks_say(recorder: Recorder) -> None:
+def test_html_report_moves_an_effect_after_its_cause_whatever_the_clocks_say(recorder: Recorder) -> None:
     datagram = recorder.send("0001", "consensus", 1, "append", "0002", term=1)
     recorder.now -= 0.03
     recorder.receive("0002", datagram)
@@ -127,7 +129,7 @@ def test_page_moves_an_effect_after_its_cause_whatever_the_clocks_say(recorder: 
     assert placed.moved_us_max == round((0.03 - STEP_S) * 1e6)
 
 
-def test_clocks_of_several_machines_are_compared_by_wall_time() -> None:
+def test_html_report_compares_the_clocks_of_several_machines_by_wall_time() -> None:
     recorder = Recorder()
     recorder.opened("0001", at=100.0, wall=1_790_000_000.0)
     recorder.opened("0002", at=7.0, wall=1_790_000_001.0)
@@ -136,7 +138,7 @@ def test_clocks_of_several_machines_are_compared_by_wall_time() -> None:
     assert placed.times_us == [0, 1_000_000]
 
 
-def test_clocks_of_one_machine_are_used_unadjusted() -> None:
+def test_html_report_uses_the_clocks_of_one_machine_unadjusted() -> None:
     recorder = Recorder()
     recorder.opened("0001", at=100.0, wall=1_790_000_000.0)
     recorder.opened("0002", at=101.0, wall=1_790_000_001.04)
@@ -145,7 +147,7 @@ def test_clocks_of_one_machine_are_used_unadjusted() -> None:
     assert placed.times_us == [0, 1_000_000]
 
 
-def test_one_damaged_timestamp_does_not_shift_later_records(recorder: Recorder) -> None:
+def test_html_report_does_not_shift_later_records_after_one_damaged_timestamp(recorder: Recorder) -> None:
     recorder.now += 1e9
     recorder.event("0001", "role.changed", role="candidate", term=1)
     recorder.now -= 1e9
@@ -154,7 +156,7 @@ def test_one_damaged_timestamp_does_not_shift_later_records(recorder: Recorder) 
 
 
 @given(st.lists(st.tuples(st.sampled_from(sorted(REPLICAS)), st.floats(0, 5)), max_size=30))
-def test_time_never_runs_backwards_in_a_replicas_trail(story: list[tuple[str, float]]) -> None:
+def test_html_report_never_lets_time_run_backwards_for_one_replica(story: list[tuple[str, float]]) -> None:
     recorder = Recorder()
     for node, moment in story:
         recorder.now = moment
@@ -165,7 +167,7 @@ def test_time_never_runs_backwards_in_a_replicas_trail(story: list[tuple[str, fl
         assert own == sorted(own)
 
 
-def test_each_change_of_role_or_term_begins_a_band() -> None:
+def test_html_report_starts_a_new_role_bar_at_each_change_of_role_or_term() -> None:
     recorder = Recorder()
     recorder.opened("0001")
     recorder.event("0001", "term.advanced", term=1, previous=0)
@@ -175,7 +177,7 @@ def test_each_change_of_role_or_term_begins_a_band() -> None:
     assert [(band.first, band.last) for band in all_bands(recorder.records)] == [(0, 1), (1, 2), (2, 3)]
 
 
-def test_band_of_a_restarted_process_shows_its_restored_term() -> None:
+def test_html_report_shows_a_restarted_process_with_its_restored_term() -> None:
     recorder = Recorder()
     recorder.opened("0001")
     recorder.event("0001", "state.restored", term=4, voted_for="0002", last=40)
@@ -184,13 +186,13 @@ def test_band_of_a_restarted_process_shows_its_restored_term() -> None:
 
 
 @pytest.mark.parametrize(("name", "how"), [("node.stopped", "stopped"), ("node.failed", "failed"), ("x", "cut")])
-def test_page_shows_how_each_process_ended(recorder: Recorder, name: str, how: str) -> None:
+def test_html_report_shows_how_each_process_ended(recorder: Recorder, name: str, how: str) -> None:
     recorder.event("0002", name, actor="node")
     _, endings = bands_and_endings(recorder.records, [incarnation_of(each) for each in recorder.records])
     assert [each.how for each in endings if each.node == "0002"] == [how]
 
 
-def test_a_second_process_of_a_replica_begins_as_a_follower_in_the_same_lane() -> None:
+def test_html_report_shows_a_restarted_replica_as_a_follower_in_the_same_lane() -> None:
     recorder = Recorder()
     recorder.opened("0001")
     recorder.event("0001", "role.changed", role="leader", previous="follower", term=4)
@@ -201,7 +203,7 @@ def test_a_second_process_of_a_replica_begins_as_a_follower_in_the_same_lane() -
     assert picture(records).lanes == ["0001", "0002", "0003", "0004", "0005"]
 
 
-def test_a_request_lasts_from_its_datagram_to_its_answer(recorder: Recorder) -> None:
+def test_html_report_draws_a_request_from_its_arrival_to_its_reply(recorder: Recorder) -> None:
     recorder.receive("0001", {"src": CLIENT, "dst": "0001", "leader": "FFFF", "type": "get", "MID": "m", "key": "k"})
     recorder.did(
         "0001", "state_machine", 1, "datagrams", "send", {"type": "ok", "src": "0001", "dst": CLIENT, "MID": "m"}
@@ -209,31 +211,31 @@ def test_a_request_lasts_from_its_datagram_to_its_answer(recorder: Recorder) -> 
     assert asked(recorder.records) == (Request(node="0001", MID="m", kind="get", came=3, answered=4, answer="ok"),)
 
 
-def test_request_without_a_reply_is_drawn_as_open(recorder: Recorder) -> None:
+def test_html_report_draws_request_without_a_reply_as_open(recorder: Recorder) -> None:
     recorder.receive("0001", {"src": CLIENT, "dst": "0001", "leader": "FFFF", "type": "put", "MID": "m"})
     assert [(each.answered, each.answer) for each in asked(recorder.records)] == [(-1, "open")]
 
 
-def test_page_derives_requests_from_events_in_an_events_only_trail(recorder: Recorder) -> None:
+def test_html_report_derives_requests_from_events_if_the_audit_trail_has_no_messages(recorder: Recorder) -> None:
     recorder.event("0001", "request.held", mid="m", client=CLIENT)
     recorder.event("0001", "request.answered", mid="m", client=CLIENT, answer="redirect")
     assert [(each.came, each.answered, each.answer) for each in asked(recorder.records)] == [(3, 4, "redirect")]
 
 
-def test_overlapping_requests_are_drawn_in_separate_rows(recorder: Recorder) -> None:
+def test_html_report_draws_overlapping_requests_in_separate_rows(recorder: Recorder) -> None:
     for mid in ("a", "b", "c", "d"):
         recorder.event("0001", "request.held", mid=mid, client=CLIENT)
     assert [each.row for each in asked(recorder.records)] == [0, 1, 2, 2]
 
 
-def test_delivery_is_linked_to_the_delivery_that_sent_it(recorder: Recorder) -> None:
+def test_html_report_links_a_message_to_the_message_whose_handler_sent_it(recorder: Recorder) -> None:
     n = recorder.took("0001", "socket_reader", "Datagrams", {"payloads": [], "at": 1.0})
     recorder.took("0001", "consensus", "Inbound", {"peers": [], "requests": [], "at": 1.0}, ("socket_reader", n))
     recorder.did("0001", "consensus", 1, "storage", "sync", {})
     assert columns(picture(recorder.records))["cause"] == [0, 0, 0, 0, 1, 1]
 
 
-def test_page_knows_the_log_indexes_of_each_record(recorder: Recorder) -> None:
+def test_html_report_knows_the_log_indexes_of_each_record(recorder: Recorder) -> None:
     entries = [{"term": 2, "write": None}] * 3
     n = recorder.took("0001", "log_store", "Append", {"term": 2, "after": 6, "entries": entries, "report": True})
     recorder.did("0001", "log_store", n, "storage", "append", {"entries": entries})
@@ -246,19 +248,19 @@ def test_page_knows_the_log_indexes_of_each_record(recorder: Recorder) -> None:
     assert found["term"][3:] == [2, 0, 0, 2, 0]
 
 
-def test_a_replica_that_left_no_trail_has_a_lane_when_another_names_it() -> None:
+def test_html_report_has_a_lane_for_a_replica_without_an_audit_trail_that_another_replica_names() -> None:
     recorder = Recorder()
     recorder.opened("0003")
     assert picture(recorder.records).lanes == ["0001", "0002", "0003", "0004", "0005"]
 
 
-def test_a_picture_says_whether_messages_were_recorded(recorder: Recorder) -> None:
+def test_html_report_data_says_whether_messages_were_recorded(recorder: Recorder) -> None:
     assert not picture(recorder.records).has_messages
     recorder.took("0001", "consensus", "Start", {"at": 1.0})
     assert picture(recorder.records).has_messages
 
 
-def test_in_a_long_run_no_message_arrives_before_it_was_sent() -> None:
+def test_html_report_of_a_long_run_shows_no_message_arriving_before_it_was_sent() -> None:
     run = run_of(records=5_000)
     drawn = picture(run)
     assert {len(column) for column in drawn.records} == {len(run)}

@@ -43,7 +43,7 @@ def spans(recorder: Recorder) -> list[tuple[str, tuple[int, int]]]:
     return [(content.kind, content.span) for content in contents[2:]]
 
 
-def test_snapshot_record_is_indexed_by_its_last_included_entry(recorder: Recorder) -> None:
+def test_html_report_indexes_a_snapshot_record_by_its_last_included_entry(recorder: Recorder) -> None:
     to = recorder
     to.took("0001", "log_store", "SaveSnapshot", {"last_included_index": 40, "changes": [VALUE]})
     to.did("0001", "log_store", 1, "storage", "save_snapshot", {"last_included": 40, "changes": [VALUE], "first": 36})
@@ -65,21 +65,21 @@ def test_snapshot_record_is_indexed_by_its_last_included_entry(recorder: Recorde
     ]
 
 
-def test_entries_after_a_snapshot_keep_their_indexes(recorder: Recorder) -> None:
+def test_html_report_keeps_the_indexes_of_entries_after_a_snapshot(recorder: Recorder) -> None:
     entries = [{"term": 2, "write": None}] * 3
     restored = {"term": 2, "voted_for": None, "first": 41, "entries": entries}
     recorder.took("0001", "consensus", "Restored", restored)
     assert spans(recorder) == [("Restored", (41, 43))]
 
 
-def test_snapshot_chunks_are_drawn_as_messages(recorder: Recorder) -> None:
+def test_html_report_draws_snapshot_chunks_as_messages(recorder: Recorder) -> None:
     catching_up(recorder)
     drawn = picture(recorder.records)
     assert [drawn.kinds[kind] for kind in drawn.messages[4]] == ["install_snapshot", "snapshot_reply"] * 2
 
 
 @pytest.mark.processes
-def test_tooltip_names_the_snapshot_chunk_of_a_message(recorder: Recorder, tmp_path: Path) -> None:
+def test_html_report_tooltip_names_the_snapshot_chunk_of_a_message(recorder: Recorder, tmp_path: Path) -> None:
     chromium()
     catching_up(recorder)
     out = tmp_path / "run.html"

@@ -61,7 +61,7 @@ def counts(trails: Trails, point: str) -> tuple[int, ...]:
         ("0001/consensus/2", (5, 6)),
     ],
 )
-def test_point_may_be_a_time_a_record_a_delivery_or_the_end(small, point, expected) -> None:
+def test_audit_accepts_a_time_a_record_a_delivery_or_the_end_as_a_point_in_the_run(small, point, expected) -> None:
     assert counts(small, point) == expected
 
 
@@ -93,7 +93,7 @@ def test_point_may_be_a_time_a_record_a_delivery_or_the_end(small, point, expect
         "END",
     ],
 )
-def test_invalid_or_missing_point_is_a_one_line_error(small: Trails, point: str) -> None:
+def test_audit_reports_an_invalid_or_missing_point_in_the_run_in_one_line(small: Trails, point: str) -> None:
     with pytest.raises(ReadError) as error:
         cut_at(small, point)
     sentence = str(error.value)
@@ -114,7 +114,7 @@ def received(cut: Cut, trails: Trails) -> Iterator[int]:
 
 
 @pytest.mark.sweep
-def test_cut_at_a_record_is_causally_consistent(run: NotedRun) -> None:
+def test_cut_through_all_audit_trails_at_a_record_is_causally_consistent(run: NotedRun) -> None:
     """Whatever was received before the point was sent before it; and nothing of a replica is left out in between."""
     records = [located for trail in run.trails.nodes for located in trail.records]
     for located in records[::40]:
@@ -129,7 +129,7 @@ def test_cut_at_a_record_is_causally_consistent(run: NotedRun) -> None:
         assert cut.last(run.trail(located.record.node)) is located
 
 
-def test_cut_at_a_later_record_contains_the_earlier_cut(run: NotedRun) -> None:
+def test_cut_through_all_audit_trails_at_a_later_record_contains_the_earlier_cut(run: NotedRun) -> None:
     before = {trail.name: 0 for trail in run.trails.nodes}
     for located in merged(run.trails)[::100]:
         cut = cut_at(run.trails, located.place)
@@ -138,7 +138,7 @@ def test_cut_at_a_later_record_contains_the_earlier_cut(run: NotedRun) -> None:
         before = cut.counts
 
 
-def test_the_cut_at_a_time_ends_before_the_first_record_that_is_later(run: NotedRun) -> None:
+def test_cut_through_all_audit_trails_at_a_time_ends_before_the_first_later_record(run: NotedRun) -> None:
     since_start = times_of(run.trails).since_start
 
     def is_later(located: Located) -> bool:
@@ -150,7 +150,7 @@ def test_the_cut_at_a_time_ends_before_the_first_record_that_is_later(run: Noted
         assert is_later(trail.records[cut.counts[trail.name]])
 
 
-def test_points_can_address_the_second_incarnation_of_a_replica(tmp_path: Path) -> None:
+def test_point_in_the_run_can_name_a_record_of_a_restarted_replica(tmp_path: Path) -> None:
     for number, file in ((1, "0001.jsonl"), (2, "0001.2.jsonl")):
         records = [opened(incarnation=number), took("0001", 1.0, number, "consensus", 1, "Start", {"at": 1.0})]
         (tmp_path / file).write_bytes(encoded(records))
@@ -160,7 +160,7 @@ def test_points_can_address_the_second_incarnation_of_a_replica(tmp_path: Path) 
     assert counts(trails, "0001.2.jsonl:2") == (2, 2)
 
 
-def test_the_actor_of_a_delivery_may_have_a_slash_in_its_name(tmp_path: Path) -> None:
+def test_point_in_the_run_may_name_an_actor_with_a_slash_in_its_name(tmp_path: Path) -> None:
     replica = Replica(node="0001", peers=["0002", "0003"])
     replica.takes(0.1, "replicator/0002", "StepDown")
     replica.says(0.2, "node.stopped")
@@ -168,19 +168,19 @@ def test_the_actor_of_a_delivery_may_have_a_slash_in_its_name(tmp_path: Path) ->
     assert counts(read(tmp_path), "0001/replicator/0002/1") == (2,)
 
 
-def test_unknown_replica_error_lists_the_available_trails(small: Trails) -> None:
+def test_audit_error_for_an_unknown_replica_lists_the_available_trails(small: Trails) -> None:
     assert find_trail(small, "0002") is small.nodes[1]
     with pytest.raises(ReadError, match=r"There is no trail of '0009' in .*; available: 0001, 0002\."):
         find_trail(small, "0009")
 
 
-def test_a_replica_that_wrote_nothing_has_an_empty_part_in_every_cut(small: Trails) -> None:
+def test_replica_with_an_empty_audit_trail_has_no_records_in_any_cut_through_the_trails(small: Trails) -> None:
     silent = replace(small.nodes[1], node="0003", records=[])
     trails = replace(small, nodes=(*small.nodes, silent))
     assert [*cut_at(trails, "0001.jsonl:2").of(silent)] == [*cut_at(trails, "end").of(silent)] == []
 
 
-def test_point_in_a_later_trail_part_includes_all_earlier_parts(tmp_path: Path) -> None:
+def test_point_in_a_later_audit_trail_file_includes_all_earlier_files_of_that_trail(tmp_path: Path) -> None:
     for part, file in ((1, "0001.jsonl"), (2, "0001.part2.jsonl"), (3, "0001.part3.jsonl")):
         start = took("0001", float(part), part, "consensus", part, "Start", {"at": 1.0})
         (tmp_path / file).write_bytes(encoded([opened(part=part, at=part - 0.5, clock=part - 1), start]))

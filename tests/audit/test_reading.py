@@ -20,7 +20,7 @@ def deliveries(trails: Trails) -> list[int]:
 # --- as replicas write it --------------------------------------------------------------------------------------------
 
 
-def test_reader_decodes_every_kind_of_record(tmp_path: Path) -> None:
+def test_audit_trail_reader_decodes_every_kind_of_record(tmp_path: Path) -> None:
     records = [
         opened("0001", ()),
         event("0001", 0.1, 1, "role.changed", role="leader", level="warning"),
@@ -44,7 +44,7 @@ def test_reader_decodes_every_kind_of_record(tmp_path: Path) -> None:
     assert trails.problems == ()
 
 
-def test_trail_record_carries_its_line_number_and_position(tmp_path: Path) -> None:
+def test_audit_trail_record_carries_its_line_number_and_position(tmp_path: Path) -> None:
     write(tmp_path, "0001.jsonl", encoded(trail_of(2)))
     located = read(tmp_path).nodes[0].records
     assert [(each.place, each.position) for each in located] == [
@@ -54,7 +54,7 @@ def test_trail_record_carries_its_line_number_and_position(tmp_path: Path) -> No
     ]
 
 
-def test_a_whole_trail_is_complete_and_without_gaps(tmp_path: Path) -> None:
+def test_audit_trail_reader_finds_an_undamaged_trail_complete_and_without_gaps(tmp_path: Path) -> None:
     chatter(tmp_path, seed=1, messages=30)
     trails = read(tmp_path)
     assert trails.problems == ()
@@ -65,7 +65,7 @@ def test_a_whole_trail_is_complete_and_without_gaps(tmp_path: Path) -> None:
     ]
 
 
-def test_trail_parts_are_read_in_order_as_one_trail(tmp_path: Path) -> None:
+def test_audit_trail_reader_reads_rotated_files_in_order_as_one_trail(tmp_path: Path) -> None:
     records = trail_of(11)
     write(tmp_path, "0001.jsonl", encoded(records[:3]))
     for part in range(2, 11):
@@ -76,7 +76,7 @@ def test_trail_parts_are_read_in_order_as_one_trail(tmp_path: Path) -> None:
     assert [each.position for each in trails.nodes[0].records] == list(range(len(trails.nodes[0].records)))
 
 
-def test_each_incarnation_is_a_trail_of_its_own(tmp_path: Path) -> None:
+def test_each_process_of_a_restarted_replica_has_an_audit_trail_of_its_own(tmp_path: Path) -> None:
     write(tmp_path, "0001.jsonl", encoded(trail_of(2)))
     write(tmp_path, "0001.2.jsonl", encoded(trail_of(3, incarnation=2)))
     trails = read(tmp_path)
@@ -88,7 +88,7 @@ def test_each_incarnation_is_a_trail_of_its_own(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["0001.jsonl", "00A1.2.jsonl", "0001.part2.jsonl", "FFF0.12.part34.jsonl"])
-def test_trail_file_name_parses_and_formats_back(name: str) -> None:
+def test_audit_trail_file_name_parses_and_formats_back(name: str) -> None:
     file = trail_file(name)
     assert file is not None
     assert file.name == name
@@ -97,14 +97,14 @@ def test_trail_file_name_parses_and_formats_back(name: str) -> None:
 @pytest.mark.parametrize(
     "name", ["1.jsonl", "00a1.jsonl", "0001.json", "0001.1.jsonl", "0001.part1.jsonl", "0001.02.jsonl", "x0001.jsonl"]
 )
-def test_other_file_names_are_not_trail_files(name: str) -> None:
+def test_audit_trail_reader_does_not_take_files_with_other_names_for_trails(name: str) -> None:
     assert trail_file(name) is None
 
 
 # --- lines -----------------------------------------------------------------------------------------------------------
 
 
-def test_unfinished_last_line_is_not_damage(tmp_path: Path) -> None:
+def test_audit_trail_reader_does_not_report_an_unfinished_last_line_as_damage(tmp_path: Path) -> None:
     write(tmp_path, "0001.jsonl", encoded(trail_of(3))[:-30])
     trails = read(tmp_path)
     assert notes(trails) == ["0001.jsonl:4: the last line is incomplete: the replica was killed while writing it."]
@@ -114,14 +114,14 @@ def test_unfinished_last_line_is_not_damage(tmp_path: Path) -> None:
     assert not trails.nodes[0].has_gaps
 
 
-def test_last_line_without_a_newline_is_complete(tmp_path: Path) -> None:
+def test_audit_trail_reader_accepts_a_last_line_without_a_newline_as_complete(tmp_path: Path) -> None:
     write(tmp_path, "0001.jsonl", encoded(trail_of(3))[:-1])
     trails = read(tmp_path)
     assert trails.problems == ()
     assert deliveries(trails) == [1, 2, 3]
 
 
-def test_one_changed_byte_is_damage_at_exactly_that_line_and_the_record_is_kept(tmp_path: Path) -> None:
+def test_audit_trail_reader_reports_one_changed_byte_at_exactly_its_line_and_keeps_the_record(tmp_path: Path) -> None:
     write(tmp_path, "0001.jsonl", encoded(trail_of(6)).replace(b'"at":0.3}', b'"at":0.4}'))
     trails = read(tmp_path)
     assert damage(trails) == ["0001.jsonl:4: checksum mismatch: this line was changed, or lines before it are missing."]
@@ -131,7 +131,7 @@ def test_one_changed_byte_is_damage_at_exactly_that_line_and_the_record_is_kept(
 
 
 @pytest.mark.parametrize("offset", range(-20, -1))
-def test_a_change_in_the_checksum_itself_is_damage_at_that_line_only(tmp_path: Path, offset: int) -> None:
+def test_audit_trail_reader_reports_a_changed_checksum_as_damage_at_that_line_only(tmp_path: Path, offset: int) -> None:
     lines = encoded(trail_of(6)).splitlines(keepends=True)
     changed = bytearray(lines[3])
     changed[offset] = ord("7") if changed[offset] != ord("7") else ord("8")
@@ -141,7 +141,7 @@ def test_a_change_in_the_checksum_itself_is_damage_at_that_line_only(tmp_path: P
     assert sentence.startswith("0001.jsonl:4: ")
 
 
-def test_checksum_covers_every_byte_of_every_line(tmp_path: Path) -> None:
+def test_audit_trail_checksum_covers_every_byte_of_every_line(tmp_path: Path) -> None:
     """Whichever byte is changed, the line in which it stands is named, and no line after it."""
     content = encoded(trail_of(3))
     for offset in range(len(content)):
@@ -157,7 +157,7 @@ def test_checksum_covers_every_byte_of_every_line(tmp_path: Path) -> None:
         assert places <= {f"0001.jsonl:{line}", "0001.jsonl"}, offset
 
 
-def test_missing_line_is_reported_at_its_position(tmp_path: Path) -> None:
+def test_audit_trail_reader_reports_missing_line_at_its_position(tmp_path: Path) -> None:
     lines = encoded(trail_of(6)).splitlines(keepends=True)
     del lines[3]
     write(tmp_path, "0001.jsonl", b"".join(lines))
@@ -167,7 +167,7 @@ def test_missing_line_is_reported_at_its_position(tmp_path: Path) -> None:
     ]
 
 
-def test_swapped_lines_are_reported_as_damage(tmp_path: Path) -> None:
+def test_audit_trail_reader_reports_swapped_lines_as_damage(tmp_path: Path) -> None:
     lines = encoded(trail_of(6)).splitlines(keepends=True)
     lines[3], lines[4] = lines[4], lines[3]
     write(tmp_path, "0001.jsonl", b"".join(lines))
@@ -176,7 +176,7 @@ def test_swapped_lines_are_reported_as_damage(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("bad", [b"", b"no json", b"[]", b'{"record":"lament"}', b'{"a":' * 5000, b"\xff\xfe\x00"])
-def test_invalid_line_is_damage_and_reading_continues(tmp_path: Path, bad: bytes) -> None:
+def test_audit_trail_reader_reports_an_invalid_line_as_damage_and_continues(tmp_path: Path, bad: bytes) -> None:
     lines = encoded(trail_of(6)).splitlines(keepends=True)
     lines[3] = bad + b"\n"
     write(tmp_path, "0001.jsonl", b"".join(lines))
@@ -187,7 +187,7 @@ def test_invalid_line_is_damage_and_reading_continues(tmp_path: Path, bad: bytes
     assert trails.nodes[0].has_gaps
 
 
-def test_damage_message_includes_the_decoder_error(tmp_path: Path) -> None:
+def test_audit_trail_damage_message_includes_the_decoder_error(tmp_path: Path) -> None:
     lines = encoded(trail_of(6)).splitlines(keepends=True)
     lines[3], lines[4] = b"no json\n", b"[]\n"
     write(tmp_path, "0001.jsonl", b"".join(lines))
@@ -196,7 +196,7 @@ def test_damage_message_includes_the_decoder_error(tmp_path: Path) -> None:
     assert other.startswith("0001.jsonl:5: invalid record: expected ")
 
 
-def test_of_very_many_damaged_lines_the_first_are_named_and_the_others_counted() -> None:
+def test_audit_trail_reader_names_the_first_of_very_many_damaged_lines_and_counts_the_others() -> None:
     lines = LineDecoder("0001.jsonl")
     for _ in range(1000):
         lines.take(b"nonsense")
@@ -207,7 +207,7 @@ def test_of_very_many_damaged_lines_the_first_are_named_and_the_others_counted()
 # --- what is missing -------------------------------------------------------------------------------------------------
 
 
-def test_missing_deliveries_are_reported_with_their_numbers(tmp_path: Path) -> None:
+def test_audit_trail_reader_reports_missing_deliveries_with_their_numbers(tmp_path: Path) -> None:
     records = trail_of(9)
     del records[4:7]
     write(tmp_path, "0001.jsonl", encoded(records))
@@ -216,21 +216,21 @@ def test_missing_deliveries_are_reported_with_their_numbers(tmp_path: Path) -> N
     assert trails.nodes[0].has_gaps
 
 
-def test_missing_first_delivery_is_reported(tmp_path: Path) -> None:
+def test_audit_trail_reader_reports_missing_first_delivery(tmp_path: Path) -> None:
     records = trail_of(3)
     del records[1]
     write(tmp_path, "0001.jsonl", encoded(records))
     assert damage(read(tmp_path)) == ["0001.jsonl:2: delivery 1 of consensus is missing before this line."]
 
 
-def test_deliveries_out_of_order_are_reported(tmp_path: Path) -> None:
+def test_audit_trail_reader_reports_deliveries_out_of_order(tmp_path: Path) -> None:
     records = trail_of(6)
     records[3], records[4] = records[4], records[3]
     write(tmp_path, "0001.jsonl", encoded(records))
     assert "0001.jsonl:5: delivery 3 of consensus comes after its delivery 4." in damage(read(tmp_path))
 
 
-def test_records_that_the_replica_shed_are_not_damage(tmp_path: Path) -> None:
+def test_audit_trail_reader_does_not_report_records_dropped_under_overload_as_damage(tmp_path: Path) -> None:
     records = trail_of(9)
     records[4:7] = [event("0001", 0.4, 4, "trail.shed", "node", count=5)]
     write(tmp_path, "0001.jsonl", encoded(records))
@@ -240,7 +240,9 @@ def test_records_that_the_replica_shed_are_not_damage(tmp_path: Path) -> None:
     assert (trails.nodes[0].shed, trails.nodes[0].has_gaps) == (5, True)
 
 
-def test_more_missing_records_than_were_shed_is_damage(tmp_path: Path) -> None:
+def test_audit_trail_reader_reports_damage_if_more_records_are_missing_than_were_dropped_under_overload(
+    tmp_path: Path,
+) -> None:
     records = trail_of(9)
     records[4:7] = [event("0001", 0.4, 4, "trail.shed", "node", count=2)]
     write(tmp_path, "0001.jsonl", encoded(records))
@@ -251,7 +253,7 @@ def later_part(number: int) -> bytes:
     return encoded([opened("0001", (), part=number), took("0001", 9, 9, "consensus", 9 * number, "Start", {"at": 9})])
 
 
-def test_missing_trail_part_is_damage(tmp_path: Path) -> None:
+def test_audit_trail_reader_reports_a_missing_rotated_file_as_damage(tmp_path: Path) -> None:
     write(tmp_path, "0001.jsonl", encoded(trail_of(17)))
     write(tmp_path, "0001.part2.jsonl", later_part(2))
     write(tmp_path, "0001.part5.jsonl", later_part(5))
@@ -261,7 +263,7 @@ def test_missing_trail_part_is_damage(tmp_path: Path) -> None:
     assert trails.nodes[0].has_gaps
 
 
-def test_parts_deleted_by_rotation_are_not_damage(tmp_path: Path) -> None:
+def test_audit_trail_reader_does_not_report_files_deleted_by_rotation_as_damage(tmp_path: Path) -> None:
     """The first part is kept, the oldest others go."""
     write(tmp_path, "0001.jsonl", encoded(trail_of(2)))
     write(tmp_path, "0001.part3.jsonl", later_part(3))
@@ -273,7 +275,7 @@ def test_parts_deleted_by_rotation_are_not_damage(tmp_path: Path) -> None:
     assert trails.nodes[0].has_gaps
 
 
-def test_missing_beginning_of_a_trail_is_noted(tmp_path: Path) -> None:
+def test_audit_trail_reader_notes_missing_beginning_of_a_trail(tmp_path: Path) -> None:
     later = [opened("0001", (), part=3), took("0001", 9, 9, "consensus", 77, "Start", {"at": 9})]
     write(tmp_path, "0001.part3.jsonl", encoded(later))
     trails = read(tmp_path)
@@ -285,7 +287,7 @@ def test_missing_beginning_of_a_trail_is_noted(tmp_path: Path) -> None:
     assert not trails.nodes[0].has_gaps
 
 
-def test_missing_trail_of_a_replica_is_noted(tmp_path: Path) -> None:
+def test_audit_trail_reader_notes_missing_trail_of_a_replica(tmp_path: Path) -> None:
     chatter(tmp_path, seed=1, messages=10)
     (tmp_path / "0002.jsonl").unlink()
     assert [sentence.partition(": ")[2] for sentence in notes(read(tmp_path))] == [
@@ -293,13 +295,13 @@ def test_missing_trail_of_a_replica_is_noted(tmp_path: Path) -> None:
     ]
 
 
-def test_missing_trail_of_an_earlier_incarnation_is_noted(tmp_path: Path) -> None:
+def test_audit_trail_reader_notes_a_missing_trail_of_an_earlier_process_of_a_replica(tmp_path: Path) -> None:
     write(tmp_path, "0001.3.jsonl", encoded(trail_of(1, incarnation=3)))
     missing = "0001.3.jsonl: 0001.2.jsonl, the trail of the previous run of 0001, is missing."
     assert missing in notes(read(tmp_path))
 
 
-def test_a_first_line_that_is_damaged_costs_only_that_line(tmp_path: Path) -> None:
+def test_audit_trail_reader_loses_only_the_first_line_if_that_is_damaged(tmp_path: Path) -> None:
     content = encoded(trail_of(3))
     write(tmp_path, "0001.jsonl", b"{" + content)
     trails = read(tmp_path)

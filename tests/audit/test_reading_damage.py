@@ -63,7 +63,7 @@ def outcome(directory: str, command: str, *options: str) -> tuple[int, str]:
 @given(st.integers(0, 10**9), st.sampled_from(sorted(CONTENTS)), st.integers(1, 4))
 @example(seed=1418776, name="0003.jsonl", count=1)  # the last line loses its end
 @settings(max_examples=sized(150), deadline=None)
-def test_random_trail_damage_is_reported_and_never_raises(seed: int, name: str, count: int) -> None:
+def test_random_audit_trail_damage_is_reported_and_never_raises(seed: int, name: str, count: int) -> None:
     changed = damaged(CONTENTS[name], seed, count)
     is_whole = CONTENTS[name] in {changed, changed + b"\n"}  # a process may be killed before it writes the last end
     with tempfile.TemporaryDirectory(dir=IN_MEMORY) as directory:

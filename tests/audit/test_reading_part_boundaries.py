@@ -25,13 +25,13 @@ def damages(directory: Path) -> list[str]:
     return [str(each) for each in read(directory).problems if each.severity is Severity.DAMAGE]
 
 
-def test_consecutive_trail_parts_have_no_damage(rotated: Path) -> None:
+def test_consecutive_files_of_a_rotated_audit_trail_are_read_without_damage(rotated: Path) -> None:
     assert damages(rotated) == []
     assert not read(rotated).nodes[0].has_gaps
 
 
 @pytest.mark.parametrize("part", ["0001.jsonl", "0001.part2.jsonl"])
-def test_removed_last_line_of_a_part_is_detected_in_the_next_part(rotated: Path, part: str) -> None:
+def test_removed_last_line_of_a_rotated_audit_trail_file_is_detected_in_the_next_file(rotated: Path, part: str) -> None:
     path = rotated / part
     path.write_bytes(b"".join(path.read_bytes().splitlines(keepends=True)[:-1]))
     number = 2 if part == "0001.jsonl" else 3

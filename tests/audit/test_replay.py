@@ -42,7 +42,7 @@ def test_replay_reproduces_the_actor_state_after_every_delivery(run: NotedRun) -
     assert compared == len(run.noted) > 1000
 
 
-def test_replay_builds_the_same_actors_as_the_wiring() -> None:
+def test_replay_builds_the_same_actors_as_a_real_node() -> None:
     others = {"consensus", "election_timer", "log_store", "socket_reader", "state_machine"}
     assert Replay(opening()).actors.keys() == {*others, "replicator/0002", "replicator/0003"}
 
@@ -137,13 +137,13 @@ def test_replay_refuses_a_message_unknown_to_this_version(type_name: str, messag
         ({"settings": {"haste": 1}}, "The recorded settings are incompatible with this version: "),
     ],
 )
-def test_replay_of_an_unsupported_trail_is_a_one_line_error(others: dict[str, object], told: str) -> None:
+def test_replay_of_an_unsupported_audit_trail_is_a_one_line_error(others: dict[str, object], told: str) -> None:
     with pytest.raises(ReplayError) as error:
         Replay(opening(**others))
     assert str(error.value).startswith(told)
 
 
-def test_replay_writes_no_trail(run: NotedRun, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_replay_writes_no_audit_trail(run: NotedRun, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     before = sorted(run.directory.iterdir())
     Replay(opening()).take("consensus", Start(at=at(1.0)))

@@ -48,7 +48,9 @@ def applies(replica: Replica, at: float) -> str:
     return last_place(replica)
 
 
-def test_request_trace_has_the_first_ack_and_the_one_that_arrives(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_request_trace_shows_the_first_acknowledgement_sent_and_the_one_that_arrives(
+    tmp_path: Path, cluster: tuple[Replica, ...]
+) -> None:
     first, second, _ = cluster
     accepted = {"term": 1, "match_index": 1, "commit_index": 0, "at": 1.0}
     stored = appends(second, 1.0, ENTRY)
@@ -63,7 +65,7 @@ def test_request_trace_has_the_first_ack_and_the_one_that_arrives(tmp_path: Path
     assert told(tmp_path, *cluster) == [stored, lost, arrives, heard]
 
 
-def test_request_trace_has_the_commit_notification_until_the_apply(tmp_path, cluster) -> None:
+def test_request_trace_shows_commit_notifications_until_the_entry_is_applied(tmp_path, cluster) -> None:
     first, second, _ = cluster
     stored = appends(second, 1.0, ENTRY)
     first.clock = 5

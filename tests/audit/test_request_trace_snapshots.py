@@ -50,7 +50,7 @@ def takes(replica: Replica, at: float, actor: str, kind: str, part: Json) -> str
     return last_place(replica)
 
 
-def test_entry_trace_has_the_snapshots_that_include_and_compact_it(
+def test_log_entry_trace_has_the_snapshots_that_include_and_compact_it(
     tmp_path: Path, cluster: tuple[Replica, ...]
 ) -> None:
     first = cluster[0]
@@ -62,13 +62,13 @@ def test_entry_trace_has_the_snapshots_that_include_and_compact_it(
     assert told(tmp_path, *cluster, index=3) == [included, dropped]
 
 
-def test_entry_trace_lists_once_a_snapshot_that_includes_and_compacts_it(tmp_path, cluster) -> None:
+def test_log_entry_trace_lists_once_a_snapshot_that_includes_and_compacts_it(tmp_path, cluster) -> None:
     only = saves(cluster[0], 1.0, 4, 5)
     saves(cluster[0], 2.0, 6, 7)
     assert told(tmp_path, *cluster) == [only]
 
 
-def test_entry_trace_has_the_last_chunk_of_a_snapshot_that_carries_it(tmp_path, cluster) -> None:
+def test_log_entry_trace_has_the_last_chunk_of_a_snapshot_that_carries_the_entry(tmp_path, cluster) -> None:
     """Other records about the chunk inside the replica are left out."""
     first, second, _ = cluster
     begun = first.sends(1.0, "replicator/0002", 1, "install_snapshot", "0002", **INSTALL, **PART)
@@ -85,7 +85,7 @@ def test_entry_trace_has_the_last_chunk_of_a_snapshot_that_carries_it(tmp_path, 
     assert told(tmp_path, *cluster) == [sent, came, installed, taken]
 
 
-def test_entry_trace_has_the_first_resent_chunk_and_the_one_that_arrives(
+def test_log_entry_trace_has_the_first_resent_chunk_and_the_one_that_arrives(
     tmp_path: Path, cluster: tuple[Replica, ...]
 ) -> None:
     first, second, _ = cluster
@@ -97,7 +97,7 @@ def test_entry_trace_has_the_first_resent_chunk_and_the_one_that_arrives(
     assert told(tmp_path, *cluster) == [sent[0][1], sent[-1][1], last_place(second)]
 
 
-def test_entry_trace_omits_a_snapshot_sent_to_a_replica_that_applied_it(tmp_path, cluster) -> None:
+def test_log_entry_trace_omits_a_snapshot_sent_to_a_replica_that_applied_it(tmp_path, cluster) -> None:
     first, second, _ = cluster
     second.takes(0.5, "state_machine", "Apply", first=1, entries=[ENTRY])
     applied = last_place(second)
@@ -107,7 +107,7 @@ def test_entry_trace_omits_a_snapshot_sent_to_a_replica_that_applied_it(tmp_path
     assert told(tmp_path, *cluster) == [applied]
 
 
-def test_entry_trace_omits_a_snapshot_of_earlier_entries(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_log_entry_trace_omits_a_snapshot_of_earlier_entries(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     first, second, _ = cluster
     saves(first, 1.0, 4, 5)
     second.receives(1.2, first.sends(1.1, "replicator/0002", 1, "install_snapshot", "0002", **INSTALL, **LAST))
@@ -116,7 +116,7 @@ def test_entry_trace_omits_a_snapshot_of_earlier_entries(tmp_path: Path, cluster
     assert told(tmp_path, *cluster, index=5) == []
 
 
-def test_entry_trace_has_its_restore_from_snapshot_or_log(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_log_entry_trace_has_its_restore_from_snapshot_or_log(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     first = cluster[0]
     takes(first, 1.0, "consensus", "RestoredChunk", PART)
     in_snapshot = takes(first, 1.0, "consensus", "RestoredChunk", LAST)
@@ -126,7 +126,9 @@ def test_entry_trace_has_its_restore_from_snapshot_or_log(tmp_path: Path, cluste
     assert told(tmp_path, *cluster, index=5) == [in_log]
 
 
-def test_entry_trace_uses_snapshot_events_in_an_events_only_trail(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_log_entry_trace_uses_snapshot_events_if_the_audit_trail_has_no_messages(
+    tmp_path: Path, cluster: tuple[Replica, ...]
+) -> None:
     first, second, _ = cluster
     first.says(1.0, "snapshot.saved", "log_store", last_included=4, changes=1, first=2)
     saved = last_place(first)
@@ -139,7 +141,7 @@ def test_entry_trace_uses_snapshot_events_in_an_events_only_trail(tmp_path: Path
     assert told(tmp_path, *cluster, index=3) == [saved, installed, replaced]
 
 
-def test_entry_trace_omits_an_event_that_duplicates_a_record(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_log_entry_trace_omits_an_event_that_duplicates_a_record(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     first = cluster[0]
     only = saves(first, 1.0, 4, 5)
     first.says(1.0, "snapshot.saved", "log_store", last_included=4, changes=1, first=5)

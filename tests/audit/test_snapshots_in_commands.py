@@ -37,7 +37,7 @@ def last_saved(run: RestartedRun, name: str) -> tuple[int, SavedSnapshot]:
     return saved[-1]
 
 
-def test_state_shows_the_first_log_index_and_the_snapshot_index(
+def test_audit_state_shows_the_first_log_index_and_the_snapshot_index(
     run: RestartedRun, capsys: pytest.CaptureFixture[str]
 ) -> None:
     line, snapshot = last_saved(run, "0000")
@@ -50,7 +50,7 @@ def test_state_shows_the_first_log_index_and_the_snapshot_index(
     assert not any("names" in line for line in lines)
 
 
-def test_state_before_the_first_snapshot_shows_no_snapshot(
+def test_audit_state_before_the_first_snapshot_shows_no_snapshot(
     run: RestartedRun, capsys: pytest.CaptureFixture[str]
 ) -> None:
     place = next(each for each in run.trail("0000").records if isinstance(each.record, Took)).place
@@ -58,7 +58,7 @@ def test_state_before_the_first_snapshot_shows_no_snapshot(
     assert lines[2] == "    (no entries; no snapshot)"
 
 
-def test_state_of_a_restarted_replica_starts_from_its_disk(run: RestartedRun) -> None:
+def test_audit_state_of_a_restarted_replica_starts_from_its_disk(run: RestartedRun) -> None:
     trail = run.trail("0001.2")
     begin = next(each for each in trail.records if isinstance(each.record, Took) and each.record.type == "Start")
     there = replay_to(trail, cut_at(run.trails, begin.place))
@@ -71,7 +71,9 @@ def test_state_of_a_restarted_replica_starts_from_its_disk(run: RestartedRun) ->
     assert json.loads(json.dumps(consensus))["core"]["log"]["commit_index"] == there.kept.snapshot_index
 
 
-def test_diff_shows_a_compacted_log_in_one_line(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_actor_state_diff_shows_a_compacted_log_in_one_line(
+    run: RestartedRun, capsys: pytest.CaptureFixture[str]
+) -> None:
     line, _ = last_saved(run, "0000")
     arguments = ("--at", "0000.jsonl:400", "--to", f"0000.jsonl:{line}", "--node", "0000", "--actor", "log_store")
     lines = said(capsys, run, "diff", *arguments)
@@ -80,7 +82,7 @@ def test_diff_shows_a_compacted_log_in_one_line(run: RestartedRun, capsys: pytes
     assert any(each.startswith("  log_store  storage.first: ") for each in lines)
 
 
-def test_timeline_of_an_entry_continues_through_snapshots(run, capsys) -> None:
+def test_audit_timeline_of_an_entry_continues_through_snapshots(run, capsys) -> None:
     lines = said(capsys, run, "timeline", "--index", "5")
     told = [(each.split()[1], " ".join(each.split()[3:5])) for each in lines]
     assert len({name for name, what in told if what == "stores save_snapshot"}) >= 2
@@ -88,7 +90,7 @@ def test_timeline_of_an_entry_continues_through_snapshots(run, capsys) -> None:
     assert sum(what.startswith("Apply") for _, what in told) <= 3, "once at each replica, and not after a restart"
 
 
-def test_timeline_filters_by_snapshot_record_kinds(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_filters_by_snapshot_record_kinds(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
     sent = said(capsys, run, "timeline", "--kind", "install_snapshot", "--actor", "replicator")
     assert len(sent) > 2
     assert all("sends install_snapshot" in each and "/t" in each for each in sent)
@@ -96,7 +98,9 @@ def test_timeline_filters_by_snapshot_record_kinds(run: RestartedRun, capsys: py
     assert said(capsys, run, "timeline", "--kind", "save_snapshot", "--limit", "1")[0].count("log kept from") == 1
 
 
-def test_summary_has_a_snapshot_line_for_each_process(run: RestartedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_summary_has_a_snapshot_line_for_each_process(
+    run: RestartedRun, capsys: pytest.CaptureFixture[str]
+) -> None:
     lines = said(capsys, run, "summary")
     table = lines[lines.index("Snapshots") + 1 :][:7]
     assert [each.split()[0] for each in table] == ["replica", *(trail.name for trail in run.trails.nodes)]
@@ -105,7 +109,7 @@ def test_summary_has_a_snapshot_line_for_each_process(run: RestartedRun, capsys:
     assert any(each["type"] == "install_snapshot" for each in whole["messages"])
 
 
-def test_summary_progress_starts_at_the_restored_snapshot(run, capsys) -> None:
+def test_audit_summary_progress_starts_at_the_restored_snapshot(run, capsys) -> None:
     """A process that has just come back has applied what its snapshot includes, without having applied an entry."""
     whole = json.loads("\n".join(said(capsys, run, "summary", "--json")))["summary"]
     for name in ("0000.2", "0001.2", "0002.2"):
@@ -113,14 +117,16 @@ def test_summary_progress_starts_at_the_restored_snapshot(run, capsys) -> None:
         assert applied[0] >= 50
 
 
-def test_page_is_written_for_a_run_with_snapshots(run, tmp_path, capsys) -> None:
+def test_html_report_is_written_for_a_run_with_snapshots(run, tmp_path, capsys) -> None:
     said(capsys, run, "page", "-o", str(tmp_path / "run.html"))
     assert (tmp_path / "run.html").stat().st_size > 100_000
 
 
 @pytest.mark.parametrize("actor", ["consensus", "log_store", "state_machine"])
 @pytest.mark.parametrize("name", ["0002", "0002.2"])
-def test_extracted_test_of_any_actor_passes_with_snapshots(run: RestartedRun, name: str, actor: str) -> None:
+def test_test_generated_from_an_audit_trail_with_snapshots_passes_for_any_actor(
+    run: RestartedRun, name: str, actor: str
+) -> None:
     """Also of a log store whose storage held a snapshot and a log when it was started."""
     trail = run.trail(name)
     last = max(each.n for each in records(trail) if isinstance(each, Took) and each.actor == actor)

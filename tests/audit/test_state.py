@@ -13,7 +13,9 @@ from tests.audit.trails import encoded, event, opened
 AT = "0000/consensus/100"
 
 
-def test_state_shows_every_actor_of_every_replica(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_state_command_shows_every_actor_of_every_replica(
+    run: NotedRun, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert main(["state", str(run.directory), "--at", AT]) == 0
     members, *lines = capsys.readouterr().out.splitlines()
     assert members == "Members: 0000 (leader), 0001 (follower), 0002 (follower)"
@@ -24,14 +26,16 @@ def test_state_shows_every_actor_of_every_replica(run: NotedRun, capsys: pytest.
     assert max(map(len, lines)) < 200
 
 
-def test_state_json_equals_the_real_actor_state(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_state_json_equals_the_real_actor_state(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["state", str(run.directory), "--at", AT, "--node", "0000", "--json"]) == 0
     states = json.loads(capsys.readouterr().out)
     assert states.keys() == {"0000"}
     assert states["0000"]["consensus"] == run.noted["0000", "consensus", 100]
 
 
-def test_state_shows_only_the_requested_node_and_actor(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_state_command_shows_only_the_requested_node_and_actor(
+    run: NotedRun, capsys: pytest.CaptureFixture[str]
+) -> None:
     command = ["state", str(run.directory), "--at", "end", "--node", "0002", "--actor", "state_machine"]
     assert main(command) == 0
     lines = capsys.readouterr().out.splitlines()
@@ -52,7 +56,7 @@ def test_state_shows_only_the_requested_node_and_actor(run: NotedRun, capsys: py
         (["--at", "end", "--actor", "brain"], "There is no actor 'brain'; there are "),
     ],
 )
-def test_state_rejects_an_unknown_point_node_or_actor_with_exit_code_2(
+def test_audit_state_command_rejects_an_unknown_point_node_or_actor_with_exit_code_2(
     run: NotedRun, capsys: pytest.CaptureFixture[str], arguments: list[str], told: str
 ) -> None:
     assert main(["state", str(run.directory), *arguments]) == 2
@@ -62,14 +66,14 @@ def test_state_rejects_an_unknown_point_node_or_actor_with_exit_code_2(
     assert captured.err.count("\n") == 1
 
 
-def test_state_requires_a_point(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_state_command_requires_a_point_in_the_run(run: NotedRun, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as ended:
         main(["state", str(run.directory)])
     assert ended.value.code == 2
     assert "--at" in capsys.readouterr().err
 
 
-def test_replica_that_cannot_be_replayed_does_not_hide_the_other_states(
+def test_audit_state_shows_the_other_replicas_if_one_cannot_be_replayed(
     run: NotedRun, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for file in run.directory.iterdir():
@@ -83,7 +87,9 @@ def test_replica_that_cannot_be_replayed_does_not_hide_the_other_states(
     assert out[at + 2].startswith("0002 (")
 
 
-def test_a_trail_without_messages_has_no_states_to_show(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_state_has_nothing_to_show_for_a_trail_without_messages(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     records = [opened(level="events", settings={}), event("0001", 1.0, 1, "node.stopped")]
     (tmp_path / "0001.jsonl").write_bytes(encoded(records))
     assert main(["state", str(tmp_path), "--at", "end"]) == 2
@@ -107,5 +113,5 @@ def test_a_trail_without_messages_has_no_states_to_show(tmp_path: Path, capsys: 
         ({"k": "v" * 200}, '{"k":"' + "v" * 91 + "..."),
     ],
 )
-def test_state_value_is_one_line_and_a_large_one_is_abbreviated(value: object, text: str) -> None:
+def test_audit_state_prints_a_value_in_one_line_and_abbreviates_a_large_one(value: object, text: str) -> None:
     assert format_value(value) == text  # type: ignore[arg-type]  # plain data, all of it

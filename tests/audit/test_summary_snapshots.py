@@ -38,14 +38,16 @@ def lagging(first: Replica, second: Replica) -> None:
     second.says(4, "state.replaced", "state_machine", last=20, keys=10)
 
 
-def test_summary_of_a_run_without_snapshots_says_none(tmp_path: Path) -> None:
+def test_audit_summary_of_a_run_without_snapshots_says_none(tmp_path: Path) -> None:
     small_run(tmp_path)
     summary = summary_of(read(tmp_path), now_s=NOW_S)
     assert summary.snapshots == {}
     assert section(summary) == ["none"]
 
 
-def test_summary_gives_each_replicas_snapshot_and_first_log_index(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_audit_summary_gives_each_replicas_snapshot_and_first_log_index(
+    tmp_path: Path, cluster: tuple[Replica, ...]
+) -> None:
     lagging(*cluster[:2])
     assert section(written(tmp_path, *cluster)) == [
         "replica  taken  up to  log from  held back  sent  chunks resent  installed  chunks refused",
@@ -54,7 +56,7 @@ def test_summary_gives_each_replicas_snapshot_and_first_log_index(tmp_path: Path
     ]
 
 
-def test_summary_lists_a_snapshot_transfer_as_an_anomaly(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_audit_summary_lists_a_snapshot_transfer_as_an_anomaly(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     first, second, third = cluster
     lagging(first, second)
     first.says(5, "snapshot.sent", "replicator/0003", peer="0003", last_included=30)
@@ -64,7 +66,7 @@ def test_summary_lists_a_snapshot_transfer_as_an_anomaly(tmp_path: Path, cluster
     assert not any(anomaly.is_wrong for anomaly in anomalies_of(summary))
 
 
-def test_snapshot_index_in_the_summary_never_goes_back(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_snapshot_index_in_the_audit_summary_never_goes_back(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     """The state machine has taken a leader's snapshot, while the log store still says what it did before."""
     first = cluster[0]
     first.says(1, "state.replaced", "state_machine", last=40, keys=1)
@@ -72,7 +74,9 @@ def test_snapshot_index_in_the_summary_never_goes_back(tmp_path: Path, cluster: 
     assert written(tmp_path, *cluster).snapshots["0001"].last_included == 40
 
 
-def test_summary_takes_the_initial_snapshot_from_restored_state(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_audit_summary_takes_the_initial_snapshot_from_restored_state(
+    tmp_path: Path, cluster: tuple[Replica, ...]
+) -> None:
     first = cluster[0]
     for part in (36, 42):
         first.takes(0.5, "consensus", "Restored", term=1, voted_for=None, first=part, entries=[])
@@ -80,12 +84,14 @@ def test_summary_takes_the_initial_snapshot_from_restored_state(tmp_path: Path, 
     assert written(tmp_path, *cluster).snapshots == {"0001": SnapshotCounts(last_included=40, first=36)}
 
 
-def test_first_log_index_is_unknown_in_an_events_only_summary(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_audit_summary_of_a_trail_without_messages_has_no_first_log_index(
+    tmp_path: Path, cluster: tuple[Replica, ...]
+) -> None:
     cluster[0].says(1, "state.replaced", "state_machine", last=40, keys=1)
     assert section(written(tmp_path, *cluster))[1].split()[:4] == ["0001", "0", "40", "?"]
 
 
-def test_summary_counts_an_installed_snapshot_as_applied(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_audit_summary_counts_an_installed_snapshot_as_applied(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     first, second, third = cluster
     first.says(0, "entry.committed", "state_machine", first=1, last=10)
     second.says(5, "state.replaced", "state_machine", last=20, keys=10)
@@ -95,7 +101,9 @@ def test_summary_counts_an_installed_snapshot_as_applied(tmp_path: Path, cluster
     assert summary.commit_rate == 2.0
 
 
-def test_summary_counts_repeated_writes_once_for_all_replicas(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_audit_summary_counts_repeated_writes_once_for_all_replicas(
+    tmp_path: Path, cluster: tuple[Replica, ...]
+) -> None:
     for replica in cluster:
         for index in (7, 9):
             replica.says(1, "write.repeated", "state_machine", mid="M1", client="0011", index=index)
@@ -104,7 +112,7 @@ def test_summary_counts_repeated_writes_once_for_all_replicas(tmp_path: Path, cl
     assert "2 x write.repeated." in sentences(summary)
 
 
-def test_summary_reports_corrupt_chunks_but_not_late_ones(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
+def test_audit_summary_reports_corrupt_chunks_but_not_late_ones(tmp_path: Path, cluster: tuple[Replica, ...]) -> None:
     for reason in ("stale", "out_of_order", "checksum", "stale"):
         cluster[0].says(1, "snapshot.refused", src="0002", last_included=20, reason=reason)
     summary = written(tmp_path, *cluster)

@@ -116,7 +116,7 @@ def from_outside(line: bytes) -> range:
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("where", [sealing.contents, whole])
-def test_a_changed_byte_is_reported_as_damage_at_exactly_its_line(
+def test_audit_reports_a_changed_trail_byte_as_damage_at_exactly_its_line(
     where: Callable[[bytes], range], seed: int, trail: Trail
 ) -> None:
     for change in trail.changes(seed, where):
@@ -126,7 +126,7 @@ def test_a_changed_byte_is_reported_as_damage_at_exactly_its_line(
 @pytest.mark.sweep
 @pytest.mark.parametrize("digits", [False, True])
 @pytest.mark.parametrize("where", [sealing.contents, whole])
-def test_verify_locates_damage_and_reports_no_violation_for_it(
+def test_audit_verify_locates_trail_damage_and_reports_no_violation_for_it(
     where: Callable[[bytes], range], digits: bool, trail: Trail, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Another digit is another term or index, which rules would be broken by."""
@@ -143,7 +143,7 @@ def test_verify_locates_damage_and_reports_no_violation_for_it(
         assert "Verdict: the trail is damaged; as far as it can be read, all held (" in output, change
 
 
-def test_intact_records_after_a_damaged_line_are_still_checked(trail: Trail) -> None:
+def test_audit_still_checks_intact_records_after_a_damaged_trail_line(trail: Trail) -> None:
     """One damaged line hides nothing that its replica did later: here, that it led where another one did."""
     led = re.compile(rb'"event":"role.changed",.*"role":"leader",.*"term":(\d+)')
     files = {file: b"\n".join(lines) for file, lines in trail.lines.items()}
@@ -162,7 +162,7 @@ def test_intact_records_after_a_damaged_line_are_still_checked(trail: Trail) -> 
 
 
 @pytest.mark.sweep
-def test_a_changed_byte_of_the_first_line_is_reported_there(trail: Trail) -> None:
+def test_audit_reports_a_changed_byte_in_the_first_line_of_a_trail_at_that_line(trail: Trail) -> None:
     for change in trail.changes(8, lambda line: range(len(line)) if b'"record":"opened"' in line[:20] else range(0)):
         directory = trail.change(change, sealing.write)
         assert damages(directory)[0] == change.where, change
@@ -180,7 +180,9 @@ def reported(verdict: Verdict) -> list[str]:
 
 @pytest.mark.parametrize("digits", [False, True])
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_forged_message_of_an_actor_is_reported_at_exactly_its_record(seed: int, digits: bool, trail: Trail) -> None:
+def test_audit_reports_a_forged_message_of_an_actor_at_exactly_its_record(
+    seed: int, digits: bool, trail: Trail
+) -> None:
     for change in trail.changes(seed, told, digits=digits):
         verdict = verify(read(trail.change(change, sealing.write_sealed)))
         assert reported(verdict) == [change.where], change
@@ -189,7 +191,7 @@ def test_a_forged_message_of_an_actor_is_reported_at_exactly_its_record(seed: in
 
 @pytest.mark.parametrize("digits", [False, True])
 @pytest.mark.parametrize("seed", SEEDS)
-def test_forged_external_message_is_reported_at_its_first_effect_if_any(
+def test_audit_reports_a_forged_external_message_at_its_first_effect_if_any(
     seed: int, digits: bool, trail: Trail, whole_trails: Trails
 ) -> None:
     """A logical clock stamp has no effect, and neither has an unused instant."""

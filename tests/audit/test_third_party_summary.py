@@ -23,7 +23,9 @@ def summary(capsys: pytest.CaptureFixture[str], directory: Path, code: int = 1) 
     return capsys.readouterr().out
 
 
-def test_summary_shows_crash_output_first_and_then_failed_checks(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_summary_shows_crash_output_first_and_then_failed_simulator_checks(
+    run: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     text = summary(capsys, run)
     order = [
         "Crash output",
@@ -42,7 +44,9 @@ def test_summary_shows_crash_output_first_and_then_failed_checks(run: Path, caps
     assert places == sorted(places)
 
 
-def test_requests_messages_and_printed_lines_are_counted(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_summary_counts_requests_messages_and_output_lines_of_third_party_replicas(
+    run: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     lines = [line.split() for line in summary(capsys, run).splitlines()]
     assert ["0000", "1", "1", "0", "0", "1", "0"] in lines
     assert ["type", "sent", "delivered", "cut", "off"] in lines
@@ -50,14 +54,16 @@ def test_requests_messages_and_printed_lines_are_counted(run: Path, capsys: pyte
     assert ["0001", "2", "3"] in lines
 
 
-def test_summary_json_lists_the_failed_checks(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_summary_json_lists_the_failed_simulator_checks(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["summary", str(run), "--json"]) == 1
     network = json.loads(capsys.readouterr().out)["network"]
     assert [check["name"] for check in network["broken"]] == ["no duplicate answers"]
     assert [wrong["MID"] for wrong in network["wrong"]] == [SECOND]
 
 
-def test_summary_of_a_passing_third_party_run_exits_with_0(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_summary_of_a_passing_third_party_run_exits_with_0(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     with staged(tmp_path) as stage:
         stage.at(0.0)
         stage.network.requests_begin()
@@ -66,7 +72,7 @@ def test_summary_of_a_passing_third_party_run_exits_with_0(tmp_path: Path, capsy
     assert "Failed checks" not in summary(capsys, tmp_path, code=0)
 
 
-def test_streamed_network_trail_gives_the_same_output(
+def test_audit_gives_the_same_output_for_a_streamed_network_trail(
     run: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def everything() -> tuple[str, str]:
@@ -87,7 +93,7 @@ C = ["raft: raft.c:12: main: Assertion `term > 0' failed."]
 
 
 @pytest.mark.parametrize("printed", [PYTHON, CHAINED, GO, JAVA, C])
-def test_traceback_of_any_language_is_separated_from_other_output(printed: list[str]) -> None:
+def test_audit_separates_a_replica_traceback_in_any_language_from_other_output(printed: list[str]) -> None:
     texts = ["all is well", *printed, "and on it goes", *printed]
     lines = [PrintedLine(number / 10, "0001", number, "err", text) for number, text in enumerate(texts, 1)]
     first, second = tracebacks_in(lines)

@@ -30,7 +30,7 @@ def shown(capsys: pytest.CaptureFixture[str], directory: Path, *arguments: str, 
     return [re.sub(r"\s{2,}", "  ", line.strip()) for line in capsys.readouterr().out.splitlines()]
 
 
-def test_a_request_is_followed_from_replica_to_replica_under_any_of_its_names(
+def test_audit_timeline_follows_a_redirected_request_by_any_of_its_message_ids(
     run: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     lines = shown(capsys, run, "--mid", SECOND)
@@ -48,7 +48,7 @@ def test_a_request_is_followed_from_replica_to_replica_under_any_of_its_names(
     ]
 
 
-def test_timeline_times_count_from_the_first_request_as_in_the_report(run, capsys) -> None:
+def test_audit_timeline_counts_times_from_the_first_request_as_the_simulator_report_does(run, capsys) -> None:
     assert shown(capsys, run, "--from", "-1", "--to", "0") == [
         "-1.000000  0000  node  role.changed  role leader term 3 reason it names itself",
         "-1.000000  0000  replica  sends beat  t3 → 0001",
@@ -57,14 +57,16 @@ def test_timeline_times_count_from_the_first_request_as_in_the_report(run, capsy
     ]
 
 
-def test_delayed_message_is_shown_as_received_at_its_arrival(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_shows_a_delayed_message_as_received_at_its_arrival(
+    run: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert shown(capsys, run, "--kind", "late") == [
         "2.000000  0000  replica  sends late  → 0002",
         "2.100000  0002  replica  receives late  ← 0000",
     ]
 
 
-def test_third_party_timeline_filters_by_kind_node_term_and_stream(
+def test_audit_timeline_of_third_party_replicas_filters_by_kind_node_term_and_stream(
     run: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert len(shown(capsys, run, "--kind", "copy", "--node", "0000")) == 2
@@ -73,7 +75,7 @@ def test_third_party_timeline_filters_by_kind_node_term_and_stream(
     assert shown(capsys, run, "--kind", "cope", code=2) == []
 
 
-def test_timeline_escapes_control_characters_in_third_party_output(
+def test_audit_timeline_escapes_control_characters_in_third_party_output(
     run: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(["timeline", str(run)]) == 0
@@ -83,14 +85,16 @@ def test_timeline_escapes_control_characters_in_third_party_output(
     assert all(re.match(r"\s*-?\d+\.\d{6}  ", line) for line in text.splitlines())
 
 
-def test_third_party_timeline_records_are_available_as_json(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_of_third_party_replicas_is_available_as_json(
+    run: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     (line,) = shown(capsys, run, "--json", "--kind", "late", "--node", "0002")
     record = json.loads(line)
     assert (record["record"], record["message"]["src"]) == ("took", "0000")
     assert re.fullmatch(r"network\.jsonl:\d+", record["place"])
 
 
-def test_damaged_network_trail_line_is_reported_and_the_rest_is_shown(run, capsys) -> None:
+def test_audit_timeline_reports_a_damaged_network_trail_line_and_shows_the_rest(run, capsys) -> None:
     lines = (run / FILE).read_text().splitlines(keepends=True)
     place = next(number for number, line in enumerate(lines) if "redirect" in line)
     (run / FILE).write_text("".join([*lines[:place], "{rubbish}\n", *lines[place + 1 : -1], lines[-1][:20]]))
@@ -102,7 +106,7 @@ def test_damaged_network_trail_line_is_reported_and_the_rest_is_shown(run, capsy
 
 
 @pytest.mark.parametrize("command", [["state", "--at", "1"], ["diff", "--at", "1", "--to", "2"], ["verify"]])
-def test_commands_that_need_replica_trails_refuse_a_network_only_trail(
+def test_audit_commands_that_need_replica_trails_refuse_a_network_only_trail(
     run: Path, command: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main([command[0], str(run), *command[1:]]) == 2
@@ -112,7 +116,7 @@ def test_commands_that_need_replica_trails_refuse_a_network_only_trail(
     )
 
 
-def test_put_is_traced_by_its_value_where_replicas_omit_its_mid(tmp_path, capsys) -> None:
+def test_audit_timeline_traces_a_put_by_its_value_where_replicas_omit_its_message_id(tmp_path, capsys) -> None:
     with staged(tmp_path) as stage:
         stage.at(1.0)
         stage.asks("0000", FIRST, FIRST, value="d41d8cd98f00")
@@ -123,7 +127,9 @@ def test_put_is_traced_by_its_value_where_replicas_omit_its_mid(tmp_path, capsys
     assert sum("sends copy" in line for line in lines) == 1
 
 
-def test_a_run_is_followed_while_the_simulator_writes_it(run: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
+def test_audit_timeline_follows_a_run_live_while_the_simulator_writes_it(
+    run: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
     target, random = tmp_path_factory.mktemp("target"), Random(3)
     contents = {path.name: path.read_bytes() for path in sorted(run.iterdir())}
     (target / FILE).write_bytes(b"")

@@ -31,7 +31,7 @@ def whole(trail: NodeTrail) -> Cut:
 
 
 @pytest.mark.sweep
-def test_time_travel_to_a_delivery_reproduces_all_actors_of_the_replica(run: NotedRun) -> None:
+def test_time_travel_debugger_reproduces_all_actors_of_a_replica_at_a_chosen_message_delivery(run: NotedRun) -> None:
     for node, actor, n in list(run.noted)[::25]:
         there = replay_to(run.trail(node), cut_at(run.trails, f"{node}/{actor}/{n}"))
         assert there.stopped is None
@@ -42,7 +42,7 @@ def test_time_travel_to_a_delivery_reproduces_all_actors_of_the_replica(run: Not
 
 
 @pytest.mark.sweep
-def test_time_travel_shows_other_replicas_up_to_their_causal_cut(run: NotedRun) -> None:
+def test_time_travel_debugger_shows_other_replicas_up_to_their_causal_cut(run: NotedRun) -> None:
     for node, actor, n in list(run.noted)[::100]:
         cut = cut_at(run.trails, f"{node}/{actor}/{n}")
         for trail in run.trails.nodes:
@@ -55,13 +55,15 @@ def test_time_travel_shows_other_replicas_up_to_their_causal_cut(run: NotedRun) 
             assert known.items() <= there.states.items()
 
 
-def test_time_travel_to_the_end_handles_every_delivery(run: NotedRun, trail: NodeTrail) -> None:
+def test_time_travel_debugger_replays_every_message_delivery_to_reach_the_end(run: NotedRun, trail: NodeTrail) -> None:
     there = replay_to(trail, cut_at(run.trails, "end"))
     assert there.taken == {actor: len(run.deliveries(NODE, actor)) for actor in there.states}
     assert there.stopped is None
 
 
-def test_time_travel_before_the_first_delivery_shows_initial_states(run: NotedRun, trail: NodeTrail) -> None:
+def test_time_travel_debugger_shows_initial_states_before_the_first_message_delivery(
+    run: NotedRun, trail: NodeTrail
+) -> None:
     there = replay_to(trail, cut_at(run.trails, f"{NODE}.jsonl:1"))
     assert set(there.taken.values()) == {0}
     assert there.states["state_machine"] == EMPTY
@@ -103,26 +105,26 @@ def told(located: Located, message: bytes) -> Located:
     return msgspec.structs.replace(located, record=changed)
 
 
-def test_time_travel_stops_where_records_were_shed(trail: NodeTrail) -> None:
+def test_time_travel_debugger_stops_where_the_audit_trail_dropped_records(trail: NodeTrail) -> None:
     there = replay_to(with_record(trail, 50, shed), whole(trail))
     assert there.stopped == f"records are missing from {NODE}.jsonl:51 on: the replica dropped them under load"
     before = sum(isinstance(each.record, Took) for each in trail.records[:50])
     assert sum(there.taken.values()) == before
 
 
-def test_time_travel_stops_before_a_damaged_delivery(trail: NodeTrail) -> None:
+def test_time_travel_debugger_stops_before_a_damaged_delivery(trail: NodeTrail) -> None:
     place = delivery(trail, "consensus", 9)
     there = replay_to(replace(trail, damaged=frozenset({place})), whole(trail))
     assert there.stopped == f"records are missing or damaged at {NODE}.jsonl:{place + 1}"
     assert there.taken["consensus"] == 8
 
 
-def test_time_travel_ignores_damage_outside_deliveries(trail: NodeTrail) -> None:
+def test_time_travel_debugger_ignores_damage_outside_deliveries(trail: NodeTrail) -> None:
     others = frozenset(each.position for each in trail.records if isinstance(each.record, Did | Event))
     assert replay_to(replace(trail, damaged=others), whole(trail)).stopped is None
 
 
-def test_time_travel_stops_at_a_missing_delivery(trail: NodeTrail) -> None:
+def test_time_travel_debugger_stops_at_a_missing_delivery(trail: NodeTrail) -> None:
     place = delivery(trail, "consensus", 9)
     there = replay_to(replace(trail, records=trail.records[:place] + trail.records[place + 1 :]), whole(trail))
     following = delivery(trail, "consensus", 10)
@@ -130,7 +132,7 @@ def test_time_travel_stops_at_a_missing_delivery(trail: NodeTrail) -> None:
     assert there.taken["consensus"] == 8
 
 
-def test_time_travel_stops_at_an_unknown_message(trail: NodeTrail) -> None:
+def test_time_travel_debugger_stops_at_an_unknown_message(trail: NodeTrail) -> None:
     place = delivery(trail, "consensus", 9)
     there = replay_to(with_record(trail, place, lambda located: told(located, b"{}")), whole(trail))
     assert there.stopped is not None
@@ -138,7 +140,7 @@ def test_time_travel_stops_at_an_unknown_message(trail: NodeTrail) -> None:
     assert there.taken["consensus"] == 8
 
 
-def test_time_travel_stops_where_an_actor_fails(trail: NodeTrail, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_time_travel_debugger_stops_where_an_actor_fails(trail: NodeTrail, monkeypatch: pytest.MonkeyPatch) -> None:
     """The state is shown as it was left."""
     right = StateMachine.on_receive
 
@@ -168,7 +170,7 @@ def reopened(trail: NodeTrail, **changes: object) -> NodeTrail:
         (lambda trail: reopened(trail, storage="tape"), "Storage 'tape' cannot be replayed by this version"),
     ],
 )
-def test_replica_that_cannot_be_replayed_has_no_states_and_gives_a_reason(
+def test_time_travel_debugger_gives_the_reason_for_a_replica_that_cannot_be_replayed(
     trail: NodeTrail, change: Callable[[NodeTrail], NodeTrail], why: str
 ) -> None:
     assert replay_to(change(trail), whole(trail)) == ReplicaState(
@@ -176,7 +178,7 @@ def test_replica_that_cannot_be_replayed_has_no_states_and_gives_a_reason(
     )
 
 
-def test_no_reconstructable_state_is_a_one_line_error_with_the_reasons() -> None:
+def test_time_travel_debugger_reports_in_one_line_why_no_state_can_be_reconstructed() -> None:
     unknown = [
         ReplicaState(node=name, taken={}, states={}, kept=None, stopped="it has no messages")
         for name in ("0001", "0002")
@@ -189,7 +191,7 @@ def test_no_reconstructable_state_is_a_one_line_error_with_the_reasons() -> None
     )
 
 
-def test_unknown_actor_is_a_one_line_error_that_lists_the_actors() -> None:
+def test_time_travel_debugger_reports_an_unknown_actor_in_one_line_that_lists_the_actors() -> None:
     known = ReplicaState(
         node="0001",
         taken={"log_store": 1, "consensus": 1},

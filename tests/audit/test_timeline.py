@@ -24,14 +24,16 @@ def shown(capsys: pytest.CaptureFixture[str], directory: Path, *arguments: str) 
     return capsys.readouterr().out.splitlines()
 
 
-def test_timeline_line_gives_time_node_actor_action_and_details(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_line_gives_time_node_actor_action_and_details(
+    run: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     lines = shown(capsys, run, "--kind", "append", "--node", "0001")
     assert lines[0] == (
         "  1.001000  0001  consensus        sends append            t1 prev 0/t0 + index 1 (t1 M1) commit 0 → 0002"
     )
 
 
-def test_timeline_without_filters_shows_all_records(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_without_filters_shows_all_records(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     lines = sum(len(path.read_text().splitlines()) for path in run.glob("*.jsonl"))
     assert len(shown(capsys, run)) == lines
 
@@ -62,17 +64,17 @@ def outline(lines: list[str]) -> str:
     return "".join(f"{' '.join(line[12:57].split())}\n" for line in lines)
 
 
-def test_timeline_follows_a_request_from_its_datagram_to_its_last_apply(
+def test_audit_timeline_follows_a_request_from_its_datagram_to_its_last_apply(
     run: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert outline(shown(capsys, run, "--mid", "M1")) == LIFE_OF_M1
 
 
-def test_timeline_by_index_shows_the_request_of_that_entry(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_by_index_shows_the_request_of_that_entry(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert outline(shown(capsys, run, "--index", "1")) == LIFE_OF_M1
 
 
-def test_timeline_follows_a_redirected_request(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_follows_a_redirected_request(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert outline(shown(capsys, run, "--mid", "M2")) == (
         "0002 socket_reader Datagrams\n"
         "0002 consensus Inbound\n"
@@ -82,14 +84,16 @@ def test_timeline_follows_a_redirected_request(run: Path, capsys: pytest.Capture
     )
 
 
-def test_timeline_follows_a_request_in_an_events_only_trail(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_follows_a_request_in_a_trail_without_messages(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     small_run(tmp_path, events_only=True)
     assert outline(shown(capsys, tmp_path, "--mid", "M1")) == (
         "0001 consensus request.answered\n0001 state_machine entry.committed\n0002 state_machine entry.committed\n"
     )
 
 
-def test_timeline_shows_the_matching_part_of_a_batch_and_counts_the_rest(
+def test_audit_timeline_shows_the_matching_part_of_a_batch_and_counts_the_rest(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     replica = Replica(node="0001", peers=[])
@@ -117,7 +121,7 @@ def test_timeline_shows_the_matching_part_of_a_batch_and_counts_the_rest(
         (["--limit", "2"], "peers 0002, 0003", 2),
     ],
 )
-def test_timeline_filters_select_the_matching_records(
+def test_audit_timeline_filters_select_the_matching_records(
     run: Path, capsys: pytest.CaptureFixture[str], arguments: list[str], first: str, count: int
 ) -> None:
     lines = shown(capsys, run, *arguments)
@@ -125,7 +129,9 @@ def test_timeline_filters_select_the_matching_records(
     assert len(lines) == count
 
 
-def test_timeline_places_are_valid_points_of_the_run(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_can_prefix_each_line_with_its_trail_position_and_delivery(
+    run: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     (plain,) = shown(capsys, run, "--kind", "request.held")
     (line,) = shown(capsys, run, "--kind", "request.held", "--places")
     assert line.endswith(f"  {plain}")
@@ -153,7 +159,7 @@ def test_timeline_places_are_valid_points_of_the_run(run: Path, capsys: pytest.C
         (["--term", "-1"], "--term -1: terms count from 0.\n"),
     ],
 )
-def test_timeline_rejects_impossible_filters_with_exit_code_2(
+def test_audit_timeline_rejects_impossible_filters_with_exit_code_2(
     run: Path, capsys: pytest.CaptureFixture[str], arguments: list[str], told: str
 ) -> None:
     assert main(["timeline", str(run), *arguments]) == 2
@@ -161,7 +167,9 @@ def test_timeline_rejects_impossible_filters_with_exit_code_2(
     assert (captured.out, captured.err) == ("", told)
 
 
-def test_timeline_json_line_is_the_record_and_its_place(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_json_line_is_the_record_and_its_trail_position(
+    run: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     (line,) = shown(capsys, run, "--json", "--kind", "request.held")
     assert json.loads(line) == {
         "record": "event",
@@ -178,7 +186,7 @@ def test_timeline_json_line_is_the_record_and_its_place(run: Path, capsys: pytes
     assert json.loads(line)["place"].startswith("0002.jsonl:")
 
 
-def test_timeline_json_without_filters_has_every_record(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_json_without_filters_has_every_record(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     by_place = {json.loads(line)["place"]: json.loads(line) for line in shown(capsys, run, "--json")}
     for path in run.glob("*.jsonl"):
         for number, line in enumerate(path.read_text().splitlines(), 1):
@@ -189,7 +197,7 @@ def test_timeline_json_without_filters_has_every_record(run: Path, capsys: pytes
             assert read == written
 
 
-def test_timeline_puts_effects_after_their_causes(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_puts_effects_after_their_causes(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     chatter(tmp_path, seed=3, messages=100)
     sent: set[tuple[str, int]] = set()
     for line in shown(capsys, tmp_path, "--json"):
@@ -200,16 +208,16 @@ def test_timeline_puts_effects_after_their_causes(tmp_path: Path, capsys: pytest
             assert (json.loads(payload)["src"], json.loads(payload)["clock"]) in sent
 
 
-def test_machines_whose_clocks_differ_are_put_on_one_time_line(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_audit_timeline_aligns_machines_whose_clocks_differ(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for node, at in (("0001", 100.0), ("0002", 7000.0)):
         peers = [peer for peer in ("0001", "0002") if peer != node]
         (tmp_path / f"{node}.jsonl").write_bytes(encoded([opened(node, peers, at=at)]))
     assert [line[:10] for line in shown(capsys, tmp_path)] == ["  0.000000"] * 2
 
 
-def test_timeline_of_a_damaged_trail_is_shown_with_exit_code_1(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_of_a_damaged_trail_is_shown_with_exit_code_1(
+    run: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     path = run / "0001.jsonl"
     path.write_bytes(path.read_bytes().replace(b'"candidate"', b'"undecided"', 1))
     assert main(["timeline", str(run)]) == 1
@@ -218,7 +226,7 @@ def test_timeline_of_a_damaged_trail_is_shown_with_exit_code_1(run: Path, capsys
     assert "undecided" in captured.out
 
 
-def test_timeline_marks_an_undecodable_message(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_marks_an_undecodable_message(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     replica = Replica(node="0001", peers=[])
     replica.takes(1.0, "consensus", "Lament", about="nothing")
     replica.does(1.0, "consensus", 1, "datagrams", "send", type="novel")
@@ -231,12 +239,16 @@ def test_timeline_marks_an_undecodable_message(tmp_path: Path, capsys: pytest.Ca
 @pytest.mark.parametrize(
     "asked", [["--kind", "snapshot.*"], ["--actor", "replicator/0001"], ["--mid", "M1", "--to", "0"]]
 )
-def test_timeline_says_when_no_record_matches(run: Path, capsys: pytest.CaptureFixture[str], asked: list[str]) -> None:
+def test_audit_timeline_says_when_no_record_matches(
+    run: Path, capsys: pytest.CaptureFixture[str], asked: list[str]
+) -> None:
     """The filters are valid, so an empty result is not an error."""
     assert main(["timeline", str(run), *asked]) == 0
     assert capsys.readouterr().err == "No record matches the filters.\n"
 
 
-def test_timeline_of_an_unknown_replica_lists_the_available_ones(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_of_an_unknown_replica_lists_the_available_ones(
+    run: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert main(["timeline", str(run), "--node", "0009"]) == 2
     assert capsys.readouterr().err == "There is no trail of 0009 here, only of 0001, 0002, 0003.\n"

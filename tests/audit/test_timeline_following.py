@@ -32,7 +32,9 @@ def pieces_of(source: Path, target: Path, seed: int) -> list[list[str]]:
 
 
 @pytest.mark.parametrize("seed", range(sized(5)))
-def test_follow_yields_every_record_once_however_the_writes_are_split(tmp_path: Path, seed: int) -> None:
+def test_tailing_an_audit_trail_yields_every_record_once_however_the_writes_are_split(
+    tmp_path: Path, seed: int
+) -> None:
     (tmp_path / "source").mkdir()
     (tmp_path / "target").mkdir()
     chatter(tmp_path / "source", seed=seed, messages=100)
@@ -43,7 +45,7 @@ def test_follow_yields_every_record_once_however_the_writes_are_split(tmp_path: 
         assert own == sorted(own)
 
 
-def test_follow_continues_positions_across_trail_parts(tmp_path: Path) -> None:
+def test_tailing_an_audit_trail_continues_positions_across_rotated_files(tmp_path: Path) -> None:
     follower = Follower(tmp_path)
     (tmp_path / "0001.jsonl").write_bytes(encoded([opened("0001", ())]))
     first = follower.poll()
@@ -52,7 +54,7 @@ def test_follow_continues_positions_across_trail_parts(tmp_path: Path) -> None:
     assert [located.position for located in (*first, *follower.poll())] == [0, 1, 2]
 
 
-def test_follow_reports_a_damaged_line_and_continues(tmp_path: Path) -> None:
+def test_tailing_an_audit_trail_reports_a_damaged_line_and_continues(tmp_path: Path) -> None:
     content = encoded([opened("0001", ()), took("0001", 1, 1, "consensus", 1, "Start", {"at": 1})])
     (tmp_path / "0001.jsonl").write_bytes(b"nonsense\n" + content)
     follower = Follower(tmp_path)
@@ -60,12 +62,12 @@ def test_follow_reports_a_damaged_line_and_continues(tmp_path: Path) -> None:
     assert follower.problems[0].place == "0001.jsonl:1"
 
 
-def test_follow_reports_a_missing_directory(tmp_path: Path) -> None:
+def test_tailing_an_audit_trail_reports_a_missing_directory(tmp_path: Path) -> None:
     with pytest.raises(ReadError, match="no such directory"):
         Follower(tmp_path / "gone").poll()
 
 
-def test_reorder_buffer_puts_a_late_written_cause_first(tmp_path: Path) -> None:
+def test_audit_trail_reorder_buffer_puts_a_late_written_cause_first(tmp_path: Path) -> None:
     """0002 has written what it received before 0001 has written that it sent it."""
     small_run(tmp_path)
     order = merged(read(tmp_path))
@@ -76,7 +78,7 @@ def test_reorder_buffer_puts_a_late_written_cause_first(tmp_path: Path) -> None:
     assert given == order
 
 
-def test_reorder_buffer_holds_a_batch_until_the_next_poll(tmp_path: Path) -> None:
+def test_audit_trail_reorder_buffer_holds_a_batch_until_the_next_poll(tmp_path: Path) -> None:
     small_run(tmp_path)
     order = merged(read(tmp_path))
     settling = ReorderBuffer()
@@ -86,7 +88,7 @@ def test_reorder_buffer_holds_a_batch_until_the_next_poll(tmp_path: Path) -> Non
     assert settling.rest() == order[10:]
 
 
-def test_reorder_buffer_holds_records_later_than_the_settled_ones(tmp_path: Path) -> None:
+def test_audit_trail_reorder_buffer_holds_back_records_whose_cause_may_not_be_written_yet(tmp_path: Path) -> None:
     """The records of a batch are ordered together, and a cause of the newest may not be written yet."""
     small_run(tmp_path)
     order = merged(read(tmp_path))

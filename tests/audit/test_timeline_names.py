@@ -35,7 +35,7 @@ def run(tmp_path: Path) -> Path:
         ),
     ],
 )
-def test_timeline_rejects_an_unknown_name_with_exit_code_2(
+def test_audit_timeline_rejects_an_unknown_name_with_exit_code_2(
     run: Path, capsys: pytest.CaptureFixture[str], arguments: list[str], told: str
 ) -> None:
     assert main(["timeline", str(run), *arguments]) == 2
@@ -46,18 +46,18 @@ def test_timeline_rejects_an_unknown_name_with_exit_code_2(
 @pytest.mark.parametrize(
     "kind", ["Rang", "install_snapshot", "hello", "sync", "timer", "trail.shed", "opened", "snapshot.*"]
 )
-def test_timeline_accepts_a_known_kind_without_records(run: Path, kind: str) -> None:
+def test_audit_timeline_accepts_a_known_kind_without_records(run: Path, kind: str) -> None:
     assert main(["timeline", str(run), "--kind", kind]) == 0
 
 
-def test_timeline_says_when_no_request_has_the_mid(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_says_when_no_request_has_the_message_id(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["timeline", str(run), "--mid", "M99"]) == 0
     assert capsys.readouterr().err == (
         "The trail has no request with MID M99; list the requests with: timeline --event-only --kind 'request.*'\n"
     )
 
 
-def test_timeline_accepts_kinds_and_actors_found_only_in_the_trail(tmp_path, capsys) -> None:
+def test_audit_timeline_accepts_kinds_and_actors_found_only_in_the_trail(tmp_path, capsys) -> None:
     replica = Replica(node="0001", peers=[])
     replica.takes(1.0, "oracle", "Lament", about="nothing")
     replica.write(tmp_path)
@@ -65,12 +65,12 @@ def test_timeline_accepts_kinds_and_actors_found_only_in_the_trail(tmp_path, cap
     assert capsys.readouterr().out.count("\n") == 1
 
 
-def test_timeline_follow_rejects_an_unknown_kind(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_timeline_follow_rejects_an_unknown_kind(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["timeline", str(run), "--follow", "--actor", "replicator/0009", "--kind", "role.chnged"]) == 2
     assert capsys.readouterr().err == "There is no kind 'role.chnged'; did you mean role.changed?\n"
 
 
-def test_timeline_knows_every_event_in_the_replica_source() -> None:
+def test_audit_timeline_knows_every_event_kind_in_the_replica_source() -> None:
     """Every dotted name in a replica's source is a trail event, except file names and the names of log lines."""
     rooms = ("actors", "trail", "recording", "kvstore", "server")
     sources = [ROOT / "node.py", *(path for room in rooms for path in (ROOT / room).rglob("*.py"))]
@@ -82,7 +82,7 @@ def test_timeline_knows_every_event_in_the_replica_source() -> None:
     assert {name for name in named if not name.endswith(files)} == EVENTS
 
 
-def test_timeline_knows_every_network_only_event() -> None:
+def test_audit_timeline_knows_every_event_kind_of_the_network_trail() -> None:
     sources = (ROOT / "audit" / "reading" / "network").glob("*.py")
     named = {name for path in sources for name in re.findall(r'"([a-z]+\.[a-z_]+)"', path.read_text(encoding="utf-8"))}
     assert named - EVENTS == NETWORK_EVENTS

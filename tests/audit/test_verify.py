@@ -53,7 +53,7 @@ def forge(path: Path, change: Callable[[list[bytes]], list[bytes]]) -> None:
 # --- runs in which nothing is wrong -----------------------------------------------------------------------------
 
 
-def test_correct_run_verifies(run: Path, verify: Verify) -> None:
+def test_audit_verify_passes_a_correct_run(run: Path, verify: Verify) -> None:
     code, output = verify(run)
     assert code == 0
     counts = re.search(r"Verdict: all held \(([\d,]+) records of 3 replicas read, ([\d,]+) replayed\)", output)
@@ -67,13 +67,13 @@ def test_correct_run_verifies(run: Path, verify: Verify) -> None:
 
 
 @pytest.mark.parametrize("seed", range(20, 20 + sized(6)))
-def test_runs_with_faults_verify(seed: int, tmp_path: Path, verify: Verify) -> None:
+def test_audit_verify_passes_runs_with_injected_faults(seed: int, tmp_path: Path, verify: Verify) -> None:
     stories.told(tmp_path, seed, trouble_s=10.0)
     code, output = verify(tmp_path)
     assert code == 0, output
 
 
-def test_the_same_seed_leaves_the_same_trails(tmp_path: Path) -> None:
+def test_simulation_with_the_same_seed_writes_the_same_audit_trails(tmp_path: Path) -> None:
     """What is found in them can be found again."""
     for name in ("once", "again"):
         (tmp_path / name).mkdir()
@@ -82,13 +82,13 @@ def test_the_same_seed_leaves_the_same_trails(tmp_path: Path) -> None:
         assert path.read_bytes() == (tmp_path / "again" / path.name).read_bytes()
 
 
-def test_a_trail_of_many_parts_verifies(tmp_path: Path, verify: Verify) -> None:
+def test_audit_verify_passes_a_trail_rotated_into_many_files(tmp_path: Path, verify: Verify) -> None:
     elected(tmp_path, rotation=Rotation(part_bytes=5_000))
     assert len(list(tmp_path.glob("*.part*.jsonl"))) > 5
     assert verify(tmp_path)[0] == 0
 
 
-def test_a_replica_that_was_killed_verifies_up_to_its_last_whole_line(run: Path, verify: Verify) -> None:
+def test_audit_verify_checks_the_trail_of_a_killed_replica_up_to_its_last_whole_line(run: Path, verify: Verify) -> None:
     path = run / "0001.jsonl"
     path.write_bytes(path.read_bytes()[:-300])
     code, output = verify(run)
@@ -96,7 +96,7 @@ def test_a_replica_that_was_killed_verifies_up_to_its_last_whole_line(run: Path,
     assert re.search(r"^  0001  .* all match the trail; killed: its last line is incomplete$", output, re.MULTILINE)
 
 
-def test_verify_notes_a_different_code_version_without_failing(run: Path, verify: Verify) -> None:
+def test_audit_verify_notes_a_different_code_version_without_failing(run: Path, verify: Verify) -> None:
     path = run / "0002.jsonl"
     forge(path, lambda lines: [re.sub(rb'"code":"\w+"', b'"code":"0ld0c0de"', lines[0]), *lines[1:]])
     code, output = verify(run)
@@ -107,7 +107,7 @@ def test_verify_notes_a_different_code_version_without_failing(run: Path, verify
 # --- runs of which something is missing -------------------------------------------------------------------------
 
 
-def test_a_missing_replica_leaves_something_unchecked(run: Path, verify: Verify) -> None:
+def test_audit_verify_reports_an_incomplete_check_if_a_replicas_trail_is_missing(run: Path, verify: Verify) -> None:
     (run / "0002.jsonl").unlink()
     code, output = verify(run)
     assert code == 3
@@ -115,7 +115,7 @@ def test_a_missing_replica_leaves_something_unchecked(run: Path, verify: Verify)
     assert "Verdict: nothing wrong was found, but records are missing (" in output
 
 
-def test_verify_does_not_replay_a_replica_with_an_events_only_trail(tmp_path: Path, verify: Verify) -> None:
+def test_audit_verify_does_not_replay_a_trail_without_messages(tmp_path: Path, verify: Verify) -> None:
     code, output = verify(elected(tmp_path, quiet=(NodeId("0001"),)))
     assert code == 3
     not_run = "0 records of 0 actors replayed; stopped early: its trail is of level 'events', which records no messages"
@@ -123,14 +123,14 @@ def test_verify_does_not_replay_a_replica_with_an_events_only_trail(tmp_path: Pa
     assert "not fully checked: For 0001, its trail was written at level events, without messages" in output
 
 
-def test_verify_of_events_only_trails_exits_with_3(tmp_path: Path, verify: Verify) -> None:
+def test_audit_verify_of_trails_without_messages_exits_with_3(tmp_path: Path, verify: Verify) -> None:
     everybody = (NodeId("0000"), NodeId("0001"), NodeId("0002"))
     code, output = verify(elected(tmp_path, quiet=everybody))
     assert code == 3
     assert ", 0 replayed)" in output
 
 
-def test_records_that_were_shed_leave_something_unchecked(run: Path, verify: Verify) -> None:
+def test_audit_verify_reports_an_incomplete_check_if_the_trail_dropped_records(run: Path, verify: Verify) -> None:
     event = '{"record":"event","at":9.0,"clock":0,"node":"0001","event":"trail.shed","level":"warning","actor":"node"'
 
     def shed(lines: list[bytes]) -> list[bytes]:
@@ -154,7 +154,7 @@ def fail(lines: list[bytes]) -> list[bytes]:
     return [*lines[:-1], sealing.unsealed(f"{event},{words}")]
 
 
-def test_verify_fails_for_a_replica_that_failed(run: Path, verify: Verify) -> None:
+def test_audit_verify_fails_for_a_replica_that_failed(run: Path, verify: Verify) -> None:
     forge(run / "0001.jsonl", fail)
     code, output = verify(run)
     assert code == 1
@@ -172,7 +172,7 @@ def lie(lines: list[bytes]) -> list[bytes]:
     return [*lines[:place], re.sub(rb'"term":\d+', b'"term":7', lines[place]), *lines[place + 1 :]]
 
 
-def test_verify_shows_a_divergence_with_its_context(run: Path, verify: Verify) -> None:
+def test_audit_verify_shows_a_divergence_with_its_context(run: Path, verify: Verify) -> None:
     forge(run / "0001.jsonl", lie)
     code, output = verify(run)
     assert code == 1
@@ -189,7 +189,7 @@ def test_verify_shows_a_divergence_with_its_context(run: Path, verify: Verify) -
     assert around[6].startswith(f"    > {place[1]}  log_store 1 did storage.save_hard_state ")
 
 
-def test_around_option_sets_the_records_shown_around_a_divergence(run: Path, verify: Verify) -> None:
+def test_audit_verify_around_option_sets_the_records_shown_around_a_divergence(run: Path, verify: Verify) -> None:
     forge(run / "0001.jsonl", lie)
     _, output = verify(run, "--around", "1")
     around = output[output.index("the records around it:") : output.index("Rules:")].splitlines()[1:]
@@ -197,20 +197,20 @@ def test_around_option_sets_the_records_shown_around_a_divergence(run: Path, ver
     assert [line[4] for line in around[:3]] == [" ", ">", " "]
 
 
-def test_negative_around_option_exits_with_2(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_verify_exits_with_2_for_a_negative_around_option(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["verify", str(run), "--around", "-3"]) == 2
     captured = capsys.readouterr()
     assert (captured.out, captured.err) == ("", "--around -3: the number of records must not be negative.\n")
 
 
-def test_divergences_of_other_replicas_are_named_too(run: Path, verify: Verify) -> None:
+def test_audit_verify_names_the_replay_divergences_of_all_replicas(run: Path, verify: Verify) -> None:
     for name in ("0000", "0001"):
         forge(run / f"{name}.jsonl", lie)
     _, output = verify(run)
     assert output.count("First divergence: ") == output.count("Another divergence: ") == 1
 
 
-def test_verify_reports_damage_first(run: Path, verify: Verify) -> None:
+def test_audit_verify_reports_trail_damage_before_other_findings(run: Path, verify: Verify) -> None:
     lines = sealing.lines(run / "0001.jsonl")
     lines[99] = lines[99].replace(b'"node":"0001"', b'"node":"0002"')
     sealing.write(run / "0001.jsonl", lines)
@@ -227,7 +227,7 @@ def test_verify_reports_damage_first(run: Path, verify: Verify) -> None:
         (fail, "NOT all held ("),
     ],
 )
-def test_verdict_distinguishes_trail_damage_from_replica_faults(
+def test_audit_verify_distinguishes_trail_damage_from_replica_faults(
     run: Path, verify: Verify, change: Callable[[list[bytes]], list[bytes]], verdict: str
 ) -> None:
     forge(run / "0001.jsonl", change)
@@ -238,7 +238,9 @@ def test_verdict_distinguishes_trail_damage_from_replica_faults(
     assert output.splitlines()[-1].startswith(f"Verdict: {verdict}")
 
 
-def test_verify_of_a_directory_without_a_trail_exits_with_2(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_verify_of_a_directory_without_a_trail_exits_with_2(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert main(["verify", str(tmp_path)]) == 2
     captured = capsys.readouterr()
     assert captured.out == ""
@@ -248,7 +250,7 @@ def test_verify_of_a_directory_without_a_trail_exits_with_2(tmp_path: Path, caps
 # --- for machines -----------------------------------------------------------------------------------------------
 
 
-def test_verify_json_reports_a_passing_run(run: Path, verify: Verify) -> None:
+def test_audit_verify_json_reports_a_passing_run(run: Path, verify: Verify) -> None:
     code, output = verify(run, "--json")
     report = json.loads(output)
     assert (report["held"], report["code"]) == (True, code) == (True, 0)
@@ -257,7 +259,7 @@ def test_verify_json_reports_a_passing_run(run: Path, verify: Verify) -> None:
     assert all(report[name] == [] for name in ("divergences", "failures", "violations", "problems", "unchecked"))
 
 
-def test_verify_json_reports_divergences_failures_and_violations(run: Path, verify: Verify) -> None:
+def test_audit_verify_json_reports_divergences_failures_and_violations(run: Path, verify: Verify) -> None:
     forge(run / "0001.jsonl", lie)
     forge(run / "0001.jsonl", fail)
     code, output = verify(run, "--json")

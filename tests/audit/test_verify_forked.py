@@ -23,7 +23,7 @@ sys.exit(main(["verify", sys.argv[1], "--json"]))
 
 
 @pytest.mark.parametrize("is_forged", [False, True])
-def test_parallel_verify_gives_the_same_verdict_as_sequential(is_forged: bool, tmp_path, capsys) -> None:
+def test_parallel_audit_verify_gives_the_same_verdict_as_sequential(is_forged: bool, tmp_path, capsys) -> None:
     stories.short(tmp_path)
     if is_forged:
         path = min(tmp_path.iterdir())
@@ -52,7 +52,7 @@ except ZeroDivisionError as error:
 """
 
 
-def test_forked_task_falls_back_to_the_parent_and_raises_errors_there() -> None:
+def test_forked_audit_task_that_fails_is_rerun_in_the_parent_and_raises_there() -> None:
     done = subprocess.run([sys.executable, "-c", WORK], capture_output=True, text=True, check=True)
     assert done.stdout.splitlines() == ["True", "here", "integer division or modulo by zero"]
     assert done.stderr == ""

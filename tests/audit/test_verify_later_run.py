@@ -36,13 +36,15 @@ def directory(request: pytest.FixtureRequest, run_of: RunOf, tmp_path: Path) -> 
     return later(run_of(request.param), tmp_path / "later")
 
 
-def test_verify_trusts_state_restored_from_an_earlier_run(directory: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_audit_verify_trusts_state_restored_from_an_earlier_run(
+    directory: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert main(["verify", str(directory)]) == 0, capsys.readouterr().out
 
 
 @pytest.mark.parametrize("name", ["0000.jsonl", "0001.jsonl", "0002.jsonl", "0001.2.jsonl"])
 @pytest.mark.parametrize("seed", range(sized(3)))
-def test_missing_trail_of_one_incarnation_causes_no_false_violation(
+def test_audit_verify_reports_no_false_violation_if_the_trail_of_one_process_is_missing(
     name: str, seed: int, run_of: RunOf, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Whether it is the first of its replica or the second."""
@@ -54,6 +56,6 @@ def test_missing_trail_of_one_incarnation_causes_no_false_violation(
     assert "DIVERGED" not in said
 
 
-def test_missing_trail_in_a_later_run_leaves_something_unchecked(directory, capsys) -> None:
+def test_audit_verify_reports_an_incomplete_check_if_a_trail_of_a_later_run_is_missing(directory, capsys) -> None:
     min(directory.iterdir()).unlink()
     assert main(["verify", str(directory)]) == 3, capsys.readouterr().out

@@ -65,7 +65,7 @@ def of_faults(*faults: Fault) -> pytest.MarkDecorator:
 
 @pytest.mark.processes
 @of_faults(*CHOSEN)
-def test_verify_names_the_actor_and_message_of_an_injected_bug(fault: Fault, output_of: Verified) -> None:
+def test_audit_verify_names_the_actor_and_message_of_an_injected_bug(fault: Fault, output_of: Verified) -> None:
     result = output_of(fault)
     assert result.code == 1
     actor, kind = fault.guilty
@@ -76,7 +76,7 @@ def test_verify_names_the_actor_and_message_of_an_injected_bug(fault: Fault, out
 
 @pytest.mark.processes
 @of_faults(*(fault for fault in CHOSEN if fault.breaks))
-def test_verify_names_the_rules_that_an_injected_bug_violates(fault: Fault, output_of: Verified) -> None:
+def test_audit_verify_names_the_rules_that_an_injected_bug_violates(fault: Fault, output_of: Verified) -> None:
     result = output_of(fault)
     for rule in fault.breaks:
         assert result.has(rf"  BROKEN  {re.escape(rule.heading)}: .+"), result.output
@@ -84,7 +84,7 @@ def test_verify_names_the_rules_that_an_injected_bug_violates(fault: Fault, outp
 
 @pytest.mark.processes
 @of_faults(*(fault for fault in CHOSEN if fault.fails))
-def test_verify_reports_a_replica_that_an_injected_bug_crashed(fault: Fault, output_of: Verified) -> None:
+def test_audit_verify_reports_a_replica_that_an_injected_bug_crashed(fault: Fault, output_of: Verified) -> None:
     assert output_of(fault).has(r"FAILED  \d{4} failed, handling delivery \d+ of .+ \(.+\): AssertionError.+")
 
 
@@ -93,7 +93,7 @@ def test_verify_reports_a_replica_that_an_injected_bug_crashed(fault: Fault, out
     ("seed", "trouble_s", "of_snapshots"),
     sorted({(fault.seed, fault.trouble_s, fault.of_snapshots) for fault in CHOSEN}),
 )
-def test_stories_of_the_injected_bugs_verify_with_correct_code(
+def test_runs_used_for_bug_injection_pass_audit_trail_verification_with_correct_code(
     seed: int, trouble_s: float, of_snapshots: bool, tmp_path: Path
 ) -> None:
     changes = stories.SMALL_SNAPSHOTS if of_snapshots else None
@@ -104,7 +104,7 @@ def test_stories_of_the_injected_bugs_verify_with_correct_code(
 
 @pytest.mark.processes
 @pytest.mark.parametrize("right", ["there is no such line", "self"])
-def test_injected_bug_whose_text_is_missing_or_ambiguous_is_an_error(right: str, code: Path) -> None:
+def test_bug_injection_fails_if_the_source_text_to_replace_is_missing_or_ambiguous(right: str, code: Path) -> None:
     """Otherwise the test would look for the bug in correct code."""
     wrong = put(replace(FAULTS[0], right=right), code)
     with pytest.raises(AssertionError, match=r"actors/log_store\.py holds \d+ times: "), wrong:
