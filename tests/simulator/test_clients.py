@@ -21,14 +21,14 @@ def each_request(stage: Stage) -> Iterator[Message]:
         yield from requests_in(stage.until(stage.run.config.lifetime * number / stage.run.config.requests + 1e-9))
 
 
-def test_requests_are_spread_evenly_over_the_lifetime() -> None:
+def test_simulated_client_requests_are_spread_evenly_over_the_run() -> None:
     stage = staged(requests=5)
     stage.until(10.0)
     asked = [request.asked_at - START_WAIT_S for request in stage.run.clients.requests]
     assert asked == pytest.approx([0, 1, 2, 3, 4])
 
 
-def test_gets_and_puts_come_in_the_configured_shares() -> None:
+def test_simulated_clients_send_gets_and_puts_in_the_configured_shares() -> None:
     stage = staged(mix=0.8, requests=100)
     for request in each_request(stage):
         stage.answer(request, value="")
@@ -38,7 +38,7 @@ def test_gets_and_puts_come_in_the_configured_shares() -> None:
     assert ungenerated < 10
 
 
-def test_about_half_of_the_puts_make_a_new_key_of_32_characters() -> None:
+def test_about_half_of_the_simulated_puts_create_a_new_key_of_32_characters() -> None:
     stage = staged(requests=400)
     for request in each_request(stage):
         stage.answer(request)
@@ -47,7 +47,7 @@ def test_about_half_of_the_puts_make_a_new_key_of_32_characters() -> None:
     assert 160 < len(set(keys)) < 240
 
 
-def test_every_put_has_a_distinct_value() -> None:
+def test_every_simulated_put_has_a_distinct_value() -> None:
     stage = staged(requests=100)
     for request in each_request(stage):
         stage.answer(request)
@@ -56,13 +56,13 @@ def test_every_put_has_a_distinct_value() -> None:
     assert all(len(value) == 32 for value in values)
 
 
-def test_every_attempt_has_a_mid_of_its_own() -> None:
+def test_every_attempt_of_a_simulated_request_has_its_own_message_id() -> None:
     stage = staged()
     mids = [request["MID"] for request in each_request(stage)]
     assert len(set(mids)) == len(mids)
 
 
-def test_attempts_are_found_by_their_mids_and_listed_as_they_were_sent() -> None:
+def test_simulated_request_attempts_are_found_by_message_id_and_listed_in_sending_order() -> None:
     stage = staged(requests=10)
     mids = [str(request["MID"]) for request in each_request(stage)]
     assert [attempt.mid for attempt in stage.run.clients.attempts()] == mids
@@ -70,7 +70,7 @@ def test_attempts_are_found_by_their_mids_and_listed_as_they_were_sent() -> None
     assert stage.run.clients.attempt("made up") is None
 
 
-def test_a_client_reads_only_keys_that_it_wrote_and_that_were_acknowledged() -> None:
+def test_simulated_client_reads_only_keys_that_it_wrote_and_that_were_acknowledged() -> None:
     stage = staged(mix=0.5, requests=200)
     written: dict[object, set[object]] = {client: set() for client in client_ids(3)}
     values: dict[object, object] = {}
@@ -84,19 +84,19 @@ def test_a_client_reads_only_keys_that_it_wrote_and_that_were_acknowledged() -> 
         values[request["key"]] = request.get("value", values.get(request["key"]))
 
 
-def test_a_get_that_cannot_be_generated_becomes_a_put_and_is_counted() -> None:
+def test_simulated_client_without_a_key_to_read_sends_a_put_instead_and_counts_it() -> None:
     stage = staged(mix=1.0, requests=4)
     kinds = [request["type"] for request in each_request(stage)]
     assert kinds == ["put"] * 4
     assert stage.run.clients.answers.ungenerated_gets == 4
 
 
-def test_without_a_known_leader_a_random_replica_is_asked() -> None:
+def test_simulated_client_asks_a_random_replica_if_it_knows_no_leader() -> None:
     stage = staged(requests=60)
     assert {request["dst"] for request in each_request(stage)} == {"0000", "0001", "0002"}
 
 
-def test_client_learns_the_leader_from_replies_and_names_it_in_requests() -> None:
+def test_simulated_client_learns_the_leader_from_replies_and_names_it_in_requests() -> None:
     stage = staged(requests=400)
     taught = set()
     for request in each_request(stage):
@@ -108,7 +108,7 @@ def test_client_learns_the_leader_from_replies_and_names_it_in_requests() -> Non
         taught.add(request["src"])
 
 
-def test_a_redirected_request_is_sent_anew_under_a_new_mid_to_the_leader() -> None:
+def test_simulated_client_resends_a_redirected_request_to_the_leader_with_a_new_message_id() -> None:
     stage = staged(requests=1)
     request = stage.first_request()
     (again,) = requests_in(stage.answer(request, "redirect", leader=FOLLOWER))
@@ -117,7 +117,7 @@ def test_a_redirected_request_is_sent_anew_under_a_new_mid_to_the_leader() -> No
     assert (again["key"], again["value"]) == (request["key"], request["value"])
 
 
-def test_redirect_without_a_leader_goes_to_a_random_live_replica() -> None:
+def test_simulated_client_resends_to_a_random_live_replica_after_a_redirect_without_a_leader() -> None:
     stage = staged(requests=1)
     request = stage.first_request()
     asked = set()
@@ -127,7 +127,7 @@ def test_redirect_without_a_leader_goes_to_a_random_live_replica() -> None:
     assert asked == {"0000", "0001", "0002"}
 
 
-def test_a_fail_is_counted_and_the_request_sent_anew() -> None:
+def test_simulated_client_counts_a_fail_reply_and_resends_the_request() -> None:
     stage = staged(requests=1)
     (again,) = requests_in(stage.answer(stage.first_request(), "fail", leader=LEADER))
     assert again["dst"] == LEADER
@@ -135,7 +135,7 @@ def test_a_fail_is_counted_and_the_request_sent_anew() -> None:
     assert stage.run.violations.incorrect == 0
 
 
-def test_a_second_ok_to_a_mid_is_a_duplicate_and_not_incorrect() -> None:
+def test_simulator_counts_a_second_ok_to_one_request_as_a_duplicate_and_not_as_incorrect() -> None:
     stage = staged(requests=1)
     request = stage.first_request()
     stage.answer(request)
@@ -145,7 +145,7 @@ def test_a_second_ok_to_a_mid_is_a_duplicate_and_not_incorrect() -> None:
 
 
 @pytest.mark.parametrize("first", ["redirect", "fail"])
-def test_an_answer_to_a_mid_that_is_no_longer_waited_for_is_incorrect(first: str) -> None:
+def test_simulator_flags_a_reply_to_a_request_that_is_no_longer_pending(first: str) -> None:
     stage = staged(requests=1)
     request = stage.first_request()
     stage.answer(request, first)
@@ -153,7 +153,7 @@ def test_an_answer_to_a_mid_that_is_no_longer_waited_for_is_incorrect(first: str
     assert stage.run.violations.incorrect == 1
 
 
-def test_reply_from_another_replica_than_the_one_asked_is_accepted() -> None:
+def test_simulator_accepts_a_reply_from_another_replica_than_the_one_asked() -> None:
     stage = staged(requests=1)
     request = stage.first_request()
     other = "0002" if request["dst"] != "0002" else "0001"
@@ -167,13 +167,13 @@ def incorrect_after(stage: Stage, actions: list[Action]) -> bool:
     return stage.run.violations.incorrect == 1
 
 
-def test_an_answer_to_a_mid_that_was_never_sent_is_incorrect() -> None:
+def test_simulator_flags_a_reply_with_a_message_id_that_was_never_sent() -> None:
     stage = staged(requests=1)
     request = stage.first_request()
     assert incorrect_after(stage, stage.say(LEADER, str(request["src"]), "ok", MID="made up"))
 
 
-def test_an_answer_to_another_client_is_incorrect() -> None:
+def test_simulator_flags_a_reply_sent_to_the_wrong_client() -> None:
     stage = staged(requests=1)
     request = stage.first_request()
     other = next(name for name in client_ids(3) if name != request["src"])
@@ -181,14 +181,14 @@ def test_an_answer_to_another_client_is_incorrect() -> None:
 
 
 @pytest.mark.parametrize("fields", ["", ',"MID":5', ',"MID":"x","value":5'])
-def test_an_answer_without_its_fields_is_incorrect(fields: str) -> None:
+def test_simulator_flags_a_reply_that_lacks_required_fields(fields: str) -> None:
     stage = staged(requests=1)
     client = stage.first_request()["src"]
     payload = f'{{"src":"0000","dst":"{client}","leader":"FFFF","type":"ok"{fields}}}'
     assert incorrect_after(stage, stage.run.receive(stage.now, LEADER, payload.encode()))
 
 
-def test_an_answer_of_another_type_is_incorrect() -> None:
+def test_simulator_flags_a_reply_of_the_wrong_type() -> None:
     stage = staged(requests=1)
     assert incorrect_after(stage, stage.answer(stage.first_request(), "maybe"))
 
@@ -206,23 +206,23 @@ def read_after_write(value: str | None) -> Stage:
     raise AssertionError("the run had no get")
 
 
-def test_a_get_that_is_answered_with_the_last_value_is_correct() -> None:
+def test_simulator_accepts_a_get_answered_with_the_last_written_value() -> None:
     assert read_after_write("right").run.violations.incorrect == 0
 
 
 @pytest.mark.parametrize("value", ["", "something else", None])
-def test_get_answered_with_a_wrong_value_is_incorrect(value: str | None) -> None:
+def test_simulator_flags_a_get_answered_with_a_wrong_value(value: str | None) -> None:
     assert read_after_write(value).run.violations.incorrect == 1
 
 
-def test_shared_keys_option_limits_all_clients_to_the_same_keys() -> None:
+def test_simulator_shared_keys_option_limits_all_clients_to_the_same_keys() -> None:
     stage = staged(mix=0.5, requests=100, shared_keys=3)
     keys = {request["key"] for request in each_request(stage)}
     assert len(keys) == 3
     assert stage.run.clients.answers.ungenerated_gets == 0
 
 
-def test_the_history_leaves_out_redirected_attempts_and_unanswered_gets() -> None:
+def test_simulator_history_leaves_out_redirected_attempts_and_unanswered_gets() -> None:
     stage = staged(mix=0.5, requests=4, shared_keys=1)
     first, *rest = each_request(stage)
     stage.answer(first, "redirect")
@@ -233,7 +233,7 @@ def test_the_history_leaves_out_redirected_attempts_and_unanswered_gets() -> Non
     assert not [operation for operation in stage.run.clients.history() if operation.kind == "get"]
 
 
-def test_burst_limits_the_requests_in_flight() -> None:
+def test_simulator_burst_option_limits_the_requests_in_flight() -> None:
     stage = Stage(config(mix=0.0, requests=100, burst=10))
     requests = requests_in(stage.until(0.0))
     assert len(requests) == 10
@@ -242,7 +242,7 @@ def test_burst_limits_the_requests_in_flight() -> None:
     assert stage.run.clients.in_flight == 10
 
 
-def test_a_burst_ends_the_run_soon_after_its_last_answer() -> None:
+def test_simulation_in_burst_mode_ends_soon_after_its_last_reply() -> None:
     stage = Stage(config(mix=0.0, requests=30, burst=10))
     waiting = requests_in(stage.until(0.0))
     while waiting:
@@ -256,7 +256,7 @@ def told(stage: Stage, words: str) -> list[str]:
     return [entry.text for entry in stage.run.journal.entries if words in entry.text]
 
 
-def test_first_duplicate_replies_are_logged_with_replica_and_mid() -> None:
+def test_simulator_logs_the_first_duplicate_replies_with_replica_and_message_id() -> None:
     stage = staged()
     request = stage.first_request()
     for _ in range(9):
@@ -267,7 +267,7 @@ def test_first_duplicate_replies_are_logged_with_replica_and_mid() -> None:
     )
 
 
-def test_request_redirected_a_hundred_times_is_logged_once() -> None:
+def test_simulator_logs_a_request_redirected_a_hundred_times_once() -> None:
     stage = staged(requests=1)
     (request,) = requests_in(stage.until(0.0))
     first = request["MID"]

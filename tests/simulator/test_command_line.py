@@ -40,7 +40,7 @@ def simulator(*arguments: str, cwd: Path = ROOT) -> subprocess.CompletedProcess[
 
 
 @pytest.mark.processes
-def test_missing_dependencies_are_reported_with_the_make_command() -> None:
+def test_simulator_reports_missing_dependencies_with_the_make_command() -> None:
     bare = [sys.executable, "-S", "-m", "simulator", "--list"]  # -S: without any installed package
     done = subprocess.run(bare, cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 2
@@ -48,7 +48,9 @@ def test_missing_dependencies_are_reported_with_the_make_command() -> None:
     assert done.stderr.count("\n") == 1
 
 
-def test_list_prints_every_built_in_scenario_with_its_description(capsys: pytest.CaptureFixture[str]) -> None:
+def test_simulator_list_option_prints_every_built_in_scenario_with_its_description(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     assert main(["--list"]) == 0
     lines = capsys.readouterr().out.splitlines()
     assert [line.split()[0] for line in lines] == list(SCENARIOS)
@@ -56,7 +58,7 @@ def test_list_prints_every_built_in_scenario_with_its_description(capsys: pytest
 
 
 @pytest.mark.processes
-def test_show_prints_a_file_that_the_simulator_reads_again(tmp_path: Path) -> None:
+def test_simulator_show_option_prints_a_scenario_file_that_it_can_read_again(tmp_path: Path) -> None:
     shown = simulator("--show", "everything")
     assert shown.returncode == 0
     path = tmp_path / "mine.json"
@@ -97,7 +99,7 @@ def test_simulator_rejects_bad_input_with_one_line_and_exit_code_2(
 
 
 @pytest.mark.parametrize("option", [("--verify",), ("--page", "x.html")])
-def test_raft_trail_variable_is_refused_with_verify_or_page(
+def test_simulator_refuses_the_raft_trail_variable_with_the_verify_or_page_option(
     option: tuple[str, ...], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("RAFT_TRAIL", "/tmp/common")
@@ -105,7 +107,7 @@ def test_raft_trail_variable_is_refused_with_verify_or_page(
     assert capsys.readouterr().err.startswith("RAFT_TRAIL is set, but --verify and --page need a directory")
 
 
-def test_simulator_warns_that_raft_data_is_ignored(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_warns_that_the_raft_data_variable_is_ignored(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("RAFT_DATA", raising=False)
     assert parse_arguments(["story", "--replica", FLOOR]).remarks == ()
     monkeypatch.setenv("RAFT_DATA", "data")
@@ -125,7 +127,7 @@ def test_simulator_warns_when_the_trails_option_is_ignored(tmp_path: Path, monke
 
 
 @pytest.mark.parametrize("arguments", [[], ["all", "--repeat", "0"], ["all", "--seed", "-1"], ["all", "--jobs", "x"]])
-def test_a_wrong_option_ends_with_exit_code_2(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+def test_simulator_exits_with_2_for_a_wrong_option(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as raised:
         main(arguments)
     assert raised.value.code == 2
@@ -133,7 +135,7 @@ def test_a_wrong_option_ends_with_exit_code_2(arguments: list[str], capsys: pyte
 
 
 @pytest.mark.processes
-def test_a_bad_configuration_file_gets_exit_code_2(tmp_path: Path) -> None:
+def test_simulator_exits_with_2_for_a_bad_configuration_file(tmp_path: Path) -> None:
     path = tmp_path / "bad.json"
     path.write_text('{"lifetime": 30, "replicas": 50, "requests": 5}')
     done = simulator(str(path))
@@ -141,7 +143,7 @@ def test_a_bad_configuration_file_gets_exit_code_2(tmp_path: Path) -> None:
     assert done.stderr == f"{path}: `replicas` is 50; it must be from 3 to 21.\n"
 
 
-def test_all_option_runs_every_built_in_scenario_with_each_seed() -> None:
+def test_simulator_all_option_runs_every_built_in_scenario_with_each_seed() -> None:
     jobs = parse_arguments(["all", "--repeat", "3", "--seed", "7", "--replica", FLOOR]).jobs
     real = [name for name in SCENARIOS if name != "exactly-once"]  # that one needs virtual time
     assert len(jobs) == 3 * len(real)
@@ -149,7 +151,7 @@ def test_all_option_runs_every_built_in_scenario_with_each_seed() -> None:
     assert list(dict.fromkeys(job.scenario for job in jobs)) == real
 
 
-def test_the_seed_of_a_file_is_used_unless_the_command_line_has_one(tmp_path: Path) -> None:
+def test_simulator_uses_the_seed_of_a_scenario_file_unless_the_command_line_has_one(tmp_path: Path) -> None:
     path = tmp_path / "seeded.json"
     path.write_text(FAST.replace("{", '{"seed": 42, ', 1))
     assert parse_arguments([str(path), "--replica", FLOOR]).jobs[0].seed == 42
@@ -157,7 +159,7 @@ def test_the_seed_of_a_file_is_used_unless_the_command_line_has_one(tmp_path: Pa
 
 
 @pytest.mark.processes
-def test_one_run_prints_its_full_report_and_writes_json(tmp_path: Path) -> None:
+def test_single_simulator_run_prints_its_full_report_and_writes_json(tmp_path: Path) -> None:
     (tmp_path / "fast.json").write_text(FAST.replace("{", '{"dorps": 0.1, ', 1))
     done = simulator("fast.json", "--replica", FLOOR, "--json", "out.json", "--seed", "3", cwd=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -173,7 +175,7 @@ def test_one_run_prints_its_full_report_and_writes_json(tmp_path: Path) -> None:
 
 
 @pytest.mark.processes
-def test_parallel_runs_print_a_line_each_and_a_table_and_fail_if_one_fails(tmp_path: Path) -> None:
+def test_parallel_simulator_runs_print_a_line_each_and_a_table_and_fail_if_one_fails(tmp_path: Path) -> None:
     (tmp_path / "good.json").write_text(FAST)
     (tmp_path / "bad.json").write_text(FAST.replace("{", '{"max_packets": 4, ', 1))
     done = simulator("good.json", "bad.json", "--replica", FLOOR, "--jobs", "2", cwd=tmp_path)

@@ -34,7 +34,7 @@ def drawn(display: LiveDisplay, stage: Stage) -> str:
     return capture.get()
 
 
-def test_live_display_shows_leader_terms_commit_indexes_requests_and_caption() -> None:
+def test_simulator_live_display_shows_leader_terms_commit_indexes_requests_and_caption() -> None:
     shown = drawn(LiveDisplay("demo", SETTING), staged())
     assert "demo, seed 1" in shown
     assert "Look at this." in shown
@@ -43,7 +43,7 @@ def test_live_display_shows_leader_terms_commit_indexes_requests_and_caption() -
     assert "3 sent, 0 answered, 3 in flight" in shown
 
 
-def test_the_display_shows_replicas_that_are_killed_and_cut_off() -> None:
+def test_simulator_display_shows_replicas_that_are_killed_or_partitioned() -> None:
     stage = Stage(config(PartOneway(time=0.5, replica="0001"), KillLeader(time=1)))
     stage.say(LEADER, "0001", "append", leader=LEADER)
     stage.until(1.0)
@@ -63,7 +63,7 @@ class Screen:
         return len(self.text.getvalue())
 
 
-def test_display_defers_redrawing_while_requests_are_in_flight() -> None:
+def test_simulator_display_defers_redrawing_while_requests_are_in_flight() -> None:
     stage, screen = staged(), Screen()
     screen.display.refresh(stage.run, 2.0, idle=False)
     first = screen.size()
@@ -74,7 +74,7 @@ def test_display_defers_redrawing_while_requests_are_in_flight() -> None:
     screen.display.close()
 
 
-def test_the_display_is_drawn_soon_when_idle() -> None:
+def test_simulator_display_is_redrawn_soon_when_no_request_is_in_flight() -> None:
     stage, screen = Stage(SETTING), Screen()
     screen.display.refresh(stage.run, 0.0, idle=False)
     first = screen.size()
@@ -85,7 +85,7 @@ def test_the_display_is_drawn_soon_when_idle() -> None:
     screen.display.close()
 
 
-def test_plain_display_prints_each_event_once_and_a_periodic_status(
+def test_plain_simulator_display_prints_each_event_once_and_a_periodic_status(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     stage = staged()
@@ -97,19 +97,19 @@ def test_plain_display_prints_each_event_once_and_a_periodic_status(
     assert sum("3 replicas up, leader 0000, 3 requests sent" in line for line in lines) == 2
 
 
-def test_full_report_has_the_verdict_first_and_last() -> None:
+def test_simulator_report_has_the_verdict_first_and_last() -> None:
     lines = full_text(play(config())).splitlines()
     assert lines[0] == "virtual: all held"
     assert lines[-1] == "Verdict: all held"
 
 
-def test_full_report_names_the_failed_check() -> None:
+def test_simulator_report_names_the_failed_check() -> None:
     text = full_text(play(config(), AnswersTwice))
     assert "Verdict: DID NOT HOLD (no duplicate answers)" in text
     assert "BROKEN  no duplicate answers: 20, allowed 0" in text
 
 
-def test_full_report_shows_the_first_incorrect_replies_and_a_next_command() -> None:
+def test_simulator_report_shows_the_first_incorrect_replies_and_a_next_command() -> None:
     wrong = tuple(Entry(at=float(number), text=f"incorrect: {number}") for number in range(9))
     report = replace(play(config(), AnswersTwice), journal=wrong, trail="runs/here")
     lines = full_text(report).splitlines()
@@ -119,14 +119,14 @@ def test_full_report_shows_the_first_incorrect_replies_and_a_next_command() -> N
     assert any(line.startswith("  typed-raft audit summary runs/here ") for line in lines)
 
 
-def test_full_report_counts_the_restarts_of_each_replica() -> None:
+def test_simulator_report_counts_the_restarts_of_each_replica() -> None:
     restarts = [Restart(time=number, replica="0001", after_s=0.5) for number in (1, 2)]
     lines = full_text(play(config(*restarts))).splitlines()
     told = {line.split()[0]: line.endswith(", restarts 2") for line in lines if " ready " in line}
     assert told == {"0000": False, "0001": True, "0002": False}
 
 
-def test_full_report_omits_unknown_replica_figures() -> None:
+def test_simulator_report_omits_unknown_replica_figures() -> None:
     report = play(config())
     first = replace(report.replicas[0], ready_ms=12.0, ready_cpu_ms=9.0, cpu_s=0.5, memory_peak_kb=20_480, exit_ms=3.0)
     virtual = replace(report.replicas[1], ready_ms=12.0, ready_cpu_ms=None, cpu_s=None, exit_ms=None)
@@ -139,14 +139,14 @@ def test_full_report_omits_unknown_replica_figures() -> None:
     ]
 
 
-def test_summary_of_a_failed_run_gives_scenario_seed_and_failed_check() -> None:
+def test_summary_of_a_failed_simulation_gives_scenario_seed_and_failed_check() -> None:
     line, broken = summary_line(play(config(), AnswersTwice, seed=9)).splitlines()
     assert line.startswith("FAILED  virtual")
     assert "seed 9" in line
     assert broken.strip() == "no duplicate answers: 20, allowed 0"
 
 
-def test_the_closing_table_sums_up_by_scenario() -> None:
+def test_final_simulator_table_sums_up_the_runs_by_scenario() -> None:
     reports = [play(config()), play(config(), AnswersTwice), play(config(), Obedient, seed=2)]
     table = summary_table(reports).splitlines()
     assert len(table) == 3
@@ -154,12 +154,12 @@ def test_the_closing_table_sums_up_by_scenario() -> None:
     assert table[-1] == "3 runs: 1 did not hold."
 
 
-def test_json_tells_whether_all_runs_passed() -> None:
+def test_simulator_json_tells_whether_all_runs_passed() -> None:
     assert b'"passed": true' in encode_reports([play(config())])[:60]
     assert b'"passed": false' in encode_reports([play(config()), play(config(), AnswersTwice)])[:60]
 
 
-def test_unmeasured_latency_is_shown_as_none_not_zero() -> None:
+def test_simulator_shows_an_unmeasured_latency_as_none_not_zero() -> None:
     report = play(SETTING, Silent)
     shown = full_text(report)
     assert "every answer        none" in shown

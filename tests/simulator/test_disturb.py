@@ -50,27 +50,27 @@ def disturbances(actions: list[Action]) -> list[AnyEvent | None]:
         (Buffers(time=1, datagrams=0), "a socket holds any number of datagrams of replicas from now on"),
     ],
 )
-def test_disturbance_reaches_the_machines_on_time_and_is_logged(event: AnyEvent, text: str) -> None:
+def test_simulator_injects_a_machine_fault_at_its_scheduled_time_and_logs_it(event: AnyEvent, text: str) -> None:
     stage = staged(event, leader=None)
     assert disturbances(stage.until(0.999)) == []
     assert disturbances(stage.until(1.0)) == [event]
     assert [(entry.at, entry.text) for entry in stage.run.journal.entries] == [(1.0, text)]
 
 
-def test_heal_ends_machine_disturbances() -> None:
+def test_simulator_heal_event_ends_machine_faults() -> None:
     stage = staged(Slow(time=1), Heal(time=2))
     stage.until(1.0)
     assert disturbances(stage.until(2.0)) == [None]
     assert stage.run.journal.entries[-1].text == "network and machines are healed of everything"
 
 
-def test_the_end_of_partitions_leaves_disturbances_on() -> None:
+def test_simulator_event_that_ends_partitions_leaves_machine_faults_on() -> None:
     stage = staged(Slow(time=1), PartEnd(time=2))
     stage.until(1.0)
     assert disturbances(stage.until(2.0)) == []
 
 
-def test_each_event_is_counted_by_its_type_when_it_happens() -> None:
+def test_simulator_counts_each_injected_fault_by_its_type_when_it_happens() -> None:
     stage = staged(Slow(time=1), Slow(time=2), Drops(time=1, rate=0.1), PartStar(time=1), Hostile(time=3))
     stage.until(0.9)
     assert stage.run.injected == {}
@@ -80,7 +80,7 @@ def test_each_event_is_counted_by_its_type_when_it_happens() -> None:
     assert stage.run.injected["hostile"] == 1
 
 
-def test_waiting_event_is_counted_once_and_only_when_it_happens() -> None:
+def test_simulator_counts_a_fault_that_waits_for_a_leader_once_and_only_when_it_happens() -> None:
     stage = staged(CutLink(time=1), leader=None)
     stage.until(2.0)
     assert stage.run.injected == {}
@@ -88,20 +88,20 @@ def test_waiting_event_is_counted_once_and_only_when_it_happens() -> None:
     assert stage.run.injected == {"cut_link": 1}
 
 
-def test_abandoned_event_is_never_counted() -> None:
+def test_simulator_never_counts_a_fault_that_was_cancelled_while_waiting_for_a_leader() -> None:
     stage = staged(CutLink(time=1), KillLeader(time=1), PartEnd(time=2), leader=None)
     stage.until(2.0)
     stage.say(LEADER, "FFFF", "append", LEADER)
     assert stage.run.injected == {"kill_leader": 1}
 
 
-def test_harmless_events_are_not_counted_as_faults() -> None:
+def test_simulator_does_not_count_harmless_scenario_events_as_faults() -> None:
     stage = staged(Caption(time=1, text="Look."), Resume(time=1), Heal(time=1), PartEnd(time=1))
     stage.until(1.0)
     assert stage.run.injected == {}
 
 
-def test_injected_events_do_not_depend_on_their_order_in_the_configuration() -> None:
+def test_injected_faults_do_not_depend_on_their_order_in_the_scenario_file() -> None:
     events = (Pause(time=2, replica="follower"), Delay(time=1), Slow(time=3))
     first, second = staged(*events), staged(*reversed(events))
     for stage in (first, second):
@@ -110,7 +110,7 @@ def test_injected_events_do_not_depend_on_their_order_in_the_configuration() -> 
     assert first.run.injected == second.run.injected == {"pause": 1, "delay": 1, "slow": 1}
 
 
-def test_model_replicas_pass_with_machine_disturbances_configured() -> None:
+def test_correct_model_replicas_pass_a_simulation_with_machine_faults_configured() -> None:
     assert play(config(Slow(time=1), LateTimers(time=1), Buffers(time=1), Heal(time=2))).passed
 
 
@@ -123,7 +123,7 @@ def ended(stage: Stage) -> tuple[Run, list[str]]:
     return stage.run, [getattr(action, "replica", "") for action in actions]
 
 
-def test_a_run_can_be_ended_before_its_time() -> None:
+def test_simulation_can_be_ended_before_its_scheduled_end() -> None:
     stage = staged()
     stage.until(1.0)
     run, names = ended(stage)
@@ -132,7 +132,7 @@ def test_a_run_can_be_ended_before_its_time() -> None:
     assert (run.ended_at, run.next_time, run.violations.aborted) == (1.5, None, "")
 
 
-def test_ending_a_run_twice_has_no_further_effect() -> None:
+def test_ending_a_simulation_twice_has_no_further_effect() -> None:
     stage = staged()
     ended(stage)
     stage.now = 3.0
@@ -140,7 +140,7 @@ def test_ending_a_run_twice_has_no_further_effect() -> None:
     assert (run.ended_at, names) == (0.0, [])
 
 
-def test_events_still_waiting_at_the_end_of_a_run_are_logged() -> None:
+def test_simulator_logs_faults_that_still_wait_for_a_leader_when_it_is_ended_early() -> None:
     stage = staged(KillLeader(time=1), leader=None)
     stage.until(1.0)
     run, _ = ended(stage)

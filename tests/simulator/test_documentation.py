@@ -40,12 +40,12 @@ def item(text: str, name: str) -> str:
 
 
 @pytest.mark.parametrize("field", Config.__struct_fields__)
-def test_every_field_of_a_configuration_is_in_the_reference(field: str) -> None:
+def test_simulator_reference_documents_every_configuration_field(field: str) -> None:
     row(REFERENCE, field)
 
 
 @pytest.mark.parametrize("field", RANGES)
-def test_the_reference_has_the_range_and_the_default_of_every_number(field: str) -> None:
+def test_simulator_reference_gives_the_range_and_the_default_of_every_number(field: str) -> None:
     low, high = RANGES[field]
     described = row(REFERENCE, field)
     if field not in {"replicas", "seed"}:
@@ -56,40 +56,40 @@ def test_the_reference_has_the_range_and_the_default_of_every_number(field: str)
 
 
 @pytest.mark.parametrize("event", get_args(AnyEvent))
-def test_every_event_and_its_parameters_are_in_the_reference(event: type[msgspec.Struct]) -> None:
+def test_simulator_reference_documents_every_event_and_its_parameters(event: type[msgspec.Struct]) -> None:
     described = item(EVENTS, str(event.__struct_config__.tag))
     for field in event.__struct_fields__:
         assert field == "time" or f"`{field}`" in described
 
 
-def test_the_reference_has_no_event_that_does_not_exist() -> None:
+def test_simulator_reference_names_no_event_that_does_not_exist() -> None:
     assert set(re.findall(r"^- `(\w+)`", EVENTS, re.MULTILINE)) == set(EVENT_TYPES)
 
 
-def test_protocol_page_names_its_events_benchmarks_and_thresholds() -> None:
+def test_simulator_protocol_page_names_its_events_benchmarks_and_thresholds() -> None:
     names = [str(event.__struct_config__.tag) for event in CONTRACT_EVENTS]
     names += Benchmarks.__struct_fields__
     names += [field for field in Tests.__struct_fields__ if field != "benchmarks"]
     assert [name for name in names if f"`{name}`" not in CONTRACT] == []
 
 
-def test_example_in_the_protocol_page_is_a_valid_configuration() -> None:
+def test_example_in_the_simulator_protocol_page_is_a_valid_configuration() -> None:
     (example,) = re.findall(r"```json\n(.*?)```", CONTRACT, re.DOTALL)
     assert len(parse(example.encode(), "example").config.events) == 3
 
 
 @pytest.mark.parametrize("record", [Report, RequestStats, Latency])
-def test_every_field_of_the_json_report_is_in_the_reference(record: type[Report]) -> None:
+def test_simulator_reference_documents_every_field_of_the_json_report(record: type[Report]) -> None:
     report = REFERENCE.split("## The JSON report")[1]
     assert [field.name for field in dataclasses.fields(record) if f"`{field.name}`" not in report] == []
 
 
-def test_every_check_is_in_the_reference() -> None:
+def test_simulator_reference_documents_every_check() -> None:
     checks = REFERENCE.split("## What is checked")[1].split("## ")[0]
     assert [check.name for check in play(config()).checks if check.name not in checks] == []
 
 
-def test_every_option_is_in_the_reference(capsys: pytest.CaptureFixture[str]) -> None:
+def test_simulator_reference_documents_every_option(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         parse_arguments(["--help"])
     options = set(re.findall(r"--[a-z]+", capsys.readouterr().out)) - {"--help"}

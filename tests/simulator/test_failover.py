@@ -12,7 +12,7 @@ from tests.simulator.stage import LEADER, Stage, config
 A, B = NodeId("0000"), NodeId("0001")
 
 
-def test_a_failover_ends_with_the_first_ok_of_another_replica_to_a_later_request() -> None:
+def test_measured_failover_ends_with_the_first_ok_of_another_replica_to_a_later_request() -> None:
     failovers = Failovers()
     failovers.begin(10.0, A, "killed")
     failovers.served(10.1, B, sent_at=9.9)
@@ -21,14 +21,14 @@ def test_a_failover_ends_with_the_first_ok_of_another_replica_to_a_later_request
     assert failovers.all[0].took_s == 0.5
 
 
-def test_an_old_leader_that_still_answers_does_not_end_the_failover() -> None:
+def test_reply_of_the_old_leader_does_not_end_the_measured_failover() -> None:
     failovers = Failovers()
     failovers.begin(10.0, A, "cut off")
     failovers.served(10.1, A, sent_at=10.05)
     assert failovers.all[0].took_s is None
 
 
-def test_restored_old_leader_ends_the_failover_by_answering() -> None:
+def test_reply_of_a_reconnected_old_leader_ends_the_measured_failover() -> None:
     failovers = Failovers()
     failovers.begin(10.0, A, "cut off")
     failovers.give_back("paused")
@@ -39,7 +39,7 @@ def test_restored_old_leader_ends_the_failover_by_answering() -> None:
     assert failovers.all[0].took_s == 2.0
 
 
-def test_a_leader_that_is_killed_cut_off_or_paused_begins_a_failover() -> None:
+def test_simulator_starts_timing_a_failover_when_the_leader_is_killed_cut_off_or_paused() -> None:
     stage = Stage(
         config(
             PauseEvent(time=1),
@@ -56,7 +56,7 @@ def test_a_leader_that_is_killed_cut_off_or_paused_begins_a_failover() -> None:
     assert causes == [(LEADER, "paused"), (LEADER, "cut off"), (LEADER, "killed")]
 
 
-def test_paused_follower_begins_no_failover() -> None:
+def test_simulator_times_no_failover_for_a_paused_follower() -> None:
     stage = Stage(config(PauseEvent(time=1, replica="0002"), requests=1))
     stage.say(LEADER, "0001", "append", leader=LEADER)
     stage.until(2.0)

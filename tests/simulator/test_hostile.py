@@ -41,19 +41,19 @@ def is_valid(payload: bytes) -> bool:
     return message.src in replica_ids(5) and abs(message.term) < 2**63
 
 
-def test_no_hostile_datagram_is_a_valid_message() -> None:
+def test_no_garbage_datagram_that_the_simulator_generates_is_a_valid_message() -> None:
     hostile = source()
     assert not [payload for payload in (hostile.make(TARGET) for _ in range(20_000)) if is_valid(payload)]
 
 
-def test_hostile_datagrams_fit_into_a_datagram_and_reach_its_limit() -> None:
+def test_garbage_datagrams_of_the_simulator_fit_into_a_datagram_and_reach_its_size_limit() -> None:
     hostile = source()
     sizes = [len(hostile.make(TARGET)) for _ in range(2_000)]
     assert max(sizes) == DATAGRAM_BYTES_MAX
     assert min(sizes) == 0
 
 
-def test_hostile_datagrams_pose_as_peers_and_as_outsiders() -> None:
+def test_garbage_datagrams_of_the_simulator_pose_as_peers_and_as_outsiders() -> None:
     hostile = source()
     payloads = [hostile.make(TARGET) for _ in range(500)]
     assert any(b'"src":"0001"' in payload for payload in payloads)
@@ -61,19 +61,19 @@ def test_hostile_datagrams_pose_as_peers_and_as_outsiders() -> None:
     assert not any(b'"src":"0000"' in payload for payload in payloads)
 
 
-def test_same_seed_makes_the_same_hostile_datagrams() -> None:
+def test_same_seed_makes_the_simulator_generate_the_same_garbage_datagrams() -> None:
     first, second, other = source(3), source(3), source(4)
     stream = [first.make(TARGET) for _ in range(100)]
     assert stream == [second.make(TARGET) for _ in range(100)]
     assert stream != [other.make(TARGET) for _ in range(100)]
 
 
-def test_hostile_datagrams_need_no_captured_messages() -> None:
+def test_simulator_generates_garbage_datagrams_without_any_captured_messages() -> None:
     hostile = HostileSource(random.Random(1), replica_ids(3))
     assert not any(is_valid(hostile.make(TARGET)) for _ in range(2_000))
 
 
-def test_hostile_source_does_not_capture_large_messages() -> None:
+def test_garbage_datagram_generator_does_not_capture_large_messages() -> None:
     hostile = HostileSource(random.Random(1), replica_ids(3))
     hostile.capture(b"y" * 10_000)
     assert not any(b"yyyy" in hostile.make(TARGET) for _ in range(500))

@@ -84,7 +84,7 @@ def played(event: AnyEvent, monkeypatch: pytest.MonkeyPatch) -> Run:
     return run
 
 
-def test_restart_of_an_already_exited_process_starts_a_live_one(
+def test_simulator_restart_of_an_already_exited_process_starts_a_live_one(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     run = played(Restart(time=0.0, after_s=0.0), monkeypatch)
@@ -94,7 +94,7 @@ def test_restart_of_an_already_exited_process_starts_a_live_one(
     assert replica.exit == Exit(code=0, took_ms=0.0)
 
 
-def test_kill_of_an_already_exited_process_records_one_exit(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_kill_of_an_already_exited_process_records_one_exit(monkeypatch: pytest.MonkeyPatch) -> None:
     run = played(KillLeader(time=0.0), monkeypatch)
     replica = run.cluster.replicas[LEADER]
     assert (replica.incarnation, replica.state, replica.exit) == (1, State.KILLED, Exit(code=1))

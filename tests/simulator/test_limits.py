@@ -77,14 +77,14 @@ def with_event(kind: str, parameters: str) -> str:
         ("delay", '"tail": "long"', "tail` must be true or false, not a string."),
     ],
 )
-def test_bad_event_parameter_is_a_one_line_error(kind: str, parameters: str, sentence: str) -> None:
+def test_bad_event_parameter_in_a_scenario_is_a_one_line_error(kind: str, parameters: str, sentence: str) -> None:
     with pytest.raises(ConfigError) as raised:
         config_of(with_event(kind, parameters))
     assert str(raised.value) == f"x.json: `extra_events[0].{sentence}"
 
 
 @pytest.mark.parametrize("kind", ["wipe", "disk_full", "disk_error", "disk_hang", "disk_flip", "disk_misdirect"])
-def test_disk_fault_requires_durable_replicas(kind: str) -> None:
+def test_disk_fault_in_a_scenario_requires_durable_replicas(kind: str) -> None:
     event = with_event(kind, '"replica": "random"')
     with pytest.raises(ConfigError) as raised:
         config_of(event)
@@ -93,14 +93,14 @@ def test_disk_fault_requires_durable_replicas(kind: str) -> None:
 
 
 @pytest.mark.parametrize("cluster", ['"founders": 3, "redis": {}', '"redis": {"streams": 50}'])
-def test_wipe_events_are_refused_with_founders_or_streams(cluster: str) -> None:
+def test_scenario_cannot_combine_disk_wipes_with_membership_changes_or_streams(cluster: str) -> None:
     event = with_event("wipe", '"replica": "random"')
     with pytest.raises(ConfigError, match="cannot be combined with wipe events"):
         config_of(f'{event}, "durable": true, {cluster}')
 
 
 @pytest.mark.parametrize("ends", ['"a": "leader", "b": "leader"', '"a": "random", "b": "random"', '"a": "0001"'])
-def test_cut_link_may_use_the_same_role_for_both_ends(ends: str) -> None:
+def test_scenario_may_name_the_same_role_for_both_ends_of_a_cut_link(ends: str) -> None:
     assert len(config_of(with_event("cut_link", ends)).all_events) == 1
 
 
@@ -143,25 +143,25 @@ def test_cut_link_may_use_the_same_role_for_both_ends(ends: str) -> None:
         ),
     ],
 )
-def test_bad_configuration_field_is_a_one_line_error(fields: str, sentence: str) -> None:
+def test_bad_field_in_a_scenario_file_is_a_one_line_error(fields: str, sentence: str) -> None:
     with pytest.raises(ConfigError) as raised:
         config_of(fields)
     assert str(raised.value) == f"x.json: {sentence}"
 
 
-def test_a_value_in_the_environment_must_be_text() -> None:
+def test_environment_variable_in_a_scenario_must_be_a_string() -> None:
     with pytest.raises(ConfigError, match=r"must be a string, not a whole number\.$"):
         config_of('"environment": {"RAFT_THRIFTY": 0}')
 
 
-def test_configuration_defaults_to_standard_machines_and_no_environment() -> None:
+def test_scenario_configuration_defaults_to_standard_machines_and_no_environment() -> None:
     config = config_of('"mix": 0.5')
     assert (config.environment, config.virtual) == ({}, Virtual())
     assert (config.virtual.latency_ms, config.virtual.haste) == ((0.05, 0.25), 0.0)
     assert (config.virtual.clocks, config.virtual.storage) == ("random", "memory")
 
 
-def test_configuration_accepts_values_at_their_bounds() -> None:
+def test_scenario_configuration_accepts_values_at_their_bounds() -> None:
     config = config_of('"virtual": {"latency_ms": [0, 60000], "haste": 0.99}, "environment": {"RAFT_THRIFTY": ""}')
     assert config.virtual.latency_ms == (0.0, 60_000.0)
     assert config.environment == {"RAFT_THRIFTY": ""}
@@ -169,17 +169,19 @@ def test_configuration_accepts_values_at_their_bounds() -> None:
 
 @pytest.mark.parametrize("kind", ["slow", "late_timers", "buffers", "hand_over", "disk_flip", "disk_misdirect"])
 @pytest.mark.parametrize("field", ["events", "extra_events"])
-def test_the_first_event_that_needs_virtual_time_is_named_with_its_place(field: str, kind: str) -> None:
+def test_simulator_names_the_first_scenario_event_that_needs_virtual_time_with_its_position(
+    field: str, kind: str
+) -> None:
     listed = ", ".join(f'{{"type": "{each}", "time": 1}}' for each in ("kill_leader", kind, "slow"))
     assert virtual_only(config_of(f'"durable": true, "{field}": [{listed}]')) == f"`{field}[1]` is {kind}"
 
 
 @pytest.mark.parametrize("kind", ["pause", "unseat"])
-def test_only_virtual_time_can_stop_a_clock(kind: str) -> None:
+def test_scenario_that_stops_a_clock_requires_virtual_time(kind: str) -> None:
     config = config_of(f'"extra_events": [{{"type": "{kind}", "time": 1, "stops_clock": true}}]')
     assert virtual_only(config) == "`extra_events[0]` has `stops_clock`"
 
 
-def test_events_possible_on_real_processes_need_no_virtual_time() -> None:
+def test_scenario_events_possible_on_real_processes_need_no_virtual_time() -> None:
     config = Config(lifetime=5, replicas=3, requests=1, events=(KillLeader(time=1),), extra_events=(PartStar(time=1),))
     assert virtual_only(config) is None

@@ -28,21 +28,21 @@ def complaint(fields: str, *, durable: bool = True) -> str:
 
 
 @pytest.mark.parametrize("kind", DAMAGES)
-def test_disk_damage_defaults_to_any_row_of_the_leader(kind: str) -> None:
+def test_simulated_disk_damage_defaults_to_any_row_of_the_leader(kind: str) -> None:
     (event,) = config_of(damaged(kind)).all_events
     assert (getattr(event, "replica", None), getattr(event, "row", None)) == ("leader", "any")
 
 
 @pytest.mark.parametrize("row", ["any", "state", "entry", "record"])
 @pytest.mark.parametrize("kind", DAMAGES)
-def test_disk_damage_row_type_round_trips_through_json(kind: str, row: str) -> None:
+def test_simulated_disk_damage_row_type_round_trips_through_json(kind: str, row: str) -> None:
     config = config_of(damaged(kind, f', "replica": "0004", "row": "{row}"'))
     again = parse(msgspec.json.encode(config), "x.json").config
     assert again == config
 
 
 @pytest.mark.parametrize("kind", DAMAGES)
-def test_disk_damage_with_an_unknown_row_or_replica_is_a_one_line_error(kind: str) -> None:
+def test_simulated_disk_damage_with_an_unknown_row_or_replica_is_a_one_line_error(kind: str) -> None:
     assert complaint(damaged(kind, ', "row": "log"')) == (
         "x.json: `extra_events[0].row` is 'log'; it must be any, state, entry or record."
     )
@@ -52,27 +52,27 @@ def test_disk_damage_with_an_unknown_row_or_replica_is_a_one_line_error(kind: st
 
 
 @pytest.mark.parametrize("kind", DAMAGES)
-def test_only_durable_replicas_have_disks_that_can_be_damaged(kind: str) -> None:
+def test_scenario_with_disk_damage_requires_durable_replicas(kind: str) -> None:
     assert complaint(damaged(kind), durable=False) == (
         f"x.json: `extra_events[0]` is {kind}, which requires `durable` replicas."
     )
 
 
 @pytest.mark.parametrize("kind", DAMAGES)
-def test_disk_damage_requires_virtual_time(kind: str) -> None:
+def test_simulated_disk_damage_requires_virtual_time(kind: str) -> None:
     assert virtual_only(config_of(damaged(kind))) == f"`extra_events[0]` is {kind}"
 
 
 @pytest.mark.parametrize("repeats", ["0", "100", "12.5"])
-def test_repeats_accepts_any_percentage(repeats: str) -> None:
+def test_scenario_accepts_any_percentage_of_repeated_requests(repeats: str) -> None:
     assert config_of(f'"repeats": {repeats}').repeats == float(repeats)
 
 
 @pytest.mark.parametrize(("repeats", "shown"), [("-1", "-1"), ("101", "101")])
-def test_repeats_outside_0_to_100_is_rejected(repeats: str, shown: str) -> None:
+def test_scenario_rejects_a_percentage_of_repeated_requests_outside_0_to_100(repeats: str, shown: str) -> None:
     assert complaint(f'"repeats": {repeats}') == f"x.json: `repeats` is {shown}; it must be from 0 to 100."
 
 
-def test_repeats_is_off_by_default_and_needs_no_virtual_time() -> None:
+def test_repeated_requests_are_off_by_default_in_a_scenario_and_need_no_virtual_time() -> None:
     assert config_of('"mix": 0.5').repeats == 0
     assert virtual_only(config_of('"repeats": 50')) is None

@@ -20,7 +20,7 @@ def test_scenario_file_needs_only_lifetime_replicas_and_requests() -> None:
     assert config.tests.maximum_put_fail_fraction == 0.5
 
 
-def test_fields_of_other_simulators_are_ignored() -> None:
+def test_scenario_loader_ignores_the_fields_of_other_simulators() -> None:
     loaded = parse(
         f'{{{GOOD}, "colour": "red", "tests": {{"speed": 1, "benchmarks": {{"x": []}}}}}}'.encode(), "x.json"
     )
@@ -36,17 +36,17 @@ def test_fields_of_other_simulators_are_ignored() -> None:
         ("x" * 100, f"`{'x' * 40}...`"),
     ],
 )
-def test_ignored_field_is_reported_with_a_similar_known_name(field: str, remark: str) -> None:
+def test_scenario_loader_reports_an_ignored_field_with_a_similar_known_name(field: str, remark: str) -> None:
     assert parse(f'{{{GOOD}, "{field}": 1}}'.encode(), "x.json").ignored == (remark,)
 
 
-def test_of_many_ignored_fields_only_the_first_are_named() -> None:
+def test_scenario_loader_names_only_the_first_of_many_ignored_fields() -> None:
     fields = ", ".join(f'"{number}": {"9" * 5_000}' for number in range(12))
     ignored = parse(f"{{{GOOD}, {fields}}}".encode(), "x.json").ignored
     assert (ignored[0], len(ignored), ignored[-1]) == ("`0`", 11, "2 more fields")
 
 
-def test_events_of_both_lists_are_played_in_the_order_of_time() -> None:
+def test_scenario_events_and_extra_events_are_merged_in_time_order() -> None:
     text = (
         f'{{{GOOD}, "events": [{{"type": "kill_leader", "time": 9}}], '
         '"extra_events": [{"type": "pause", "time": 4}]}'
@@ -60,7 +60,7 @@ def test_built_in_scenario_round_trips_through_its_file(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_built_in_scenarios_keep_own_events_where_other_simulators_ignore_them(name: str) -> None:
+def test_built_in_scenarios_list_only_events_of_the_common_protocol_in_the_events_field(name: str) -> None:
     config = SCENARIOS[name].config
     assert all(event.__class__.__base__ is KillLeader.__base__ for event in config.events)
 
@@ -178,13 +178,13 @@ def test_scenario_file_is_read_in_any_encoding(encoding: str) -> None:
     assert parse(text.encode(encoding), "x.json") == parse(text.encode(), "x.json")
 
 
-def test_integer_field_accepts_a_zero_fraction() -> None:
+def test_integer_field_of_a_scenario_accepts_a_zero_fraction() -> None:
     text = '{"lifetime": 6.0, "replicas": 5.0, "requests": 60.00, "environment": {"A": "5.0 \\" 5.0"}}'
     config = parse(text.encode(), "x.json").config
     assert (config.replicas, config.requests, config.environment) == (5, 60, {"A": '5.0 " 5.0'})
 
 
-def test_a_file_that_is_not_utf8_is_refused() -> None:
+def test_scenario_file_that_is_not_utf8_is_refused() -> None:
     with pytest.raises(ConfigError, match=r"^x.json: byte 1 is not UTF-8; a configuration is JSON in UTF-8.$"):
         parse(b"{\xff}", "x.json")
 

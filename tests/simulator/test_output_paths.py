@@ -19,7 +19,7 @@ check_report = partial(check_file, what="the report")
 NO_PROC = pytest.mark.skipif(sys.platform != "linux", reason="there is no /proc, where nobody may write")
 
 
-def test_output_path_check_leaves_no_file_behind(tmp_path: Path) -> None:
+def test_simulator_output_path_check_leaves_no_file_behind(tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to(tmp_path / "target")
     check_report(tmp_path / "new.json")
     check_report(tmp_path / "link")
@@ -28,7 +28,7 @@ def test_output_path_check_leaves_no_file_behind(tmp_path: Path) -> None:
     assert [path.name for path in tmp_path.iterdir()] == ["link"]
 
 
-def test_output_path_check_leaves_an_existing_file_unchanged(tmp_path: Path) -> None:
+def test_simulator_output_path_check_leaves_an_existing_file_unchanged(tmp_path: Path) -> None:
     path = tmp_path / "old.json"
     path.write_text("old")
     before = path.stat()
@@ -38,14 +38,14 @@ def test_output_path_check_leaves_an_existing_file_unchanged(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("path", ["none/x.json", "", "file/x.json"])
-def test_report_path_without_a_parent_directory_is_refused(path: str, tmp_path: Path) -> None:
+def test_simulator_refuses_report_path_without_a_parent_directory(path: str, tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(ConfigError, match=r": cannot write the report; name a file in an existing directory"):
         check_report(tmp_path / path)
 
 
 @pytest.mark.parametrize("path", ["none/x", "file"])
-def test_trail_directory_without_a_parent_directory_is_refused(path: str, tmp_path: Path) -> None:
+def test_simulator_refuses_audit_trail_directory_without_a_parent_directory(path: str, tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(ConfigError, match=r": cannot write trails; name a directory, or a new one inside an existing"):
         check_directory(tmp_path / path)
@@ -61,7 +61,7 @@ def test_trail_directory_without_a_parent_directory_is_refused(path: str, tmp_pa
         (lambda: check_directory(Path("/proc/x")), r"^/proc/x: cannot write trails: [a-z ]+\.$"),
     ],
 )
-def test_output_path_refused_by_the_system_is_reported_with_the_reason(try_it, sentence) -> None:
+def test_simulator_reports_output_path_refused_by_the_system_with_the_reason(try_it, sentence) -> None:
     with pytest.raises(ConfigError, match=sentence):
         try_it()
 
@@ -78,7 +78,7 @@ def test_output_path_refused_by_the_system_is_reported_with_the_reason(try_it, s
         ("shrink 1 --out", "the scenario"),
     ],
 )
-def test_every_command_refuses_an_unwritable_output_path_at_once(command, what, capsys) -> None:
+def test_every_simulator_command_refuses_an_unwritable_output_path_at_once(command, what, capsys) -> None:
     assert main([*command.split(), "/proc/x"]) == 2
     out, error = capsys.readouterr()
     assert out == ""
@@ -97,7 +97,7 @@ def test_every_command_refuses_an_unwritable_output_path_at_once(command, what, 
         "shrink kill-leader --seed 1 --plain",
     ],
 )
-def test_closed_stdout_pipe_exits_141_without_an_error_message(command: str, tmp_path: Path) -> None:
+def test_simulator_exits_141_without_an_error_message_on_a_closed_stdout_pipe(command: str, tmp_path: Path) -> None:
     """The read end of the pipe is closed."""
     read_end, write_end = os.pipe()
     os.close(read_end)

@@ -51,7 +51,7 @@ def ended(process: Process) -> bool:
     return process.poll() is not None
 
 
-def test_exited_process_reports_its_exit_code_and_last_output(spawn: Spawn) -> None:
+def test_simulator_reports_the_exit_code_and_last_output_of_an_exited_replica_process(spawn: Spawn) -> None:
     process = spawn("import sys; print('out'); print('first\\nlast', file=sys.stderr); sys.exit(7)")
     assert ended(process)
     how = process.poll()
@@ -63,7 +63,7 @@ def test_exited_process_reports_its_exit_code_and_last_output(spawn: Spawn) -> N
     assert how.memory_peak_kb > 1_000
 
 
-def test_last_output_comes_from_stdout_when_stderr_is_empty(spawn: Spawn) -> None:
+def test_simulator_takes_a_replicas_last_output_from_stdout_when_stderr_is_empty(spawn: Spawn) -> None:
     process = spawn("print('only this')")
     assert ended(process)
     how = process.poll()
@@ -71,7 +71,7 @@ def test_last_output_comes_from_stdout_when_stderr_is_empty(spawn: Spawn) -> Non
     assert how.last_words == "only this"
 
 
-def test_a_process_is_ended_by_sigterm_and_waited_for(spawn: Spawn) -> None:
+def test_simulator_ends_a_replica_process_by_sigterm_and_waits_for_it(spawn: Spawn) -> None:
     process = spawn("import time; print('up'); time.sleep(60)")
     printed(process, "up")
     began = time.monotonic()
@@ -82,7 +82,7 @@ def test_a_process_is_ended_by_sigterm_and_waited_for(spawn: Spawn) -> None:
     assert 0 < how.took_ms <= (time.monotonic() - began) * 1000
 
 
-def test_a_process_that_ignores_sigterm_is_killed_after_its_grace(spawn: Spawn) -> None:
+def test_simulator_kills_a_replica_process_that_ignores_sigterm_after_a_grace_period(spawn: Spawn) -> None:
     process = spawn("import signal, time; signal.signal(15, signal.SIG_IGN); print('up'); time.sleep(60)")
     printed(process, "up")
     how = process.terminate(process.drain, grace_s=0.1)
@@ -90,7 +90,7 @@ def test_a_process_that_ignores_sigterm_is_killed_after_its_grace(spawn: Spawn) 
     assert how.code == -signal.SIGKILL
 
 
-def test_a_paused_process_can_be_terminated(spawn: Spawn) -> None:
+def test_simulator_can_terminate_a_paused_replica_process(spawn: Spawn) -> None:
     process = spawn("import time; print('up'); time.sleep(60)")
     printed(process, "up")
     process.pause()
@@ -98,7 +98,7 @@ def test_a_paused_process_can_be_terminated(spawn: Spawn) -> None:
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
-def test_pause_also_stops_the_children_of_a_replica(spawn: Spawn) -> None:
+def test_simulator_pauses_the_child_processes_of_a_replica_too(spawn: Spawn) -> None:
     process = spawn(
         "import signal, subprocess\n"
         "child = subprocess.Popen(['sleep', '60'])\n"
@@ -114,13 +114,13 @@ def test_pause_also_stops_the_children_of_a_replica(spawn: Spawn) -> None:
         time.sleep(0.01)
 
 
-def test_a_process_that_prints_much_is_not_blocked_and_only_the_end_is_kept(spawn: Spawn) -> None:
+def test_simulator_does_not_block_a_replica_that_prints_much_and_keeps_only_the_end(spawn: Spawn) -> None:
     process = spawn("for n in range(100_000): print('line', n)\nprint('the end')")
     printed(process, "the end")
     assert sum(map(len, process.stdout.chunks)) <= 16 * 4096
 
 
-def test_children_of_a_replica_are_terminated_with_it(spawn: Spawn) -> None:
+def test_simulator_terminates_the_child_processes_of_a_replica_with_it(spawn: Spawn) -> None:
     process = spawn(
         "import subprocess, sys, time\n"
         "child = subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(60)'])\n"
@@ -143,7 +143,7 @@ def is_running(pid: int) -> bool:
         return False
 
 
-def test_processor_time_is_known_while_a_process_runs(spawn: Spawn) -> None:
+def test_simulator_knows_the_cpu_time_of_a_running_replica_process(spawn: Spawn) -> None:
     process = spawn("sum(range(3_000_000)); print('up'); import time; time.sleep(60)")
     printed(process, "up")
     cpu_s = process.cpu_s()
@@ -151,7 +151,7 @@ def test_processor_time_is_known_while_a_process_runs(spawn: Spawn) -> None:
     assert 0 < cpu_s < 10
 
 
-def test_executable_of_an_unknown_format_is_a_one_line_error(tmp_path: Path) -> None:
+def test_replica_executable_of_an_unknown_format_is_a_one_line_error(tmp_path: Path) -> None:
     program = tmp_path / "broken"
     program.write_bytes(b"nothing that can run\0")
     program.chmod(0o755)

@@ -20,14 +20,14 @@ def refusal(what):
     return str(caught.value)
 
 
-def test_non_executable_python_file_is_run_with_this_interpreter(tmp_path):
+def test_simulator_runs_a_non_executable_python_replica_with_its_own_interpreter(tmp_path):
     path = program(tmp_path, name="replica.py", mode=0o644)
     assert command_of(path) == (sys.executable, str(path))
     path.chmod(0o755)
     assert command_of(path) == (str(path),)
 
 
-def test_a_program_may_have_arguments_and_a_name_with_spaces(tmp_path):
+def test_replica_command_may_have_arguments_and_a_name_with_spaces(tmp_path):
     path = program(tmp_path, name="my replica")
     assert command_of(path) == (str(path),)
     assert command_of(f"'{path}' --level 'very high'") == (str(path), "--level", "very high")

@@ -129,17 +129,17 @@ def test_generic_simulator_modules_do_not_import_the_replica(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", INNER)
-def test_only_virtual_time_modules_may_import_audit_and_none_imports_node(name: str) -> None:
+def test_only_the_simulators_virtual_time_modules_import_audit_and_none_imports_node(name: str) -> None:
     allowed = OURS - ({"node"} if name.startswith("virtual/") else {"node", "audit"})
     assert tops(imports_of(INNER[name])) & OURS <= allowed
 
 
-def test_virtual_package_does_not_import_explore() -> None:
+def test_virtual_time_simulator_does_not_import_the_fuzzer() -> None:
     found = {name: replica_packages(imports_of(path)) for name, path in INNER.items() if name.startswith("virtual/")}
     assert {name for name, known in found.items() if "simulator.explore" in known} == set()
 
 
-def test_replica_aware_packages_are_imported_lazily_by_three_modules() -> None:
+def test_only_three_simulator_modules_import_replica_code_and_they_do_so_lazily() -> None:
     found = {name: replica_packages(imports_of(path)) for name, path in OUTER.items()}
     assert {name: known for name, known in found.items() if known} == {
         "console/arguments": {"simulator.explore", "simulator.virtual"},
@@ -174,7 +174,7 @@ def test_every_random_generator_in_virtual_time_code_is_seeded(name: str) -> Non
     assert [call.lineno for call in unseeded] == []
 
 
-def test_every_module_exempt_from_the_purity_rule_exists() -> None:
+def test_every_simulator_module_exempt_from_the_import_restrictions_exists() -> None:
     assert OUTER_SHELL.keys() <= INNER.keys()
 
 
@@ -185,5 +185,5 @@ def test_simulator_core_uses_only_seeded_random_generators() -> None:
                 assert node.attr == "Random", f"{name} uses random.{node.attr} in line {node.lineno}"
 
 
-def test_the_standard_library_modules_that_are_forbidden_exist() -> None:
+def test_standard_library_modules_that_the_simulator_core_must_not_import_all_exist() -> None:
     assert (FORBIDDEN | IMPURE) - {"pykka"} <= sys.stdlib_module_names

@@ -62,7 +62,7 @@ def happened(report: Report) -> list[str]:
     return [entry.text for entry in report.journal if "the machine kept replicas waiting" not in entry.text]
 
 
-def test_baseline_program_passes_a_real_run() -> None:
+def test_baseline_replica_passes_a_simulation_with_real_processes() -> None:
     report = run(short(value_size=30_000), command_of(FLOOR))
     assert report.passed, broken(report)
     assert report.failures == 0
@@ -70,7 +70,7 @@ def test_baseline_program_passes_a_real_run() -> None:
     assert all(replica.cpu_s is not None and replica.exit_ms is not None for replica in report.replicas)
 
 
-def test_conforming_process_passes_under_kills_and_pauses() -> None:
+def test_correct_replica_process_passes_a_simulation_with_kills_and_pauses() -> None:
     events = (KillNonLeader(time=0.1), Pause(time=0.2, replica="leader"), Resume(time=0.4))
     report = misbehave("", short(*events))
     assert report.passed, broken(report)
@@ -78,7 +78,7 @@ def test_conforming_process_passes_under_kills_and_pauses() -> None:
     assert report.answers.max_ms > 100
 
 
-def test_requests_at_a_killed_leader_are_counted_separately() -> None:
+def test_simulator_counts_requests_at_a_killed_leader_separately() -> None:
     report = misbehave("", short(KillLeader(time=0.4), Pause(time=0.3, replica="0000")))
     assert report.requests.unanswered_killed > 0
     assert report.failovers[-1].cause == "killed"
@@ -86,7 +86,7 @@ def test_requests_at_a_killed_leader_are_counted_separately() -> None:
 
 
 @pytest.mark.parametrize("after_s", [0.0, 0.2])
-def test_restarted_process_sends_hello_and_is_reachable_under_its_name(after_s: float) -> None:
+def test_replica_process_restarted_by_the_simulator_sends_hello_and_is_reachable_under_its_name(after_s: float) -> None:
     restart = Restart(time=0.1, replica="0001", after_s=after_s)
     config = msgspec.structs.replace(short(restart, Flood(time=2.5, requests=40)), lifetime=3.0)
     report = run(config, command_of(FLOOR))
@@ -101,7 +101,7 @@ def test_restarted_process_sends_hello_and_is_reachable_under_its_name(after_s: 
     ]
 
 
-def test_messages_of_an_exiting_process_are_read_before_its_successor_starts() -> None:
+def test_simulator_reads_the_messages_of_an_exiting_process_before_it_starts_its_successor() -> None:
     restart = Restart(time=0.1, replica="0001", after_s=0.0)
     report = misbehave("says_much_at_its_end", msgspec.structs.replace(short(restart), lifetime=2.5))
     assert report.passed, broken(report)
@@ -117,15 +117,15 @@ def test_messages_of_an_exiting_process_are_read_before_its_successor_starts() -
         ("sends_garbage", "no incorrect response"),
     ],
 )
-def test_misbehaving_replica_fails_the_matching_check(fault: str, check: str) -> None:
+def test_misbehaving_replica_fails_the_matching_simulator_check(fault: str, check: str) -> None:
     assert check in broken(misbehave(fault))
 
 
-def test_replica_that_ignores_sigterm_is_killed_and_fails_the_check() -> None:
+def test_simulator_kills_a_replica_that_ignores_sigterm_and_fails_its_check() -> None:
     assert broken(misbehave("ignores_sigterm", grace_s=0.1)) == {"replicas end on SIGTERM"}
 
 
-def test_flood_loses_nothing_with_small_socket_buffers(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulated_request_flood_loses_nothing_with_small_socket_buffers(monkeypatch: pytest.MonkeyPatch) -> None:
     """The replicas' messages must be read from the system's buffers in time."""
     give_small_buffers(monkeypatch, most=20_000)
     config = short(Flood(time=0.1, requests=1_000), value_size=300, max_packets=10_000)
@@ -133,15 +133,15 @@ def test_flood_loses_nothing_with_small_socket_buffers(monkeypatch: pytest.Monke
     assert (report.requests.sent, report.failures) == (1_040, 0), broken(report)
 
 
-def test_late_hello_passes_if_no_peer_has_contacted_the_replica() -> None:
+def test_simulator_accepts_a_late_hello_if_no_peer_has_contacted_the_replica() -> None:
     assert misbehave("hello_is_late").passed
 
 
-def test_replica_with_much_output_is_drained_and_passes() -> None:
+def test_simulator_drains_a_replica_with_much_output_and_passes_it() -> None:
     assert misbehave("prints_much").passed
 
 
-def test_crashing_replica_fails_the_run_and_shows_its_traceback() -> None:
+def test_crashing_replica_fails_the_simulation_and_shows_its_traceback() -> None:
     report = misbehave("dies_by_itself")
     assert "no replica died by itself" in broken(report)
     died = next(replica for replica in report.replicas if replica.state == "died")
@@ -149,11 +149,11 @@ def test_crashing_replica_fails_the_run_and_shows_its_traceback() -> None:
     assert "RuntimeError: a bug of the replica" in died.last_words
 
 
-def test_replica_that_crashes_on_hostile_datagrams_fails_the_run() -> None:
+def test_replica_that_crashes_on_hostile_datagrams_fails_the_simulation() -> None:
     assert "no replica died by itself" in broken(misbehave("", short(Hostile(time=0.1, per_second=50))))
 
 
-def test_replicas_write_their_trails_to_the_requested_directory(
+def test_simulated_replicas_write_their_audit_trails_to_the_requested_directory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("RAFT_TRAIL", raising=False)
@@ -171,7 +171,7 @@ def test_replicas_write_their_trails_to_the_requested_directory(
     assert sorted(path.name for path in Path(report.trail).iterdir()) == ["0000", "0001", "0002", "network.jsonl"]
 
 
-def test_replicas_get_the_configured_environment_on_top_of_the_inherited_one(
+def test_simulated_replicas_get_the_configured_environment_on_top_of_the_inherited_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("RAFT_TRAIL", raising=False)
@@ -189,7 +189,9 @@ def test_replicas_get_the_configured_environment_on_top_of_the_inherited_one(
     assert [path.read_text() for path in Path(report.trail).glob("000?")] == ["bluedark"] * 3
 
 
-def test_trail_directory_of_an_earlier_run_is_not_reused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_does_not_reuse_the_audit_trail_directory_of_an_earlier_run(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.delenv("RAFT_TRAIL", raising=False)
     earlier = tmp_path / "test-1" / "0000"
     earlier.parent.mkdir()

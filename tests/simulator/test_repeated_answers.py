@@ -22,7 +22,7 @@ def answers(stage: Stage, *kinds: tuple[Message, str]) -> Stage:
     return stage
 
 
-def test_two_replies_to_a_repeated_request_are_not_duplicates() -> None:
+def test_simulator_does_not_count_two_replies_to_a_resent_request_as_duplicates() -> None:
     stage = staged()
     first, second = twice(stage)
     answers(stage, (first, "ok"), (second, "ok"))
@@ -30,27 +30,27 @@ def test_two_replies_to_a_repeated_request_are_not_duplicates() -> None:
     assert (figures.ok, figures.duplicates, stage.run.violations.incorrect) == (1, 0, 0)
 
 
-def test_third_reply_to_a_repeated_request_is_a_duplicate() -> None:
+def test_simulator_counts_a_third_reply_to_a_resent_request_as_a_duplicate() -> None:
     stage = staged()
     first, second = twice(stage)
     answers(stage, (first, "ok"), (second, "ok"), (second, "ok"))
     assert (count_requests(stage.run).duplicates, stage.run.violations.incorrect) == (1, 0)
 
 
-def test_a_second_answer_before_anything_was_repeated_is_a_duplicate() -> None:
+def test_simulator_counts_a_second_reply_before_any_resend_as_a_duplicate() -> None:
     stage = staged()
     first = stage.first_request()
     answers(stage, (first, "ok"), (first, "ok"))
     assert count_requests(stage.run).duplicates == 1
 
 
-def test_second_reply_from_the_same_replica_is_a_duplicate() -> None:
+def test_simulator_counts_a_second_reply_from_the_same_replica_as_a_duplicate() -> None:
     stage, first, _ = to_two_replicas()
     answers(stage, (first, "ok"), (first, "ok"))
     assert count_requests(stage.run).duplicates == 1
 
 
-def test_a_put_that_is_redirected_by_one_replica_may_be_done_by_the_other() -> None:
+def test_simulator_allows_a_put_redirected_by_one_replica_to_be_executed_by_the_other() -> None:
     stage, first, second = to_two_replicas()
     (elsewhere,) = requests_in(stage.answer(first, "redirect", leader=str(second["dst"])))
     assert elsewhere["MID"] != first["MID"]
@@ -62,14 +62,14 @@ def test_a_put_that_is_redirected_by_one_replica_may_be_done_by_the_other() -> N
     assert stage.run.violations.incorrect == 0
 
 
-def test_put_redirected_by_both_replicas_is_ruled_out() -> None:
+def test_simulator_rules_out_the_value_of_a_put_redirected_by_both_replicas() -> None:
     stage, first, second = to_two_replicas()
     answers(stage, (first, "redirect"), (second, "redirect"))
     assert attempt_of(stage, first).is_ruled_out
     assert attempt_of(stage, first).operation() is None
 
 
-def test_put_with_one_unanswered_copy_may_still_take_effect() -> None:
+def test_simulator_allows_put_with_one_unanswered_copy_to_still_take_effect() -> None:
     stage, first, _ = to_two_replicas()
     answers(stage, (first, "redirect"))
     operation = attempt_of(stage, first).operation()
@@ -77,7 +77,7 @@ def test_put_with_one_unanswered_copy_may_still_take_effect() -> None:
     assert operation.returned_at is None
 
 
-def test_repeated_put_completes_at_the_first_ok_from_any_replica() -> None:
+def test_simulator_completes_a_resent_put_at_the_first_ok_from_any_replica() -> None:
     stage, first, second = to_two_replicas()
     stage.answer(second)
     done_at = stage.now
@@ -89,7 +89,7 @@ def test_repeated_put_completes_at_the_first_ok_from_any_replica() -> None:
 
 
 @pytest.mark.parametrize("kind", ["redirect", "fail"])
-def test_repeated_request_is_retried_once_however_often_it_is_refused(kind: str) -> None:
+def test_simulated_client_retries_a_resent_request_once_however_often_it_is_refused(kind: str) -> None:
     stage, first, second = to_two_replicas()
     assert len(requests_in(stage.answer(first, kind))) == 1
     assert requests_in(stage.answer(second, kind)) == []
@@ -119,12 +119,12 @@ def right_and(value: str) -> Stage:
     raise AssertionError("the run had no get that was repeated")
 
 
-def test_repeated_get_may_get_the_same_reply_twice() -> None:
+def test_simulator_allows_a_resent_get_to_get_the_same_reply_twice() -> None:
     stage = right_and("")
     assert (stage.run.violations.incorrect, count_requests(stage.run).duplicates) == (0, 0)
 
 
-def test_wrong_second_reply_to_a_get_is_incorrect() -> None:
+def test_simulator_flags_a_wrong_second_reply_to_a_get() -> None:
     assert right_and("something else").run.violations.incorrect == 1
 
 
@@ -135,7 +135,7 @@ def waiting_at(stage: Stage, request: Message) -> int:
     return stage.run.clients.waiting_at[NodeId(str(request["dst"]))]
 
 
-def test_request_sent_to_two_replicas_is_pending_at_both() -> None:
+def test_simulator_counts_a_request_sent_to_two_replicas_as_pending_at_both() -> None:
     stage, first, second = to_two_replicas()
     assert (waiting_at(stage, first), waiting_at(stage, second)) == (1, 1)
     stage.answer(first)
@@ -154,7 +154,7 @@ def to_one_replica() -> tuple[Stage, Message]:
     raise AssertionError("some seed asks one replica twice")
 
 
-def test_request_sent_twice_to_one_replica_needs_one_reply() -> None:
+def test_simulator_expects_one_reply_to_a_request_sent_twice_to_one_replica() -> None:
     """It may take both for one request."""
     stage, request = to_one_replica()
     assert waiting_at(stage, request) == 1
@@ -164,12 +164,12 @@ def test_request_sent_twice_to_one_replica_needs_one_reply() -> None:
     assert (waiting_at(stage, request), stage.run.violations.incorrect) == (0, 0)
 
 
-def test_both_copies_of_a_request_count_towards_a_replicas_open_maximum() -> None:
+def test_simulator_counts_both_copies_of_a_request_in_a_replicas_peak_of_open_requests() -> None:
     stage, request = to_one_replica()
     assert stage.run.clients.open_max_at(NodeId(str(request["dst"]))) == 2
 
 
-def test_restarted_replica_has_no_pending_requests_from_before() -> None:
+def test_simulator_counts_no_earlier_requests_as_pending_at_a_restarted_replica() -> None:
     stage, first, second = to_two_replicas()
     for request in (first, second):
         stage.run.clients.forget_waiting(NodeId(str(request["dst"])))
@@ -178,7 +178,7 @@ def test_restarted_replica_has_no_pending_requests_from_before() -> None:
     assert waiting_at(stage, first) == 0
 
 
-def test_no_request_is_repeated_when_all_replicas_are_dead() -> None:
+def test_simulator_resends_no_request_when_all_replicas_are_dead() -> None:
     stage = staged()
     stage.first_request()
     for replica in stage.run.cluster.replicas.values():
@@ -186,7 +186,7 @@ def test_no_request_is_repeated_when_all_replicas_are_dead() -> None:
     assert requests_in(stage.until(LONGEST_S)) == []
 
 
-def test_conforming_models_pass_with_repeated_requests() -> None:
+def test_correct_model_replicas_pass_a_simulation_with_resent_requests() -> None:
     asked = msgspec.structs.replace(config(requests=60, mix=0.5, lifetime=5.0), repeats=50.0)
     report = play(asked)
     assert broken(report) == set()

@@ -14,12 +14,12 @@ def said(request: Message) -> Message:
     return {name: value for name, value in request.items() if name not in {"dst", "leader"}}
 
 
-def test_repeated_request_is_identical_to_the_original() -> None:
+def test_request_duplicated_by_the_simulator_is_identical_to_the_original() -> None:
     first, second = twice(staged())
     assert said(first) == said(second)
 
 
-def test_request_is_repeated_only_once() -> None:
+def test_simulator_duplicates_a_request_only_once() -> None:
     stage = staged()
     twice(stage)
     assert requests_in(stage.until(9.0)) == []
@@ -28,7 +28,7 @@ def test_request_is_repeated_only_once() -> None:
 
 
 @pytest.mark.parametrize(("repeats", "least", "most"), [(0, 0, 0), (30, 35, 85), (100, 190, 200)])
-def test_configured_share_of_requests_is_repeated(repeats: float, least: int, most: int) -> None:
+def test_simulator_duplicates_the_configured_share_of_requests(repeats: float, least: int, most: int) -> None:
     stage = staged(repeats=repeats, requests=200)
     for _ in range(120):
         for request in requests_in(stage.until(stage.now + 0.1 - 0.5)):
@@ -37,7 +37,7 @@ def test_configured_share_of_requests_is_repeated(repeats: float, least: int, mo
     assert count_requests(stage.run).sent == 200
 
 
-def test_repeat_delays_range_from_milliseconds_to_seconds() -> None:
+def test_simulator_duplicates_requests_after_delays_from_milliseconds_to_seconds() -> None:
     delays = []
     for seed in range(60):
         stage = staged(seed=seed)
@@ -48,13 +48,13 @@ def test_repeat_delays_range_from_milliseconds_to_seconds() -> None:
     assert 0.2 < max(delays) <= LONGEST_S
 
 
-def test_repeat_goes_to_the_same_replica_or_to_another() -> None:
+def test_simulator_sends_a_duplicate_request_to_the_same_replica_or_to_another() -> None:
     pairs = [twice(staged(seed=seed)) for seed in range(40)]
     same = sum(first["dst"] == second["dst"] for first, second in pairs)
     assert 10 < same < 40
 
 
-def test_request_may_be_repeated_after_ok_but_not_after_redirect_or_fail() -> None:
+def test_simulator_may_duplicate_a_request_after_ok_but_not_after_redirect_or_fail() -> None:
     """A refused client knows the outcome, and has already retried elsewhere."""
     counts = []
     for kind in ("ok", "redirect", "fail"):
@@ -65,7 +65,7 @@ def test_request_may_be_repeated_after_ok_but_not_after_redirect_or_fail() -> No
     assert counts == [1, 0, 0]
 
 
-def test_often_retried_request_is_no_longer_repeated() -> None:
+def test_simulator_stops_duplicating_a_request_that_was_often_retried() -> None:
     stage = staged()
     waiting = [stage.first_request()]
     for _ in range(50):
@@ -73,7 +73,7 @@ def test_often_retried_request_is_no_longer_repeated() -> None:
     assert stage.run.repeats.due == 3
 
 
-def test_repeats_do_not_change_the_generated_requests() -> None:
+def test_duplicating_requests_does_not_change_which_requests_the_simulator_generates() -> None:
     """Each part draws from a generator of its own."""
     plain, repeated = staged(repeats=0.0, requests=30), staged(requests=30)
     for stage in (plain, repeated):

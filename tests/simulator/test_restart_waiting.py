@@ -10,7 +10,7 @@ from tests.simulator.machine import Machine
 from tests.simulator.stage import FOLLOWER, LEADER, requests_in
 
 
-def test_leader_restart_is_a_failover_that_its_new_process_may_end() -> None:
+def test_simulator_times_a_leader_restart_as_a_failover_that_the_new_process_may_end() -> None:
     machine = Machine(Restart(time=1, after_s=0.5), requests=5)
     machine.until(1.7)
     assert [(each.leader, each.cause, each.at) for each in machine.run.failovers.all] == [(LEADER, "killed", 1.5)]
@@ -20,7 +20,7 @@ def test_leader_restart_is_a_failover_that_its_new_process_may_end() -> None:
     assert machine.run.failovers.all[0].served_at == 2.5
 
 
-def test_the_restart_of_a_follower_is_no_failover() -> None:
+def test_simulator_times_no_failover_for_the_restart_of_a_follower() -> None:
     machine = Machine(Restart(time=1, replica="follower"))
     machine.until(3.0)
     assert machine.run.failovers.all == []
@@ -42,12 +42,12 @@ def say_ok(machine: Machine, sender: NodeId, attempt: Attempt) -> None:
     machine.say(sender, attempt.request.client, "ok", MID=attempt.mid)
 
 
-def test_requests_at_a_dead_process_are_not_in_flight() -> None:
+def test_simulator_does_not_count_requests_at_a_dead_process_as_in_flight() -> None:
     machine, waiting = restarted()
     assert machine.run.clients.in_flight == len(machine.run.clients.requests) - len(waiting)
 
 
-def test_reply_for_a_dead_process_by_another_leaves_the_in_flight_count() -> None:
+def test_simulators_in_flight_count_is_unchanged_by_a_reply_to_a_request_at_a_dead_process() -> None:
     machine, waiting = restarted()
     before = machine.run.clients.in_flight
     say_ok(machine, LEADER, waiting[0])
@@ -55,7 +55,7 @@ def test_reply_for_a_dead_process_by_another_leaves_the_in_flight_count() -> Non
     assert machine.run.clients.in_flight == before
 
 
-def test_late_reply_of_the_old_process_leaves_the_pending_count_at_zero() -> None:
+def test_simulators_pending_count_stays_at_zero_after_a_late_reply_of_a_killed_process() -> None:
     machine = Machine(Restart(time=1, replica=FOLLOWER), requests=60)
     machine.until(1.0)
     attempt = next(each for each in machine.run.clients.attempts() if each.replica == FOLLOWER)
@@ -64,7 +64,7 @@ def test_late_reply_of_the_old_process_leaves_the_pending_count_at_zero() -> Non
     assert machine.run.clients.waiting_at[FOLLOWER] == 0
 
 
-def test_requests_at_the_new_process_are_in_flight_until_answered() -> None:
+def test_simulator_counts_requests_at_a_restarted_process_as_in_flight_until_answered() -> None:
     machine, _ = restarted()
     machine.until(2.5)
     fresh = [each for each in machine.run.clients.attempts() if each.incarnation == 2]
@@ -74,7 +74,7 @@ def test_requests_at_the_new_process_are_in_flight_until_answered() -> None:
     assert machine.run.clients.in_flight == before - 1
 
 
-def test_only_requests_at_the_old_process_count_as_lost_to_the_kill() -> None:
+def test_simulator_counts_only_requests_at_the_old_process_as_lost_to_a_restart() -> None:
     machine, waiting = restarted()
     machine.until(60.0)
     fresh = [each for each in machine.run.clients.attempts() if each.incarnation == 2]
@@ -83,14 +83,14 @@ def test_only_requests_at_the_old_process_count_as_lost_to_the_kill() -> None:
     assert (figures.unanswered_killed, figures.unanswered_other) == (len(waiting), 60 - len(waiting))
 
 
-def test_requests_at_a_process_that_never_returns_count_as_lost_to_the_kill() -> None:
+def test_simulator_counts_requests_at_a_process_that_never_returns_as_lost_to_the_kill() -> None:
     machine = Machine(Restart(time=1, replica=FOLLOWER, after_s=600), requests=60)
     machine.until(60.0)
     at_it = [each for each in machine.run.clients.attempts() if each.replica == FOLLOWER]
     assert count_requests(machine.run).unanswered_killed == len(at_it) > 0
 
 
-def test_retried_request_is_classified_by_its_last_attempt() -> None:
+def test_simulator_classifies_an_unanswered_retried_request_by_its_last_attempt() -> None:
     machine, waiting = restarted()
     attempt = waiting[0]
     machine.say(LEADER, attempt.request.client, "redirect", LEADER, MID=attempt.mid)
@@ -98,7 +98,7 @@ def test_retried_request_is_classified_by_its_last_attempt() -> None:
     assert count_requests(machine.run).unanswered_killed == len(waiting) - 1
 
 
-def test_clients_stop_using_a_leader_that_was_restarted() -> None:
+def test_simulated_clients_stop_using_a_leader_that_was_restarted() -> None:
     machine = Machine(Restart(time=1, after_s=0.5), requests=60)
     for request in requests_in(machine.until(0.9)):
         machine.answer(request, leader=LEADER)

@@ -35,13 +35,13 @@ class RecordingRouter:
         self.arrived.append((to, payload))
 
 
-def test_router_delivers_a_message_at_once() -> None:
+def test_simulator_router_delivers_a_message_at_once() -> None:
     bench = RecordingRouter()
     assert bench.router.route(0.0, A, B, "append", b"x") == ()
     assert bench.arrived == [(B, b"x")]
 
 
-def test_a_broadcast_reaches_and_counts_every_other_replica() -> None:
+def test_simulator_delivers_and_counts_a_broadcast_for_every_other_replica() -> None:
     bench = RecordingRouter()
     bench.router.route(0.0, B, BROADCAST, "vote", b"x")
     assert bench.arrived == [(A, b"x"), (C, b"x")]
@@ -49,7 +49,7 @@ def test_a_broadcast_reaches_and_counts_every_other_replica() -> None:
     assert bench.router.traffic.by_type == {"vote": 2}
 
 
-def test_lost_message_counts_as_traffic() -> None:
+def test_simulator_counts_a_lost_message_as_traffic() -> None:
     bench = RecordingRouter()
     bench.network.faults.drops = 1.0
     bench.router.route(0.0, A, B, "append", b"x")
@@ -57,7 +57,7 @@ def test_lost_message_counts_as_traffic() -> None:
     assert bench.router.traffic.total == 1
 
 
-def test_a_message_for_a_replica_that_is_gone_counts_and_vanishes() -> None:
+def test_simulator_counts_and_drops_a_message_for_a_dead_replica() -> None:
     bench = RecordingRouter()
     bench.cluster.replicas[B].state = State.KILLED
     assert bench.router.route(0.0, A, B, "append", b"x") == ()
@@ -65,21 +65,21 @@ def test_a_message_for_a_replica_that_is_gone_counts_and_vanishes() -> None:
     assert (bench.router.traffic.total, bench.router.traffic.to_gone) == (1, 1)
 
 
-def test_router_reports_a_message_to_a_replica_before_its_hello() -> None:
+def test_simulator_router_reports_a_message_to_a_replica_before_its_hello() -> None:
     bench = RecordingRouter()
     bench.cluster.replicas[B].state = State.STARTING
     bench.cluster.replicas[C].state = State.WAITING
     assert bench.router.route(0.0, A, BROADCAST, "vote", b"x") == (B, C)
 
 
-def test_a_message_for_a_paused_replica_waits_at_its_socket() -> None:
+def test_simulator_leaves_a_message_for_a_paused_replica_at_its_socket() -> None:
     bench = RecordingRouter()
     bench.cluster.replicas[B].state = State.PAUSED
     bench.router.route(0.0, A, B, "append", b"x")
     assert bench.arrived == [(B, b"x")]
 
 
-def test_a_delayed_message_arrives_later() -> None:
+def test_simulator_delivers_a_delayed_message_later() -> None:
     bench = RecordingRouter()
     bench.network.faults.set(Delay(time=0, min_ms=10, max_ms=10))
     bench.router.route(1.0, A, B, "append", b"x")
@@ -89,7 +89,7 @@ def test_a_delayed_message_arrives_later() -> None:
     assert bench.arrived == [(B, b"x")]
 
 
-def test_a_duplicated_message_arrives_twice_and_counts_once() -> None:
+def test_simulator_delivers_a_duplicated_message_twice_and_counts_it_once() -> None:
     bench = RecordingRouter()
     bench.network.faults.set(Duplicate(time=0, rate=1.0, max_ms=5))
     bench.router.route(0.0, A, B, "append", b"x")
@@ -98,7 +98,7 @@ def test_a_duplicated_message_arrives_twice_and_counts_once() -> None:
     assert bench.router.traffic.total == 1
 
 
-def test_reordered_message_is_overtaken_by_the_next_on_its_link() -> None:
+def test_message_reordered_by_the_simulator_is_overtaken_by_the_next_on_its_link() -> None:
     bench = RecordingRouter()
     bench.network.faults.set(Reorder(time=0, rate=1.0, max_ms=50))
     for payload in (b"1", b"2"):
@@ -106,7 +106,7 @@ def test_reordered_message_is_overtaken_by_the_next_on_its_link() -> None:
     assert bench.arrived == [(B, b"2"), (B, b"1")]
 
 
-def test_reordered_message_is_not_released_by_traffic_on_other_links() -> None:
+def test_message_reordered_by_the_simulator_is_not_released_by_traffic_on_other_links() -> None:
     bench = RecordingRouter()
     bench.network.faults.set(Reorder(time=0, rate=1.0, max_ms=50))
     bench.router.route(0.0, A, B, "append", b"1")
@@ -114,7 +114,7 @@ def test_reordered_message_is_not_released_by_traffic_on_other_links() -> None:
     assert bench.arrived == []
 
 
-def test_a_reordered_message_that_nothing_follows_arrives_after_all() -> None:
+def test_message_reordered_by_the_simulator_still_arrives_if_no_other_follows() -> None:
     bench = RecordingRouter()
     bench.network.faults.set(Reorder(time=0, rate=1.0, max_ms=50))
     bench.router.route(0.0, A, B, "append", b"1")
@@ -122,7 +122,7 @@ def test_a_reordered_message_that_nothing_follows_arrives_after_all() -> None:
     assert bench.arrived == [(B, b"1")]
 
 
-def test_a_message_held_back_is_released_when_the_network_has_healed() -> None:
+def test_simulator_releases_a_message_held_for_reordering_when_the_network_heals() -> None:
     bench = RecordingRouter()
     bench.network.faults.set(Reorder(time=0, rate=1.0, max_ms=50))
     bench.router.route(0.0, A, B, "append", b"1")
@@ -133,7 +133,7 @@ def test_a_message_held_back_is_released_when_the_network_has_healed() -> None:
 
 
 @pytest.mark.parametrize("state", [State.KILLED, State.STARTING])
-def test_a_message_for_a_replica_that_is_being_restarted_counts_and_vanishes(state: State) -> None:
+def test_simulator_counts_and_drops_a_message_for_a_replica_that_is_restarting(state: State) -> None:
     bench = RecordingRouter()
     bench.cluster.replicas[B].state = state
     bench.cluster.replicas[B].incarnation = 2
@@ -142,7 +142,7 @@ def test_a_message_for_a_replica_that_is_being_restarted_counts_and_vanishes(sta
     assert (bench.router.traffic.total, bench.router.traffic.to_gone) == (2, 1)
 
 
-def test_a_delayed_message_for_a_replica_that_was_restarted_meanwhile_is_lost_before_its_hello() -> None:
+def test_simulator_drops_a_delayed_message_for_a_restarted_replica_that_has_not_sent_hello() -> None:
     run = Run(config(Delay(time=0, min_ms=300, max_ms=300), Restart(time=0.1, replica=B, after_s=0.1)), 1)
     run.advance(0.0)
     for name in (A, B, C):

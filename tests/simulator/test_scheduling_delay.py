@@ -37,7 +37,7 @@ def begun(waited: float) -> tuple[Stage, RunClock, ManualClock]:
     return stage, RunClock(stage.run, manual), manual
 
 
-def test_first_request_waits_for_a_leader_on_a_busy_machine() -> None:
+def test_simulator_delays_the_first_request_until_a_leader_exists_on_a_busy_machine() -> None:
     stage, clock, manual = begun(waited=4.0)
     manual.at += START_WAIT_S + 3
     assert clock.now() < START_WAIT_S
@@ -50,7 +50,7 @@ def test_first_request_waits_for_a_leader_on_a_busy_machine() -> None:
     assert any("the first request waited 3.1 s" in entry.text for entry in stage.run.journal.entries)
 
 
-def test_first_request_waits_no_longer_than_the_scheduling_delay() -> None:
+def test_simulator_delays_the_first_request_no_longer_than_the_cpu_scheduling_delay_allows() -> None:
     _, clock, manual = begun(waited=4.0)
     manual.at += START_WAIT_S + 5.9
     assert clock.now() < START_WAIT_S
@@ -59,7 +59,7 @@ def test_first_request_waits_no_longer_than_the_scheduling_delay() -> None:
 
 
 @pytest.mark.parametrize("waited", [0.0, 0.9], ids=["not at all", "as is usual"])
-def test_late_leader_is_not_waited_for_on_an_idle_machine(waited: float) -> None:
+def test_simulator_does_not_delay_the_first_request_for_a_late_leader_on_an_idle_machine(waited: float) -> None:
     _, clock, manual = begun(waited)
     manual.at += START_WAIT_S + 0.01
     assert clock.now() == START_WAIT_S
@@ -67,7 +67,9 @@ def test_late_leader_is_not_waited_for_on_an_idle_machine(waited: float) -> None
 
 
 @pytest.mark.parametrize(("waited", "state"), [(0.9, State.LOST), (3.0, State.STARTING)])
-def test_message_before_hello_is_excused_only_on_a_busy_machine(waited: float, state: State) -> None:
+def test_simulator_excuses_a_message_to_a_replica_before_its_hello_only_on_a_busy_machine(
+    waited: float, state: State
+) -> None:
     stage = Stage(config(), hello=False)
     for name in (LEADER, "0001"):
         stage.say(name, "FFFF", "hello")
@@ -90,7 +92,7 @@ def test_message_before_hello_is_excused_only_on_a_busy_machine(waited: float, s
         (19.0, 19.0, [], False),
     ],
 )
-def test_scheduling_delay_excuses_timing_dependent_checks(
+def test_simulator_excuses_timing_dependent_checks_after_a_cpu_scheduling_delay(
     waited: float, serving: float, broken: list[str], is_excused: bool
 ) -> None:
     scheduling_delay = SchedulingDelay()
@@ -100,7 +102,7 @@ def test_scheduling_delay_excuses_timing_dependent_checks(
     assert bool(scheduling_delay.excuse(broken, 20.0, used_s=3.0)) is is_excused
 
 
-def test_scheduling_delay_caused_by_the_replicas_is_no_excuse() -> None:
+def test_simulator_does_not_excuse_a_cpu_scheduling_delay_that_the_replicas_caused() -> None:
     scheduling_delay = SchedulingDelay()
     scheduling_delay.processors = 2
     scheduling_delay.note("0001", 15.0)
@@ -114,7 +116,7 @@ def reported(monkeypatch: pytest.MonkeyPatch, *reports: Report) -> int:
     return program.main(["steady-writes", "--repeat", str(len(reports))])
 
 
-def test_overloaded_machine_has_its_own_verdict_and_exit_code(
+def test_simulator_has_a_separate_verdict_and_exit_code_for_an_overloaded_machine(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     serve = SchedulingDelay.serve
@@ -134,7 +136,7 @@ def test_overloaded_machine_has_its_own_verdict_and_exit_code(
 
 
 @pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="this system does not tell")
-def test_scheduling_delay_of_a_process_is_read_from_the_system() -> None:
+def test_simulator_reads_the_cpu_scheduling_delay_of_a_process_from_the_system() -> None:
     waited = waited_s(os.getpid())
     assert waited is not None
     assert 0 <= waited < 3_600

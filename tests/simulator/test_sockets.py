@@ -42,14 +42,16 @@ def hub_and_replica() -> Iterator[tuple[HubSocket, socket.socket]]:
     hub.close()
 
 
-def test_largest_datagram_is_sent_where_the_send_buffer_limits_its_size(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_sends_the_largest_datagram_where_the_send_buffer_limits_its_size(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     send_no_more_than_the_buffer(monkeypatch)
     with hub_and_replica() as (hub, replica):
         hub.send(b"x" * 65_507, replica.getsockname())
         assert len(replica.recv(70_000)) == 65_507
 
 
-def test_hub_works_without_large_buffers_or_name_resolution(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_socket_works_without_large_buffers_or_name_resolution(monkeypatch: pytest.MonkeyPatch) -> None:
     refuse_large_buffers(monkeypatch, most=1024 * 1024)
     know_no_names(monkeypatch)
     with hub_and_replica() as (hub, replica):
@@ -58,7 +60,7 @@ def test_hub_works_without_large_buffers_or_name_resolution(monkeypatch: pytest.
         assert hub.take() == (b"hello", replica.getsockname())
 
 
-def test_collected_datagrams_are_kept_in_order_with_small_buffers(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_keeps_received_datagrams_in_order_with_small_socket_buffers(monkeypatch: pytest.MonkeyPatch) -> None:
     give_small_buffers(monkeypatch, most=LITTLE)
     payloads = [f"{number:04d}".encode() * 250 for number in range(100)]
     with hub_and_replica() as (hub, replica):
@@ -70,7 +72,7 @@ def test_collected_datagrams_are_kept_in_order_with_small_buffers(monkeypatch: p
         assert (hub.take(), hub.has_collected) == (None, False)
 
 
-def test_oversized_datagram_is_dropped_silently() -> None:
+def test_simulator_drops_an_oversized_datagram_silently() -> None:
     with hub_and_replica() as (hub, replica):
         hub.send(b"x" * 70_000, replica.getsockname())
         hub.send(b"small", replica.getsockname())
@@ -88,7 +90,9 @@ def read(replica: socket.socket) -> list[bytes]:
 
 
 @pytest.mark.parametrize("size", [10, 1000, 60_000])
-def test_burst_waits_until_the_replica_has_drained_a_small_buffer(monkeypatch: pytest.MonkeyPatch, size: int) -> None:
+def test_simulator_holds_a_burst_until_the_replica_has_drained_its_small_socket_buffer(
+    monkeypatch: pytest.MonkeyPatch, size: int
+) -> None:
     """However long that takes: a replica may be stopped, or its machine busy."""
     if waiting_bytes("127.0.0.1", 1) is None:
         pytest.skip("this system does not tell what waits at a socket")
@@ -108,7 +112,7 @@ def test_burst_waits_until_the_replica_has_drained_a_small_buffer(monkeypatch: p
         assert found + read(replica) == payloads
 
 
-def test_hub_checks_the_peer_buffer_ahead_so_that_sending_need_not(
+def test_simulator_checks_a_replicas_socket_buffer_in_advance_and_not_while_sending(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     looks: list[int] = []
@@ -125,7 +129,7 @@ def test_hub_checks_the_peer_buffer_ahead_so_that_sending_need_not(
         assert not looks
 
 
-def test_hub_paces_by_time_where_the_peer_buffer_cannot_be_read(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_paces_by_time_where_a_replicas_socket_buffer_cannot_be_read(monkeypatch: pytest.MonkeyPatch) -> None:
     time = Time()
     monkeypatch.setattr(sockets, "time", time)
     monkeypatch.setattr(sockets, "waiting_bytes", lambda host, port: None)
@@ -145,7 +149,7 @@ def test_hub_paces_by_time_where_the_peer_buffer_cannot_be_read(monkeypatch: pyt
         assert 0.005 < time.now < 0.1
 
 
-def test_queued_datagrams_for_a_dead_replica_are_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_drops_queued_datagrams_for_a_dead_replica(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sockets, "waiting_bytes", lambda host, port: 1_000_000_000)
     with hub_and_replica() as (hub, replica):
         for _ in range(3):
@@ -159,7 +163,7 @@ def test_queued_datagrams_for_a_dead_replica_are_dropped(monkeypatch: pytest.Mon
         assert len(read(replica)) == 3
 
 
-def test_hub_warns_only_about_small_socket_buffers(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_warns_only_about_small_socket_buffers(monkeypatch: pytest.MonkeyPatch) -> None:
     give_small_buffers(monkeypatch, most=LITTLE)
     with hub_and_replica() as (hub, _):
         assert hub.small_buffer_warning.startswith("UDP socket buffers are limited to ")

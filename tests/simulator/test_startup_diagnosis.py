@@ -36,23 +36,23 @@ def silence():
 
 
 @pytest.mark.processes
-def test_diagnosis_distinguishes_no_udp_socket_from_a_silent_one(silence):
+def test_replica_startup_diagnosis_distinguishes_no_udp_socket_from_a_silent_one(silence):
     assert silence(WAITS)[0] == "it has opened no UDP socket"
     said, port = silence(OPENS + WAITS)
     assert said == f"it has a UDP socket, on port {port}, and has sent nothing to port 1234"
 
 
 @pytest.mark.processes
-def test_diagnosis_finds_the_socket_of_a_child_process(silence):
+def test_replica_startup_diagnosis_finds_the_socket_of_a_child_process(silence):
     said, port = silence(f"import subprocess, sys; subprocess.run([sys.executable, '-c', {OPENS + WAITS!r}])")
     assert f"on port {port}" in said
 
 
-def test_diagnosis_of_an_exited_process_reports_no_socket():
+def test_replica_startup_diagnosis_of_an_exited_process_reports_no_socket():
     assert diagnose_missing_hello(2**22 + 1, 1234) == "it has opened no UDP socket"
 
 
-def test_report_gives_the_diagnosis_for_each_missing_hello():
+def test_simulator_report_gives_a_diagnosis_for_each_replica_that_sent_no_hello():
     run = Stage(config(), hello=False).run
     run.note_silence(NodeId("0000"), "it has opened no UDP socket")
     run.note_silence(NodeId("0002"), "it has opened no UDP socket")

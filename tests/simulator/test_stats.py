@@ -12,17 +12,17 @@ from simulator.scenarios.config import Benchmarks
     ("value", "tier"),
     [(0, "bonus"), (10, "bonus"), (10.1, "full"), (20, "full"), (30, "partial"), (30.1, "none")],
 )
-def test_a_figure_is_graded_by_the_first_threshold_that_it_does_not_exceed(value: float, tier: str) -> None:
+def test_simulator_grades_a_metric_by_the_first_threshold_that_it_does_not_exceed(value: float, tier: str) -> None:
     assert tier_of(value, (10, 20, 30)) == tier
 
 
-def test_the_median_of_an_even_number_is_between_the_two_in_the_middle() -> None:
+def test_median_of_an_even_number_of_values_is_between_the_two_in_the_middle() -> None:
     assert median([1, 2, 4, 9]) == 3
     assert median([1, 2, 9]) == 2
     assert median([]) == 0
 
 
-def test_a_percentile_is_one_of_the_values() -> None:
+def test_percentile_is_one_of_the_measured_values() -> None:
     values = [float(number) for number in range(1, 101)]
     assert percentile(values, 0.99) == 99
     assert percentile(values, 1.0) == 100
@@ -30,12 +30,12 @@ def test_a_percentile_is_one_of_the_values() -> None:
     assert percentile([], 0.5) == 0
 
 
-def test_latency_is_given_in_milliseconds() -> None:
+def test_simulator_reports_latency_in_milliseconds() -> None:
     latency = latency_of([0.002, 0.001, 0.003])
     assert (latency.count, latency.median_ms, latency.max_ms) == (3, 2.0, 3.0)
 
 
-def test_figure_without_thresholds_is_reported_but_not_graded() -> None:
+def test_simulator_reports_a_metric_without_thresholds_but_does_not_grade_it() -> None:
     graded = benchmarks_of(
         Benchmarks(total_msgs=(100, 200, 300)), total_msgs=150, failures=2, duplicates=0, median_latency_s=0.001
     )
@@ -47,7 +47,7 @@ def test_figure_without_thresholds_is_reported_but_not_graded() -> None:
     ]
 
 
-def test_unmeasured_figure_is_in_no_tier() -> None:
+def test_simulator_gives_an_unmeasured_metric_no_grade() -> None:
     asked = Benchmarks(median_latency=(0.001, 0.005, 0.05))
     graded = benchmarks_of(asked, total_msgs=0, failures=0, duplicates=0, median_latency_s=None)
     assert (graded[-1].value, graded[-1].tier) == (None, "none")

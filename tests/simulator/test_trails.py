@@ -48,7 +48,7 @@ def trail_check(report: Report) -> Check:
 
 
 @pytest.mark.processes
-def test_verify_and_page_options_check_the_trail_and_write_the_page(tmp_path: Path) -> None:
+def test_simulator_verify_and_page_options_check_the_audit_trail_and_write_the_html_report(tmp_path: Path) -> None:
     page = tmp_path / "run.html"
     report = run_job(job_of(ROOT / "node.py", verify=True, page=page), NullDisplay())
     assert report.passed, broken(report)
@@ -57,7 +57,7 @@ def test_verify_and_page_options_check_the_trail_and_write_the_page(tmp_path: Pa
 
 
 @pytest.mark.processes
-def test_a_program_that_leaves_no_trail_does_not_verify() -> None:
+def test_simulator_verify_option_fails_for_a_replica_that_leaves_no_audit_trail() -> None:
     report = run_job(job_of(FLOOR, verify=True), NullDisplay())
     assert not report.passed
     assert not trail_check(report).held
@@ -65,23 +65,23 @@ def test_a_program_that_leaves_no_trail_does_not_verify() -> None:
 
 
 @pytest.mark.processes
-def test_run_without_verify_has_no_trail_check() -> None:
+def test_simulation_without_the_verify_option_has_no_audit_trail_check() -> None:
     report = run_job(job_of(FLOOR, config=msgspec.structs.replace(SHORT, start_wait=1.0)), NullDisplay())
     assert CHECK_NAME not in {each.name for each in report.checks}
 
 
-def test_page_without_a_trail_is_a_one_line_error(tmp_path: Path) -> None:
+def test_simulator_page_option_without_an_audit_trail_is_a_one_line_error(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match=r"^Cannot create the page: .*no trail found"):
         show(tmp_path, tmp_path / "x.html", "nothing")
 
 
-def test_missing_trail_directory_fails_verification(tmp_path: Path) -> None:
+def test_simulator_fails_verification_if_the_audit_trail_directory_is_missing(tmp_path: Path) -> None:
     assert not check(tmp_path / "gone").held
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="there is no /proc, where nobody may write")
 @pytest.mark.parametrize("virtual", [False, True])
-def test_unwritable_trail_directory_is_a_one_line_error(virtual: bool) -> None:
+def test_simulator_reports_an_unwritable_audit_trail_directory_in_one_line(virtual: bool) -> None:
     with pytest.raises(ConfigError, match=r"^/proc: cannot write trails: [a-z ]+\.$"):
         run_job(job_of(FLOOR, trails=Path("/proc"), virtual=virtual), NullDisplay())
 
@@ -93,7 +93,7 @@ def end_at_once(*_: object) -> None:
 
 @pytest.mark.processes
 @pytest.mark.parametrize(("option", "read"), [("verify", "check"), ("page", "show")])
-def test_crash_of_the_trail_reader_is_a_one_line_error(
+def test_simulator_reports_a_crash_of_the_audit_trail_reader_in_one_line(
     option: str, read: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(trails, read, end_at_once)

@@ -30,7 +30,7 @@ def texts(stage: Stage) -> list[str]:
     return [entry.text for entry in stage.run.journal.entries]
 
 
-def test_unseat_is_logged_and_starts_with_the_current_leader() -> None:
+def test_repeated_leader_isolation_fault_is_logged_and_starts_with_the_current_leader() -> None:
     stage = staged(Unseat(time=1, times=3, after_ms=10, lasts_ms=60_000))
     leads(stage, "0000", 1)
     stage.until(1.0)
@@ -40,7 +40,7 @@ def test_unseat_is_logged_and_starts_with_the_current_leader() -> None:
     assert is_away(stage, "0000")
 
 
-def test_unseat_cuts_off_a_leader_in_time_and_restores_it() -> None:
+def test_repeated_leader_isolation_fault_cuts_off_a_leader_on_time_and_reconnects_it() -> None:
     stage = staged(Unseat(time=1, times=1, after_ms=10, lasts_ms=1000))
     stage.until(1.0)
     leads(stage, "0001", 1)
@@ -53,7 +53,7 @@ def test_unseat_cuts_off_a_leader_in_time_and_restores_it() -> None:
     assert stage.run.injected == {"unseat": 1, "part_leader": 1}
 
 
-def test_unseat_cuts_off_a_leader_once_however_often_it_claims_to_lead() -> None:
+def test_repeated_leader_isolation_fault_cuts_off_a_leader_once_however_often_it_claims_to_lead() -> None:
     stage = staged(Unseat(time=1, times=5, after_ms=0, lasts_ms=60_000))
     stage.until(1.0)
     for _ in range(3):
@@ -62,7 +62,7 @@ def test_unseat_cuts_off_a_leader_once_however_often_it_claims_to_lead() -> None
     assert stage.run.injected["part_leader"] == 1
 
 
-def test_unseat_cuts_off_a_restored_leader_again_if_it_has_no_successor() -> None:
+def test_repeated_leader_isolation_fault_cuts_off_a_restored_leader_again_if_it_has_no_successor() -> None:
     stage = staged(Unseat(time=1, times=3, after_ms=0, lasts_ms=10))
     stage.until(1.0)
     leads(stage, "0001", 1)
@@ -70,7 +70,7 @@ def test_unseat_cuts_off_a_restored_leader_again_if_it_has_no_successor() -> Non
     assert stage.run.injected["part_leader"] == 3
 
 
-def test_unseat_cuts_off_the_successor_and_no_other_replica() -> None:
+def test_repeated_leader_isolation_fault_cuts_off_the_successor_and_no_other_replica() -> None:
     """Replicas that do not know the successor still name the old leader."""
     stage = staged(Unseat(time=1, times=2, after_ms=0, lasts_ms=60_000))
     stage.until(1.0)
@@ -83,7 +83,7 @@ def test_unseat_cuts_off_the_successor_and_no_other_replica() -> None:
     assert told == ["0001 is cut off from a majority", "0002 is cut off from a majority"]
 
 
-def test_unseat_ends_after_its_number_of_leaders() -> None:
+def test_repeated_leader_isolation_fault_ends_after_its_number_of_leaders() -> None:
     stage = staged(Unseat(time=1, times=2, after_ms=0, lasts_ms=2_000))
     stage.until(1.0)
     for term in (1, 2, 3):
@@ -95,7 +95,7 @@ def test_unseat_ends_after_its_number_of_leaders() -> None:
     assert not stage.run.is_unseating
 
 
-def test_unseat_is_active_while_a_leader_is_cut_off() -> None:
+def test_repeated_leader_isolation_fault_is_active_while_a_leader_is_cut_off() -> None:
     stage = staged(Unseat(time=1, times=1, after_ms=0, lasts_ms=3000))
     stage.until(1.0)
     leads(stage, "0001", 1)
@@ -105,7 +105,7 @@ def test_unseat_is_active_while_a_leader_is_cut_off() -> None:
 
 
 @pytest.mark.parametrize("end", [Heal(time=2), Unseat(time=2, times=0)])
-def test_ending_an_unseat_cancels_its_pending_actions(end: AnyEvent) -> None:
+def test_ending_a_repeated_leader_isolation_fault_cancels_its_pending_actions(end: AnyEvent) -> None:
     stage = staged(Unseat(time=1, after_ms=3000, flood=5), end)
     stage.until(1.0)
     leads(stage, "0001", 1)
@@ -116,7 +116,7 @@ def test_ending_an_unseat_cancels_its_pending_actions(end: AnyEvent) -> None:
     assert "part_leader" not in stage.run.injected
 
 
-def test_unseat_floods_requests_while_the_leader_is_cut_off() -> None:
+def test_repeated_leader_isolation_fault_floods_requests_while_the_leader_is_cut_off() -> None:
     stage = staged(Unseat(time=1, times=1, after_ms=0, lasts_ms=1000, flood=7))
     stage.until(1.0)
     leads(stage, "0001", 1)
@@ -124,7 +124,7 @@ def test_unseat_floods_requests_while_the_leader_is_cut_off() -> None:
 
 
 @pytest.mark.parametrize(("way", "kind"), [("hard", "part_hard"), ("oneway", "part_oneway")])
-def test_unseat_can_use_hard_and_one_way_partitions(way: str, kind: str) -> None:
+def test_repeated_leader_isolation_fault_can_use_random_and_one_way_partitions(way: str, kind: str) -> None:
     stage = staged(Unseat(time=1, way="hard" if way == "hard" else "oneway", after_ms=0, lasts_ms=3000))
     stage.until(1.0)
     leads(stage, "0001", 1)
@@ -133,7 +133,7 @@ def test_unseat_can_use_hard_and_one_way_partitions(way: str, kind: str) -> None
     assert stage.run.network.partition.active
 
 
-def test_unseat_by_pause_resumes_the_leader() -> None:
+def test_repeated_leader_isolation_fault_that_pauses_a_leader_also_resumes_it() -> None:
     stage = staged(Unseat(time=1, way="pause", times=1, after_ms=0, lasts_ms=1000))
     stage.until(0.9)
     leads(stage, "0001", 1)
@@ -141,7 +141,7 @@ def test_unseat_by_pause_resumes_the_leader() -> None:
     assert [type(action) for action in actions if isinstance(action, Pause | Resume)] == [Pause, Resume]
 
 
-def test_one_way_unseat_tries_both_directions() -> None:
+def test_repeated_one_way_leader_isolation_fault_tries_both_directions() -> None:
     stage = staged(Unseat(time=1, way="oneway", after_ms=0, lasts_ms=0, times=20))
     leads(stage, "0000", 1)
     stage.until(1.5)

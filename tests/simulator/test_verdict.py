@@ -85,13 +85,13 @@ class Lonely(Obedient):
         return [answer for answer in super().receive(message) if answer["dst"] != "FFFF"]
 
 
-def test_duplicate_replies_fail_the_run() -> None:
+def test_duplicate_replies_fail_the_simulation() -> None:
     report = play(config(), AnswersTwice)
     assert broken(report) == {"no duplicate answers"}
     assert report.requests.duplicates == 20
 
 
-def test_duplicates_within_the_configured_threshold_pass() -> None:
+def test_duplicate_replies_within_the_configured_threshold_pass_the_simulation() -> None:
     tests = Tests(benchmarks=Benchmarks(duplicates=(0, 10, 30)))
     lenient = Config(lifetime=5, replicas=3, requests=20, mix=0.5, start_wait=0.5, end_wait=0.5, tests=tests)
     report = play(lenient, AnswersTwice)
@@ -99,40 +99,40 @@ def test_duplicates_within_the_configured_threshold_pass() -> None:
     assert next(each.tier for each in report.benchmarks if each.name == "duplicates") == "partial"
 
 
-def test_lost_writes_are_found_by_the_clients_and_by_the_history() -> None:
+def test_simulator_finds_lost_writes_by_its_client_checks_and_by_the_linearizability_check() -> None:
     report = play(config(requests=100), ForgetsWrites)
     assert broken(report) == {"no incorrect response", "history linearizable"}
     assert report.incorrect[0].text.startswith("0000 answers the get ")
 
 
-def test_stale_reads_of_other_clients_values_are_found_by_the_history_alone() -> None:
+def test_linearizability_check_of_the_simulator_finds_stale_reads_of_other_clients_values() -> None:
     report = play(config(requests=100, shared_keys=2), EveryReplicaForItself)
     assert "history linearizable" in broken(report)
     assert report.violation is not None
     assert report.requests.gets_answered == report.requests.gets
 
 
-def test_unanswered_gets_fail_the_run() -> None:
+def test_unanswered_gets_fail_the_simulation() -> None:
     report = play(config(requests=50), NeverAnswersGets)
     assert broken(report) == {"gets answered"}
     assert report.failures == report.requests.unanswered_other == report.requests.gets
 
 
-def test_fail_answers_are_failures_even_when_the_request_succeeds_later() -> None:
+def test_simulator_counts_fail_replies_as_failures_even_when_the_request_succeeds_later() -> None:
     report = play(config(requests=20), AlwaysFails)
     assert report.passed
     assert report.failures == report.requests.fails == 20
 
 
-def test_silent_cluster_fails_the_run() -> None:
+def test_silent_cluster_fails_the_simulation() -> None:
     assert broken(play(config(), Silent)) >= {"some state was stored", "puts answered", "enough traffic"}
 
 
-def test_too_little_replica_traffic_fails_the_run() -> None:
+def test_too_little_replica_traffic_fails_the_simulation() -> None:
     assert broken(play(config(requests=100), Lonely)) == {"enough traffic"}
 
 
-def test_requests_lost_with_a_killed_replica_are_counted_separately() -> None:
+def test_simulator_counts_requests_lost_with_a_killed_replica_separately() -> None:
     stage = Stage(config(KillLeader(time=2.0), requests=50))
     stage.say(LEADER, "0001", "append", leader=LEADER)
     stage.until(60.0)
@@ -142,7 +142,7 @@ def test_requests_lost_with_a_killed_replica_are_counted_separately() -> None:
     assert figures.failures == 50 == figures.unanswered_killed + figures.unanswered_other
 
 
-def test_requests_without_a_live_replica_count_as_unsent_failures() -> None:
+def test_simulator_counts_requests_without_a_live_replica_as_unsent_failures() -> None:
     stage = Stage(config(RestartAll(time=1.0, after_s=600), requests=50, mix=0.5))
     stage.say(LEADER, "0001", "append", leader=LEADER)
     stage.until(60.0)
@@ -157,7 +157,7 @@ def test_requests_without_a_live_replica_count_as_unsent_failures() -> None:
     assert f"{figures.sent} of 50 sent: " in text
 
 
-def test_ungenerated_gets_are_attributed_to_a_late_leader() -> None:
+def test_simulator_blames_a_late_leader_when_clients_had_no_keys_to_read() -> None:
     stage = Stage(config(requests=20, mix=0.9))
     stage.until(1.47)
     stage.say(LEADER, "0001", "append", leader=LEADER)
@@ -167,7 +167,7 @@ def test_ungenerated_gets_are_attributed_to_a_late_leader() -> None:
     assert check.detail.endswith("; first leader 1.47 s after the first request; start_wait was 0.5")
 
 
-def test_ungenerated_gets_are_attributed_to_too_few_requests() -> None:
+def test_simulator_blames_too_few_requests_when_clients_had_no_keys_to_read() -> None:
     report = next(
         report for report in (play(config(requests=10, mix=0.8), seed=seed) for seed in range(10)) if not report.passed
     )
@@ -179,7 +179,7 @@ def test_ungenerated_gets_are_attributed_to_too_few_requests() -> None:
     )
 
 
-def test_violation_times_match_the_journal_times() -> None:
+def test_violation_times_in_the_simulator_report_match_those_in_its_event_log() -> None:
     report = play(config(requests=100), ForgetsWrites)
     assert report.violation is not None
     ends = {each.mid: each.returned_at for each in report.violation.operations if each.kind == "get"}
@@ -189,7 +189,7 @@ def test_violation_times_match_the_journal_times() -> None:
 
 
 @pytest.mark.parametrize(("allowed", "held"), [(0.99, False), (1.0, True)])
-def test_storing_nothing_fails_the_run_unless_all_puts_may_fail(allowed: float, held: bool) -> None:
+def test_storing_nothing_fails_the_simulation_unless_all_puts_may_fail(allowed: float, held: bool) -> None:
     tests = Tests(maximum_put_fail_fraction=allowed, maximum_get_fail_fraction=1.0)
     report = play(msgspec.structs.replace(config(mix=0.0), tests=tests), NeverAnswersPuts)
     assert ("some state was stored" not in broken(report)) == held

@@ -57,7 +57,7 @@ def with_event(kind: str) -> str:
 
 
 @pytest.mark.processes
-def test_a_scenario_is_run_in_virtual_time_by_the_command() -> None:
+def test_simulator_command_runs_a_scenario_in_virtual_time() -> None:
     command = [sys.executable, "-m", "simulator", "--virtual", "kill-leader", "--seed", "1"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
     assert (done.returncode, done.stderr) == (0, "")
@@ -65,7 +65,7 @@ def test_a_scenario_is_run_in_virtual_time_by_the_command() -> None:
     assert done.stdout.endswith("Verdict: all held\n")
 
 
-def test_the_json_report_names_the_program_and_the_checks_of_virtual_time(tmp_path: Path) -> None:
+def test_json_report_of_a_virtual_time_simulation_names_the_program_and_its_checks(tmp_path: Path) -> None:
     (run,) = reports(tmp_path / "out.json", "--virtual", written(tmp_path, '"dorps": 0.1'), "--seed", "5")
     assert run["passed"], run["checks"]
     assert (run["scenario"], run["seed"], run["trail"]) == ("short", 5, "")
@@ -80,7 +80,9 @@ def test_the_json_report_names_the_program_and_the_checks_of_virtual_time(tmp_pa
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("scenario", ["story", "random"])
-def test_the_same_seed_writes_the_same_report_and_another_seed_another(tmp_path: Path, scenario: str) -> None:
+def test_virtual_time_simulation_writes_the_same_report_for_one_seed_and_another_for_another(
+    tmp_path: Path, scenario: str
+) -> None:
     first, second, other = (
         reports(tmp_path / "out.json", "--virtual", scenario, "--seed", seed) for seed in ("4", "4", "5")
     )
@@ -88,7 +90,7 @@ def test_the_same_seed_writes_the_same_report_and_another_seed_another(tmp_path:
     assert first[0]["journal"] != other[0]["journal"]
 
 
-def test_the_same_seed_writes_the_same_trail(tmp_path: Path) -> None:
+def test_virtual_time_simulation_writes_the_same_audit_trail_for_the_same_seed(tmp_path: Path) -> None:
     trails = tmp_path / "trails"
     for _ in range(2):
         main(["--virtual", written(tmp_path), "--seed", "4", "--trails", str(trails)])
@@ -101,28 +103,30 @@ def test_the_same_seed_writes_the_same_trail(tmp_path: Path) -> None:
 
 
 @pytest.mark.processes
-def test_verified_runs_delete_their_temporary_trails(temporary: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_verified_simulations_delete_their_temporary_audit_trails(
+    temporary: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert main(["--virtual", "kill-leader", "--seed", "1", "--repeat", "2", "--verify"]) == 0
     assert capsys.readouterr().out.endswith("2 runs: all held.\n")
     assert list(temporary.iterdir()) == []
 
 
 @pytest.mark.processes
-def test_verified_run_lists_the_trail_check_in_its_report(tmp_path: Path) -> None:
+def test_verified_simulation_lists_the_audit_trail_check_in_its_report(tmp_path: Path) -> None:
     (run,) = reports(tmp_path / "out.json", "--virtual", written(tmp_path), "--seed", "1", "--verify")
     assert run["checks"][-1]["name"] == "trails verify"
     assert "of 3 replicas replayed; all as recorded" in run["checks"][-1]["detail"]
 
 
 @pytest.mark.processes
-def test_page_option_writes_a_page_of_the_virtual_run(tmp_path: Path) -> None:
+def test_page_option_writes_an_html_report_of_the_virtual_time_simulation(tmp_path: Path) -> None:
     page = tmp_path / "run.html"
     assert main(["--virtual", written(tmp_path), "--seed", "1", "--page", str(page)]) == 0
     assert "<title>short, seed 1" in page.read_text(encoding="utf-8")
 
 
 @pytest.mark.processes
-def test_a_run_that_fails_keeps_its_trail_and_names_it(tmp_path: Path, temporary: Path) -> None:
+def test_simulation_that_fails_keeps_its_audit_trail_and_names_it(tmp_path: Path, temporary: Path) -> None:
     failed = [run for run in reports(tmp_path / "out.json", *AMNESIA) if not run["passed"]]
     assert failed
     assert {Path(run["trail"]) for run in failed} == set(temporary.iterdir())
@@ -130,12 +134,12 @@ def test_a_run_that_fails_keeps_its_trail_and_names_it(tmp_path: Path, temporary
 
 
 @pytest.mark.processes
-def test_parallel_runs_exit_with_1_if_one_fails(temporary: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_parallel_simulations_exit_with_1_if_one_fails(temporary: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main([*AMNESIA, "--jobs", "2"]) == 1
     assert capsys.readouterr().out.count("FAILED") == len(list(temporary.iterdir())) > 0
 
 
-def test_each_seed_of_random_is_a_scenario_of_its_own() -> None:
+def test_each_seed_of_the_random_scenario_generates_a_different_configuration() -> None:
     first, second = parse_arguments(["--virtual", "random", "--seed", "7", "--repeat", "2"]).jobs
     assert (first.scenario, first.seed, second.seed) == ("random", 7, 8)
     assert first.config != second.config
@@ -143,20 +147,20 @@ def test_each_seed_of_random_is_a_scenario_of_its_own() -> None:
     assert again.config == second.config
 
 
-def test_virtual_all_runs_every_built_in_scenario() -> None:
+def test_simulator_all_option_runs_every_built_in_scenario_in_virtual_time() -> None:
     jobs = parse_arguments(["--virtual", "all", "--seed", "1"]).jobs
     assert [job.scenario for job in jobs] == list(SCENARIOS)
     assert all(job.virtual for job in jobs)
 
 
 @pytest.mark.parametrize("kind", ["slow", "late_timers", "buffers", "hand_over"])
-def test_virtual_only_event_runs_with_the_virtual_option(tmp_path: Path, kind: str) -> None:
+def test_simulator_runs_an_event_that_needs_virtual_time_with_the_virtual_option(tmp_path: Path, kind: str) -> None:
     file = written(tmp_path, f'{with_event(kind)[:-1]}, {{"type": "heal", "time": 2}}]')
     (run,) = reports(tmp_path / "out.json", "--virtual", file, "--seed", "1")
     assert run["passed"], run["checks"]
 
 
-def test_virtual_run_uses_the_file_environment_and_warns_about_the_shells(
+def test_virtual_time_simulation_uses_the_scenarios_variables_and_warns_about_those_of_the_shell(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def total(fields: str) -> int:
@@ -173,7 +177,7 @@ def test_virtual_run_uses_the_file_environment_and_warns_about_the_shells(
 
 
 @pytest.mark.processes
-def test_a_caption_and_a_file_name_may_hold_any_character(tmp_path: Path) -> None:
+def test_scenario_caption_and_file_name_may_hold_any_character(tmp_path: Path) -> None:
     caption = '"extra_events": [{"type": "caption", "time": 1, "text": "fermé"}]'
     file = Path(written(tmp_path, caption)).rename(tmp_path / os.fsdecode(b"caf\xe9.json"))
     options = ("--virtual", "--seed", "1", "--json", "out.json", "--trails", "trails", "--verify", "--page", "out.html")
@@ -205,7 +209,7 @@ def refused(capsys: pytest.CaptureFixture[str], *arguments: str) -> str:
 
 
 @pytest.mark.parametrize("kind", ["slow", "late_timers", "buffers", "hand_over"])
-def test_virtual_only_event_is_refused_without_the_virtual_option(
+def test_simulator_refuses_an_event_that_needs_virtual_time_without_the_virtual_option(
     tmp_path: Path, kind: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = written(tmp_path, with_event(kind))
@@ -214,26 +218,30 @@ def test_virtual_only_event_is_refused_without_the_virtual_option(
 
 
 @pytest.mark.parametrize("name", ["random", "random-amnesia"])
-def test_a_random_scenario_is_refused_without_virtual_time(name: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_simulator_refuses_a_random_scenario_without_virtual_time(
+    name: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     sentence = f"{name}: a random scenario requires virtual time: run it with --virtual."
     assert refused(capsys, "steady-writes", name) == sentence
 
 
-def test_replica_option_is_refused_in_virtual_time(capsys: pytest.CaptureFixture[str]) -> None:
+def test_simulator_refuses_the_replica_option_in_virtual_time(capsys: pytest.CaptureFixture[str]) -> None:
     sentence = f"{FLOOR}: --replica cannot be combined with --virtual."
     assert refused(capsys, "--virtual", "kill-leader", "--replica", FLOOR) == sentence
 
 
-def test_a_random_scenario_cannot_be_shown(capsys: pytest.CaptureFixture[str]) -> None:
+def test_simulator_show_option_refuses_the_random_scenario(capsys: pytest.CaptureFixture[str]) -> None:
     sentence = "random: no such file or built-in scenario; see --list."
     assert refused(capsys, "--show", "random") == sentence
 
 
-def test_misspelled_random_scenario_gets_a_suggestion(capsys: pytest.CaptureFixture[str]) -> None:
+def test_simulator_suggests_the_random_scenario_for_a_misspelling_of_its_name(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     assert refused(capsys, "--virtual", "random-amnesie").endswith("did you mean random-amnesia?")
 
 
-def test_invalid_settings_are_refused_and_leave_no_trail(
+def test_simulator_refuses_invalid_settings_and_leaves_no_audit_trail(
     tmp_path: Path, temporary: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = written(tmp_path, '"environment": {"RAFT_HEARTBEAT_MS": "soon"}')
@@ -242,7 +250,9 @@ def test_invalid_settings_are_refused_and_leave_no_trail(
     assert list(temporary.iterdir()) == []
 
 
-def test_directory_argument_runs_all_its_configurations(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_simulator_runs_all_scenario_files_of_a_directory_argument(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     """As a course's grader has them: one table for all."""
     courses = tmp_path / "configs"
     courses.mkdir()
@@ -254,6 +264,8 @@ def test_directory_argument_runs_all_its_configurations(tmp_path: Path, capsys: 
     assert [line.split()[:2] for line in table[1:3]] == [["simple-1", "1/1"], ["simple-2", "1/1"]]
 
 
-def test_a_directory_without_configurations_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_simulator_refuses_a_directory_without_scenario_files(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert main([str(tmp_path / "temporary"), "--virtual"]) == 2
     assert "no configuration files (*.json) in this directory." in capsys.readouterr().err

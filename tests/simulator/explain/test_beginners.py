@@ -202,7 +202,9 @@ def explanation_of(report: Report, check: str) -> Explanation:
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("mistake", MISTAKES, ids=lambda mistake: mistake.kind.__name__)
-def test_a_beginners_mistake_is_explained_by_replica_message_and_cause(mistake: Mistake, tmp_path: Path) -> None:
+def test_simulator_explains_a_beginners_raft_mistake_by_replica_message_and_cause(
+    mistake: Mistake, tmp_path: Path
+) -> None:
     report = first_failure(mistake, tmp_path)
     explanation = explanation_of(report, mistake.check)
     leader = report.leaders[0].leader if report.leaders else ""
@@ -216,7 +218,9 @@ def test_a_beginners_mistake_is_explained_by_replica_message_and_cause(mistake: 
 
 
 @pytest.mark.parametrize("kind", [Primary, Raft])
-def test_correct_replicas_pass_and_get_no_explanation(kind: type[Replica], tmp_path: Path) -> None:
+def test_simulator_passes_correct_replicas_and_prints_no_failure_explanation(
+    kind: type[Replica], tmp_path: Path
+) -> None:
     report = play(kind, tmp_path, short(KillNonLeader(time=2), requests=200))
     assert report.passed, broken(report)
     assert report.explanations == ()

@@ -72,20 +72,20 @@ def wrong_value_of(scene: TrailBuilder) -> Diagnosis:
     return told
 
 
-def test_explanation_blames_a_follower_that_serves_a_stale_local_read() -> None:
+def test_simulator_diagnosis_blames_a_follower_that_serves_a_stale_local_read() -> None:
     told = wrong_value_of(read(write(write(TrailBuilder().begin(), 0, "old"), 1, "new"), 2, leader="0000"))
     assert "0001 does not lead, and answers from its own copy" in told.guess
     assert "by then 0000 and 0002 had received 'new', 2 of 3" in texts_of(told)
     assert "0001 answers 'old', and says that 0000 leads" in texts_of(told)
 
 
-def test_explanation_blames_a_leader_elected_without_the_write() -> None:
+def test_simulator_diagnosis_blames_a_leader_elected_without_the_write() -> None:
     scene = write(write(TrailBuilder().begin(), 0, "old"), 1, "new")
     scene.sends(1.5, "0001", "0002", "append", "0001", term=2)
     assert "0001 was elected without 'new' in its log" in wrong_value_of(read(scene, 2, leader="0001")).guess
 
 
-def test_explanation_does_not_count_an_append_of_an_older_term_as_stored() -> None:
+def test_simulator_diagnosis_does_not_count_an_append_of_an_older_term_as_stored() -> None:
     scene = write(write(TrailBuilder().begin(), 0, "old"), 1, "new")
     scene.sends(1.4, "0001", "0002", "request_vote", term=2)
     scene.sends(1.45, "0000", "0001", "append", "0000", term=1, entry="new")
@@ -93,14 +93,14 @@ def test_explanation_does_not_count_an_append_of_an_older_term_as_stored() -> No
     assert "0001 was elected without 'new' in its log" in wrong_value_of(read(scene, 2, leader="0001")).guess
 
 
-def test_explanation_blames_a_leader_that_received_but_did_not_apply_a_write() -> None:
+def test_simulator_diagnosis_blames_a_leader_that_received_but_did_not_apply_a_write() -> None:
     scene = write(write(TrailBuilder().begin(), 0, "old"), 1, "new")
     scene.sends(1.2, "0000", "0001", "append", "0000", term=1, entry="new")
     scene.sends(1.5, "0001", "0002", "append", "0001", term=2)
     assert "0001 had received 'new'" in wrong_value_of(read(scene, 2, leader="0001")).guess
 
 
-def test_explanation_allows_for_values_that_replicas_encode_in_messages() -> None:
+def test_simulator_diagnosis_allows_for_values_that_replicas_encode_in_messages() -> None:
     scene = TrailBuilder().begin().sends(0, "0001", "0002", "append", "0001", entry="b2xk")
     for number, value in enumerate(("old", "new")):
         scene.asks(number, "0000", value, "k", value).answers(number + 0.1, "0000", value)
@@ -109,13 +109,13 @@ def test_explanation_allows_for_values_that_replicas_encode_in_messages() -> Non
     assert "Unless your replica encodes values, writes are never replicated" in told.guess
 
 
-def test_explanation_recognizes_the_value_of_another_key() -> None:
+def test_simulator_diagnosis_recognizes_the_value_of_another_key() -> None:
     scene = TrailBuilder().begin().asks(0, "0001", "p1", "other", "old").answers(0.1, "0001", "p1")
     told = wrong_value_of(read(scene, 2, leader="0001"))
     assert "'old' was never the value of this key, it was written to key 'other'" in told.guess
 
 
-def test_explanation_recognizes_a_value_older_than_an_earlier_read() -> None:
+def test_simulator_diagnosis_recognizes_a_value_older_than_an_earlier_read() -> None:
     scene = (
         TrailBuilder()
         .begin()
@@ -130,7 +130,7 @@ def test_explanation_recognizes_a_value_older_than_an_earlier_read() -> None:
 # --- answers that are too many, or incorrect ---------------------------------------------------------------------
 
 
-def test_explanation_names_both_replicas_that_answer_one_request() -> None:
+def test_simulator_diagnosis_names_both_replicas_that_answer_one_request() -> None:
     scene = TrailBuilder().begin().asks(0, "0000", "p1", "k", "v").answers(0.1, "0000", "p1")
     scene.answers(0.2, "0002", "p1", verdict="duplicate").answers(0.3, "0001", "p1", verdict="duplicate")
     told = duplicates(scene.trace)
@@ -138,7 +138,7 @@ def test_explanation_names_both_replicas_that_answer_one_request() -> None:
     assert texts_of(told)[-1] == "2 duplicate answers in all: 1 by 0001 and 1 by 0002"
 
 
-def test_explanation_blames_a_replica_that_keeps_a_request_after_redirecting() -> None:
+def test_simulator_diagnosis_blames_a_replica_that_keeps_a_request_after_redirecting() -> None:
     scene = TrailBuilder().begin().asks(0, "0001", "p1", "k", "v").answers(0.1, "0001", "p1", "redirect")
     scene.sends(0.5, "0000", "0001", "append", "0000")
     scene.answers(0.6, "0001", "p1", verdict="0001 answers MID p1 again, after a redirected answer")
@@ -147,7 +147,7 @@ def test_explanation_blames_a_replica_that_keeps_a_request_after_redirecting() -
     )
 
 
-def test_explanation_shows_the_first_incorrect_reply_and_counts_the_rest() -> None:
+def test_simulator_diagnosis_shows_the_first_incorrect_reply_and_counts_the_rest() -> None:
     scene = TrailBuilder().begin().asks(0, "0000", "p1", "k", "v")
     for number in range(3):
         verdict = f"answers MID 'x{number}', which client 0013 never sent"
@@ -172,7 +172,7 @@ def leading(scene: TrailBuilder, until: float = 9) -> TrailBuilder:
     return scene
 
 
-def test_explanation_suggests_retransmitting_a_lost_write() -> None:
+def test_simulator_diagnosis_suggests_retransmitting_a_lost_write() -> None:
     scene = (
         TrailBuilder().begin().sends(0, "0000", "0001", "append", "0000", term=1).asks(0.1, "0000", "p1", "k", "value")
     )
@@ -183,7 +183,7 @@ def test_explanation_suggests_retransmitting_a_lost_write() -> None:
     )
 
 
-def test_explanation_blames_a_leader_that_does_not_commit_on_a_majority() -> None:
+def test_simulator_diagnosis_blames_a_leader_that_does_not_commit_on_a_majority() -> None:
     scene = (
         TrailBuilder().begin().sends(0, "0000", "0001", "append", "0000", term=1).asks(0.1, "0000", "p1", "k", "value")
     )
@@ -193,23 +193,23 @@ def test_explanation_blames_a_leader_that_does_not_commit_on_a_majority() -> Non
     assert "0000 does not commit it. Perhaps it forgets to count itself" in why_unanswered(scene)
 
 
-def test_explanation_blames_a_leader_that_ignores_a_write() -> None:
+def test_simulator_diagnosis_blames_a_leader_that_ignores_a_write() -> None:
     scene = write(TrailBuilder().begin(), -1, "earlier").asks(0, "0000", "p1", "k", "value")
     assert "0000 leads, and does nothing with the request" in why_unanswered(leading(scene))
 
 
-def test_explanation_infers_a_lost_request_from_later_answered_ones() -> None:
+def test_simulator_diagnosis_infers_a_lost_request_from_later_answered_ones() -> None:
     scene = TrailBuilder().begin().sends(0, "0000", "0001", "append", "0000", term=1).asks(0.1, "0000", "g1", "k")
     scene.asks(1, "0000", "g2", "k").answers(1.1, "0000", "g2").sends(8.9, "0000", "0001", "append", "0000", term=1)
     assert "0000 answers later requests, so it has lost this one" in why_unanswered(scene)
 
 
-def test_explanation_blames_a_follower_that_neither_answers_nor_redirects() -> None:
+def test_simulator_diagnosis_blames_a_follower_that_neither_answers_nor_redirects() -> None:
     scene = TrailBuilder().begin().sends(-1, "0001", "0000", "appended", "0000").asks(0, "0001", "p1", "k", "value")
     assert "0001, which received the request, neither answers nor redirects" in why_unanswered(leading(scene))
 
 
-def test_explanation_tells_a_partitioned_leader_to_step_down() -> None:
+def test_simulator_diagnosis_tells_a_partitioned_leader_to_step_down() -> None:
     scene = (
         TrailBuilder().begin().sends(-1, "0000", "0001", "append", "0000", term=1).asks(0, "0000", "p1", "k", "value")
     )
@@ -218,7 +218,7 @@ def test_explanation_tells_a_partitioned_leader_to_step_down() -> None:
     assert "0000 receives no message showing that 0001 leads" in why_unanswered(scene)
 
 
-def test_explanation_excuses_a_killed_or_paused_replica_for_not_answering() -> None:
+def test_simulator_diagnosis_excuses_a_killed_or_paused_replica_for_not_answering() -> None:
     killed = TrailBuilder().begin().asks(0, "0002", "p1", "k", "value").ends(0.1, "0002", "killed")
     assert "never answered, which is expected" in why_unanswered(killed)
     paused = leading(TrailBuilder().begin().asks(0, "0000", "p1", "k", "value"), until=1).notes(
@@ -227,7 +227,7 @@ def test_explanation_excuses_a_killed_or_paused_replica_for_not_answering() -> N
     assert "never answered, which is expected" in why_unanswered(paused)
 
 
-def test_explanation_prefers_a_request_at_a_live_replica_to_one_at_a_killed_one() -> None:
+def test_simulator_diagnosis_prefers_a_request_at_a_live_replica_to_one_at_a_killed_one() -> None:
     scene = TrailBuilder().begin().asks(0, "0002", "p1", "k", "value").asks(0, "0002", "p2", "k", "value")
     scene.ends(0.1, "0002", "killed").sends(-1, "0001", "0000", "appended", "0000").asks(
         0.2, "0001", "p3", "k", "value"
@@ -242,18 +242,18 @@ def why_no_leader(scene: TrailBuilder) -> Diagnosis:
     return no_leader(scene.trace, build_leader_history(scene.trace), scene.trace.began)
 
 
-def test_explanation_reports_that_no_replica_requests_votes() -> None:
+def test_simulator_diagnosis_reports_that_no_replica_requests_votes() -> None:
     assert "no replica requests votes" in why_no_leader(TrailBuilder().begin()).guess
 
 
-def test_explanation_counts_a_pre_vote_as_a_vote_request() -> None:
+def test_simulator_diagnosis_counts_a_pre_vote_as_a_vote_request() -> None:
     scene = TrailBuilder().begin().sends(1, "0000", "0001", "pre_vote", fate="cut off", term=0, last_log_index=0)
     told = why_no_leader(scene)
     assert "0000 asks 0001 for votes in term 0: no reply; it does not reach 0001 (cut off)" in texts_of(told)
     assert "partitioned from the majority cannot win" in told.guess
 
 
-def test_explanation_lists_repeatedly_refused_elections() -> None:
+def test_simulator_diagnosis_lists_repeatedly_refused_elections() -> None:
     scene = TrailBuilder().begin()
     for term in range(1, 20):
         for name in ("0001", "0002"):
@@ -266,7 +266,7 @@ def test_explanation_lists_repeatedly_refused_elections() -> None:
     assert "15 more elections" in texts_of(told)[3]
 
 
-def test_explanation_blames_a_candidate_that_forgets_its_own_vote() -> None:
+def test_simulator_diagnosis_blames_a_candidate_that_forgets_its_own_vote() -> None:
     scene = (
         TrailBuilder()
         .begin()
@@ -276,7 +276,7 @@ def test_explanation_blames_a_candidate_that_forgets_its_own_vote() -> None:
     assert "0000 has 1 vote and its own, which is a majority of 3" in why_no_leader(scene).guess
 
 
-def test_explanation_distinguishes_late_votes_from_split_votes() -> None:
+def test_simulator_diagnosis_distinguishes_late_votes_from_split_votes() -> None:
     five = ("0000", "0001", "0002", "0003", "0004")
     late, split = TrailBuilder(five).begin(), TrailBuilder(five).begin()
     for term in range(1, 4):
@@ -290,7 +290,7 @@ def test_explanation_distinguishes_late_votes_from_split_votes() -> None:
     assert "votes are split" in why_no_leader(split).guess
 
 
-def test_explanation_of_a_late_first_leader_gives_the_start_of_its_election(tmp_path: Path) -> None:
+def test_simulator_diagnosis_of_a_late_first_leader_gives_the_start_of_its_election(tmp_path: Path) -> None:
     scene = TrailBuilder().begin().asks(0, "0000", "p1", "k", "v").sends(2, "0000", "0001", "request_vote", term=1)
     scene.sends(2.1, "0001", "0000", "vote", term=1).sends(2.2, "0000", "0001", "append", "0000", term=1)
     scene.answers(2.3, "0000", "p1")
@@ -302,7 +302,7 @@ def test_explanation_of_a_late_first_leader_gives_the_start_of_its_election(tmp_
 # --- processes and traffic ---------------------------------------------------------------------------------------
 
 
-def test_explanation_suspects_that_a_very_slow_replica_never_sends_hello() -> None:
+def test_simulator_diagnosis_suspects_that_a_very_slow_replica_never_announces_itself() -> None:
     scene = (
         TrailBuilder().starts(-5, "0000").starts(-5, "0001").starts(-5, "0002").hello(-4.9, "0000").hello(-4.8, "0001")
     )
@@ -313,7 +313,7 @@ def test_explanation_suspects_that_a_very_slow_replica_never_sends_hello() -> No
     assert "perhaps it never would have" in guess_of(too_early(late.trace))
 
 
-def test_explanation_of_an_exit_before_hello_shows_the_last_output() -> None:
+def test_simulator_diagnosis_of_an_exit_before_hello_shows_the_last_output() -> None:
     scene = TrailBuilder().starts(-5, "0000").hello(-4, "0000").starts(-5, "0001").starts(-5, "0002").hello(-4, "0002")
     told = missing_hello(scene.ends(-4, "0001", "died", "usage: replica PORT").trace)
     assert "| usage: replica PORT" in texts_of(told)
@@ -333,14 +333,16 @@ def test_explanation_of_an_exit_before_hello_shows_the_last_output() -> None:
         ("", -11, "killed by signal 11"),
     ],
 )
-def test_explanation_of_a_crash_uses_the_output_or_the_exit_code(last_words: str, code: int, guess: str) -> None:
+def test_simulator_diagnosis_of_a_crash_uses_the_output_or_the_exit_code(
+    last_words: str, code: int, guess: str
+) -> None:
     scene = TrailBuilder().begin().sends(1, "0000", "0001", "append").ends(2, "0001", "died", last_words, code)
     told = deaths(scene.trace)
     assert guess in guess_of(told)
     assert texts_of(told)[0].startswith("0001 gets 'append' from 0000: {")
 
 
-def test_explanation_shows_the_replicas_own_frame_of_a_long_traceback() -> None:
+def test_simulator_diagnosis_shows_the_replicas_own_frame_of_a_long_traceback() -> None:
     frames = [f'  File "/usr/lib/python3.11/json/{number}.py", line 1, in f\n    call()' for number in range(5)]
     own = '  File "/home/me/replica.py", line 7, in run\n    json.loads(data)'
     words = "\n".join(["Traceback (most recent call last):", own, *frames, "json.decoder.JSONDecodeError: Extra data"])
@@ -356,7 +358,7 @@ def test_explanation_shows_the_replicas_own_frame_of_a_long_traceback() -> None:
     assert "the received data is not valid JSON" in guess_of(told)
 
 
-def test_explanation_distinguishes_idle_flooding_from_traffic_per_request() -> None:
+def test_simulator_diagnosis_distinguishes_idle_flooding_from_traffic_per_request() -> None:
     alone, asked = TrailBuilder().begin(), TrailBuilder().begin()
     for number in range(100):
         alone.sends(number / 10, "0000", "0001", "heartbeat")
@@ -368,7 +370,7 @@ def test_explanation_distinguishes_idle_flooding_from_traffic_per_request() -> N
     assert "0000 sends 50 entry for one put" in guess_of(too_much(asked.trace))
 
 
-def test_explanation_counts_unreplicated_writes_per_replica() -> None:
+def test_simulator_diagnosis_counts_unreplicated_writes_per_replica() -> None:
     scene = TrailBuilder().begin().asks(0, "0001", "p1", "k", "v").answers(0.1, "0001", "p1")
     assert "puts answered ok: 1 by 0001" in texts_of(too_little(scene.trace))
 
@@ -376,37 +378,39 @@ def test_explanation_counts_unreplicated_writes_per_replica() -> None:
 # --- the whole ---------------------------------------------------------------------------------------------------
 
 
-def test_every_check_of_a_run_can_be_explained() -> None:
+def test_simulator_has_a_diagnosis_for_every_check_that_can_fail() -> None:
     assert {check.name for check in play(config()).checks} == set(ALL)
 
 
-def test_explanation_shared_by_two_checks_is_shown_once(tmp_path: Path) -> None:
+def test_simulator_diagnosis_shared_by_two_checks_is_shown_once(tmp_path: Path) -> None:
     scene = leading(TrailBuilder().begin().asks(0, "0000", "p1", "k", "value"))
     first, second = explain(written(scene, tmp_path), broken("some state was stored", "puts answered"))
     assert len(first.events) > 1
     assert (second.events, second.guess) == ((" " * 10 + "see 'some state was stored'",), "")
 
 
-def test_passed_checks_and_runs_without_a_trail_get_no_explanation(tmp_path: Path) -> None:
+def test_simulator_gives_no_diagnosis_for_passed_checks_or_runs_without_an_audit_trail(tmp_path: Path) -> None:
     held = [Check(name=name, held=True, detail="") for name in ALL]
     assert explain(written(TrailBuilder().begin(), tmp_path), held) == ()
     (tmp_path / "empty").mkdir()
     assert explain(tmp_path / "empty", broken(*ALL)) == ()
 
 
-def test_explanation_says_when_a_long_trail_was_truncated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_diagnosis_says_when_a_long_audit_trail_was_truncated(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(trace, "EVENTS_MAX", 20)
     scene = leading(TrailBuilder().begin().asks(0, "0000", "p1", "k", "value"))
     (told,) = explain(written(scene, tmp_path), broken("puts answered"))
     assert "later events were not analysed: the trail is too long" in told.events[-1]
 
 
-def test_explanation_escapes_control_characters_and_newlines() -> None:
+def test_simulator_diagnosis_escapes_control_characters_and_newlines() -> None:
     told = explanation("check", Diagnosis([Step(1.5, "0000 says \x1b[2J\nand\r more")], "no\nguess"), 1.0)
     assert told.lines == (r"   0.500  0000 says \x1b[2J\nand\r more", r"A guess: no\nguess")
 
 
-def test_long_explanation_is_shortened_in_the_middle_with_a_count() -> None:
+def test_long_simulator_diagnosis_is_shortened_in_the_middle_with_a_count() -> None:
     shown = shortened([Step(float(number), str(number)) for number in range(100)], 5)
     assert [moment.text for moment in shown] == ["0", "1", "… 96 more like these …", "98", "99"]
 
@@ -428,7 +432,7 @@ ENDS = st.tuples(REPLICA, st.sampled_from(("killed", "died", "lost")), st.text(m
 
 @settings(deadline=None, max_examples=sized(60))
 @given(sent=st.lists(SENT, max_size=12), answers=st.lists(ANSWERS, max_size=6), ends=st.lists(ENDS, max_size=3))
-def test_every_check_is_explained_for_arbitrary_replica_messages(sent, answers, ends, tmp_path_factory) -> None:
+def test_simulator_diagnoses_every_check_for_arbitrary_replica_messages(sent, answers, ends, tmp_path_factory) -> None:
     scene = TrailBuilder().begin()
     for number, (src, dst, kind, leader, fate, more) in enumerate(sent):
         message = {**more, "src": src, "dst": dst, "type": kind, "leader": leader}

@@ -25,12 +25,12 @@ def fields(**message):
         {"term": None, "epoch": 3},
     ],
 )
-def test_term_is_found_under_various_field_names(message) -> None:
+def test_simulator_finds_the_term_of_a_third_party_message_under_various_field_names(message) -> None:
     assert term_in(fields(**message)) == 3
 
 
 @pytest.mark.parametrize("message", [{}, {"term": True}, {"term": [3]}, {"term": "three"}, {"log": [{"term": 3}]}])
-def test_message_without_a_valid_term_has_none(message) -> None:
+def test_simulator_finds_no_term_in_a_message_without_a_valid_one(message) -> None:
     assert term_in(fields(**message)) is None
 
 
@@ -50,10 +50,10 @@ def test_message_without_a_valid_term_has_none(message) -> None:
         ("pre_vote", {}, ""),
     ],
 )
-def test_votes_are_distinguished_from_vote_requests_and_refusals(kind, message, says) -> None:
+def test_simulator_distinguishes_third_party_votes_from_vote_requests_and_refusals(kind, message, says) -> None:
     assert ballot_in(kind, fields(**message)) == says
 
 
 @pytest.mark.parametrize("message", [b"3", b'"text"', b"[]", b'{"a": 1e999}', b'{"term": ' + b"9" * 5000 + b"}"])
-def test_unreadable_message_has_no_term(message) -> None:
+def test_simulator_finds_no_term_in_an_unreadable_message(message) -> None:
     assert term_in(fields_of(msgspec.Raw(message))) is None

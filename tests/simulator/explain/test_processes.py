@@ -41,13 +41,13 @@ def explanation_of(report: Report, check: str) -> Explanation:
     return next(each for each in report.explanations if each.check == check)
 
 
-def test_explanation_of_a_hanging_replica_shows_its_output(tmp_path: Path) -> None:
+def test_simulator_diagnosis_of_a_hanging_replica_shows_its_output(tmp_path: Path) -> None:
     told = explanation_of(play("waits_in_a_loop", tmp_path, lifetime=3.0), "puts answered")
     assert any(re.search(r"0000 still prints: waiting for a majority to copy 00\w\w-", line) for line in told.events)
     assert "0000 hangs: perhaps in a loop" in told.guess
 
 
-def test_explanation_of_a_late_crash_shows_traceback_and_last_message(tmp_path: Path) -> None:
+def test_simulator_diagnosis_of_a_late_crash_shows_traceback_and_last_message(tmp_path: Path) -> None:
     told = explanation_of(play("dies_late", tmp_path, lifetime=2.0), "no replica died by itself")
     text = "\n".join(told.events)
     assert re.search(r"000[12] gets 'compact' from 0000: {", text)
@@ -57,7 +57,7 @@ def test_explanation_of_a_late_crash_shows_traceback_and_last_message(tmp_path: 
 
 
 @pytest.mark.skipif(shutil.which("perl") is None, reason="there is no perl to run a replica that is written in it")
-def test_perl_replica_that_never_replicates_is_explained(tmp_path: Path) -> None:
+def test_simulator_diagnoses_a_perl_replica_that_never_replicates(tmp_path: Path) -> None:
     program = (str(shutil.which("perl")), str(BEGINNERS / "keeps_to_itself.pl"))
     config = unhurried(KillLeader(time=0.7), lifetime=1.5, requests=100)
     report = run(config, program, trails=tmp_path)
@@ -68,7 +68,7 @@ def test_perl_replica_that_never_replicates_is_explained(tmp_path: Path) -> None
     assert "0 messages between replicas" in explanation_of(report, "enough traffic").events[-1]
 
 
-def test_explanation_names_a_replica_that_ignores_sigterm() -> None:
+def test_simulator_diagnosis_names_a_replica_that_ignores_sigterm() -> None:
     told = explanation_of(misbehave("ignores_sigterm", unhurried(lifetime=0.6), grace_s=0.1), "replicas end on SIGTERM")
     assert re.search(r"000\d did not exit on SIGTERM and was killed", told.events[-1])
     assert "a handler for that signal" in told.guess

@@ -9,7 +9,7 @@ from simulator.report.text import full_text
 from tests.simulator.stage import config, play
 
 
-def test_explanation_is_printed_below_its_check_with_a_time_column() -> None:
+def test_simulator_diagnosis_is_printed_below_its_check_with_a_time_column() -> None:
     events = ("   4.120  0003 answers client 0018", " " * 10 + "and so on " * 20)
     told = Explanation(check="puts answered", events=events, guess="it is wrong " * 20)
     report = replace(play(config()), explanations=(told,))

@@ -49,7 +49,7 @@ def run(options: Options, workers: ManualWorkers) -> command.Outcome:
 @pytest.mark.parametrize(
     ("text", "seconds"), [("90", 90), ("90s", 90), ("10m", 600), ("2h", 7200), ("1", 1), ("168h", 604_800)]
 )
-def test_durations_parse_as_seconds_minutes_or_hours(text: str, seconds: int) -> None:
+def test_fuzzer_parses_durations_as_seconds_minutes_or_hours(text: str, seconds: int) -> None:
     assert duration_s(text) == seconds
 
 
@@ -68,7 +68,7 @@ def test_durations_parse_as_seconds_minutes_or_hours(text: str, seconds: int) ->
         (["more"], r"unrecognized arguments: more"),
     ],
 )
-def test_explore_rejects_bad_arguments_with_one_line(
+def test_fuzzer_rejects_bad_arguments_with_one_line(
     arguments: list[str], said: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as ended:
@@ -78,27 +78,27 @@ def test_explore_rejects_bad_arguments_with_one_line(
 
 
 @pytest.mark.parametrize("option", ["--json", "--trails"])
-def test_explore_rejects_an_unwritable_output_before_the_campaign(
+def test_fuzzer_rejects_an_unwritable_output_before_the_campaign(
     option: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(["explore", option, str(tmp_path / "none" / "there")]) == 2
     assert str(tmp_path) in capsys.readouterr().err
 
 
-def test_explore_defaults_to_a_thousand_seeds_from_a_random_start() -> None:
+def test_fuzzer_defaults_to_a_thousand_seeds_from_a_random_start() -> None:
     options = [parse_arguments([]) for _ in range(2)]
     assert {each.plan.count for each in options} == {1000}
     assert options[0].plan.first != options[1].plan.first
     assert options[0].jobs == (os.cpu_count() or 1)
 
 
-def test_few_seeds_are_divided_among_all_processes() -> None:
+def test_fuzzer_divides_few_seeds_among_all_processes() -> None:
     assert parse_arguments(["--seeds", "16", "--jobs", "2"]).plan.batch_seeds == 4
     assert parse_arguments(["--seeds", "1", "--jobs", "2"]).plan.batch_seeds == 1
     assert parse_arguments(["--for", "1m", "--jobs", "2"]).plan.batch_seeds == 8
 
 
-def test_explore_help_matches_the_documented_options(capsys: pytest.CaptureFixture[str]) -> None:
+def test_fuzzer_help_matches_the_documented_options(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["explore", "--help"])
     options = set(re.findall(r"--[a-z]+", capsys.readouterr().out)) - {"--help"}
@@ -115,7 +115,7 @@ def test_simulator_help_names_its_subcommands(capsys: pytest.CaptureFixture[str]
     assert "typed-raft shrink" in shown
 
 
-def test_scenario_file_named_like_a_subcommand_can_be_run_by_path(
+def test_simulator_runs_a_scenario_file_named_like_a_subcommand_by_its_path(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "explore").write_text("{}")
@@ -124,7 +124,7 @@ def test_scenario_file_named_like_a_subcommand_can_be_run_by_path(
     assert "explore: `lifetime` is missing." in capsys.readouterr().err
 
 
-def test_campaign_reports_why_it_ended() -> None:
+def test_fuzzing_campaign_reports_why_it_ended() -> None:
     options = parse_arguments(["--seeds", "20", "--seed", "0", "--plain"])
     assert run(options, OneByOne(fake_batch)).explored.end == "all seeds played"
     assert run(parse_arguments(["--seed", "0", "--stop", "--plain"]), OneByOne(fake_batch)).explored.seeds == 8
@@ -133,7 +133,7 @@ def test_campaign_reports_why_it_ended() -> None:
     assert timed.explored.seeds > 0
 
 
-def test_interrupted_campaign_summarizes_the_seeds_run_so_far() -> None:
+def test_interrupted_fuzzing_campaign_summarizes_the_seeds_run_so_far() -> None:
     workers = OneByOne(_interrupt_at_the_third_batch)
     ended = run(parse_arguments(["--seeds", "800", "--seed", "0", "--plain"]), workers)
     assert ended.interrupted is not None
@@ -161,7 +161,7 @@ def playing(findings: tuple[Finding, ...]) -> Callable[..., RunResult]:
     return play_so
 
 
-def test_simulator_exception_counts_as_a_failure_of_its_seed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_fuzzer_counts_a_simulator_exception_as_a_failure_of_its_seed(monkeypatch: pytest.MonkeyPatch) -> None:
     def raises(config: Config, seed: int, *, scenario: str = "", trails: Path | None = None) -> RunResult:
         raise ArithmeticError(f"{seed} is not lucky")
 
@@ -171,7 +171,7 @@ def test_simulator_exception_counts_as_a_failure_of_its_seed(monkeypatch: pytest
     assert played.results[0].findings[0].sentence.startswith("ArithmeticError: 3 is not lucky (test_command.py, line ")
 
 
-def test_first_failing_seed_is_rerun_to_record_its_trails(
+def test_fuzzer_reruns_the_first_failing_seed_to_record_its_audit_trails(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(batches, "simulate", playing((BROKEN,)))
@@ -206,7 +206,7 @@ class Done:
 
 
 @pytest.mark.processes
-def test_explore_runs_real_seeds_and_writes_the_json_report(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_fuzzer_runs_real_seeds_and_writes_the_json_report(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     out = tmp_path / "report.json"
     code = main([*EASY, "--json", str(out)])
     report = json.loads(out.read_bytes())
@@ -218,7 +218,7 @@ def test_explore_runs_real_seeds_and_writes_the_json_report(tmp_path: Path, caps
 
 
 @pytest.mark.sweep
-def test_seed_gives_the_same_result_in_a_batch_and_alone() -> None:
+def test_fuzzing_seed_gives_the_same_result_in_a_batch_and_alone() -> None:
     (here,) = run_batch(SeedBatch(seeds=range(3, 4))).results
     again = simulate(generate_scenario(3), 3, scenario="random")
     assert (here.steps, here.virtual_s, here.events, here.faults, here.findings) == (
@@ -231,7 +231,7 @@ def test_seed_gives_the_same_result_in_a_batch_and_alone() -> None:
 
 
 @pytest.mark.processes
-def test_ctrl_c_ends_a_campaign_with_its_report_and_without_a_traceback() -> None:
+def test_ctrl_c_ends_a_fuzzing_campaign_with_its_report_and_without_a_traceback() -> None:
     command_line = [sys.executable, "-m", "simulator", "explore", "--for", "10m", "--jobs", "2", "--plain"]
     with subprocess.Popen(
         command_line, cwd=ROOT, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, start_new_session=True

@@ -47,11 +47,11 @@ def branches_of(tmp_path: Path, source: str) -> list[str]:
         "append.rejection_ignored",
     ],
 )
-def test_coverage_finds_known_branches_in_the_actor_source(event: str) -> None:
+def test_fuzzer_coverage_finds_known_branches_in_the_actor_source(event: str) -> None:
     assert event in EVENTS
 
 
-def test_coverage_finds_every_audit_event_in_the_source() -> None:
+def test_fuzzer_coverage_finds_every_audit_event_in_the_source() -> None:
     """The events are counted independently, by a text search."""
     files = (*sorted((ROOT / "actors").rglob("*.py")), *sorted((ROOT / "kvstore").rglob("*.py")))
     text = "".join(path.read_text("utf-8") for path in files)
@@ -66,26 +66,26 @@ def _named_in(text: str) -> set[str]:
     return found
 
 
-def test_coverage_has_a_branch_for_every_codec_rejection_reason() -> None:
+def test_fuzzer_coverage_has_a_branch_for_every_codec_rejection_reason() -> None:
     assert {f"datagram.rejected: {reason}" for reason in get_args(Reason)} <= EVENTS
 
 
-def test_coverage_resolves_the_reason_of_every_branch() -> None:
+def test_fuzzer_coverage_resolves_the_audit_reason_of_every_branch() -> None:
     """Otherwise the table of reasons that are defined elsewhere is incomplete."""
     assert [event for event in EVENTS if event.endswith(f": {ANYTHING}")] == []
 
 
-def test_coverage_branches_point_to_their_source_line() -> None:
+def test_fuzzer_coverage_branches_point_to_their_source_line() -> None:
     for branch in branches():
         path, _, line = branch.place.partition(":")
         assert "audit" in (ROOT / path).read_text("utf-8").splitlines()[int(line) - 1]
 
 
-def test_every_branch_listed_as_unreachable_exists() -> None:
+def test_every_branch_that_fuzzer_coverage_lists_as_unreachable_exists() -> None:
     assert set(UNREACHABLE) <= EVENTS
 
 
-def test_coverage_finds_reasons_at_the_call_sites_of_a_helper(tmp_path: Path) -> None:
+def test_fuzzer_coverage_finds_audit_reasons_at_the_call_sites_of_a_helper(tmp_path: Path) -> None:
     source = (
         "class Clerk:\n"
         "    def take(self, note):\n"
@@ -97,7 +97,7 @@ def test_coverage_finds_reasons_at_the_call_sites_of_a_helper(tmp_path: Path) ->
     assert branches_of(tmp_path, source) == ["note.dropped: too early", "note.dropped: too late"]
 
 
-def test_coverage_finds_reasons_in_the_return_values_of_a_function(tmp_path: Path) -> None:
+def test_fuzzer_coverage_finds_audit_reasons_in_the_return_values_of_a_function(tmp_path: Path) -> None:
     source = (
         "class Clerk:\n"
         "    def take(self, note):\n"
@@ -111,17 +111,17 @@ def test_coverage_finds_reasons_in_the_return_values_of_a_function(tmp_path: Pat
     assert branches_of(tmp_path, source) == ["note.answered", "note.answered: it is empty"]
 
 
-def test_coverage_turns_a_formatted_reason_into_a_pattern(tmp_path: Path) -> None:
+def test_fuzzer_coverage_turns_a_formatted_audit_reason_into_a_pattern(tmp_path: Path) -> None:
     source = "def take(audit, note):\n    audit.info('note.dropped', reason=f'{note} is late')\n"
     assert branches_of(tmp_path, source) == ["note.dropped: * is late"]
 
 
-def test_coverage_uses_a_wildcard_for_an_unresolvable_reason(tmp_path: Path) -> None:
+def test_fuzzer_coverage_uses_a_wildcard_for_an_unresolvable_audit_reason(tmp_path: Path) -> None:
     source = "def take(audit, note):\n    audit.info('note.dropped', reason=note.reason)\n"
     assert branches_of(tmp_path, source) == ["note.dropped: *"]
 
 
-def test_coverage_matches_event_counts_to_branches() -> None:
+def test_fuzzer_coverage_matches_event_counts_to_branches() -> None:
     found = coverage(
         {
             "vote.granted": 3,

@@ -86,13 +86,13 @@ def of(rare: str | None, *, amnesia: bool = False) -> tuple[Config, ...]:
     return tuple(config for seed, config in enumerate(scenarios(amnesia=amnesia)) if situation(seed) == rare)
 
 
-def test_replicas_accept_the_settings_of_every_random_scenario() -> None:
+def test_replicas_accept_the_settings_of_every_fuzzer_scenario() -> None:
     for config in scenarios():
         settings_from(config.environment)
 
 
 @pytest.mark.parametrize("amnesia", [False, True])
-def test_every_random_scenario_round_trips_through_json(amnesia: bool) -> None:
+def test_every_fuzzer_scenario_round_trips_through_json(amnesia: bool) -> None:
     """So it is within the limits of a configuration, too: `parse` raises an error for one that is not."""
     for config in sampled(scenarios(amnesia=amnesia), every=11):
         loaded = parse(msgspec.json.encode(config), "scenario")
@@ -100,20 +100,20 @@ def test_every_random_scenario_round_trips_through_json(amnesia: bool) -> None:
         assert loaded.ignored == ()
 
 
-def test_random_scenarios_include_every_event_type() -> None:
+def test_fuzzer_scenarios_include_every_event_type() -> None:
     drawn_kinds = {type(event) for config in scenarios() for event in config.all_events}
     assert drawn_kinds == set(get_args(AnyEvent)) - {Caption}
     assert any(isinstance(event, Restart) for config in scenarios(amnesia=True) for event in config.all_events)
 
 
-def test_every_setting_is_randomized_in_some_scenarios_and_default_in_others() -> None:
+def test_every_setting_is_randomized_in_some_fuzzer_scenarios_and_default_in_others() -> None:
     drawn_settings = Counter(name for config in scenarios() for name in config.environment)
     settings = {name for name in known_variables() if not name.startswith(("RAFT_DATA", "RAFT_TRAIL"))}
     assert set(drawn_settings) == settings - _LEFT_TO_DEFAULTS
     assert all(SEEDS / 50 < count < SEEDS * 0.95 for count in drawn_settings.values())
 
 
-def test_random_scenarios_include_every_cluster_size_and_machine_type() -> None:
+def test_fuzzer_scenarios_include_every_cluster_size_and_machine_type() -> None:
     assert {config.replicas for config in scenarios()} == {*range(3, 11)}
     assert {config.virtual.haste for config in scenarios()} == {0.0, 0.001, 0.01, 0.1}
     assert {config.virtual.clocks for config in scenarios()} == {"exact", "random", "extreme", "drifting"}
@@ -128,27 +128,27 @@ def test_random_scenarios_include_every_cluster_size_and_machine_type() -> None:
     assert max(config.virtual.latency_ms[1] for config in scenarios()) == 40.0
 
 
-def test_random_scenarios_never_kill_a_majority() -> None:
+def test_fuzzer_scenarios_never_kill_a_majority() -> None:
     for config in scenarios():
         kills = sum(isinstance(event, KillLeader | KillNonLeader) for event in config.all_events)
         assert config.replicas - kills > config.replicas / 2
 
 
-def test_random_scenarios_never_destroy_the_disks_of_a_majority() -> None:
+def test_fuzzer_scenarios_never_destroy_the_disks_of_a_majority() -> None:
     """Kills, wiped disks and damaged disks count together."""
     for config in scenarios():
         lost = sum(isinstance(event, FOR_GOOD) for event in config.all_events)
         assert config.replicas - lost > config.replicas / 2
 
 
-def test_random_scenarios_include_both_kinds_of_disk_damage_on_every_row_type() -> None:
+def test_fuzzer_scenarios_include_both_kinds_of_disk_damage_on_every_row_type() -> None:
     damage = [event for config in scenarios() for event in config.all_events if isinstance(event, DAMAGE)]
     assert {type(event) for event in damage} == set(DAMAGE)
     assert {event.row for event in damage} == set(get_args(DiskRow))
     assert len(damage) > SEEDS / 50
 
 
-def test_random_scenarios_include_every_rare_situation() -> None:
+def test_fuzzer_scenarios_include_every_rare_situation() -> None:
     found = Counter(situation(seed) for seed in range(SEEDS))
     assert found.pop("unheard") > SEEDS / 100
     assert found.pop("latecomers") > 0
@@ -162,14 +162,14 @@ def test_random_scenarios_include_every_rare_situation() -> None:
     assert all(count > SEEDS / 35 for count in found.values())
 
 
-def test_random_scenarios_include_fault_free_one_and_two_node_clusters() -> None:
+def test_fuzzer_scenarios_include_fault_free_one_and_two_node_clusters() -> None:
     found = of("small_clusters")
     assert {config.founders for config in found} == {1, 2}
     assert all(event.time == config.lifetime for config in found for event in config.all_events)
     assert not any(config.drops or config.virtual.haste for config in found)
 
 
-def test_random_scenarios_include_writes_to_a_leader_whose_appends_are_lost() -> None:
+def test_fuzzer_scenarios_include_writes_to_a_leader_whose_appends_are_lost() -> None:
     for config in of("unheard"):
         (lost,) = (event for event in config.all_events if isinstance(event, Drops))
         (asked,) = (event for event in config.all_events if isinstance(event, Flood))
@@ -177,7 +177,7 @@ def test_random_scenarios_include_writes_to_a_leader_whose_appends_are_lost() ->
         assert lost.time < asked.time < config.lifetime
 
 
-def test_random_redis_scenarios_are_mostly_durable_and_include_all_faults() -> None:
+def test_fuzzer_scenarios_with_redis_clients_are_mostly_durable_and_include_all_faults() -> None:
     """Every fault occurs there too, except hostile datagrams."""
     found = [config for name in ("redis", "wrong_clocks", "streams", *FOCUSED, *WORK) for config in of(name)]
     assert SEEDS / 8 < len(found) < SEEDS / 5
@@ -187,7 +187,7 @@ def test_random_redis_scenarios_are_mostly_durable_and_include_all_faults() -> N
     assert set(get_args(AnyEvent)) - {Caption, Hostile, ChangeMembers} == kinds
 
 
-def test_each_redis_client_feature_is_used_in_only_some_scenarios() -> None:
+def test_each_redis_client_feature_is_used_in_only_some_fuzzer_scenarios() -> None:
     wishes = [config.redis for config in scenarios() if config.redis is not None]
     for field in (
         "transactions",
@@ -206,7 +206,7 @@ def test_each_redis_client_feature_is_used_in_only_some_scenarios() -> None:
         assert len(wishes) / 5 < some < len(wishes) * 0.8
 
 
-def test_random_scenarios_partition_the_leader_while_a_follower_times_out() -> None:
+def test_fuzzer_scenarios_partition_the_leader_while_a_follower_times_out() -> None:
     """This happens just after a restart, or with the maximum clock error."""
     found = of("usurpers")
     assert {config.durable for config in found} == {True, False}
@@ -214,7 +214,7 @@ def test_random_scenarios_partition_the_leader_while_a_follower_times_out() -> N
     assert all({CutLink, PartLeader} <= {type(event) for event in config.all_events} for config in found)
 
 
-def test_random_scenarios_partition_a_leader_after_its_cluster_grew() -> None:
+def test_fuzzer_scenarios_partition_a_leader_after_its_cluster_grew() -> None:
     found = [config for config in of("members") if any(isinstance(event, Unseat) for event in config.all_events)]
     grown = [config for config in found if config.founders == 3 and not config.drops]
     assert any([event.change for event in changes(config)] == ["join", "join"] for config in grown)
@@ -224,13 +224,13 @@ def changes(config: Config) -> list[ChangeMembers]:
     return [event for event in config.all_events if isinstance(event, ChangeMembers)]
 
 
-def test_random_scenarios_wipe_disks_before_all_replicas_have_met() -> None:
+def test_fuzzer_scenarios_wipe_disks_before_all_replicas_have_met() -> None:
     found = of("strangers")
     assert {config.replicas for config in found} == {3, 5}
     assert all(Wipe in {type(event) for event in config.all_events} for config in found)
 
 
-def test_random_scenarios_include_followers_that_lag_far_behind() -> None:
+def test_fuzzer_scenarios_include_followers_that_lag_far_behind() -> None:
     found = of("laggards")
     assert SEEDS / 13 < len(found) < SEEDS / 8
     assert {config.durable for config in found} == {True, False}
@@ -238,12 +238,12 @@ def test_random_scenarios_include_followers_that_lag_far_behind() -> None:
     assert kinds >= {PartLeader, PartOneway, Pause, KillLeader, Restart, Wipe, Flood, Drops, Delay, Duplicate}
 
 
-def test_some_random_scenarios_repeat_client_requests() -> None:
+def test_some_fuzzer_scenarios_repeat_client_requests() -> None:
     of_replicas = [config for config in scenarios() if config.redis is None]
     assert len(of_replicas) / 5 < sum(config.repeats > 0 for config in of_replicas) < len(of_replicas) / 3
 
 
-def test_some_scenarios_kill_all_but_a_bare_majority() -> None:
+def test_some_fuzzer_scenarios_kill_all_but_a_bare_majority() -> None:
     kills = Counter(
         (config.replicas, sum(isinstance(event, KillLeader | KillNonLeader) for event in config.all_events))
         for config in scenarios()
@@ -251,7 +251,7 @@ def test_some_scenarios_kill_all_but_a_bare_majority() -> None:
     assert all(kills[replicas, (replicas - 1) // 2] for replicas in (3, 4, 5, 6, 7))
 
 
-def test_only_durable_replicas_are_restarted_unless_amnesia_is_asked_for() -> None:
+def test_fuzzer_restarts_only_durable_replicas_unless_state_loss_is_requested() -> None:
     for config in scenarios():
         assert config.durable or not any(isinstance(event, Restart | RestartAll) for event in config.all_events)
     assert SEEDS / 5 < sum(config.durable for config in scenarios() if config.redis is None) < SEEDS / 2
@@ -259,14 +259,14 @@ def test_only_durable_replicas_are_restarted_unless_amnesia_is_asked_for() -> No
         assert any(isinstance(event, Restart) for event in config.all_events)
 
 
-def test_random_scenarios_heal_all_faults_at_the_end_of_the_lifetime() -> None:
+def test_fuzzer_scenarios_heal_all_faults_at_the_end_of_the_run() -> None:
     for config in (*scenarios(), *scenarios(amnesia=True)):
         heal, resume, *_ = [event for event in config.all_events if event.time == config.lifetime]
         assert heal == Heal(time=config.lifetime)
         assert resume == Resume(time=config.lifetime, replica="all")
 
 
-def test_some_random_scenarios_leave_a_minority_partitioned_or_paused() -> None:
+def test_some_fuzzer_scenarios_leave_a_minority_partitioned_or_paused() -> None:
     lasting = Counter(
         type(event) for config in scenarios() for event in config.all_events[-2:] if is_lasting(config, event)
     )
@@ -278,7 +278,7 @@ def is_lasting(config: Config, event: AnyEvent) -> bool:
     return event.time == config.lifetime and not isinstance(event, Heal | Resume)
 
 
-def test_few_scenarios_have_most_fault_types_and_many_have_only_one() -> None:
+def test_few_fuzzer_scenarios_have_most_fault_types_and_many_have_only_one() -> None:
     """Swarm testing: a scenario with everything in it hides as much as it shows."""
     kinds = [
         len({type(event) for event in config.all_events if not is_lasting(config, event)} - {Heal, Resume, PartEnd})
@@ -290,13 +290,13 @@ def test_few_scenarios_have_most_fault_types_and_many_have_only_one() -> None:
     assert 0 < sum(count > 12 for count in kinds) < SEEDS / 5
 
 
-def test_many_random_scenarios_have_events_in_quick_succession() -> None:
+def test_many_fuzzer_scenarios_have_events_in_quick_succession() -> None:
     gaps = [later.time - earlier.time for config in scenarios() for earlier, later in pairwise(config.all_events)]
     close = sum(0 < gap <= 0.1 for gap in gaps)
     assert close > len(gaps) / 5
 
 
-def test_random_leader_pauses_are_both_longer_and_shorter_than_a_lease() -> None:
+def test_fuzzer_pauses_leaders_both_longer_and_shorter_than_a_lease() -> None:
     longer, less = 0, 0
     for config in scenarios():
         lease_s = settings_from(config.environment).lease_ms / 1000
@@ -311,7 +311,7 @@ def test_random_leader_pauses_are_both_longer_and_shorter_than_a_lease() -> None
     assert less > SEEDS / 50
 
 
-def test_late_starter_sends_hello_before_any_peer_may_contact_it() -> None:
+def test_late_starting_replica_in_a_fuzzer_scenario_is_up_before_any_peer_may_contact_it() -> None:
     """By the fastest clock that the settings allow for, and however long its process takes to start."""
     for config in scenarios():
         if config.late_start is not None:
@@ -321,7 +321,7 @@ def test_late_starter_sends_hello_before_any_peer_may_contact_it() -> None:
             assert config.late_start.delay + 0.4 <= first_ms / 1000 + 0.001
 
 
-def test_random_election_timeouts_leave_time_for_a_round_trip() -> None:
+def test_election_timeouts_in_fuzzer_scenarios_leave_time_for_a_round_trip() -> None:
     """Two of the slowest round trips must fit well within the shortest timeout, or no leader is ever elected."""
     for config in scenarios():
         settings = settings_from(config.environment)
@@ -330,12 +330,12 @@ def test_random_election_timeouts_leave_time_for_a_round_trip() -> None:
         assert settings.campaign_retry_ms >= 4 * latency_ms
 
 
-def test_random_burst_is_either_off_or_covers_all_requests() -> None:
+def test_fuzzer_scenarios_send_either_no_burst_or_all_requests_in_one_burst() -> None:
     """Requests that wait for earlier replies might not finish within the lifetime."""
     assert all(config.burst in {0, config.requests} for config in scenarios())
 
 
-def test_random_scenarios_never_combine_floods_with_a_request_limit() -> None:
+def test_fuzzer_scenarios_never_combine_floods_with_a_request_limit() -> None:
     """Hundreds of refused clients would retry at once for as long as there is no leader."""
     for config in scenarios():
         if "RAFT_REQUESTS_OPEN_MAX" in config.environment and config.redis is None:
@@ -343,7 +343,7 @@ def test_random_scenarios_never_combine_floods_with_a_request_limit() -> None:
             assert not any(isinstance(event, Flood) for event in config.all_events)
 
 
-def test_a_typical_scenario_is_small() -> None:
+def test_typical_fuzzer_scenario_is_small() -> None:
     sizes = sorted(
         config.requests + sum(event.requests for event in config.all_events if isinstance(event, Flood))
         for config in scenarios()
@@ -356,7 +356,7 @@ def test_a_typical_scenario_is_small() -> None:
 
 
 @pytest.mark.processes
-def test_seed_generates_the_same_scenario_under_any_hash_seed() -> None:
+def test_fuzzer_seed_generates_the_same_scenario_under_any_python_hash_seed() -> None:
     script = (
         "import hashlib, msgspec; from simulator.explore.generation.generator import generate_scenario; "
         "texts = [msgspec.json.encode(generate_scenario(n, amnesia=n % 2 == 1)) for n in range(200)]; "
@@ -373,11 +373,11 @@ def test_seed_generates_the_same_scenario_under_any_hash_seed() -> None:
     assert digest("1") == digest("2") != ""
 
 
-def test_different_seeds_are_different_scenarios() -> None:
+def test_different_fuzzer_seeds_generate_different_scenarios() -> None:
     assert len({msgspec.json.encode(config) for config in scenarios()}) == SEEDS
 
 
-def test_amnesia_option_adds_restarts_to_the_same_scenario() -> None:
+def test_fuzzer_state_loss_option_adds_restarts_to_the_same_scenario() -> None:
     """Scenarios of a rare situation are excluded, because they need replicas that keep their state."""
     same = tuple(zip(of(None), of(None, amnesia=True), strict=True))
     assert SEEDS * 0.42 < len(same) < SEEDS * 0.53
@@ -388,7 +388,7 @@ def test_amnesia_option_adds_restarts_to_the_same_scenario() -> None:
 
 
 @pytest.mark.parametrize("kind", sorted(EPISODES.keys() - {"heal"}))
-def test_every_fault_type_occurs_alone_in_some_scenario(kind: str) -> None:
+def test_every_fault_type_occurs_alone_in_some_fuzzer_scenario(kind: str) -> None:
     assert any(_signature(config) == kind for config in scenarios())
 
 
@@ -407,14 +407,14 @@ def _heals(config: Config) -> int:
     return sum(isinstance(event, Heal) for event in config.all_events)
 
 
-def test_one_of_respects_the_weights() -> None:
+def test_weighted_random_choice_respects_the_weights() -> None:
     rng = Random(1)
     counts = Counter(one_of(rng, {"often": 9, "seldom": 1, "never": 0}) for _ in range(1000))
     assert set(counts) == {"often", "seldom"}
     assert 850 < counts["often"] < 950
 
 
-def test_log_uniform_gives_each_order_of_magnitude_its_share() -> None:
+def test_log_uniform_sampling_gives_each_order_of_magnitude_its_share() -> None:
     rng = Random(1)
     numbers = [log_uniform(rng, 1, 1000) for _ in range(3000)]
     assert all(1 <= number <= 1000 for number in numbers)
@@ -422,11 +422,11 @@ def test_log_uniform_gives_each_order_of_magnitude_its_share() -> None:
         assert 900 < sum(low <= number < 10 * low for number in numbers) < 1100
 
 
-def test_event_times_are_rounded_to_milliseconds() -> None:
+def test_event_times_of_fuzzer_scenarios_are_rounded_to_milliseconds() -> None:
     assert milliseconds(1.23456) == 1.235
 
 
-def test_redis_clusters_have_both_read_modes_and_clocks_stop_only_without_leases() -> None:
+def test_fuzzer_redis_scenarios_have_both_read_modes_and_stop_clocks_only_without_leases() -> None:
     def kind(config: Config) -> tuple[int, bool]:
         stops_clock = any(isinstance(event, Pause | Unseat) and event.stops_clock for event in config.all_events)
         return settings_from(config.environment).lease_reads, stops_clock

@@ -27,13 +27,13 @@ def findings_of(seed: int) -> tuple[Finding, ...]:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_random_scenario_breaks_no_rule(seed: int) -> None:
+def test_fuzzer_scenario_violates_no_raft_invariant(seed: int) -> None:
     """Raft's Figure 3 holds after every step, replies are correct, and the cluster converges when it can."""
     findings = findings_of(seed)
     assert not findings, f"{findings[0]}: typed-raft simulate --virtual random --seed {seed}"
 
 
-def test_random_scenarios_include_elections_conflicts_and_served_requests() -> None:
+def test_fuzzer_scenarios_include_elections_conflicts_and_served_requests() -> None:
     """A test that nothing happens in could not fail: leaders change, logs conflict, reads and writes get through."""
     for seed in range(20):
         if seed not in EVENTS:

@@ -45,31 +45,31 @@ def test_shrunk_scenario_file_omits_default_values(directory: Path) -> None:
     assert given.keys().isdisjoint({"mix", "drops", "value_size", "shared_keys", "burst", "environment", "late_start"})
 
 
-def test_shrink_reruns_the_result_to_record_its_trail(directory: Path) -> None:
+def test_scenario_shrink_command_reruns_the_result_to_record_its_audit_trail(directory: Path) -> None:
     main(["mine.json", "--seed", "5", "--tries", "20"], play := kill_fails())
     assert [str(path) for path in play.trails] == ["runs/shrunk-mine-5"]
 
 
-def test_shrink_does_not_overwrite_an_earlier_trail(directory: Path) -> None:
+def test_scenario_shrink_command_does_not_overwrite_an_earlier_audit_trail(directory: Path) -> None:
     (directory / "runs" / "shrunk-mine-5").mkdir(parents=True)
     main(["mine.json", "--seed", "5", "--tries", "20"], play := kill_fails())
     assert [str(path) for path in play.trails] == ["runs/shrunk-mine-5-2"]
 
 
-def test_shrink_writes_to_the_given_out_and_trails_paths(directory: Path) -> None:
+def test_scenario_shrink_command_writes_to_the_given_out_and_trails_paths(directory: Path) -> None:
     main(["mine.json", "--seed", "5", "--out", "small.json", "--trails", "here", "--tries", "20"], play := kill_fails())
     assert load(directory / "small.json").config.replicas == 3
     assert [str(path) for path in play.trails] == ["here"]
 
 
-def test_shrink_takes_a_number_as_the_seed_of_a_random_scenario(directory: Path) -> None:
+def test_scenario_shrink_command_takes_a_number_as_the_seed_of_a_random_scenario(directory: Path) -> None:
     play = FakeRun(lambda *_: 0.5)
     assert main(["31"], play) == 0
     assert play.configs[0] == generate_scenario(31)
     assert (directory / "shrunk-31.json").exists()
 
 
-def test_shrink_with_amnesia_uses_the_amnesia_scenario_of_the_seed(directory: Path) -> None:
+def test_shrink_command_with_the_state_loss_option_uses_that_variant_of_the_seeds_scenario(directory: Path) -> None:
     main(["31", "--amnesia", "--tries", "1"], play := FakeRun(lambda *_: 0.5))
     assert play.configs[0] == generate_scenario(31, amnesia=True)
 
@@ -79,7 +79,7 @@ def test_shrunk_scenario_can_be_shrunk_again_with_its_own_seed(directory: Path) 
     assert main(["shrunk-mine-5.json"], kill_fails()) == 0
 
 
-def test_shrink_prints_the_gain_the_violation_and_next_commands(
+def test_scenario_shrink_command_prints_the_reduction_the_violation_and_next_commands(
     directory: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     main(["mine.json", "--seed", "5"], kill_fails())
@@ -115,7 +115,7 @@ def test_shrink_of_a_passing_scenario_exits_1_and_writes_nothing(directory, caps
         (["7", "--trails", "no/where"], "no/where: the trail cannot be written there; name a directory in one"),
     ],
 )
-def test_shrink_rejects_bad_input_with_exit_code_2(
+def test_scenario_shrink_command_rejects_bad_input_with_exit_code_2(
     directory: Path, capsys: pytest.CaptureFixture[str], arguments: list[str], sentence: str
 ) -> None:
     (directory / "full").mkdir()
@@ -125,12 +125,12 @@ def test_shrink_rejects_bad_input_with_exit_code_2(
 
 
 @pytest.mark.parametrize("arguments", [[], ["7", "--tries", "0"], ["7", "--for", "soon"]])
-def test_shrink_rejects_bad_options_with_exit_code_2(directory: Path, arguments: list[str]) -> None:
+def test_scenario_shrink_command_rejects_bad_options_with_exit_code_2(directory: Path, arguments: list[str]) -> None:
     with pytest.raises(SystemExit, match="2"):
         main(arguments, HOLDS)
 
 
-def test_events_are_described_with_their_parameters() -> None:
+def test_shrink_command_describes_scenario_events_with_their_parameters() -> None:
     assert describe_event(KillLeader(time=1.25)) == "   1.250 s  kill_leader"
     assert (
         describe_event(Delay(time=0, max_ms=50.0))

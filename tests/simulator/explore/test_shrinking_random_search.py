@@ -31,7 +31,7 @@ def sooner_if(why: Why) -> FakeRun:
     return FakeRun(fails)
 
 
-def test_random_search_finds_changes_that_help_only_together() -> None:
+def test_randomized_scenario_shrinking_finds_changes_that_help_only_together() -> None:
     def slow_and_busy(config: Config, _: int) -> float | None:
         machines = config.virtual
         return 0.5 if machines.tick_ms >= 1 and machines.haste >= 0.01 else None
@@ -43,7 +43,7 @@ def test_random_search_finds_changes_that_help_only_together() -> None:
 
 
 @pytest.mark.sweep
-def test_random_search_adds_a_fault_that_shows_the_failure_sooner() -> None:
+def test_randomized_scenario_shrinking_adds_a_fault_that_shows_the_failure_sooner() -> None:
     def cut(config: Config, _: int) -> float | None:
         return next((event.time for event in config.all_events if isinstance(event, PartLeader)), None)
 
@@ -53,7 +53,7 @@ def test_random_search_adds_a_fault_that_shows_the_failure_sooner() -> None:
     assert after.finding.at <= 0
 
 
-def test_shrinking_does_not_make_durable_replicas_amnesiac() -> None:
+def test_scenario_shrinking_does_not_make_durable_replicas_lose_their_state() -> None:
     """Correct code fails under amnesia."""
     play, durable = (
         FakeRun(lambda config, _: 1.0 if has(config, Restart) else None),
@@ -64,7 +64,7 @@ def test_shrinking_does_not_make_durable_replicas_amnesiac() -> None:
     assert not allowed_from(found.before)(replace(durable, durable=False))
 
 
-def test_shrinking_does_not_turn_on_leases_while_a_clock_stops() -> None:
+def test_scenario_shrinking_does_not_turn_on_leases_while_a_clock_stops() -> None:
     """Correct code returns stale reads then, which would replace the failure that is being shrunk."""
     events = (Pause(time=1, stops_clock=True), Resume(time=2))
     majority = replace(large_config(), environment={"RAFT_LEASE_READS": "0"}, events=(), extra_events=events)
@@ -75,13 +75,13 @@ def test_shrinking_does_not_turn_on_leases_while_a_clock_stops() -> None:
     assert reduced(FakeRun(fails), majority).after.config.environment == {"RAFT_LEASE_READS": "0"}
 
 
-def test_shrinking_keeps_amnesia_if_the_failure_needs_it() -> None:
+def test_scenario_shrinking_keeps_state_loss_on_restart_if_the_failure_needs_it() -> None:
     after = reduced(FakeRun(lambda config, _: 1.0 if config.is_amnesiac else None)).after
     assert [type(event) for event in after.config.all_events] == [Restart]
 
 
 @pytest.mark.sweep
-def test_random_search_keeps_the_final_heal_last() -> None:
+def test_randomized_scenario_shrinking_keeps_the_healing_of_all_faults_last() -> None:
     play = FakeRun(
         lambda config, _: config.lifetime + 4 if has(config, KillLeader) else None, rule=LIVE, checker="liveness"
     )
@@ -93,7 +93,7 @@ def test_random_search_keeps_the_final_heal_last() -> None:
 
 
 @pytest.mark.sweep
-def test_random_search_is_deterministic() -> None:
+def test_randomized_scenario_shrinking_is_deterministic() -> None:
     def in_order(config: Config, seed: int) -> float | None:
         return 0.25 if has(config, PartHard, KillLeader) and seed % 3 == 0 else None
 
@@ -101,7 +101,7 @@ def test_random_search_is_deterministic() -> None:
     assert (first.after, first.tries) == (second.after, second.tries)
 
 
-def test_shrinking_rejects_a_start_wait_that_would_itself_delay_convergence() -> None:
+def test_scenario_shrinking_rejects_a_startup_wait_that_would_itself_delay_convergence() -> None:
     """A replica waits again after a restart, and there is no leader until then."""
     first = FakeRun(lambda config, _: config.lifetime + 4, rule=LIVE, checker="liveness")
     is_allowed = allowed_from(reduced(first).before)

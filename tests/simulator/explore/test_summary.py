@@ -49,7 +49,7 @@ def explored(*results: Result, amnesia: bool = False) -> CampaignReport:
     return summary_of(results, plan).conclude("all seeds played", code="abc", wall_s=2.0, branches=BRANCHES)
 
 
-def test_summary_totals_seeds_steps_faults_and_coverage() -> None:
+def test_fuzzing_summary_totals_seeds_steps_faults_and_coverage() -> None:
     whole = explored(result(5), result(6), result(7, broken=True))
     assert not whole.passed
     assert (whole.first_seed, whole.seeds, whole.failures) == (5, 3, 1)
@@ -60,7 +60,7 @@ def test_summary_totals_seeds_steps_faults_and_coverage() -> None:
     assert [(each.event, each.count) for each in whole.coverage.exercised] == [("vote.granted", 1 + 2 + 3)]
 
 
-def test_a_campaign_that_found_nothing_has_passed() -> None:
+def test_fuzzing_campaign_that_found_nothing_has_passed() -> None:
     whole = explored(result(5))
     assert whole.passed
     assert whole.failed == ()
@@ -69,7 +69,7 @@ def test_a_campaign_that_found_nothing_has_passed() -> None:
     assert text.endswith("\nVerdict: all held in 1 seed\n")
 
 
-def test_summary_gives_the_commands_that_reproduce_a_failure() -> None:
+def test_fuzzing_summary_gives_the_commands_that_reproduce_a_failure() -> None:
     text = closing_text(explored(result(5), result(6), result(7, broken=True)))
     assert "DID NOT HOLD in 1 of 3 seeds" in text
     assert "  seed 7, 4 replicas, Raft's rules: seven is lucky [seven-is-lucky]\n    this one is not\n" in text
@@ -78,13 +78,13 @@ def test_summary_gives_the_commands_that_reproduce_a_failure() -> None:
     assert "    shrink:    typed-raft shrink 7\n" in text
 
 
-def test_a_failure_of_amnesia_is_reproduced_with_amnesia() -> None:
+def test_fuzzing_summary_repeats_the_state_loss_option_in_the_command_to_reproduce_a_failure() -> None:
     (failure,) = explored(result(7, broken=True), amnesia=True).failed
     assert failure.reproduce == "typed-raft simulate --virtual random-amnesia --seed 7"
     assert failure.shrink == "typed-raft shrink 7 --amnesia"
 
 
-def test_summary_keeps_further_findings_with_the_first_one() -> None:
+def test_fuzzing_summary_keeps_further_findings_with_the_first_one() -> None:
     second = Finding(rule="eight is even", sentence="not here", at=2.0, step=80)
     (failure,) = explored(replace(result(7), findings=(BROKEN, second))).failed
     assert failure.rule == BROKEN.rule
@@ -92,7 +92,7 @@ def test_summary_keeps_further_findings_with_the_first_one() -> None:
     assert "at step 70, and 1 finding more\n" in closing_text(explored(replace(result(7), findings=(BROKEN, second))))
 
 
-def test_summary_keeps_the_first_failures_and_counts_all() -> None:
+def test_fuzzing_summary_keeps_the_first_failures_and_counts_all() -> None:
     whole = explored(*(result(seed, broken=True) for seed in range(FAILURES_KEPT + 50)))
     assert whole.failures == FAILURES_KEPT + 50
     assert [failure.seed for failure in whole.failed] == list(range(FAILURES_KEPT))
@@ -101,26 +101,26 @@ def test_summary_keeps_the_first_failures_and_counts_all() -> None:
     assert f"and {FAILURES_KEPT + 50 - FAILURES_SHOWN} more; --json has the first {FAILURES_KEPT}" in text
 
 
-def test_branches_that_were_never_exercised_are_named() -> None:
+def test_fuzzing_summary_names_branches_that_were_never_exercised() -> None:
     text = closing_text(explored(result(5)))
     assert "Branches of the actors: 1 of 2 exercised, 1 never:\n" in text
     assert "Never exercised:\n  role.changed: elected  actors/consensus/core.py:102\n" in text
 
 
-def test_summary_gives_the_speedup_over_real_time_per_core() -> None:
+def test_fuzzing_summary_gives_the_speedup_over_real_time_per_core() -> None:
     text = closing_text(explored(result(5), result(6)))
     assert "2 seeds in 2.0 s, 1.0 a second; 0 failures" in text
     assert "0.00 virtual hours in 0.5 s of processor time: 6.0 times faster than real time per core" in text
     assert "110 messages processed by actors" in text
 
 
-def test_summary_of_a_campaign_without_seeds_says_none_was_run() -> None:
+def test_fuzzing_summary_of_a_campaign_without_seeds_says_none_was_run() -> None:
     text = closing_text(Summary(Plan(first=5, count=9)).conclude("interrupted", code="", wall_s=0.0, branches=()))
     assert text.startswith("random (interrupted): no seed was run\n")
     assert text.endswith("\nVerdict: no seed was run\n")
 
 
-def test_json_report_of_a_campaign_matches_its_summary() -> None:
+def test_json_report_of_a_fuzzing_campaign_matches_its_summary() -> None:
     whole = explored(result(7, broken=True))
     read = json.loads(encode(whole))
     assert read["version"] == 1
@@ -131,12 +131,12 @@ def test_json_report_of_a_campaign_matches_its_summary() -> None:
 
 
 @pytest.mark.parametrize("kind", [CampaignReport, Failure])
-def test_every_field_of_the_json_report_is_documented(kind: type) -> None:
+def test_every_field_of_the_fuzzers_json_report_is_documented(kind: type) -> None:
     document = (ROOT / "docs" / "exploring.md").read_text("utf-8")
     assert [name for name in get_type_hints(kind) if f"`{name}`" not in document] == []
 
 
-def test_plain_progress_is_a_line_every_five_seconds() -> None:
+def test_plain_fuzzing_progress_is_a_line_every_five_seconds() -> None:
     out, clock, summary = io.StringIO(), Clock(), Summary(Plan(first=0, count=100))
     progress = PlainProgress(summary, clock, None, out)
     for seed in range(40):
@@ -149,13 +149,13 @@ def test_plain_progress_is_a_line_every_five_seconds() -> None:
     ]
 
 
-def test_plain_progress_prints_a_failure_at_once() -> None:
+def test_plain_fuzzing_progress_prints_a_failure_at_once() -> None:
     out, summary = io.StringIO(), summary_of([result(7, broken=True)], Plan(first=7, count=1))
     PlainProgress(summary, Clock(), None, out).failed(summary.failed[0])
     assert out.getvalue() == "FAILED  seed 7: seven is lucky: this one is not\n"
 
 
-def test_live_progress_shows_counts_and_failures() -> None:
+def test_live_fuzzing_progress_shows_counts_and_failures() -> None:
     screen, clock = io.StringIO(), Clock()
     console = Console(file=screen, width=100, force_terminal=True, color_system=None)
     summary = summary_of([result(6), result(7, broken=True)], Plan(first=6, count=100))
@@ -171,7 +171,7 @@ def test_live_progress_shows_counts_and_failures() -> None:
     assert "FAILED  seed 7: seven is lucky: this one is not" in shown
 
 
-def test_progress_of_a_campaign_that_ends_by_time_is_in_seconds() -> None:
+def test_progress_of_a_time_limited_fuzzing_campaign_is_in_seconds() -> None:
     out, clock, summary = io.StringIO(), Clock(), Summary(Plan(first=0, count=None))
     progress = PlainProgress(summary, clock, 600.0, out)
     clock.now += 60

@@ -36,35 +36,35 @@ def results_of(work: Work, plan: Plan, jobs: int = 2) -> list[Result]:
     return list(campaign.results())
 
 
-def test_two_worker_processes_give_the_same_results_as_one() -> None:
+def test_two_fuzzing_worker_processes_give_the_same_results_as_one() -> None:
     found = results_of(fake_batch, Plan(first=0, count=30, batch_seeds=2))
     assert found == [result(seed, broken=seed % 10 == 7) for seed in range(30)]
     assert multiprocessing.active_children() == []
 
 
-def test_worker_processes_are_recycled_after_a_number_of_batches(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_fuzzing_worker_processes_are_recycled_after_a_number_of_batches(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(workers_module, "_BATCHES_PER_POOL", 3)
     found = results_of(fake_batch, Plan(first=0, count=8, batch_seeds=1), jobs=1)
     assert [each.seed for each in found] == list(range(8))
     assert multiprocessing.active_children() == []
 
 
-def test_worker_process_exit_is_a_one_line_error() -> None:
+def test_fuzzing_worker_process_exit_is_a_one_line_error() -> None:
     with pytest.raises(WorkersError, match=r"^A worker process exited unexpectedly: .*\.$"):
         results_of(end_the_process, Plan(first=0, count=8), jobs=1)
 
 
-def test_exception_in_a_batch_is_a_one_line_error() -> None:
+def test_exception_in_a_fuzzing_batch_is_a_one_line_error() -> None:
     with pytest.raises(WorkersError, match=r"^A worker process failed: ArithmeticError: seven is not lucky\.$"):
         results_of(fail, Plan(first=0, count=8), jobs=1)
 
 
-def test_worker_process_with_different_code_is_an_error() -> None:
+def test_fuzzing_worker_process_with_different_code_is_an_error() -> None:
     with pytest.raises(WorkersError, match="different code"):
         results_of(play_other_code, Plan(first=0, count=8), jobs=1)
 
 
-def test_aborted_campaign_leaves_no_process_behind() -> None:
+def test_aborted_fuzzing_campaign_leaves_no_process_behind() -> None:
     campaign = Campaign(
         Plan(first=0, count=None),
         Processes(1, fake_batch),
@@ -79,7 +79,7 @@ def test_aborted_campaign_leaves_no_process_behind() -> None:
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux ends children with their parent")
-def test_worker_process_exits_when_its_parent_is_killed(tmp_path: Path) -> None:
+def test_fuzzing_worker_process_exits_when_its_parent_is_killed(tmp_path: Path) -> None:
     fifo = tmp_path / "fifo"
     os.mkfifo(fifo)
     script = (

@@ -47,18 +47,18 @@ def results_of(workers: Workers, plan: Plan = PLAN) -> list[Result]:
     return list(campaign.results())
 
 
-def test_dask_gives_the_same_fake_results_as_local_processes(address: str) -> None:
+def test_fuzzing_on_dask_gives_the_same_results_as_local_processes_for_fake_batches(address: str) -> None:
     assert results_of(Dask(address, fake_batch)) == results_of(Processes(1, fake_batch))
 
 
-def test_dask_gives_the_same_results_as_local_processes_for_real_seeds(address: str) -> None:
+def test_fuzzing_on_dask_gives_the_same_results_as_local_processes_for_real_seeds(address: str) -> None:
     plan = Plan(first=1, count=4, batch_seeds=2)
     there, here = (results_of(workers, plan) for workers in (Dask(address), Processes(1)))
     assert [replace(each, cpu_s=0.0) for each in there] == [replace(each, cpu_s=0.0) for each in here]
     assert all(each.steps > 0 for each in there)
 
 
-def test_dask_cluster_can_be_reused_after_an_aborted_campaign(address: str) -> None:
+def test_dask_cluster_can_be_reused_after_an_aborted_fuzzing_campaign(address: str) -> None:
     results = Campaign(
         PLAN, Dask(address, fake_batch), code=code_digest(), poll=lambda: None, has_time=lambda: True
     ).results()
@@ -67,7 +67,7 @@ def test_dask_cluster_can_be_reused_after_an_aborted_campaign(address: str) -> N
     assert len(results_of(Dask(address, fake_batch))) == 20
 
 
-def test_failed_batch_on_dask_is_a_one_line_error(address: str) -> None:
+def test_failed_fuzzing_batch_on_dask_is_a_one_line_error(address: str) -> None:
     with pytest.raises(
         WorkersError, match=r"^The Dask workers at .* failed to finish a batch of seeds: seven is not lucky\.$"
     ):
@@ -91,7 +91,7 @@ def test_invalid_dask_address_is_a_one_line_error() -> None:
         Dask("no://where", timeout_s=0.2)
 
 
-def test_missing_distributed_package_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_fuzzing_on_dask_reports_a_missing_distributed_package(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "distributed", None)
     with pytest.raises(WorkersError, match=r"^--dask needs the package 'distributed', which is not installed; .*\.$"):
         Dask("tcp://127.0.0.1:9")
@@ -157,7 +157,7 @@ def test_dask_cluster_without_workers_is_a_one_line_error() -> None:
     assert cluster.closed
 
 
-def test_dask_capacity_is_two_batches_per_thread() -> None:
+def test_fuzzing_on_dask_queues_two_batches_per_thread() -> None:
     assert Dask("tcp://there:1", connect=FakeCluster({"a": code_digest()}).connect).capacity == 10
 
 

@@ -36,7 +36,7 @@ def verdicts(monkeypatch):
 
 
 @pytest.mark.processes
-def test_planted_bug_is_reported_with_events_page_and_command(tmp_path, capsys, monkeypatch):
+def test_grader_reports_a_planted_bug_with_its_events_an_html_report_and_a_command(tmp_path, capsys, monkeypatch):
     monkeypatch.chdir(ROOT)
     replica = f"{REPLICA} --confirmed-reads"
     outputs = ["--json", tmp_path / "r.json", "--junit", tmp_path / "r.xml", "--trails", tmp_path]
@@ -52,7 +52,7 @@ def test_planted_bug_is_reported_with_events_page_and_command(tmp_path, capsys, 
 
 
 @pytest.mark.processes
-def test_replica_that_crashes_at_start_fails_the_first_rule_only(tmp_path, capsys):
+def test_grader_fails_only_the_first_rule_for_a_replica_that_crashes_at_start(tmp_path, capsys):
     (tmp_path / "broken.py").write_text("import no_such_module\n")
     assert command.main(["--replica", str(tmp_path / "broken.py"), "--trails", str(tmp_path)]) == 1
     printed = capsys.readouterr().out
@@ -60,18 +60,18 @@ def test_replica_that_crashes_at_start_fails_the_first_rule_only(tmp_path, capsy
     assert f"Verdict: 1 failed, {len(RULES) - 1} not reached" in printed
 
 
-def test_exit_code_is_0_if_all_pass(verdicts, capsys):
+def test_grader_exits_with_0_if_all_rules_pass(verdicts, capsys):
     assert command.main([]) == 0
     assert [line.split()[1] for line in capsys.readouterr().out.splitlines()[: len(RULES)]] == list(RULES)
 
 
-def test_exit_code_is_3_if_a_rule_is_not_reached(verdicts, capsys):
+def test_grader_exits_with_3_if_a_rule_could_not_be_tested(verdicts, capsys):
     verdicts["figure-8"] = "not reached", None
     assert command.main([]) == 3
     assert "figure-8: not reached\n  Obstacle: why" in capsys.readouterr().out
 
 
-def test_several_failures_point_to_the_first(verdicts, capsys):
+def test_grader_advises_fixing_the_first_of_several_failed_rules(verdicts, capsys):
     verdicts.update(dict.fromkeys(["figure-8", "serve"], ("failed", "wrong reply")))
     assert command.main([]) == 1
     assert "Fix serve first" in capsys.readouterr().out
@@ -87,12 +87,12 @@ def test_several_failures_point_to_the_first(verdicts, capsys):
         (["--json", "-", "--junit", "-"], "need different files"),
     ],
 )
-def test_bad_input_is_refused_before_any_run(arguments, message, capsys):
+def test_grader_refuses_bad_input_before_any_run(arguments, message, capsys):
     assert command.main(arguments) == 2
     assert message in capsys.readouterr().err
 
 
-def test_reports_stay_valid_whatever_the_replica_printed():
+def test_grader_reports_stay_valid_whatever_the_replica_printed():
     text = "<a> & \x1b[2J \x00 \udcff \uffff"
     results = (Result.of(RULES["serve"], "failed", text), Result.of(RULES["failover"], "not reached", text))
     report = Report(program=text, seed=1, passed=False, duration_s=1.0, rules=results)
@@ -102,7 +102,7 @@ def test_reports_stay_valid_whatever_the_replica_printed():
     assert json.loads(as_json(report))["program"].startswith("<a> & \x1b")
 
 
-def test_live_display_shows_finished_running_and_waiting_rules():
+def test_grader_live_display_shows_finished_running_and_waiting_rules():
     screen = io.StringIO()
     progress = LiveProgress(list(RULES.values())[:3], Console(file=screen, force_terminal=True, width=120))
     progress.add(Result.of(RULES["serve"], "passed", ""))
@@ -111,6 +111,6 @@ def test_live_display_shows_finished_running_and_waiting_rules():
     assert all(text in screen.getvalue() for text in ("passed       serve", "0 s ...      failover", "waiting"))
 
 
-def test_manual_names_every_field_of_the_json_report():
+def test_manual_names_every_field_of_the_graders_json_report():
     manual = (ROOT / "docs" / "grading.md").read_text()
     assert [each.name for each in (*fields(Report), *fields(Result)) if f"`{each.name}`" not in manual] == []

@@ -41,14 +41,14 @@ CORRECT = [
 
 
 @pytest.mark.parametrize(("design", "switches", "rule"), PLANTED)
-def test_planted_bug_fails_its_rule(design, switches, rule):
+def test_grader_fails_the_raft_rule_that_a_planted_bug_breaks(design, switches, rule):
     verdicts = [play(design, switches.split(), rule, seed).outcome.verdict for seed in range(sized(10, sample=1))]
     assert set(verdicts) == {"failed"}
 
 
 @pytest.mark.sweep
 @pytest.mark.parametrize(("design", "switches", "delay_s"), sampled(CORRECT, every=4))
-def test_correct_replica_passes_every_rule(design, switches, delay_s):
+def test_grader_passes_a_correct_replica_on_every_rule(design, switches, delay_s):
     for seed in range(sized(5)):
         outcomes = {rule: play(design, switches.split(), rule, seed, delay_s).outcome for rule in RULES}
         assert {rule: each.reason for rule, each in outcomes.items() if each.verdict != "passed"} == {}
@@ -56,12 +56,12 @@ def test_correct_replica_passes_every_rule(design, switches, delay_s):
 
 @pytest.mark.sweep
 @pytest.mark.parametrize(("design", "switches", "rule"), sampled(PLANTED, every=18))
-def test_planted_bug_fails_no_earlier_rule(design, switches, rule):
+def test_grader_fails_no_earlier_rule_than_the_one_that_a_planted_bug_breaks(design, switches, rule):
     earlier = list(RULES)[: list(RULES).index(rule)]
     assert [each for each in earlier if play(design, switches.split(), each, 7).outcome.verdict == "failed"] == []
 
 
-def test_failure_lists_the_steps_and_the_wrong_reply():
+def test_grader_failure_lists_the_steps_and_the_wrong_reply():
     outcome = play(Textbook, ["one-vote"], "one-vote", 1).outcome
     story = "\n".join(each.text for each in outcome.events)
     assert outcome.evidence == "wrong reply"
@@ -69,7 +69,7 @@ def test_failure_lists_the_steps_and_the_wrong_reply():
     assert story.index("campaign in the same term") < story.index("both act as leader") < story.index("returns ''")
 
 
-def test_situation_that_cannot_be_produced_is_retried_and_not_reached():
+def test_grader_retries_a_situation_that_it_cannot_produce_and_reports_the_rule_as_not_reached():
     class TwoCandidates(Thesis):
         """Only two replicas ever campaign, so there are never two candidates besides the leader."""
 
@@ -82,7 +82,7 @@ def test_situation_that_cannot_be_produced_is_retried_and_not_reached():
     assert "did not campaign" in outcome.reason
 
 
-def test_failure_before_the_first_fault_is_not_blamed_on_an_advanced_rule():
+def test_grader_does_not_blame_an_advanced_rule_for_a_failure_before_the_first_fault():
     class Mute(Textbook):
         def on_put(self, request):
             pass
@@ -93,7 +93,7 @@ def test_failure_before_the_first_fault_is_not_blamed_on_an_advanced_rule():
     assert outcome.reason.startswith("before the test began")
 
 
-def test_lack_of_progress_on_a_busy_machine_is_not_a_failure():
+def test_grader_does_not_fail_a_replica_for_lack_of_progress_on_a_busy_machine():
     run = DirectedRun(lambda run: Attempts(RULES["failover"], run).play(), 1)
     for second in range(200):
         run.scheduler.at(second, lambda now: run.scheduling_delay.note("0001", now / 4))
@@ -102,13 +102,13 @@ def test_lack_of_progress_on_a_busy_machine_is_not_a_failure():
     assert "too busy" in run.outcome.reason
 
 
-def test_crash_fails_with_the_last_line_of_output():
+def test_grader_fails_a_crashed_replica_and_shows_its_last_line_of_output():
     outcome = play(Textbook, ["crash"], "serve", 1).outcome
     assert outcome.evidence == "crash"
     assert "KeyError" in outcome.reason
 
 
-def test_reply_with_an_unknown_mid_is_a_protocol_error():
+def test_grader_treats_a_reply_with_an_unknown_message_id_as_a_protocol_error():
     class WrongMid(Textbook):
         def reply(self, request, kind, **fields):
             super().reply({**request, "MID": "other"}, kind, **fields)
@@ -116,7 +116,7 @@ def test_reply_with_an_unknown_mid_is_a_protocol_error():
     assert play(WrongMid, [], "serve", 1).outcome.evidence == "protocol error"
 
 
-def test_replica_without_hello_fails():
+def test_grader_fails_a_replica_that_never_sends_hello():
     class Shy(Textbook):
         def step(self, now, payload):
             self.due = now + 100
@@ -136,7 +136,7 @@ def test_replica_without_hello_fails():
         lambda data: zlib.compress(data).decode("latin-1"),
     ],
 )
-def test_value_is_recognized_in_an_encoded_message(encode):
+def test_grader_recognizes_a_written_value_in_an_encoded_replica_message(encode):
     value = "v1QWERTYUIOPASDFGHJKLZXCVBNMQWER"
     payload = json.dumps({"entries": [encode(json.dumps({"value": value}).encode())]}).encode()
     message = Message(src="0000", dst="0001", kind="append", leader="0000", payload=payload, at=0.0)

@@ -37,12 +37,12 @@ def recorded(tmp_path_factory):
     return report, told(directory)
 
 
-def test_network_trail_does_not_change_the_run(recorded):
+def test_recording_the_network_trail_does_not_change_the_simulation(recorded):
     report, _ = recorded
     assert simulate(RESTLESS, 7).report == replace(report, trail="")
 
 
-def test_network_trail_counts_match_the_report(recorded):
+def test_network_trail_counts_match_the_simulator_report(recorded):
     report, found = recorded
     sent = of(events.DatagramSent, found)
     fates = Counter(event.fate for event in sent)
@@ -96,7 +96,7 @@ def test_network_trail_records_why_a_reply_is_incorrect(tmp_path):
     assert msgspec.json.decode(incorrect.message) == {"base64": "/2dhcmJhZ2U="}
 
 
-def test_attempts_of_one_request_share_its_first_mid(recorded):
+def test_network_trail_gives_all_attempts_of_a_request_its_first_message_id(recorded):
     _, found = recorded
     wishes = defaultdict(set)
     for event in of(events.RequestSent, found):

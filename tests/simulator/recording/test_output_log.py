@@ -29,24 +29,24 @@ def stage(tmp_path):
     return Stage(tmp_path)
 
 
-def test_output_log_prefixes_each_line_with_its_start_time_and_stream(stage):
+def test_replica_output_log_prefixes_each_line_with_its_start_time_and_stream(stage):
     stage.hears(b"one\r\ntw")
     stage.hears(b"o\nthree", at=2)
     stage.hears(b"Traceback\n", "err", at=13.25)
     assert stage.lines() == ["   -1.500 out one", "   -1.500 out two", "   13.250 err Traceback", "    2.000 out three"]
 
 
-def test_output_log_escapes_control_characters_and_invalid_bytes(stage):
+def test_replica_output_log_escapes_control_characters_and_invalid_bytes(stage):
     stage.hears("\x1b[31mré\tx\x00".encode() + b"\xff\n")
     assert stage.lines() == ["   -1.500 out \\x1b[31mré      x\\x00\\xff"]
 
 
-def test_replica_without_output_gets_no_log_file(stage):
+def test_simulator_creates_no_log_file_for_a_replica_without_output(stage):
     stage.printed.close()
     assert not stage.path.exists()
 
 
-def test_output_log_over_the_limit_keeps_its_beginning_and_end(stage):
+def test_replica_output_log_over_the_limit_keeps_its_beginning_and_end(stage):
     for number in range(100_000):
         stage.hears(f"line {number} of what a replica prints in a loop\n".encode(), at=number)
     lines = stage.lines()
@@ -59,13 +59,13 @@ def test_output_log_over_the_limit_keeps_its_beginning_and_end(stage):
     assert lines[gap].endswith(f"[{left_out:,} bytes are left out here]")
 
 
-def test_output_log_splits_an_overlong_line(stage):
+def test_replica_output_log_splits_an_overlong_line(stage):
     for _ in range(10):
         stage.hears(b"x" * 1000)
     assert [len(line.split()[2]) for line in stage.lines()] == [4096, 4096, 10_000 - 2 * 4096]
 
 
-def test_write_error_ends_a_run_file_and_is_reported_once(tmp_path):
+def test_simulator_stops_writing_an_output_file_after_a_write_error_and_reports_it_once(tmp_path):
     complaints = io.StringIO()
     file = RunFile(tmp_path / "missing" / "file", complaints)
     file.write(b"one\n")

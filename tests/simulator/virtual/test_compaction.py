@@ -43,27 +43,29 @@ def keep_everything(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("durable", [False, True])
-def test_replica_that_compacts_its_log_passes_the_check(*, durable: bool) -> None:
+def test_simulator_accepts_a_replica_that_compacts_its_log(*, durable: bool) -> None:
     assert rules(durable=durable) == []
 
 
 @pytest.mark.parametrize("durable", [False, True])
-def test_replica_that_never_compacts_its_log_is_reported(monkeypatch: pytest.MonkeyPatch, *, durable: bool) -> None:
+def test_simulator_reports_replica_that_never_compacts_its_log(
+    monkeypatch: pytest.MonkeyPatch, *, durable: bool
+) -> None:
     keep_everything(monkeypatch)
     assert KEEPS_LITTLE in rules(durable=durable)
 
 
-def test_restarted_replica_may_keep_the_log_found_on_its_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_allows_restarted_replica_to_keep_the_log_found_on_its_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     keep_everything(monkeypatch)
     assert rules(durable=True, every=20) == [KEEPS_LITTLE] * 3
     assert rules(RestartAll(time=4.99, after_s=0.1), durable=True, every=20) == []
 
 
-def test_leader_sending_a_snapshot_may_keep_the_entries_after_it() -> None:
+def test_simulator_allows_leader_sending_a_snapshot_to_keep_the_entries_after_it() -> None:
     assert rules(Pause(time=1.0, replica="follower"), Resume(time=4.0)) == []
 
 
-def test_replica_paused_until_the_end_is_excused_from_compaction() -> None:
+def test_simulator_does_not_require_compaction_of_a_replica_paused_until_the_end() -> None:
     """The store compacts in steps, and the next one was due when it was paused."""
     found = rules(Pause(time=4.7, replica="follower"), every=1, requests=400, redis=Redis(clients=4))
     assert KEEPS_LITTLE not in found

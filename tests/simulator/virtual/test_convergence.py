@@ -28,7 +28,7 @@ from tests.simulator.virtual.stage import FIRST, SECOND, THIRD
 # --- a run that settles ------------------------------------------------------------------------------------------
 
 
-def test_converged_run_ends_early_and_reports_it() -> None:
+def test_simulation_ends_early_once_the_cluster_has_converged_and_reports_it() -> None:
     cluster = Cluster()
     played = cluster.play()
     assert cluster.found() == []
@@ -37,7 +37,7 @@ def test_converged_run_ends_early_and_reports_it() -> None:
     assert described.startswith("settled 0.1 s after the last fault and request, and quiet for 0.")
 
 
-def test_real_cluster_converges_and_its_report_says_so() -> None:
+def test_simulated_cluster_of_real_actors_converges_and_its_report_says_so() -> None:
     asked = msgspec.structs.replace(small(Virtual()), drops=0.0, end_wait=60.0)
     played = play_run(asked, 1)
     assert played.virtual_s < 20.0
@@ -62,19 +62,21 @@ def test_real_cluster_converges_and_its_report_says_so() -> None:
         (Caption(time=5.5, text="the last event"),),
     ],
 )
-def test_convergence_is_not_required_while_a_fault_is_active_or_pending(events: tuple[AnyEvent, ...]) -> None:
+def test_simulator_does_not_require_convergence_while_a_fault_is_active_or_pending(
+    events: tuple[AnyEvent, ...],
+) -> None:
     cluster = Cluster(*events)
     played = cluster.play(lambda: None)
     assert cluster.found() == []
     assert played.now == pytest.approx(ENDS_AT)
 
 
-def test_run_with_a_fault_until_the_end_reports_convergence_as_unchecked() -> None:
+def test_simulation_with_a_fault_until_the_end_reports_convergence_as_unchecked() -> None:
     played = Cluster(Slow(time=0.1)).play(lambda: None)
     assert played.world_check.convergence.describe() == "not checked, because a fault lasted until the end"
 
 
-def test_convergence_is_not_required_while_requests_are_unsent() -> None:
+def test_simulator_does_not_require_convergence_while_requests_are_unsent() -> None:
     """A burst sends no more requests until earlier ones are answered."""
     cluster = Cluster(answers=False, burst=2)
     cluster.play(lambda: None)
@@ -82,7 +84,7 @@ def test_convergence_is_not_required_while_requests_are_unsent() -> None:
     assert cluster.found() == []
 
 
-def test_restart_counts_as_a_fault_until_its_process_starts() -> None:
+def test_convergence_check_counts_a_restart_as_a_fault_until_its_process_starts() -> None:
     assert Cluster(Restart(time=0.5, after_s=3.0)).world.world_check.convergence.events_until == 2.0 + 0.5 + 3.0
 
 
@@ -93,7 +95,7 @@ def test_convergence_check_waits_for_the_last_delay_of_a_slow_actor() -> None:
     assert cluster.world.disturbances.until == pytest.approx(6.9)
 
 
-def test_convergence_is_not_required_without_a_running_majority() -> None:
+def test_simulator_does_not_require_convergence_without_a_running_majority() -> None:
     cluster = Cluster()
 
     def pause() -> None:
@@ -104,7 +106,7 @@ def test_convergence_is_not_required_without_a_running_majority() -> None:
     assert cluster.found() == []
 
 
-def test_convergence_is_not_required_while_a_restart_is_pending() -> None:
+def test_simulator_does_not_require_convergence_while_a_restart_is_pending() -> None:
     cluster = Cluster()
 
     def kill() -> None:
@@ -115,7 +117,7 @@ def test_convergence_is_not_required_while_a_restart_is_pending() -> None:
     assert cluster.found() == []
 
 
-def test_new_fault_restarts_the_convergence_deadline() -> None:
+def test_new_fault_restarts_the_simulators_convergence_deadline() -> None:
     cluster = Cluster()
     faults = cluster.world.run.network.faults
     for time in (3.6, 4.5, 5.4, 6.3, 7.2):

@@ -111,7 +111,7 @@ def test_liveness_check_reports_a_state_that_differs_from_the_log() -> None:
     assert lacking(cluster, another) == "0002 has applied all entries, but its state differs from the committed log"
 
 
-def test_partitioned_replica_need_not_catch_up() -> None:
+def test_liveness_check_does_not_require_a_partitioned_replica_to_catch_up() -> None:
     cluster = Cluster()
 
     def cut_off() -> None:
@@ -126,7 +126,7 @@ def test_partitioned_replica_need_not_catch_up() -> None:
 # --- and then it is quiet ----------------------------------------------------------------------------------------
 
 
-def test_new_term_after_convergence_is_reported() -> None:
+def test_liveness_check_reports_new_term_after_convergence() -> None:
     cluster = Cluster()
     cluster.at(3.3, lambda: cluster.monitor.saved(cluster.world.machines.nodes[THIRD], Term(2), None))
     cluster.play()
@@ -146,35 +146,35 @@ def chatter(cluster: Cluster, count: int) -> None:
 
 
 @pytest.mark.parametrize(("count", "found"), [(200, []), (1000, [SAYS_LITTLE])])
-def test_excess_messages_after_convergence_are_reported(count: int, found: list[str]) -> None:
+def test_liveness_check_reports_excess_messages_after_convergence(count: int, found: list[str]) -> None:
     cluster = Cluster()
     cluster.at(3.3, lambda: chatter(cluster, count))
     cluster.play()
     assert [rule for rule, _ in cluster.found()] == found
 
 
-def test_follower_that_never_replies_to_its_leader_is_reported() -> None:
+def test_liveness_check_reports_follower_that_never_replies_to_its_leader() -> None:
     cluster = Cluster()
     cluster.silent = frozenset({(THIRD, FIRST)})
     cluster.play()
     assert cluster.found() == [(HEARS_ALL, "0000 got no reply from 0002 for 0.8 s; 0.4 s are allowed")]
 
 
-def test_followers_need_not_exchange_messages() -> None:
+def test_liveness_check_does_not_require_followers_to_exchange_messages() -> None:
     cluster = Cluster()
     cluster.silent = frozenset({(THIRD, SECOND), (SECOND, THIRD)})
     cluster.play()
     assert cluster.found() == []
 
 
-def test_follower_cut_off_from_the_leader_need_not_reply_to_it() -> None:
+def test_liveness_check_does_not_require_a_follower_cut_off_from_the_leader_to_reply_to_it() -> None:
     cluster = Cluster(CutLink(time=0.0, a=FIRST, b=THIRD))
     cluster.silent = frozenset({(THIRD, FIRST)})
     cluster.play()
     assert cluster.found() == []
 
 
-def test_message_limit_is_not_checked_during_a_partition() -> None:
+def test_liveness_check_does_not_limit_messages_during_a_partition() -> None:
     cluster = Cluster()
 
     def cut_off() -> None:
@@ -197,11 +197,11 @@ class Muted(Cluster):
             super()._answer(node, batch)
 
 
-def test_replica_cut_off_only_from_the_leader_must_still_answer_clients() -> None:
+def test_liveness_check_requires_a_replica_cut_off_only_from_the_leader_to_answer_clients() -> None:
     assert re.fullmatch(rf"\d+ requests to {THIRD} are not answered", lacking(Muted()))
 
 
-def test_logged_write_may_stay_unanswered_while_its_outcome_is_unknown() -> None:
+def test_liveness_check_allows_logged_write_to_stay_unanswered_while_its_outcome_is_unknown() -> None:
     cluster = Muted()
     cluster.at(3.2, lambda: cluster.monitor.logged.update(each.mid for each in cluster.world.run.clients.attempts()))
     cluster.play()

@@ -46,7 +46,7 @@ def state(report: Report) -> str:
 
 
 @pytest.mark.parametrize("row", ["any", "entry", "record", "state"])
-def test_a_replica_whose_disk_is_damaged_is_not_started_again(row: DiskRow) -> None:
+def test_simulated_replica_whose_disk_is_damaged_is_not_started_again(row: DiskRow) -> None:
     run = played(flip(row), restart(3.0))
     assert run.findings == ()
     assert state(run.report) == State.KILLED.value
@@ -55,18 +55,18 @@ def test_a_replica_whose_disk_is_damaged_is_not_started_again(row: DiskRow) -> N
     assert run.faults["stopped by damage"] == 1
 
 
-def test_replica_with_a_misdirected_write_is_not_started_again() -> None:
+def test_simulated_replica_with_a_misdirected_write_is_not_started_again() -> None:
     run = played(DiskMisdirect(time=3.0, replica=VICTIM, row="entry"), restart(3.0))
     assert (run.findings, state(run.report)) == ((), State.KILLED.value)
     assert any(entry.text == "on the disk of 0001, data is written to the wrong place" for entry in run.report.journal)
 
 
-def test_replica_that_never_reads_the_damaged_row_keeps_running() -> None:
+def test_simulated_replica_that_never_reads_the_damaged_row_keeps_running() -> None:
     run = played(flip("entry"))
     assert (run.findings, state(run.report)) == ((), State.ENDED.value)
 
 
-def test_leader_that_reads_a_damaged_entry_stops_and_is_replaced() -> None:
+def test_simulated_leader_that_reads_a_damaged_entry_stops_and_is_replaced() -> None:
     """All entries are kept, and the partitioned follower lacks some that the leader must read."""
     away = (PartEasy(time=1.0), PartEnd(time=4.0))
     flips = [DiskFlip(time=3.9, replica="leader", row="entry") for _ in range(40)]
@@ -76,19 +76,19 @@ def test_leader_that_reads_a_damaged_entry_stops_and_is_replaced() -> None:
     assert len(run.report.leaders) > 1
 
 
-def test_replica_with_a_damaged_disk_recovers_after_a_wipe() -> None:
+def test_simulated_replica_with_a_damaged_disk_recovers_after_a_wipe() -> None:
     run = played(flip("record"), Wipe(time=3.2, replica=VICTIM, after_s=0.2), restart(4.5))
     assert (run.findings, state(run.report)) == ((), State.ENDED.value)
 
 
-def test_damage_to_a_missing_row_type_hits_another_row_and_stops_the_replica() -> None:
+def test_simulated_disk_damage_to_a_missing_row_type_hits_another_row_and_stops_the_replica() -> None:
     run = played(flip("record"), restart(3.0), every=1000)
     assert (run.findings, state(run.report)) == ((), State.KILLED.value)
     assert "damaged: record" not in run.faults
 
 
 @pytest.mark.sweep
-def test_restarts_sometimes_tear_a_disk_transaction() -> None:
+def test_simulated_restarts_sometimes_tear_a_disk_transaction() -> None:
     """The more writes are in flight, the more often a power loss interrupts one."""
     restarts = [Restart(time=float(number), replica="random", after_s=0.05) for number in range(1, 5)]
     runs = [played(*restarts, replicas=5, seed=seed, requests=1000, mix=0.05) for seed in (19, 31)]

@@ -28,13 +28,13 @@ RESTARTED = Config(
 
 
 @pytest.mark.parametrize("seed", [1, 2, 3])
-def test_no_trail_shows_an_effect_before_its_cause(seed: int, tmp_path: Path) -> None:
+def test_audit_trail_of_a_simulation_with_restarts_shows_no_effect_before_its_cause(seed: int, tmp_path: Path) -> None:
     assert simulate(RESTARTED, seed, trails=tmp_path).findings == ()
     verdict = verify(read(tmp_path))
     assert (verdict.code, verdict.unchecked) == (HELD, ())
 
 
-def test_logical_clock_that_follows_only_the_date_fails_verification(tmp_path, monkeypatch) -> None:
+def test_logical_clock_that_follows_only_the_wall_clock_fails_audit_trail_verification(tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(Disk, "_reserve_clock", lambda _, time: time + 1)
     simulate(RESTARTED, 1, trails=tmp_path)
     assert verify(read(tmp_path)).code != HELD

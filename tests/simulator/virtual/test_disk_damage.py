@@ -38,7 +38,7 @@ def is_refused(disk: Disk) -> bool:
     return False
 
 
-def test_every_written_row_of_a_disk_can_be_damaged() -> None:
+def test_every_written_row_of_a_simulated_disk_can_be_damaged() -> None:
     disk, _ = written()
     entries = [Row("entry", index) for index in (3, 4, 5, 6)]
     assert disk.rows() == (STATE, *entries, *(Row("record", name) for name, _ in RECORDS))
@@ -46,7 +46,7 @@ def test_every_written_row_of_a_disk_can_be_damaged() -> None:
 
 @pytest.mark.parametrize("row", ROWS, ids=str)
 @pytest.mark.parametrize("drawn", [0.0, 0.37, 0.999_999])
-def test_flipped_bit_is_detected_at_startup(row: Row, drawn: float) -> None:
+def test_flipped_bit_on_a_simulated_disk_is_detected_at_startup(row: Row, drawn: float) -> None:
     disk, _ = written()
     assert not is_refused(disk)
     disk.damage.flip(row, disk.content(row), drawn)
@@ -55,21 +55,21 @@ def test_flipped_bit_is_detected_at_startup(row: Row, drawn: float) -> None:
 
 
 @pytest.mark.parametrize("row", ROWS, ids=str)
-def test_misdirected_write_is_detected_at_startup(row: Row) -> None:
+def test_misdirected_write_on_a_simulated_disk_is_detected_at_startup(row: Row) -> None:
     disk, _ = written()
     other = next(each for each in disk.rows() if each != row)
     disk.damage.misdirect(row, other, disk.content(other))
     assert is_refused(disk)
 
 
-def test_disk_damage_error_names_the_row() -> None:
+def test_simulated_disk_damage_error_names_the_row() -> None:
     disk, _ = written()
     disk.damage.flip(ENTRY, disk.content(ENTRY), 0.5)
     with pytest.raises(DamageError, match="the disk disk is damaged: the entry at 4 is not as it was written; "):
         disk.verify_all()
 
 
-def test_reading_a_damaged_entry_raises() -> None:
+def test_reading_a_damaged_entry_from_a_simulated_disk_raises() -> None:
     disk, storage = written()
     disk.damage.flip(ENTRY, disk.content(ENTRY), 0.5)
     assert storage.read(LogIndex(3), 1) == puts(1, 1, first=3)
@@ -78,7 +78,7 @@ def test_reading_a_damaged_entry_raises() -> None:
         storage.read(LogIndex(3), 2)
 
 
-def test_reading_a_damaged_snapshot_record_raises() -> None:
+def test_reading_a_damaged_snapshot_record_from_a_simulated_disk_raises() -> None:
     disk, storage = written()
     disk.damage.flip(RECORD, disk.content(RECORD), 0.5)
     assert storage.read_snapshot(0, "", 1) == RECORDS[:1]
@@ -86,7 +86,7 @@ def test_reading_a_damaged_snapshot_record_raises() -> None:
         storage.read_snapshot(1, "v/a", 1)
 
 
-def test_unsynced_writes_are_read_from_memory_not_the_damaged_disk() -> None:
+def test_unsynced_writes_are_read_from_memory_not_from_the_damaged_simulated_disk() -> None:
     disk, storage = written()
     disk.damage.flip(ENTRY, disk.content(ENTRY), 0.5)
     disk.damage.flip(RECORD, disk.content(RECORD), 0.5)
@@ -97,7 +97,7 @@ def test_unsynced_writes_are_read_from_memory_not_the_damaged_disk() -> None:
     assert storage.read_snapshot(0, "", 9)[1] == ("v/b", "new")
 
 
-def test_rewriting_a_damaged_row_repairs_it() -> None:
+def test_rewriting_a_damaged_row_of_a_simulated_disk_repairs_it() -> None:
     disk, storage = written()
     for row in ROWS:
         disk.damage.flip(row, disk.content(row), 0.5)
@@ -109,7 +109,7 @@ def test_rewriting_a_damaged_row_repairs_it() -> None:
     assert not disk.damage
 
 
-def test_compaction_discards_damage_in_dropped_entries() -> None:
+def test_compaction_discards_damage_in_dropped_entries_of_a_simulated_disk() -> None:
     disk, storage = written()
     disk.damage.flip(ENTRY, disk.content(ENTRY), 0.5)
     storage.save_snapshot(LogIndex(5), (), LogIndex(5))
@@ -117,7 +117,7 @@ def test_compaction_discards_damage_in_dropped_entries() -> None:
     assert not disk.damage
 
 
-def test_installed_snapshot_discards_damage_in_replaced_rows() -> None:
+def test_installed_snapshot_discards_damage_in_replaced_rows_of_a_simulated_disk() -> None:
     disk, storage = written()
     for row in (ENTRY, RECORD, Row("record", "v/c")):
         disk.damage.flip(row, disk.content(row), 0.5)
@@ -131,7 +131,7 @@ def test_installed_snapshot_discards_damage_in_replaced_rows() -> None:
 
 
 @pytest.mark.parametrize(("drawn", "torn"), [(0.51, 0), (0.75, 1), (0.99, 1)])
-def test_torn_disk_transaction_is_lost_entirely(drawn: float, torn: int) -> None:
+def test_torn_simulated_disk_transaction_is_lost_entirely(drawn: float, torn: int) -> None:
     disk, storage = written()
     storage.save_hard_state(Term(3), None)
     storage.append(puts(3, 5, first=7))
@@ -142,7 +142,7 @@ def test_torn_disk_transaction_is_lost_entirely(drawn: float, torn: int) -> None
     assert not is_refused(disk)
 
 
-def test_complete_disk_transaction_survives_a_crash_with_its_snapshot() -> None:
+def test_complete_simulated_disk_transaction_survives_a_crash_with_its_snapshot() -> None:
     disk, storage = written()
     storage.append(puts(3, 5, first=7))
     storage.save_snapshot(LogIndex(5), (("v/b", None), ("v/d", "4")), LogIndex(5))

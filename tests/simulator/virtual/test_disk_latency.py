@@ -53,7 +53,7 @@ class WritingActor:
 
 
 @pytest.mark.parametrize("seed", range(sized(5)))
-def test_log_store_handles_no_message_while_its_sync_is_in_progress(seed: int) -> None:
+def test_simulated_log_store_handles_no_message_while_its_sync_is_in_progress(seed: int) -> None:
     writer = WritingActor("log_store")
     writer.play(seed)
     messages, times = zip(*writer.took, strict=True)
@@ -64,7 +64,7 @@ def test_log_store_handles_no_message_while_its_sync_is_in_progress(seed: int) -
     assert writer.durable == [0, 0, 0, 0, 3, 3]
 
 
-def test_disk_latency_varies_with_the_seed() -> None:
+def test_simulated_disk_latency_varies_with_the_seed() -> None:
     spans = []
     for seed in range(20):
         writer = WritingActor("log_store")
@@ -74,7 +74,7 @@ def test_disk_latency_varies_with_the_seed() -> None:
     assert max(spans) > LONGEST_S / 3
 
 
-def test_only_the_log_store_waits_for_the_disk() -> None:
+def test_only_the_log_store_waits_for_the_simulated_disk() -> None:
     writer = WritingActor("state_machine")
     writer.play(1)
     assert len({at for _, at in writer.took}) == 1

@@ -48,7 +48,7 @@ def held(disk: Disk) -> tuple[int, int, tuple[Entry, ...], dict[str, str]]:
     return storage.snapshot_index(), first, storage.read(first, 1000), records
 
 
-def test_snapshot_is_restored_in_chunks_before_the_log() -> None:
+def test_simulated_disk_restores_snapshot_in_chunks_before_the_log() -> None:
     disk, _ = with_snapshot()
     parts = disk.restored()
     chunks = [part.chunk for part in of_kind(parts, RestoredChunk)]
@@ -63,7 +63,7 @@ def test_snapshot_is_restored_in_chunks_before_the_log() -> None:
     assert (log.first, log.entries) == (7, LOG[6:])
 
 
-def test_empty_snapshot_is_restored_as_one_chunk() -> None:
+def test_simulated_disk_restores_empty_snapshot_as_one_chunk() -> None:
     disk, storage = with_log()
     storage.save_snapshot(index(4), (), index(5))
     storage.sync()
@@ -71,7 +71,7 @@ def test_empty_snapshot_is_restored_as_one_chunk() -> None:
     assert [(chunk.records, chunk.done) for chunk in chunks] == [((), True)]
 
 
-def test_each_restored_log_chunk_carries_its_first_index() -> None:
+def test_each_log_chunk_restored_from_a_simulated_disk_carries_its_first_index() -> None:
     disk = Disk()
     storage = DiskStorage(disk)
     storage.append(puts(1, 120))
@@ -80,7 +80,7 @@ def test_each_restored_log_chunk_carries_its_first_index() -> None:
     assert [part.first for part in of_kind(disk.restored(), Restored)] == [9, 59, 109]
 
 
-def test_a_snapshot_is_changed_record_by_record() -> None:
+def test_simulated_disk_updates_a_snapshot_record_by_record() -> None:
     disk, storage = with_snapshot()
     storage.save_snapshot(index(9), (("v/000", None), ("v/001", "y"), ("v/never", None), ("v/new", "z")), index(9))
     storage.sync()
@@ -89,7 +89,7 @@ def test_a_snapshot_is_changed_record_by_record() -> None:
     assert records == {**dict(RECORDS[2:]), "v/001": "y", "v/new": "z"}
 
 
-def test_snapshot_may_compact_the_whole_log() -> None:
+def test_simulated_disk_lets_a_snapshot_compact_the_whole_log() -> None:
     disk, storage = with_log()
     storage.save_snapshot(index(10), RECORDS[:1], index(11))
     storage.sync()
@@ -99,7 +99,7 @@ def test_snapshot_may_compact_the_whole_log() -> None:
     assert held(disk)[2] == puts(3, 1, first=11)
 
 
-def test_installed_snapshot_replaces_the_whole_disk_content() -> None:
+def test_installed_snapshot_replaces_the_whole_simulated_disk_content() -> None:
     disk, storage = with_snapshot()
     storage.install_snapshot(index(40), Term(5), (("v/other", "1"),))
     storage.append(puts(5, 2, first=41))
@@ -108,7 +108,7 @@ def test_installed_snapshot_replaces_the_whole_disk_content() -> None:
     assert DiskStorage(disk).term_at(index(40)) == 5
 
 
-def test_entries_after_an_installed_snapshot_can_be_truncated_before_the_sync() -> None:
+def test_simulated_disk_can_truncate_entries_after_an_installed_snapshot_before_the_sync() -> None:
     disk, storage = with_snapshot()
     storage.install_snapshot(index(40), Term(5), ())
     storage.append(puts(5, 2, first=41))
@@ -117,7 +117,7 @@ def test_entries_after_an_installed_snapshot_can_be_truncated_before_the_sync() 
     assert held(disk)[1:3] == (41, puts(5, 1, first=41))
 
 
-def test_an_installed_snapshot_may_be_changed_in_the_same_transaction() -> None:
+def test_simulated_disk_can_update_an_installed_snapshot_in_the_same_transaction() -> None:
     disk, storage = with_snapshot()
     storage.install_snapshot(index(40), Term(5), (("v/a", "1"), ("v/b", "1")))
     storage.append(puts(5, 2, first=41))
@@ -126,7 +126,7 @@ def test_an_installed_snapshot_may_be_changed_in_the_same_transaction() -> None:
     assert held(disk) == (41, 42, puts(5, 2, first=41)[1:], {"v/b": "1", "v/c": "2"})
 
 
-def test_a_snapshot_may_move_twice_and_the_log_be_rewritten_in_one_transaction() -> None:
+def test_simulated_disk_can_advance_a_snapshot_twice_and_rewrite_the_log_in_one_transaction() -> None:
     disk, storage = with_log()
     storage.save_snapshot(index(2), RECORDS[:1], index(2))
     storage.truncate(index(6))
@@ -149,27 +149,27 @@ def crashed(drawn: float) -> Disk:
 
 
 @pytest.mark.parametrize("drawn", [0.0, 0.25, 0.49])
-def test_fully_written_snapshot_install_survives_a_crash_before_its_ack(drawn: float) -> None:
+def test_simulated_disk_keeps_a_fully_written_snapshot_install_after_a_crash_before_its_ack(drawn: float) -> None:
     disk = crashed(drawn)
     assert held(disk) == (40, 41, puts(5, 1, first=41), {"v/other": "1"})
     assert disk.torn_count == 0
 
 
 @pytest.mark.parametrize(("drawn", "torn"), [(0.5, 0), (0.6, 0), (0.7, 1), (0.99, 1)])
-def test_partly_written_snapshot_install_is_lost_entirely(drawn: float, torn: int) -> None:
+def test_simulated_disk_loses_a_partly_written_snapshot_install_entirely(drawn: float, torn: int) -> None:
     """The write order is snapshot, record, entry, and then the commit mark."""
     disk = crashed(drawn)
     assert held(disk) == (8, 7, LOG[6:], dict(RECORDS))
     assert disk.torn_count == torn
 
 
-def test_synced_snapshot_survives_any_crash() -> None:
+def test_simulated_disk_keeps_a_synced_snapshot_after_any_crash() -> None:
     disk, storage = with_snapshot()
     disk.crash(storage.unfinished(), lambda: 0.9)
     assert held(disk) == (8, 7, LOG[6:], dict(RECORDS))
 
 
-def test_new_process_continues_from_the_disk_left_by_a_crash() -> None:
+def test_restarted_process_continues_from_the_simulated_disk_left_by_a_crash() -> None:
     disk = crashed(0.9)
     storage = DiskStorage(disk)
     storage.save_snapshot(index(10), (), index(10))
@@ -180,7 +180,7 @@ def test_new_process_continues_from_the_disk_left_by_a_crash() -> None:
 # --- what is shown -----------------------------------------------------------------------------------------------
 
 
-def test_monitored_storage_reports_and_stores_snapshots() -> None:
+def test_simulated_storage_stores_snapshots_and_reports_them_to_the_invariant_monitor() -> None:
     scene = MonitoredNodes()
     storage = MonitoredStorage(scene.nodes[FIRST], with_log()[1])
     shown = scene.monitor.replicas[FIRST]
@@ -192,7 +192,7 @@ def test_monitored_storage_reports_and_stores_snapshots() -> None:
     assert storage.read_snapshot(0, "", 1) == (("v/001", "x"),)
 
 
-def test_monitored_storage_records_a_snapshot_read() -> None:
+def test_simulated_storage_records_a_snapshot_read() -> None:
     node = MonitoredNodes().nodes[FIRST]
     storage = MonitoredStorage(node, with_snapshot()[1])
     assert not node.gives_snapshot

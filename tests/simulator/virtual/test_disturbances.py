@@ -47,7 +47,7 @@ def request() -> bytes:
 
 
 @pytest.mark.parametrize("event", [Slow(time=0), LateTimers(time=0), Buffers(time=0)])
-def test_active_disturbance_has_no_known_end_time(event: Slow | LateTimers | Buffers) -> None:
+def test_active_simulated_machine_fault_has_no_known_end_time(event: Slow | LateTimers | Buffers) -> None:
     disturbances = drawing(0.5)
     assert disturbances.until == 0.0
     disturbances.set(event, now=3.0)
@@ -63,7 +63,7 @@ def test_active_disturbance_has_no_known_end_time(event: Slow | LateTimers | Buf
         (LateTimers(time=0, max_ms=400), None),
     ],
 )
-def test_disturbance_ends_when_its_last_delayed_action_has_run(
+def test_simulated_machine_fault_ends_when_its_last_delayed_action_has_run(
     begin: Slow | LateTimers, end: Slow | LateTimers | None
 ) -> None:
     disturbances = drawing(0.5)
@@ -72,7 +72,7 @@ def test_disturbance_ends_when_its_last_delayed_action_has_run(
     assert disturbances.until == pytest.approx(5.4)
 
 
-def test_a_disturbance_that_ends_leaves_those_of_other_kinds_on() -> None:
+def test_simulated_machine_fault_that_ends_leaves_those_of_other_kinds_on() -> None:
     disturbances = drawing(0.5)
     disturbances.set(Slow(time=0), now=1.0)
     disturbances.set(Buffers(time=0), now=1.0)
@@ -86,7 +86,7 @@ def test_a_disturbance_that_ends_leaves_those_of_other_kinds_on() -> None:
 # --- timers and buffers ------------------------------------------------------------------------------------------
 
 
-def test_timer_lateness_is_counted_only_when_injected() -> None:
+def test_simulator_counts_late_timers_only_when_it_injected_the_delay() -> None:
     disturbances = drawing(0.5)
     assert disturbances.lateness_s() == 0.0005
     assert not disturbances.counts
@@ -95,7 +95,7 @@ def test_timer_lateness_is_counted_only_when_injected() -> None:
     assert disturbances.counts == {"rang late": 1}
 
 
-def test_full_socket_buffer_drops_replica_messages() -> None:
+def test_full_simulated_socket_buffer_drops_replica_messages() -> None:
     disturbances = drawing(0.5)
     disturbances.set(Buffers(time=0, datagrams=4), now=0.0)
     assert disturbances.has_capacity(3, FROM_A_REPLICA)
@@ -103,18 +103,18 @@ def test_full_socket_buffer_drops_replica_messages() -> None:
     assert disturbances.counts == {"found no room": 1}
 
 
-def test_full_socket_buffer_never_drops_client_requests() -> None:
+def test_full_simulated_socket_buffer_never_drops_client_requests() -> None:
     disturbances = drawing(0.5)
     disturbances.set(Buffers(time=0, datagrams=1), now=0.0)
     assert disturbances.has_capacity(1000, request())
     assert not disturbances.counts
 
 
-def test_socket_buffers_are_unlimited_without_the_event() -> None:
+def test_simulated_socket_buffers_are_unlimited_without_a_buffer_fault() -> None:
     assert drawing(0.5).has_capacity(1_000_000, FROM_A_REPLICA)
 
 
-def test_node_with_a_full_buffer_drops_replica_datagrams_and_keeps_client_ones() -> None:
+def test_simulated_node_with_a_full_buffer_drops_replica_datagrams_and_keeps_client_ones() -> None:
     batches: list[Datagrams] = []
     asked = request()
 
@@ -152,25 +152,25 @@ def increases(times: Iterable[float]) -> bool:
     return all(first < second for first, second in pairwise(times))
 
 
-def test_slow_actor_is_delayed_before_each_message_and_still_progresses() -> None:
+def test_actor_slowed_by_the_simulator_is_delayed_before_each_message_and_still_progresses() -> None:
     order = taken(Slow(time=0, rate=1.0, max_ms=20))
     assert [number for _, number in order] == list(range(20))
     assert increases(time for time, _ in order)
     assert order[-1][0] <= 20 * 0.020
 
 
-def test_a_slow_actor_keeps_the_order_of_its_messages_at_any_rate() -> None:
+def test_actor_slowed_by_the_simulator_keeps_the_order_of_its_messages_at_any_rate() -> None:
     order = taken(Slow(time=0, rate=0.3, max_ms=20), count=50)
     assert [number for _, number in order] == list(range(50))
     assert 5 < len({time for time, _ in order}) < 30
 
 
-def test_actors_are_not_slow_without_the_event() -> None:
+def test_simulated_actors_are_not_delayed_without_a_slow_actor_fault() -> None:
     assert {time for time, _ in taken(None)} == {0.0}
 
 
 @pytest.mark.parametrize(("slow", "waits"), [("log_store", True), ("replicator", False), ("any", True)])
-def test_slow_event_delays_only_the_named_kind_of_actor(slow: SlowActor, waits: bool) -> None:
+def test_slow_actor_fault_delays_only_the_named_kind_of_actor(slow: SlowActor, waits: bool) -> None:
     disturbances = drawing(0.0)
     event = Slow(time=0, rate=1.0, max_ms=20, actor=slow)
     mailboxes: list[Mailbox[object]] = []
@@ -178,14 +178,14 @@ def test_slow_event_delays_only_the_named_kind_of_actor(slow: SlowActor, waits: 
     assert disturbances.falls_asleep(mailboxes[0], event, 0.0) == waits
 
 
-def test_slow_event_for_replicators_matches_that_of_any_peer() -> None:
+def test_slow_actor_fault_for_replicators_matches_the_replicator_of_any_peer() -> None:
     disturbances = drawing(0.0)
     mailboxes: list[Mailbox[object]] = []
     play(only(FIRST, lambda node: mailboxes.append(Mailbox(node, "replicator/0001", ScriptedActor(nothing)))))
     assert disturbances.falls_asleep(mailboxes[0], Slow(time=0, rate=1.0, actor="replicator"), 0.0)
 
 
-def test_a_slow_actor_does_not_hold_up_another() -> None:
+def test_actor_slowed_by_the_simulator_does_not_hold_up_another() -> None:
     order: list[tuple[float, object]] = []
 
     def build(node: Node) -> None:
@@ -197,7 +197,7 @@ def test_a_slow_actor_does_not_hold_up_another() -> None:
     assert len({time for time, _ in order}) == 2
 
 
-def test_delayed_actor_handles_no_message_before_it_wakes() -> None:
+def test_actor_delayed_by_the_simulator_handles_no_message_before_it_wakes() -> None:
     order: list[tuple[float, object]] = []
 
     def build(node: Node) -> None:
@@ -211,7 +211,7 @@ def test_delayed_actor_handles_no_message_before_it_wakes() -> None:
     assert order == [(1.0, "one"), (1.0, "two"), (1.2, "three")]
 
 
-def test_heal_ends_every_disturbance() -> None:
+def test_heal_event_ends_every_simulated_machine_fault() -> None:
     """The events come before the first request, because this world has no replica that could serve it."""
     played = play(nothing, config(Slow(time=-1.9), LateTimers(time=-1.9), Buffers(time=-1.9), Heal(time=-1.0)))
     assert played.disturbances.slow is None

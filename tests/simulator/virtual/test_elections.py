@@ -29,19 +29,19 @@ def test_a_small_cluster_keeps_its_leader_under_writes(nodes: int) -> None:
 
 
 @pytest.mark.parametrize("config", [of_size(1), of_size(2), replace(THREE, events=(Flood(time=0.1, requests=5),))])
-def test_a_leader_that_steps_down_under_load_is_reported(config: Config, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_reports_a_leader_that_steps_down_under_load(config: Config, monkeypatch: pytest.MonkeyPatch) -> None:
     gives_up = property(lambda core: core.role is Role.LEADER and core.log.last_index > 20)
     monkeypatch.setattr(Core, "is_disk_stalled", gives_up)
     assert [finding.rule for finding in simulate(config, 1).findings] == [NO_ELECTION]
 
 
-def test_an_election_after_a_fault_is_not_reported() -> None:
+def test_simulator_does_not_report_an_election_after_a_fault_as_a_violation() -> None:
     played = simulate(replace(THREE, events=(PartLeader(time=1), PartEnd(time=3))), 1)
     assert played.findings == ()
     assert len(played.report.leaders) > 1
 
 
-def test_the_election_of_figure_2_replaces_a_partitioned_leader_without_pre_vote(monkeypatch) -> None:
+def test_basic_raft_election_without_pre_vote_replaces_a_partitioned_leader(monkeypatch) -> None:
     monkeypatch.setattr("actors.consensus.actor.PreVoteElection", Election)
     played = simulate(replace(THREE, events=(PartLeader(time=1), PartEnd(time=3))), 1)
     assert played.findings == ()

@@ -70,23 +70,23 @@ def rates(clocks: Clocks, error_percent: int) -> set[float]:
 
 
 @pytest.mark.parametrize("error_percent", [1, 2, 10])
-def test_extreme_clocks_are_the_fastest_and_slowest_that_the_settings_allow_for(error_percent: int) -> None:
+def test_extreme_simulated_clocks_are_the_fastest_and_slowest_that_the_settings_allow_for(error_percent: int) -> None:
     error = error_percent / 100
     assert rates("extreme", error_percent) == {round(1 - error, 6), round(1 + error, 6)}
 
 
 @pytest.mark.parametrize("error_percent", [1, 2, 10])
-def test_random_clocks_are_wrong_within_what_the_settings_allow_for(error_percent: int) -> None:
+def test_random_simulated_clocks_are_wrong_within_what_the_settings_allow_for(error_percent: int) -> None:
     error, shown = error_percent / 100, rates("random", error_percent)
     assert len(shown) == 30
     assert 1 - error <= min(shown) < 1 - error / 2 < 1 + error / 2 < max(shown) <= 1 + error
 
 
-def test_exact_clocks_run_at_rate_one() -> None:
+def test_exact_simulated_clocks_run_at_rate_one() -> None:
     assert rates("exact", 2) == {1.0}
 
 
-def test_drifting_clocks_alternate_between_both_bounds() -> None:
+def test_drifting_simulated_clocks_alternate_between_both_bounds() -> None:
     """Each of them, within some of the longest election timeouts."""
     settings = Settings(clock_error_percent=10, election_timeout_min_ms=20, election_timeout_max_ms=40, heartbeat_ms=5)
     seen: dict[NodeId, set[float]] = {name: set() for name in NAMES}
@@ -103,7 +103,9 @@ def test_drifting_clocks_alternate_between_both_bounds() -> None:
 
 
 @pytest.mark.parametrize(("stops_clock", "lost_s"), [(False, 0.0), (True, 2.0)])
-def test_a_pause_that_stops_the_clock_postpones_all_later_instants(stops_clock: bool, lost_s: float) -> None:
+def test_simulated_pause_that_stops_a_nodes_clock_postpones_all_its_later_deadlines(
+    stops_clock: bool, lost_s: float
+) -> None:
     started = world(NodeRecorder().factory, config(virtual=Virtual(clocks="exact")))
     due_s: list[float] = []
 
@@ -121,7 +123,7 @@ def test_a_pause_that_stops_the_clock_postpones_all_later_instants(stops_clock: 
     assert due_s[1] - due_s[0] == pytest.approx(lost_s, abs=1e-6)
 
 
-def test_no_two_clocks_begin_at_the_same_time() -> None:
+def test_no_two_simulated_clocks_begin_at_the_same_time() -> None:
     played = play(nothing)
     assert len({node.now() for node in played.machines.nodes.values()}) == 3
 
@@ -129,7 +131,7 @@ def test_no_two_clocks_begin_at_the_same_time() -> None:
 # --- how they begin ----------------------------------------------------------------------------------------------
 
 
-def test_replicas_start_at_distinct_times_within_tenths_of_a_second() -> None:
+def test_simulated_replicas_start_at_distinct_times_within_tenths_of_a_second() -> None:
     recorder = NodeRecorder()
     play(recorder.factory)
     assert {node.name for node in recorder.nodes} == set(NAMES)
@@ -137,7 +139,7 @@ def test_replicas_start_at_distinct_times_within_tenths_of_a_second() -> None:
     assert all(0.1 <= time <= 0.4 for time in recorder.began)
 
 
-def test_a_process_that_is_ended_before_it_began_never_begins() -> None:
+def test_simulated_process_that_is_killed_before_its_startup_completes_never_runs() -> None:
     recorder = NodeRecorder()
     started = world(recorder.factory)
     exits: list[Exit] = []
@@ -148,7 +150,7 @@ def test_a_process_that_is_ended_before_it_began_never_begins() -> None:
     assert SECOND not in started.machines.nodes
 
 
-def test_a_process_that_is_started_again_before_it_began_begins_once() -> None:
+def test_simulated_process_that_is_restarted_before_its_startup_completes_runs_only_once() -> None:
     recorder = NodeRecorder()
     started = world(recorder.factory)
     started.at(0.05, started.machines.start, SECOND)
@@ -159,7 +161,7 @@ def test_a_process_that_is_started_again_before_it_began_begins_once() -> None:
 # --- how they end ------------------------------------------------------------------------------------------------
 
 
-def test_a_process_that_is_ended_is_dead_and_is_stopped_once() -> None:
+def test_simulated_process_that_is_killed_twice_is_dead_and_stopped_only_once() -> None:
     recorder = NodeRecorder()
     started = world(recorder.factory)
     started.at(1.0, lambda name: (killed(started, name), killed(started, name), None)[-1], SECOND)
@@ -170,7 +172,7 @@ def test_a_process_that_is_ended_is_dead_and_is_stopped_once() -> None:
     assert [node.name for node in recorder.factory.stops].count(SECOND) == 1
 
 
-def test_every_process_is_stopped_at_the_end_of_the_run() -> None:
+def test_every_simulated_process_is_stopped_at_the_end_of_the_run() -> None:
     recorder = NodeRecorder()
     played = play(recorder.factory)
     assert {node.name for node in recorder.factory.stops} == set(NAMES)
@@ -186,7 +188,7 @@ def restarted(*more: AnyEvent) -> tuple[NodeRecorder, World]:
     return recorder, play(recorder.factory, config(Restart(time=-1.0, replica=FIRST, after_s=0.1), *more))
 
 
-def test_a_restart_makes_a_new_node() -> None:
+def test_simulated_restart_replaces_the_node_with_a_new_incarnation() -> None:
     recorder, played = restarted()
     before, after = recorder.of(FIRST)
     assert (before.incarnation, after.incarnation) == (1, 2)
@@ -195,13 +197,13 @@ def test_a_restart_makes_a_new_node() -> None:
     assert as_the_run_sees(played, FIRST).incarnation == 2
 
 
-def test_restarted_replica_gets_another_random_seed() -> None:
+def test_simulator_gives_a_restarted_replica_another_random_seed() -> None:
     recorder, played = restarted()
     factory = WiredFactory(NAMES, played.settings, 7)
     assert [factory.seed_of(node) for node in recorder.of(FIRST)] == ["7", "7.2"]
 
 
-def test_restarted_replica_without_a_disk_loses_its_log_and_vote() -> None:
+def test_simulated_replica_without_a_disk_loses_its_log_and_vote_on_restart() -> None:
     """What an earlier process of its name held no longer counts as stored."""
     recorder, played = restarted()
     replica = played.monitor.replicas[FIRST]
@@ -209,7 +211,7 @@ def test_restarted_replica_without_a_disk_loses_its_log_and_vote() -> None:
     assert len(recorder.of(FIRST)) == 2
 
 
-def test_messages_queued_for_a_dead_process_do_not_reach_its_successor() -> None:
+def test_messages_queued_for_a_dead_simulated_process_do_not_reach_its_successor() -> None:
     taken: list[tuple[int, object]] = []
 
     def build(node: Node) -> None:
@@ -222,7 +224,7 @@ def test_messages_queued_for_a_dead_process_do_not_reach_its_successor() -> None
     assert taken == [(2, "late")]
 
 
-def test_the_run_pauses_and_resumes_a_node() -> None:
+def test_scenario_events_pause_and_resume_a_simulated_node() -> None:
     seen: list[bool] = []
 
     def build(node: Node) -> None:

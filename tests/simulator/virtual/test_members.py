@@ -94,7 +94,7 @@ def test_joined_node_replaces_a_lost_initial_member(seed, durable) -> None:
     assert killed in ([FIRST], [SECOND])
 
 
-def test_recorded_run_replays_with_replicators_added_later(tmp_path) -> None:
+def test_recorded_simulation_replays_with_the_replicators_of_members_added_later(tmp_path) -> None:
     assert simulate(config(durable=True), SEEDS[0], trails=tmp_path).findings == ()
     trails = read(tmp_path).nodes
     assert [check_replay(trail).divergence for trail in trails] == [None] * len(NAMES)

@@ -53,7 +53,7 @@ def config(*events: AnyEvent, founders: int = 3, replicas: int = 6) -> Config:
 
 
 @pytest.mark.parametrize("seed", range(sized(3)))
-def test_members_change_while_leaders_crash(seed: int) -> None:
+def test_simulated_cluster_changes_its_members_safely_while_leaders_crash(seed: int) -> None:
     events = [
         each
         for time, change in enumerate(("join", "replace", "remove", "learn", "promote"), start=1)
@@ -65,14 +65,14 @@ def test_members_change_while_leaders_crash(seed: int) -> None:
     assert run.events["members.replaced"] > 20
 
 
-def test_a_cluster_grows_from_one_node_to_five(tmp_path) -> None:
+def test_simulated_cluster_grows_from_one_node_to_five(tmp_path) -> None:
     events = (ChangeMembers(time=1.0 + time) for time in range(4))
     assert simulate(config(*events, founders=1), 1, trails=tmp_path).findings == (), "all five know it"
     first, *_, last = summary_of(read(tmp_path), now_s=0.0).memberships
     assert (first.voters, last.voters) == (("0000",), ("0000", "0001", "0002", "0003", "0004"))
 
 
-def test_verify_reports_the_missing_trail_of_a_later_member_and_no_violation(tmp_path) -> None:
+def test_audit_verify_reports_the_missing_trail_of_a_later_member_and_no_violation(tmp_path) -> None:
     assert simulate(config(ChangeMembers(time=1.0), founders=1, replicas=3), 1, trails=tmp_path).findings == ()
     for path in set(tmp_path.iterdir()) - {tmp_path / "0000.jsonl"}:
         path.unlink()
@@ -89,20 +89,22 @@ def test_removed_node_that_keeps_running_causes_no_election() -> None:
 
 
 @pytest.mark.parametrize("later", [(), (RestartAll(time=6.0, after_s=0.2),)])
-def test_leader_removed_from_two_nodes_hands_over_even_after_a_partition(later: tuple[AnyEvent, ...]) -> None:
+def test_leader_removed_from_a_two_node_cluster_transfers_leadership_even_after_a_partition(
+    later: tuple[AnyEvent, ...],
+) -> None:
     """Only the partitioned leader has the entry that removes it, so the other node cannot be elected."""
     run = simulate(config(*REMOVED_ALONE, *later, founders=2, replicas=3), 1)
     assert run.findings == ()
     assert run.events["leadership.transferred"] == 1
 
 
-def test_missing_leader_is_reported_although_clients_keep_retrying(monkeypatch) -> None:
+def test_simulator_reports_missing_leader_although_clients_keep_retrying(monkeypatch) -> None:
     monkeypatch.setattr(Configurations, "is_taking_vote_of", lambda _, node: False)
     (finding,) = simulate(config(*REMOVED_ALONE, founders=2, replicas=3), 1).findings
     assert (finding.rule, finding.sentence.endswith("no replica leads")) == (SETTLES, True)
 
 
-def test_each_change_adds_one_replica_and_a_promoted_learner_votes(tmp_path) -> None:
+def test_each_membership_change_adds_one_replica_and_a_promoted_learner_votes(tmp_path) -> None:
     """This holds however often the change is retried."""
     changes = (("join", 1.0), ("learn", 3.0), ("promote", 6.0))
     events = (ChangeMembers(time=time, change=change) for change, time in changes)
@@ -112,7 +114,7 @@ def test_each_change_adds_one_replica_and_a_promoted_learner_votes(tmp_path) -> 
     assert (last.voters, last.learners) == (("0000", "0001", "0002", "0003", "0004"), ())
 
 
-def test_reusable_node_id_is_reported_before_any_node_joins(monkeypatch) -> None:
+def test_simulator_reports_a_node_id_that_could_be_reused_before_any_node_joins(monkeypatch) -> None:
     right = changes.removed
 
     def removed(configuration: Configuration, node: str) -> Configuration:
@@ -123,7 +125,7 @@ def test_reusable_node_id_is_reported_before_any_node_joins(monkeypatch) -> None
     assert {finding.rule for finding in found} == {Rule.NODE_ID_NOT_REUSED}
 
 
-def test_recorded_run_with_membership_changes_replays(tmp_path) -> None:
+def test_recorded_simulation_with_membership_changes_replays(tmp_path) -> None:
     events = ChangeMembers(time=1.0), ChangeMembers(time=3.0, change="remove", replica="leader")
     assert simulate(config(*events, replicas=4), 1, trails=tmp_path).findings == ()
     trails = read(tmp_path)
@@ -133,7 +135,7 @@ def test_recorded_run_with_membership_changes_replays(tmp_path) -> None:
     assert any("replicator/0003" in state.taken for state in states), "actors that were built meanwhile are shown, too"
 
 
-def test_quorum_that_differs_from_the_logged_configuration_is_reported(monkeypatch) -> None:
+def test_simulator_reports_quorum_that_differs_from_the_logged_configuration(monkeypatch) -> None:
     heard = Operator.heard
 
     def misheard(self, node, message) -> None:
@@ -146,7 +148,7 @@ def test_quorum_that_differs_from_the_logged_configuration_is_reported(monkeypat
     assert finding.rule == COUNTS_BY_ITS_LOG
 
 
-def test_request_lost_in_a_membership_change_is_reported(monkeypatch) -> None:
+def test_simulator_reports_request_lost_in_a_membership_change(monkeypatch) -> None:
     def lose(self: LeaderState, index: LogIndex) -> None:
         if self._in_flight is not None and self._in_flight[0] == index:
             self._in_flight = (index, [])

@@ -13,7 +13,7 @@ from tests.simulator.virtual.monitor_stage import MonitoredNodes, accepted, appe
 from tests.simulator.virtual.stage import FIRST, SECOND, THIRD
 
 
-def test_monitor_accepts_a_small_correct_history() -> None:
+def test_invariant_monitor_accepts_a_small_correct_history() -> None:
     scene = MonitoredNodes("synced")
     scene.saves(FIRST, 1, FIRST)
     scene.syncs(FIRST)
@@ -40,14 +40,14 @@ def test_monitor_accepts_a_small_correct_history() -> None:
 # --- elections ---------------------------------------------------------------------------------------------------
 
 
-def test_monitor_reports_two_stored_votes_in_one_term() -> None:
+def test_invariant_monitor_reports_two_stored_votes_in_one_term() -> None:
     scene = MonitoredNodes()
     scene.saves(THIRD, 1, FIRST)
     scene.saves(THIRD, 1, SECOND)
     assert scene.found == [Rule.ONE_VOTE]
 
 
-def test_monitor_reports_votes_sent_to_two_candidates_in_one_term() -> None:
+def test_invariant_monitor_reports_votes_sent_to_two_candidates_in_one_term() -> None:
     scene = MonitoredNodes()
     scene.saves(THIRD, 1, FIRST)
     scene.sends(THIRD, granted(THIRD, FIRST, 1))
@@ -55,41 +55,41 @@ def test_monitor_reports_votes_sent_to_two_candidates_in_one_term() -> None:
     assert set(scene.found) == {Rule.ONE_VOTE, Rule.DURABLE_BEFORE_REPLY}
 
 
-def test_monitor_does_not_count_a_refused_vote() -> None:
+def test_invariant_monitor_does_not_count_a_refused_vote() -> None:
     scene = MonitoredNodes()
     scene.saves(THIRD, 1, FIRST)
     scene.sends(THIRD, VoteReply(src=THIRD, dst=SECOND, leader=NOBODY, term=Term(1), granted=False))
     assert scene.found == []
 
 
-def test_monitor_reports_an_announced_leader_without_a_majority() -> None:
+def test_invariant_monitor_reports_an_announced_leader_without_a_majority() -> None:
     scene = MonitoredNodes()
     scene.elects(FIRST, 1)
     assert scene.found == [Rule.ELECTED_BY_A_MAJORITY]
 
 
-def test_monitor_reports_appends_from_a_leader_without_a_majority() -> None:
+def test_invariant_monitor_reports_appends_from_a_leader_without_a_majority() -> None:
     scene = MonitoredNodes()
     scene.saves(FIRST, 1, FIRST)
     scene.sends(FIRST, append(FIRST, SECOND, 1))
     assert scene.found == [Rule.ELECTED_BY_A_MAJORITY]
 
 
-def test_monitor_reports_two_leaders_in_one_term() -> None:
+def test_invariant_monitor_reports_two_leaders_in_one_term() -> None:
     scene = MonitoredNodes()
     scene.elects(FIRST, 1, THIRD)
     scene.sends(SECOND, append(SECOND, THIRD, 1))
     assert scene.found == [Rule.ELECTION_SAFETY]
 
 
-def test_monitor_reports_a_term_entered_twice() -> None:
+def test_invariant_monitor_reports_a_term_entered_twice() -> None:
     scene = MonitoredNodes()
     scene.says(FIRST, "term.advanced", term=2)
     scene.says(FIRST, "term.advanced", term=2)
     assert scene.found == [Rule.TERM_MONOTONIC]
 
 
-def test_monitor_reports_a_vote_after_an_amnesiac_restart() -> None:
+def test_invariant_monitor_reports_a_vote_after_a_restart_that_lost_all_state() -> None:
     scene = MonitoredNodes()
     scene.saves(THIRD, 1, FIRST)
     scene.nodes[THIRD] = scene.enter(THIRD, 2)
@@ -97,7 +97,7 @@ def test_monitor_reports_a_vote_after_an_amnesiac_restart() -> None:
     assert scene.found == [Rule.NO_VOTE_AFTER_DATA_LOSS]
 
 
-def test_monitor_allows_adopting_a_term_after_an_amnesiac_restart() -> None:
+def test_invariant_monitor_allows_adopting_a_term_after_a_restart_that_lost_all_state() -> None:
     scene = MonitoredNodes()
     scene.saves(THIRD, 1, FIRST)
     scene.nodes[THIRD] = scene.enter(THIRD, 2)
@@ -108,7 +108,7 @@ def test_monitor_allows_adopting_a_term_after_an_amnesiac_restart() -> None:
 # --- clients, and what is said of a finding ----------------------------------------------------------------------
 
 
-def test_monitor_reports_a_false_reply_in_the_step_that_sends_it() -> None:
+def test_invariant_monitor_reports_a_false_reply_in_the_step_that_sends_it() -> None:
     scene = MonitoredNodes()
     ok = PutOk(src=FIRST, dst=ClientId("0015"), leader=FIRST, MID=RequestId("0015-000000"))
     scene.sends(FIRST, ok)
@@ -117,7 +117,9 @@ def test_monitor_reports_a_false_reply_in_the_step_that_sends_it() -> None:
 
 
 @pytest.mark.parametrize(("name", "found"), [(FIRST, []), (SECOND, [READS_SEE_COMMITS])])
-def test_a_read_is_compared_with_what_the_answering_node_has_applied(name: NodeId, found: list[str]) -> None:
+def test_invariant_monitor_compares_a_read_with_what_the_answering_node_has_applied(
+    name: NodeId, found: list[str]
+) -> None:
     scene = MonitoredNodes()
     scene.elects(FIRST, 1, SECOND)
     for each in (FIRST, SECOND):
@@ -129,7 +131,7 @@ def test_a_read_is_compared_with_what_the_answering_node_has_applied(name: NodeI
     assert scene.found == found
 
 
-def test_a_finding_names_its_steps_and_is_reported_once() -> None:
+def test_invariant_monitor_reports_a_violation_once_and_names_its_steps() -> None:
     scene = MonitoredNodes()
     scene.monitor.now = 3.5
     scene.saves(THIRD, 1, FIRST)

@@ -17,14 +17,14 @@ from tests.simulator.virtual.stage import FIRST, SECOND
 # --- logs and commits --------------------------------------------------------------------------------------------
 
 
-def test_monitor_reports_different_entries_at_one_index_and_term() -> None:
+def test_invariant_monitor_reports_different_entries_at_one_index_and_term() -> None:
     scene = MonitoredNodes()
     scene.appends(FIRST, put(1, "this"))
     scene.appends(SECOND, put(1, "that"))
     assert scene.found == [Rule.LOG_MATCHING]
 
 
-def test_monitor_reports_a_commit_without_a_majority() -> None:
+def test_invariant_monitor_reports_a_commit_without_a_majority() -> None:
     scene = MonitoredNodes()
     scene.elects(FIRST, 1, SECOND)
     scene.appends(FIRST, no_op(Term(1)))
@@ -33,7 +33,7 @@ def test_monitor_reports_a_commit_without_a_majority() -> None:
 
 
 @pytest.mark.parametrize(("synced", "found"), [((FIRST,), [Rule.COMMIT_BY_MAJORITY]), ((FIRST, SECOND), [])])
-def test_on_storages_that_sync_a_commit_needs_a_majority_that_has_synced(
+def test_invariant_monitor_requires_a_synced_majority_for_a_commit_on_durable_storage(
     synced: tuple[NodeId, ...], found: list[str]
 ) -> None:
     scene = MonitoredNodes("synced")
@@ -45,7 +45,7 @@ def test_on_storages_that_sync_a_commit_needs_a_majority_that_has_synced(
     assert scene.found == found
 
 
-def test_log_of_a_dead_process_does_not_count_towards_a_majority() -> None:
+def test_invariant_monitor_does_not_count_the_log_of_a_dead_process_towards_a_majority() -> None:
     scene = MonitoredNodes()
     scene.elects(FIRST, 1, SECOND)
     scene.appends(FIRST, no_op(Term(1)))
@@ -56,7 +56,9 @@ def test_log_of_a_dead_process_does_not_count_towards_a_majority() -> None:
 
 
 @pytest.mark.parametrize(("leads", "found"), [(True, [Rule.COMMIT_OWN_TERM]), (False, [])])
-def test_a_leader_must_not_commit_by_an_entry_of_an_older_term(leads: bool, found: list[str]) -> None:
+def test_invariant_monitor_reports_a_leader_that_commits_by_an_entry_of_an_older_term(
+    leads: bool, found: list[str]
+) -> None:
     """A follower may apply it: it was told that it is committed (Raft §5.4.2)."""
     scene = MonitoredNodes()
     scene.elects(FIRST, 1, SECOND)
@@ -69,7 +71,7 @@ def test_a_leader_must_not_commit_by_an_entry_of_an_older_term(leads: bool, foun
     assert scene.found == found
 
 
-def test_monitor_infers_leadership_from_sent_appends() -> None:
+def test_invariant_monitor_infers_leadership_from_sent_appends() -> None:
     scene = MonitoredNodes()
     scene.elects(FIRST, 1, SECOND)
     for name in (FIRST, SECOND):
@@ -81,7 +83,7 @@ def test_monitor_infers_leadership_from_sent_appends() -> None:
     assert scene.found == [Rule.COMMIT_OWN_TERM]
 
 
-def test_monitor_reports_truncation_of_applied_entries() -> None:
+def test_invariant_monitor_reports_truncation_of_applied_entries() -> None:
     scene = MonitoredNodes()
     scene.elects(FIRST, 1, SECOND)
     for name in (FIRST, SECOND):
@@ -92,7 +94,7 @@ def test_monitor_reports_truncation_of_applied_entries() -> None:
     assert Rule.COMMITTED_NOT_TRUNCATED in scene.found
 
 
-def test_the_committed_log_is_what_was_first_committed_at_each_index() -> None:
+def test_invariant_monitor_keeps_the_entry_first_committed_at_each_index() -> None:
     scene = MonitoredNodes()
     entries = no_op(Term(1)), no_op(Term(1))
     scene.applies(FIRST, 1, entries[0])
@@ -106,7 +108,7 @@ def test_the_committed_log_is_what_was_first_committed_at_each_index() -> None:
 
 
 @pytest.mark.parametrize(("storage", "found"), [("synced", [Rule.DURABLE_BEFORE_REPLY]), ("memory", [])])
-def test_monitor_reports_an_acknowledgement_before_the_sync(
+def test_invariant_monitor_reports_an_acknowledgement_before_the_sync(
     storage: Literal["memory", "synced"], found: list[str]
 ) -> None:
     scene = MonitoredNodes(storage)
@@ -119,14 +121,14 @@ def test_monitor_reports_an_acknowledgement_before_the_sync(
 
 
 @pytest.mark.parametrize("message", [granted(SECOND, FIRST, 1), ask(SECOND, FIRST, 1)])
-def test_monitor_reports_a_vote_sent_before_it_is_durable(message: Outbound) -> None:
+def test_invariant_monitor_reports_a_vote_sent_before_it_is_durable(message: Outbound) -> None:
     scene = MonitoredNodes("synced")
     scene.saves(SECOND, 1, message.dst if isinstance(message, VoteReply) else SECOND)
     scene.sends(SECOND, message)
     assert scene.found == [Rule.DURABLE_BEFORE_REPLY]
 
 
-def test_monitor_reports_a_decreasing_commit_index_in_appends() -> None:
+def test_invariant_monitor_reports_a_decreasing_commit_index_in_appends() -> None:
     scene = MonitoredNodes()
     scene.elects(FIRST, 1, SECOND)
     scene.sends(FIRST, append(FIRST, SECOND, 1, commit_index=3))

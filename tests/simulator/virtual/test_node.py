@@ -72,7 +72,7 @@ class NodeProbe:
 # --- its clock ---------------------------------------------------------------------------------------------------
 
 
-def test_node_clock_has_its_own_offset_and_rate() -> None:
+def test_simulated_node_clock_has_its_own_offset_and_rate() -> None:
     probe = NodeProbe(clock_start=1000.0, clock_rate=1.02)
     shown: list[float] = []
     probe.at(1.5, lambda: shown.append(probe.node.now()))
@@ -80,12 +80,12 @@ def test_node_clock_has_its_own_offset_and_rate() -> None:
     assert shown == [pytest.approx(1000.0 + 1.5 * 1.02)]
 
 
-def test_node_instant_converts_to_world_time_by_its_clock_rate() -> None:
+def test_simulated_node_time_converts_to_global_time_by_its_clock_rate() -> None:
     probe = NodeProbe(clock_start=1000.0, clock_rate=0.98)
     assert probe.node.time_of(Instant(1000.98)) == pytest.approx(1.0)
 
 
-def test_drifting_clock_continues_from_its_reading_at_the_new_rate() -> None:
+def test_drifting_simulated_clock_continues_from_its_reading_at_the_new_rate() -> None:
     probe = NodeProbe(clock_start=1000.0, clock_rate=1.02)
     shown: list[float] = []
     probe.at(0.5, lambda: probe.node.drift(0.98))
@@ -99,7 +99,7 @@ def test_drifting_clock_continues_from_its_reading_at_the_new_rate() -> None:
 
 
 @pytest.mark.parametrize("rate", [0.98, 1.0, 1.02])
-def test_timer_fires_soon_after_it_is_due_and_never_before(rate: float) -> None:
+def test_simulated_timer_fires_soon_after_it_is_due_and_never_before(rate: float) -> None:
     probe = NodeProbe(clock_start=5e5, clock_rate=rate)
     for number in range(100):
         probe.node.timer(probe.clerk).set(Instant(5e5 + number / 100), number)
@@ -113,7 +113,7 @@ def test_timer_fires_soon_after_it_is_due_and_never_before(rate: float) -> None:
 
 
 @pytest.mark.parametrize("rate", [0.7, 1.3])
-def test_timer_fires_when_due_by_a_drifted_clock(rate: float) -> None:
+def test_simulated_timer_fires_when_due_by_a_drifted_clock(rate: float) -> None:
     probe = NodeProbe(clock_rate=1.0, dice=Lowest())
     timer = probe.node.timer(probe.clerk)
     timer.set(Instant(1.0), 7)
@@ -123,7 +123,7 @@ def test_timer_fires_when_due_by_a_drifted_clock(rate: float) -> None:
     assert rang_s == pytest.approx(0.5 + 0.5 / rate)
 
 
-def test_fired_timer_does_not_fire_again_when_the_clock_drifts() -> None:
+def test_fired_simulated_timer_does_not_fire_again_when_the_clock_drifts() -> None:
     probe = NodeProbe(dice=Lowest())
     probe.node.timer(probe.clerk).set(Instant(0.5), 7)
     probe.at(1.0, lambda: probe.node.drift(1.3))
@@ -131,7 +131,7 @@ def test_fired_timer_does_not_fire_again_when_the_clock_drifts() -> None:
     assert len(probe.taken) == 1
 
 
-def test_punctual_timer_never_reports_a_time_before_its_deadline() -> None:
+def test_punctual_simulated_timer_never_reports_a_time_before_its_deadline() -> None:
     """This holds despite rounding: an actor that saw an earlier time would set the timer again."""
     probe = NodeProbe(clock_rate=0.98, dice=Lowest())
     dues = [Instant(number / 77) for number in range(100)]
@@ -143,7 +143,7 @@ def test_punctual_timer_never_reports_a_time_before_its_deadline() -> None:
     assert all(rang.at >= dues[rang.epoch] for rang in rings)
 
 
-def test_reset_timer_fires_only_for_its_latest_setting() -> None:
+def test_reset_simulated_timer_fires_only_for_its_latest_setting() -> None:
     probe = NodeProbe()
     timer = probe.node.timer(probe.clerk)
     timer.set(Instant(0.5), 1)
@@ -153,7 +153,7 @@ def test_reset_timer_fires_only_for_its_latest_setting() -> None:
     assert [message.epoch for _, message in probe.taken if isinstance(message, Rang)] == [3]
 
 
-def test_timer_set_in_the_past_fires_at_once() -> None:
+def test_simulated_timer_set_in_the_past_fires_at_once() -> None:
     probe = NodeProbe()
     timer = probe.node.timer(probe.clerk)
     probe.at(1.0, lambda: timer.set(Instant(0.25), 1))
@@ -162,7 +162,7 @@ def test_timer_set_in_the_past_fires_at_once() -> None:
     assert ring[0] == pytest.approx(1.0, abs=0.002)
 
 
-def test_timers_fire_in_order_unless_they_are_made_late() -> None:
+def test_simulated_timers_fire_in_order_unless_they_are_made_late() -> None:
     def order(event: LateTimers | None) -> list[int]:
         probe = NodeProbe()
         probe.world.disturbances.set(event, 0.0)
@@ -180,7 +180,7 @@ def test_timers_fire_in_order_unless_they_are_made_late() -> None:
 # --- its socket --------------------------------------------------------------------------------------------------
 
 
-def test_pending_datagrams_reach_the_reader_as_one_ordered_batch() -> None:
+def test_simulated_node_passes_pending_datagrams_to_its_socket_reader_as_one_ordered_batch() -> None:
     probe = NodeProbe(clock_start=100.0)
     payloads = tuple(b"%d" % number for number in range(5))
     for payload in payloads:
@@ -189,7 +189,7 @@ def test_pending_datagrams_reach_the_reader_as_one_ordered_batch() -> None:
     assert probe.batches == [Datagrams(payloads=payloads, at=Instant(100.0), stamps=(0,) * 5)]
 
 
-def test_datagram_batch_has_the_same_size_limit_as_on_threads() -> None:
+def test_datagram_batch_of_a_simulated_node_has_the_same_size_limit_as_on_real_threads() -> None:
     probe = NodeProbe()
     for _ in range(DATAGRAMS_AT_ONCE + 3):
         probe.node.arrive(b"{}")
@@ -197,7 +197,7 @@ def test_datagram_batch_has_the_same_size_limit_as_on_threads() -> None:
     assert [len(batch.payloads) for batch in probe.batches] == [DATAGRAMS_AT_ONCE, 3]
 
 
-def test_reader_never_gets_an_empty_batch() -> None:
+def test_socket_reader_of_a_simulated_node_never_gets_an_empty_batch() -> None:
     """This holds even if a datagram arrives while more than one batch is pending."""
     probe = NodeProbe()
     for _ in range(DATAGRAMS_AT_ONCE + 3):
@@ -207,7 +207,7 @@ def test_reader_never_gets_an_empty_batch() -> None:
     assert [len(batch.payloads) for batch in probe.batches] == [DATAGRAMS_AT_ONCE, 4, 1]
 
 
-def test_received_datagram_advances_the_logical_clock_past_its_stamp() -> None:
+def test_datagram_advances_the_logical_clock_of_a_simulated_node_past_its_timestamp() -> None:
     probe = NodeProbe()
     probe.node.arrive(stamped(b'{"type":"x"}', 41))
     probe.play()
@@ -227,14 +227,14 @@ def disturbed(probe: NodeProbe) -> None:
     timer.set(Instant(0.9), 7)
 
 
-def test_paused_node_handles_nothing() -> None:
+def test_paused_simulated_node_handles_nothing() -> None:
     probe = NodeProbe()
     probe.at(0.4, probe.pause)
     disturbed(probe)
     assert probe.play().steps == 0
 
 
-def test_resumed_node_handles_queued_messages_datagrams_and_timers() -> None:
+def test_resumed_simulated_node_handles_queued_messages_datagrams_and_timers() -> None:
     probe = NodeProbe()
     probe.at(0.4, probe.pause)
     disturbed(probe)
@@ -247,7 +247,7 @@ def test_resumed_node_handles_queued_messages_datagrams_and_timers() -> None:
     assert [batch.payloads for batch in probe.batches] == [(b"{}", b"[]")]
 
 
-def test_resumed_node_handles_later_messages_on_time() -> None:
+def test_resumed_simulated_node_handles_later_messages_on_time() -> None:
     probe = NodeProbe()
     probe.at(0.1, probe.pause)
     probe.at(0.2, probe.node.resume)
@@ -256,7 +256,7 @@ def test_resumed_node_handles_later_messages_on_time() -> None:
     assert [round(now, 2) for now, _ in probe.taken] == [0.5, 0.6, 0.7, 0.8, 0.9]
 
 
-def test_timer_replaced_during_a_pause_does_not_fire() -> None:
+def test_timer_replaced_while_a_simulated_node_is_paused_does_not_fire() -> None:
     probe = NodeProbe()
     timer = probe.node.timer(probe.clerk)
     timer.set(Instant(0.5), 1)
@@ -267,14 +267,14 @@ def test_timer_replaced_during_a_pause_does_not_fire() -> None:
     assert [message.epoch for _, message in probe.taken if isinstance(message, Rang)] == [2]
 
 
-def test_dead_node_handles_nothing() -> None:
+def test_dead_simulated_node_handles_nothing() -> None:
     probe = NodeProbe()
     probe.at(0.4, probe.die)
     disturbed(probe)
     assert probe.play().steps == 0
 
 
-def test_messages_queued_at_a_node_are_lost_when_it_dies() -> None:
+def test_messages_queued_at_a_simulated_node_are_lost_when_it_dies() -> None:
     probe = NodeProbe()
     disturbed(probe)
     probe.at(0.4, probe.pause)
@@ -283,7 +283,7 @@ def test_messages_queued_at_a_node_are_lost_when_it_dies() -> None:
     assert probe.play().steps == 0
 
 
-def test_of_two_nodes_one_that_is_paused_does_not_hold_up_the_other() -> None:
+def test_paused_simulated_node_does_not_hold_up_another() -> None:
     took: list[str] = []
 
     def build(node: Node) -> None:

@@ -46,33 +46,35 @@ def all_but(*names: NodeId) -> frozenset[NodeId]:
 # --- who reaches whom --------------------------------------------------------------------------------------------
 
 
-def test_without_a_partition_all_replicas_reach_each_other() -> None:
+def test_without_a_partition_all_simulated_replicas_reach_each_other() -> None:
     assert reachable_peers(cluster()) == dict.fromkeys(NAMES, ALL)
 
 
-def test_in_a_split_each_replica_reaches_its_own_side() -> None:
+def test_in_a_simulated_partition_each_replica_reaches_its_own_side() -> None:
     reached = reachable_peers(cluster(lambda partition: partition.split({A, B, C})))
     assert reached == {**dict.fromkeys((A, B, C), frozenset({A, B, C})), **dict.fromkeys((D, E), frozenset({D, E}))}
 
 
 @pytest.mark.parametrize("way", [Partition.silence, Partition.deafen])
-def test_replica_with_only_one_direction_reaches_only_itself(way: Callable[[Partition, NodeId], None]) -> None:
+def test_simulated_replica_that_can_only_send_or_only_receive_counts_as_reaching_only_itself(
+    way: Callable[[Partition, NodeId], None],
+) -> None:
     reached = reachable_peers(cluster(lambda partition: way(partition, B)))
     assert reached == {**dict.fromkeys(NAMES, all_but(B)), B: frozenset({B})}
 
 
-def test_in_a_star_all_reach_the_hub_and_the_hub_all() -> None:
+def test_in_a_simulated_star_partition_all_reach_the_hub_and_the_hub_reaches_all() -> None:
     reached = reachable_peers(cluster(lambda partition: partition.star(C)))
     assert reached == {**{name: frozenset({name, C}) for name in NAMES}, C: ALL}
 
 
-def test_link_cut_one_way_counts_as_unreachable_both_ways() -> None:
+def test_simulator_counts_a_link_cut_one_way_as_unreachable_both_ways() -> None:
     reached = reachable_peers(cluster(links((A, B))))
     assert reached == {**dict.fromkeys(NAMES, ALL), A: all_but(B), B: all_but(A)}
 
 
 @pytest.mark.parametrize("state", [State.PAUSED, State.KILLED, State.DIED, State.STARTING])
-def test_stopped_replica_is_unreachable_in_both_directions(state: State) -> None:
+def test_simulator_counts_a_stopped_replica_as_unreachable_in_both_directions(state: State) -> None:
     for run in (cluster(), cluster(links((A, B)))):
         run.cluster.replicas[E].state = state
         reached = reachable_peers(run)
@@ -98,21 +100,21 @@ def test_stopped_replica_is_unreachable_in_both_directions(state: State) -> None
         (links((A, B), (C, D), (D, E), (E, C)), False),
     ],
 )
-def test_connected_majority_exists_if_a_majority_is_mutually_reachable(
+def test_simulator_finds_a_connected_majority_if_a_majority_is_mutually_reachable(
     cut: Callable[[Partition], None], *, expected: bool
 ) -> None:
     run = cluster(cut)
     assert has_connected_majority(reachable_peers(run), run.cluster.majority) is expected
 
 
-def test_split_without_a_running_majority_has_no_connected_majority() -> None:
+def test_simulator_finds_no_connected_majority_in_a_partition_without_a_running_majority() -> None:
     run = cluster(lambda partition: partition.split({A, B, C}))
     run.cluster.replicas[A].state = State.KILLED
     assert not has_connected_majority(reachable_peers(run), run.cluster.majority)
 
 
 @pytest.mark.parametrize(("down", "expected"), [(0, True), (2, True), (3, False), (5, False)])
-def test_connected_majority_exists_while_a_majority_runs(down: int, *, expected: bool) -> None:
+def test_simulator_finds_a_connected_majority_while_a_majority_of_replicas_runs(down: int, *, expected: bool) -> None:
     run = cluster()
     for name in NAMES[:down]:
         run.cluster.replicas[name].state = State.PAUSED

@@ -46,7 +46,7 @@ def flip_state(started: World) -> None:
     disk.damage.flip(STATE, disk.content(STATE), 0.5)
 
 
-def test_damage_to_a_missing_row_type_hits_the_hard_state() -> None:
+def test_simulated_disk_damage_to_a_missing_row_type_hits_the_hard_state() -> None:
     """Before anything was written, there is no record."""
     started = beginning(asked())
     started.machines.inject_disk_fault(FIRST, DiskFlip(time=0, replica="0000", row="record"))
@@ -55,7 +55,7 @@ def test_damage_to_a_missing_row_type_hits_the_hard_state() -> None:
     assert all(list(started.machines.disks[name].damage.found()) == [STATE] for name in (FIRST, SECOND))
 
 
-def test_process_refusing_a_damaged_disk_builds_no_node_and_gives_the_reason() -> None:
+def test_simulated_process_refuses_to_start_on_a_damaged_disk_and_gives_the_reason() -> None:
     started = beginning(asked())
     flip_state(started)
     seen = as_the_run_sees(started, FIRST)
@@ -71,7 +71,7 @@ def test_process_refusing_a_damaged_disk_builds_no_node_and_gives_the_reason() -
     assert not BLAMED & broken(make_report(started.run, "", ""))
 
 
-def test_startup_refusal_without_injected_damage_counts_as_a_crash() -> None:
+def test_simulator_counts_a_refusal_to_start_without_injected_disk_damage_as_a_crash() -> None:
     started = beginning(asked())
     flip_state(started)
     started.play()
@@ -79,7 +79,7 @@ def test_startup_refusal_without_injected_damage_counts_as_a_crash() -> None:
     assert broken(make_report(started.run, "", "")) >= BLAMED
 
 
-def test_restart_of_all_leaves_only_the_damaged_replica_down() -> None:
+def test_simulated_restart_of_all_replicas_leaves_only_the_one_with_a_damaged_disk_down() -> None:
     played = simulate(asked(DiskFlip(time=1, replica="0001"), RestartAll(time=1.001, after_s=0.1)), SEED)
     assert played.findings == ()
     states = {replica.name: replica.state for replica in played.report.replicas}

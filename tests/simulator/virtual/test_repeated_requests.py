@@ -20,7 +20,7 @@ def twice(stage: Stage, attempt: Attempt, at: float = 0.0) -> Attempt:
     return attempt
 
 
-def test_a_put_that_was_sent_twice_may_be_committed_and_answered_twice() -> None:
+def test_simulator_allows_a_put_that_was_sent_twice_to_be_committed_and_answered_twice() -> None:
     stage = Stage()
     put = twice(stage, stage.asks("put"))
     for index in (1, 2):
@@ -31,7 +31,7 @@ def test_a_put_that_was_sent_twice_may_be_committed_and_answered_twice() -> None
     assert stage.found == []
 
 
-def test_put_sent_twice_but_committed_three_times_is_a_violation() -> None:
+def test_simulator_flags_put_sent_twice_but_committed_three_times() -> None:
     stage = Stage()
     put = twice(stage, stage.asks("put"))
     for index in (1, 2, 3):
@@ -40,7 +40,7 @@ def test_put_sent_twice_but_committed_three_times_is_a_violation() -> None:
     assert stage.found == [COMMITTED_ONCE, Rule.ONE_REPLY]
 
 
-def test_second_entry_of_a_repeated_put_must_have_no_effect() -> None:
+def test_simulator_requires_the_second_entry_of_a_resent_put_to_have_no_effect() -> None:
     stage = Stage()
     put = twice(stage, stage.asks("put"))
     stage.commits(put, 1)
@@ -55,7 +55,9 @@ def test_second_entry_of_a_repeated_put_must_have_no_effect() -> None:
 
 
 @pytest.mark.parametrize(("behind", "is_again"), [(DEDUPLICATION_WINDOW, False), (DEDUPLICATION_WINDOW + 1, True)])
-def test_repeated_put_applies_again_once_the_first_has_left_the_window(behind: int, *, is_again: bool) -> None:
+def test_simulator_expects_a_resent_put_to_apply_again_after_the_deduplication_window(
+    behind: int, *, is_again: bool
+) -> None:
     stage = Stage()
     put = twice(stage, stage.asks("put"))
     stage.commits(put, 1)
@@ -67,7 +69,7 @@ def test_repeated_put_applies_again_once_the_first_has_left_the_window(behind: i
     assert list(stage.answers.values.values()) == [put.request.value if is_again else newer]
 
 
-def test_redirect_of_one_copy_does_not_rule_out_the_other() -> None:
+def test_simulator_allows_a_resent_put_to_commit_if_only_one_copy_was_redirected() -> None:
     stage = Stage()
     put = twice(stage, stage.asks("put"))
     stage.answers.answered(redirect(put))
@@ -76,7 +78,7 @@ def test_redirect_of_one_copy_does_not_rule_out_the_other() -> None:
     assert stage.found == []
 
 
-def test_commit_of_a_put_redirected_twice_is_a_violation() -> None:
+def test_simulator_flags_commit_of_a_put_redirected_twice() -> None:
     stage = Stage()
     put = twice(stage, stage.asks("put"))
     stage.answers.answered(redirect(put))
@@ -85,7 +87,7 @@ def test_commit_of_a_put_redirected_twice_is_a_violation() -> None:
     assert stage.found == [Rule.REJECTED_NOT_APPLIED]
 
 
-def test_repeated_read_must_see_commits_before_its_first_send() -> None:
+def test_simulator_requires_a_resent_read_to_see_the_commits_before_it_was_sent_to_that_replica() -> None:
     stage = Stage()
     stage.commits(stage.asks("put"), 1, at=1.0)
     get = twice(stage, stage.asks("get", at=2.0), at=3.0)
@@ -95,7 +97,7 @@ def test_repeated_read_must_see_commits_before_its_first_send() -> None:
     assert stage.found == [READS_SEE_COMMITS], "it was asked there at 3.0"
 
 
-def test_refusal_is_allowed_if_repeats_may_exceed_the_request_limit() -> None:
+def test_simulator_allows_a_refusal_if_resent_requests_may_exceed_the_request_limit() -> None:
     stage = Stage(bound=1)
     put = stage.asks("put")
     stage.answers.answered(fail(put))

@@ -78,7 +78,7 @@ def fail(attempt: Attempt) -> Fail:
     return Fail(src=LEADER, dst=ClientId(attempt.request.client), leader=LEADER, MID=RequestId(attempt.mid))
 
 
-def test_put_acknowledged_when_committed_is_no_violation() -> None:
+def test_simulator_accepts_put_acknowledged_when_committed() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.answers.committed(0.0, 1, no_op(Term(1)))
@@ -89,14 +89,14 @@ def test_put_acknowledged_when_committed_is_no_violation() -> None:
     assert stage.found == []
 
 
-def test_ok_for_a_put_uncommitted_at_the_end_of_the_step_is_a_violation() -> None:
+def test_simulator_reports_an_acknowledged_put_that_is_uncommitted_at_the_end_of_the_step() -> None:
     stage = Stage()
     stage.answers.answered(ok(stage.asks("put")))
     stage.answers.check_promised()
     assert stage.found == [Rule.OK_MEANS_COMMITTED]
 
 
-def test_ok_for_a_put_that_never_commits_is_a_violation_at_the_end() -> None:
+def test_simulator_reports_at_the_end_an_acknowledged_put_that_never_committed() -> None:
     stage = Stage()
     put = stage.asks("put")
     put.outcome = Outcome.OK
@@ -104,7 +104,7 @@ def test_ok_for_a_put_that_never_commits_is_a_violation_at_the_end() -> None:
     assert stage.found == [Rule.OK_MEANS_COMMITTED]
 
 
-def test_commit_of_a_redirected_put_is_a_violation() -> None:
+def test_simulator_flags_commit_of_a_redirected_put() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.answers.answered(redirect(put))
@@ -112,7 +112,7 @@ def test_commit_of_a_redirected_put_is_a_violation() -> None:
     assert stage.found == [Rule.REJECTED_NOT_APPLIED]
 
 
-def test_redirect_of_a_committed_put_is_a_violation() -> None:
+def test_simulator_flags_redirect_of_a_committed_put() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.commits(put, 1)
@@ -120,7 +120,7 @@ def test_redirect_of_a_committed_put_is_a_violation() -> None:
     assert stage.found == [Rule.REJECTED_NOT_APPLIED]
 
 
-def test_two_replies_to_one_request_are_a_violation() -> None:
+def test_simulator_flags_two_replies_to_one_request() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.commits(put, 1)
@@ -129,7 +129,7 @@ def test_two_replies_to_one_request_are_a_violation() -> None:
     assert stage.found == [Rule.ONE_REPLY]
 
 
-def test_put_committed_twice_is_a_violation() -> None:
+def test_simulator_flags_put_committed_twice() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.commits(put, 1)
@@ -137,7 +137,7 @@ def test_put_committed_twice_is_a_violation() -> None:
     assert stage.found == [COMMITTED_ONCE]
 
 
-def test_commit_of_an_unrequested_write_is_a_violation() -> None:
+def test_simulator_flags_commit_of_an_unrequested_write() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.commits(put, 1, value="another")
@@ -145,7 +145,7 @@ def test_commit_of_an_unrequested_write_is_a_violation() -> None:
 
 
 @pytest.mark.parametrize(("applied", "found"), [(1, [READS_SEE_COMMITS]), (2, [])])
-def test_a_read_must_see_what_was_committed_before_it_was_asked(applied: int, found: list[str]) -> None:
+def test_simulator_requires_a_read_to_see_what_was_committed_before_it_was_sent(applied: int, found: list[str]) -> None:
     stage = Stage()
     for index in (1, 2):
         stage.commits(stage.asks("put"), index, at=1.0)
@@ -153,7 +153,7 @@ def test_a_read_must_see_what_was_committed_before_it_was_asked(applied: int, fo
     assert stage.found == found
 
 
-def test_a_read_need_not_see_what_was_committed_after_it_was_asked() -> None:
+def test_simulator_does_not_require_a_read_to_see_what_was_committed_after_it_was_sent() -> None:
     stage = Stage()
     get = stage.asks("get", at=1.0)
     stage.commits(stage.asks("put", at=1.0), 1, at=1.0)
@@ -161,7 +161,7 @@ def test_a_read_need_not_see_what_was_committed_after_it_was_asked() -> None:
     assert stage.found == []
 
 
-def test_up_to_date_read_that_returns_an_overwritten_value_is_a_violation() -> None:
+def test_simulator_flags_up_to_date_read_that_returns_an_overwritten_value() -> None:
     stage = Stage()
     stage.commits(stage.asks("put"), 1, at=1.0)
     before = stage.held
@@ -170,13 +170,13 @@ def test_up_to_date_read_that_returns_an_overwritten_value_is_a_violation() -> N
     assert stage.found == [READS_SEE_COMMITS]
 
 
-def test_refusal_below_the_request_limit_is_a_violation() -> None:
+def test_simulator_flags_refusal_below_the_request_limit() -> None:
     stage = Stage()
     stage.answers.answered(fail(stage.asks("put")))
     assert stage.found == [NOTHING_REFUSED]
 
 
-def test_refusal_above_the_request_limit_is_allowed() -> None:
+def test_simulator_allows_a_refusal_above_the_request_limit() -> None:
     stage = Stage(bound=2)
     for replica in list(stage.run.cluster.replicas.values())[1:]:
         replica.state = State.KILLED
@@ -185,7 +185,7 @@ def test_refusal_above_the_request_limit_is_allowed() -> None:
     assert stage.found == []
 
 
-def test_reply_violation_names_the_request() -> None:
+def test_simulator_names_the_request_when_it_reports_a_wrong_reply() -> None:
     stage = Stage()
     put = stage.asks("put")
     stage.answers.answered(ok(put))

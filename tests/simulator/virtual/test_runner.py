@@ -89,14 +89,18 @@ def contents(directory: Path) -> dict[str, bytes]:
 
 @pytest.mark.processes
 @pytest.mark.parametrize("case", CASES)
-def test_configuration_and_seed_give_the_same_result_in_any_process(places: tuple[Path, Path, Path], case: str) -> None:
+def test_simulation_gives_the_same_result_for_one_scenario_and_seed_in_any_process(
+    places: tuple[Path, Path, Path], case: str
+) -> None:
     one, other, copy = (place.joinpath(f"{case}.txt").read_text(encoding="utf-8") for place in places)
     assert one == other == copy
 
 
 @pytest.mark.processes
 @pytest.mark.parametrize("case", CASES)
-def test_processes_write_the_same_trail_byte_for_byte(places: tuple[Path, Path, Path], case: str) -> None:
+def test_same_simulation_writes_the_same_audit_trail_byte_for_byte_in_different_processes(
+    places: tuple[Path, Path, Path], case: str
+) -> None:
     one, other, _ = (contents(place / case) for place in places)
     assert len(one) >= 3
     assert one == other
@@ -104,37 +108,39 @@ def test_processes_write_the_same_trail_byte_for_byte(places: tuple[Path, Path, 
 
 @pytest.mark.processes
 @pytest.mark.parametrize("case", CASES)
-def test_trail_does_not_depend_on_the_location_of_the_code(places: tuple[Path, Path, Path], case: str) -> None:
+def test_simulation_audit_trail_does_not_depend_on_the_location_of_the_code(
+    places: tuple[Path, Path, Path], case: str
+) -> None:
     one, _, copy = (contents(place / case) for place in places)
     assert one == copy
     assert not any(str(ROOT).encode() in content for content in one.values())
 
 
 @pytest.mark.processes
-def test_trail_ends_with_the_reason_of_its_replicas_failure(places: tuple[Path, Path, Path]) -> None:
+def test_simulation_audit_trail_ends_with_the_reason_of_its_replicas_failure(places: tuple[Path, Path, Path]) -> None:
     last_words = [content.splitlines()[-1] for content in contents(places[0] / "full").values()]
     assert sum(b'"event":"node.failed"' in words and b"no space left on device" in words for words in last_words) == 1
     assert sum(b'"event":"node.stopped"' in words for words in last_words) == 2
 
 
-def test_same_configuration_and_seed_give_the_same_result_twice() -> None:
+def test_simulation_gives_the_same_result_twice_for_the_same_scenario_and_seed() -> None:
     assert simulate(PLAIN, SEED) == simulate(PLAIN, SEED)
 
 
-def test_failing_run_gives_the_same_result_twice() -> None:
+def test_failing_simulation_gives_the_same_result_twice() -> None:
     first = simulate(FORGETFUL, SEED)
     assert first.findings
     assert first == simulate(FORGETFUL, SEED)
 
 
-def test_another_seed_gives_another_run() -> None:
+def test_another_seed_gives_another_simulation() -> None:
     runs = [simulate(PLAIN, seed) for seed in (1, 2, 3)]
     assert len({run.steps for run in runs}) == 3
     assert len({repr(run.report) for run in runs}) == 3
 
 
 @pytest.mark.parametrize("config", [PLAIN, small(Virtual(storage="synced", haste=0.2)), FORGETFUL])
-def test_a_run_is_the_same_whether_it_is_recorded_or_not(config: Config, tmp_path: Path) -> None:
+def test_simulation_is_the_same_whether_it_is_recorded_or_not(config: Config, tmp_path: Path) -> None:
     assert simulate(config, SEED, trails=tmp_path) == simulate(config, SEED)
 
 
@@ -143,7 +149,7 @@ def test_a_run_is_the_same_whether_it_is_recorded_or_not(config: Config, tmp_pat
 
 @pytest.mark.processes
 @pytest.mark.parametrize("case", sorted(CASES.keys() - BREAKING))
-def test_trail_of_a_passing_run_verifies(places: tuple[Path, Path, Path], case: str) -> None:
+def test_audit_trail_of_a_passing_simulation_passes_verification(places: tuple[Path, Path, Path], case: str) -> None:
     verdict = verify(read(places[0] / case))
     assert verdict.code == HELD
     assert verdict.replayed > 500
@@ -151,7 +157,7 @@ def test_trail_of_a_passing_run_verifies(places: tuple[Path, Path, Path], case: 
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("name", ["kill-leader", "corruption", "replicas-7"])
-def test_the_trail_of_a_built_in_scenario_is_verified(name: str, tmp_path: Path) -> None:
+def test_audit_trail_of_a_built_in_scenario_passes_verification(name: str, tmp_path: Path) -> None:
     simulate(shorter(SCENARIOS[name].config), SEED, trails=tmp_path)
     assert verify(read(tmp_path)).code == HELD
 
@@ -162,13 +168,17 @@ def shorter(config: Config) -> Config:
 
 
 @pytest.mark.processes
-def test_audit_finds_the_same_violations_in_the_trail_as_the_monitor(places: tuple[Path, Path, Path]) -> None:
+def test_audit_finds_the_same_violations_in_the_trail_as_the_simulators_invariant_monitor(
+    places: tuple[Path, Path, Path],
+) -> None:
     found = {finding.rule for finding in simulate(FORGETFUL, SEED).findings if finding.checker == "Raft's rules"}
     assert found
     assert {str(violation.rule) for violation in verify(read(places[0] / "forgetful")).violations} == found
 
 
-def test_trail_includes_the_messages_of_the_violating_step(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulation_audit_trail_includes_the_messages_of_the_step_that_violates_an_invariant(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A leader commits an entry that only it has; the violation is its message to the state machine."""
     monkeypatch.setattr(Leading, "committable", lambda leading: leading._core.log.last_index)
     (finding,) = simulate(PLAIN, SEED, trails=tmp_path).findings
@@ -184,7 +194,7 @@ def test_trail_includes_the_messages_of_the_violating_step(tmp_path: Path, monke
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("name", sampled(SCENARIOS, every=3))
-def test_every_built_in_scenario_holds_in_virtual_time(name: str) -> None:
+def test_every_built_in_scenario_passes_in_virtual_time(name: str) -> None:
     played = simulate(SCENARIOS[name].config, SEED, scenario=name)
     assert played.findings == ()
     assert played.report.passed
@@ -192,7 +202,7 @@ def test_every_built_in_scenario_holds_in_virtual_time(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["steady-writes", "kill-leader", "pause-leader", "contention"])
-def test_healed_built_in_scenario_runs_until_it_converges(name: str) -> None:
+def test_built_in_scenario_runs_on_after_its_faults_end_until_the_cluster_converges(name: str) -> None:
     played = simulate(shorter(SCENARIOS[name].config), SEED, scenario=name)
     (settles,) = (check for check in played.report.checks if check.name == "settles, and stays quiet")
     assert settles.detail.startswith("settled ")
@@ -203,36 +213,36 @@ def held(played: RunResult, name: str) -> bool:
     return {check.name: check.held for check in played.report.checks}[name]
 
 
-def test_rule_violation_fails_its_check_in_the_report() -> None:
+def test_invariant_violation_fails_its_check_in_the_simulator_report() -> None:
     played = simulate(FORGETFUL, SEED)
     assert not played.report.passed
     assert not held(played, "Raft's rules at every step")
     assert held(played, "clients get what they are owed")
 
 
-def test_run_stopped_by_a_finding_gets_no_findings_from_later_checks() -> None:
+def test_simulation_stopped_by_a_violation_gets_no_violations_from_later_checks() -> None:
     assert {finding.checker for finding in simulate(FORGETFUL, SEED).findings} == {"Raft's rules"}
 
 
-def test_finding_gives_its_step_and_time() -> None:
+def test_violation_found_by_the_simulator_gives_its_step_and_time() -> None:
     played = simulate(FORGETFUL, SEED)
     assert {finding.step for finding in played.findings} == {played.steps}
     assert {finding.at for finding in played.findings} == {played.virtual_s - FORGETFUL.start_wait}
 
 
-def test_the_faults_that_were_injected_are_counted() -> None:
+def test_simulator_counts_the_faults_that_it_injected() -> None:
     faults = simulate(PLAIN, SEED).faults
     assert faults["part_hard"] == faults["part_star"] == 1
     assert all(faults[kind] for kind in ("lost", "duplicated", "reordered", "cut off"))
 
 
-def test_every_machine_disturbance_is_counted() -> None:
+def test_simulator_counts_every_machine_fault() -> None:
     faults = simulate(PLAIN, SEED).faults
     assert faults["waited"] > 5
     assert faults["rang late"] > 5
 
 
-def test_audit_events_are_counted_by_name_and_reason() -> None:
+def test_simulator_counts_audit_events_by_name_and_reason() -> None:
     played = simulate(PLAIN, SEED)
     assert played.events["role.changed: elected"] >= 1
     assert played.events["request.answered: ok"] == played.report.requests.ok
@@ -242,7 +252,7 @@ def test_audit_events_are_counted_by_name_and_reason() -> None:
 # --- its settings ------------------------------------------------------------------------------------------------
 
 
-def test_the_environment_of_the_file_sets_the_replicas_settings() -> None:
+def test_environment_in_a_scenario_file_sets_the_settings_of_simulated_replicas() -> None:
     often, seldom = (
         simulate(msgspec.structs.replace(PLAIN, environment={"RAFT_HEARTBEAT_MS": each}), SEED)
         for each in ("20", "200")
@@ -250,14 +260,14 @@ def test_the_environment_of_the_file_sets_the_replicas_settings() -> None:
     assert often.report.traffic.total > 2 * seldom.report.traffic.total
 
 
-def test_virtual_run_ignores_the_environment_of_its_process(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_virtual_time_simulation_ignores_the_environment_of_its_process(monkeypatch: pytest.MonkeyPatch) -> None:
     expected = simulate(PLAIN, SEED)
     monkeypatch.setenv("RAFT_HEARTBEAT_MS", "20")
     monkeypatch.setenv("RAFT_TRAIL", "somewhere")
     assert simulate(PLAIN, SEED) == expected
 
 
-def test_environment_variables_that_are_no_settings_have_no_effect() -> None:
+def test_scenario_environment_variables_that_are_not_settings_have_no_effect() -> None:
     environment = {"LANG": "C", "RAFT_TRAIL_LEVEL": "off", "RAFT_SEED": "7"}
     played = simulate(msgspec.structs.replace(PLAIN, environment=environment), SEED)
     assert replace(played, config=PLAIN) == simulate(PLAIN, SEED)
@@ -271,14 +281,14 @@ def test_environment_variables_that_are_no_settings_have_no_effect() -> None:
         ("RAFT_HEARTBEAT_MS", "700", "RAFT_HEARTBEAT_MS (700) must be at most a third"),
     ],
 )
-def test_invalid_replica_settings_are_a_one_line_error(variable: str, value: str, text: str) -> None:
+def test_invalid_replica_settings_in_a_scenario_are_a_one_line_error(variable: str, value: str, text: str) -> None:
     with pytest.raises(ConfigError) as caught:
         simulate(msgspec.structs.replace(PLAIN, environment={variable: value}), SEED)
     assert str(caught.value).startswith(f"`environment`: {text}")
     assert "\n" not in str(caught.value)
 
 
-def test_the_summary_of_a_trail_counts_latencies_by_the_clock_of_its_records(
+def test_audit_summary_of_a_simulation_measures_latencies_by_trail_time_not_node_clocks(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """A node's own clock has an arbitrary offset, so its instants are not trail times."""

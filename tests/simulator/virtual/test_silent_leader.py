@@ -27,18 +27,18 @@ def silent_towards(*names: NodeId) -> Cluster:
     return cluster
 
 
-def test_leader_that_keeps_sending_is_not_reported() -> None:
+def test_simulator_does_not_report_leader_that_keeps_sending() -> None:
     assert found(Cluster()) == []
 
 
 @pytest.mark.parametrize("name", [SECOND, THIRD])
-def test_leader_silent_towards_one_follower_is_reported(name: NodeId) -> None:
+def test_simulator_reports_leader_silent_towards_one_follower(name: NodeId) -> None:
     (sentence,) = found(silent_towards(name))
     assert sentence.startswith(f"0000 leads, and has sent {name} nothing for ")
     assert sentence.endswith("; 0.4 s are allowed")
 
 
-def test_silent_leader_is_reported_as_soon_as_the_limit_has_passed() -> None:
+def test_simulator_reports_a_silent_leader_as_soon_as_the_heartbeat_limit_has_passed() -> None:
     cluster = silent_towards(SECOND)
     cluster.play()
     (finding,) = cluster.monitor.findings
@@ -46,13 +46,13 @@ def test_silent_leader_is_reported_as_soon_as_the_limit_has_passed() -> None:
     assert BOUND_S <= finding.at - leads_since <= BOUND_S + 0.3
 
 
-def test_heartbeats_are_not_required_of_followers() -> None:
+def test_simulator_requires_no_heartbeats_of_followers() -> None:
     cluster = Cluster()
     cluster.silent_towards = frozenset({FIRST})
     assert found(cluster) == []
 
 
-def test_heartbeats_are_not_required_of_a_paused_leader() -> None:
+def test_simulator_requires_no_heartbeats_of_a_paused_leader() -> None:
     cluster = silent_towards(SECOND)
 
     def paused() -> None:
@@ -63,7 +63,7 @@ def test_heartbeats_are_not_required_of_a_paused_leader() -> None:
 
 
 @pytest.mark.parametrize("event", [Slow(time=-1.5), LateTimers(time=-1.5)])
-def test_heartbeats_are_not_required_while_actors_or_timers_are_delayed(event: AnyEvent) -> None:
+def test_simulator_requires_no_heartbeats_while_actors_or_timers_are_delayed(event: AnyEvent) -> None:
     cluster = Cluster(event, Heal(time=0.9))
     cluster.silent_towards = frozenset({SECOND})
     cluster.play()

@@ -20,7 +20,7 @@ def played(name: str, seed: int) -> RunResult:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_snapshots_are_taken_and_sent_while_leaders_die(seed: int) -> None:
+def test_simulated_cluster_takes_and_sends_snapshots_while_leaders_are_killed(seed: int) -> None:
     run = played("snapshots", seed)
     assert run.events["snapshot.saved"] > 50
     assert run.events["snapshot.installed"] > 0
@@ -30,7 +30,7 @@ def test_snapshots_are_taken_and_sent_while_leaders_die(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_follower_catches_up_while_its_leader_serves(seed: int) -> None:
+def test_follower_catches_up_by_one_snapshot_while_its_leader_keeps_serving(seed: int) -> None:
     run = played("catch-up", seed)
     assert run.events["snapshot.installed"] == 1
     assert run.report.traffic.by_type["install_snapshot"] > 5

@@ -33,33 +33,33 @@ def counting_to(number: int, steps_max: int) -> World:
     return played
 
 
-def test_run_stops_at_the_step_limit() -> None:
+def test_simulation_stops_at_the_step_limit() -> None:
     played = counting_to(20, steps_max=7)
     assert (played.steps, played.is_cut_short) == (7, True)
 
 
-def test_violation_in_the_last_allowed_step_is_found() -> None:
+def test_simulator_finds_a_violation_in_the_last_step_before_its_step_limit() -> None:
     (found,) = counting_to(7, steps_max=7).monitor.findings
     assert (found.rule, found.step) == (ASSERTIONS, 7)
 
 
-def test_violation_after_the_step_limit_is_not_found() -> None:
+def test_simulator_does_not_find_a_violation_after_its_step_limit() -> None:
     assert counting_to(8, steps_max=7).monitor.findings == []
 
 
-def test_a_run_that_has_as_many_steps_as_it_needs_is_not_cut_short() -> None:
+def test_simulation_whose_step_limit_equals_the_steps_it_needs_is_not_cut_short() -> None:
     whole = counting_to(20, steps_max=19)
     assert (whole.steps, whole.is_cut_short) == (19, False)
 
 
-def test_failure_is_reproduced_with_its_own_step_count_as_the_limit() -> None:
+def test_simulation_failure_is_reproduced_with_its_own_step_count_as_the_limit() -> None:
     failed = simulate(FORGETFUL, SEED)
     assert failed.findings
     again = simulate(FORGETFUL, SEED, steps_max=failed.steps)
     assert (again.findings, again.steps) == (failed.findings, failed.steps)
 
 
-def test_run_cut_short_has_no_findings_but_does_not_pass() -> None:
+def test_simulation_cut_short_by_the_step_limit_has_no_violations_but_does_not_pass() -> None:
     played = simulate(PLAIN, SEED, steps_max=150)
     assert (played.findings, played.steps) == ((), 150)
     (whole,) = (check for check in played.report.checks if check.name == WHOLE)
@@ -69,5 +69,5 @@ def test_run_cut_short_has_no_findings_but_does_not_pass() -> None:
 
 
 @pytest.mark.parametrize("steps_max", [0, 1])
-def test_step_limit_of_zero_or_one_is_respected(steps_max: int) -> None:
+def test_simulator_respects_a_step_limit_of_zero_or_one(steps_max: int) -> None:
     assert simulate(PLAIN, SEED, steps_max=steps_max).steps == steps_max

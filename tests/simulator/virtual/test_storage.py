@@ -18,7 +18,7 @@ from tests.simulator.virtual.monitor_stage import MonitoredNodes
 from tests.simulator.virtual.stage import FIRST
 
 
-def test_monitored_storage_reports_and_stores_every_write() -> None:
+def test_simulated_storage_stores_every_write_and_reports_it_to_the_invariant_monitor() -> None:
     scene = MonitoredNodes()
     storage = MonitoredStorage(scene.nodes[FIRST], MemoryStorage())
     storage.save_hard_state(Term(1), FIRST)
@@ -32,7 +32,7 @@ def test_monitored_storage_reports_and_stores_every_write() -> None:
 @pytest.mark.parametrize(
     ("kind", "syncs"), [(MemoryStorage(), False), (SyncedMemoryStorage(), True), (DiskStorage(Disk()), True)]
 )
-def test_syncing_storage_needs_one_sync_after_a_write(kind: MemoryStorage, *, syncs: bool) -> None:
+def test_simulated_durable_storage_needs_one_sync_after_a_write(kind: MemoryStorage, *, syncs: bool) -> None:
     storage = MonitoredStorage(MonitoredNodes("synced").nodes[FIRST], kind)
     storage.append((no_op(Term(1)),))
     needed = [storage.needs_sync()]
@@ -41,7 +41,7 @@ def test_syncing_storage_needs_one_sync_after_a_write(kind: MemoryStorage, *, sy
     assert needed == [syncs, False]
 
 
-def test_write_becomes_durable_at_the_sync() -> None:
+def test_write_to_a_simulated_disk_becomes_durable_at_the_sync() -> None:
     scene = MonitoredNodes("synced")
     storage = MonitoredStorage(scene.nodes[FIRST], SyncedMemoryStorage())
     shown = scene.monitor.replicas[FIRST]
@@ -52,7 +52,7 @@ def test_write_becomes_durable_at_the_sync() -> None:
     assert (shown.durable_state, shown.durable_index) == ((1, FIRST), 1)
 
 
-def test_write_to_memory_storage_counts_as_durable_at_once() -> None:
+def test_write_to_simulated_memory_storage_counts_as_durable_at_once() -> None:
     scene = MonitoredNodes()
     MonitoredStorage(scene.nodes[FIRST], MemoryStorage()).append((no_op(Term(1)),))
     assert scene.monitor.replicas[FIRST].durable_index == 1
@@ -76,7 +76,7 @@ def written(disk: Disk) -> DiskStorage:
     return storage
 
 
-def test_disk_restores_synced_entries_in_several_chunks() -> None:
+def test_simulated_disk_restores_synced_entries_in_several_chunks() -> None:
     disk = Disk()
     written(disk)
     parts = of_kind(disk.restored(), Restored)
@@ -86,26 +86,26 @@ def test_disk_restores_synced_entries_in_several_chunks() -> None:
     assert not again.needs_sync()
 
 
-def test_empty_disk_restores_one_empty_chunk() -> None:
+def test_empty_simulated_disk_restores_one_empty_chunk() -> None:
     (part,) = of_kind(Disk().restored(), Restored)
     assert (part.term, part.voted_for, part.entries) == (0, None, ())
 
 
-def test_sync_replaces_the_durable_state_with_the_written_one() -> None:
+def test_sync_of_a_simulated_disk_replaces_the_durable_state_with_the_written_one() -> None:
     disk = Disk()
     written(disk).sync()
     assert (disk.term, disk.voted_for, disk.entries) == (4, None, [*LOG[:100], *puts(4, 1, first=101)])
 
 
 @pytest.mark.parametrize(("drawn", "is_there"), [(0.4, True), (0.6, False)])
-def test_crash_keeps_all_of_a_pending_transaction_or_nothing(drawn: float, *, is_there: bool) -> None:
+def test_simulated_crash_keeps_all_of_a_pending_transaction_or_nothing(drawn: float, *, is_there: bool) -> None:
     disk = Disk()
     storage = written(disk)
     disk.crash(storage.unfinished(), lambda: drawn)
     assert (disk.term, len(disk.entries)) == ((4, 101) if is_there else (3, 120))
 
 
-def test_a_crash_changes_nothing_when_all_was_synced() -> None:
+def test_simulated_crash_changes_nothing_on_a_disk_that_was_fully_synced() -> None:
     disk = Disk()
     storage = written(disk)
     storage.sync()
@@ -113,7 +113,7 @@ def test_a_crash_changes_nothing_when_all_was_synced() -> None:
     assert disk.transactions == 2
 
 
-def test_sync_to_a_full_disk_writes_nothing_and_can_be_retried() -> None:
+def test_sync_to_a_full_simulated_disk_writes_nothing_and_can_be_retried() -> None:
     disk = Disk()
     storage = written(disk)
     disk.is_full = True
@@ -125,7 +125,7 @@ def test_sync_to_a_full_disk_writes_nothing_and_can_be_retried() -> None:
     assert (disk.term, len(disk.entries), storage.needs_sync()) == (4, 101, False)
 
 
-def test_staged_records_sync_without_disk_space() -> None:
+def test_simulated_disk_syncs_staged_snapshot_records_without_free_space() -> None:
     disk = Disk(is_full=True)
     storage = DiskStorage(disk)
     storage.stage_records(0, (("v/k", "v"),))
@@ -134,7 +134,7 @@ def test_staged_records_sync_without_disk_space() -> None:
     assert (storage.needs_sync(), disk.full_count) == (False, 0)
 
 
-def test_disk_error_is_permanent() -> None:
+def test_simulated_disk_error_is_permanent() -> None:
     disk = Disk(is_broken=True)
     storage = DiskStorage(disk)
     storage.append(LOG)

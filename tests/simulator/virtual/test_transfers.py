@@ -33,7 +33,7 @@ def config(*, replicas: int = 3, durable: bool = False, times: tuple[float, ...]
 @pytest.mark.sweep
 @pytest.mark.parametrize("durable", [False, True])
 @pytest.mark.parametrize("replicas", [3, 5])
-def test_repeated_transfers_succeed_without_an_election_delay(replicas: int, durable: bool) -> None:
+def test_repeated_leadership_transfers_succeed_without_an_election_delay(replicas: int, durable: bool) -> None:
     """Nothing is lost, and histories are linearizable, or there would be findings."""
     run = simulate(config(replicas=replicas, durable=durable), seed=replicas)
     assert run.findings == ()
@@ -42,13 +42,13 @@ def test_repeated_transfers_succeed_without_an_election_delay(replicas: int, dur
     assert run.report.served.max_ms < SIMULATOR.heartbeat_ms
 
 
-def test_transfers_succeed_with_one_of_three_nodes_down() -> None:
+def test_leadership_transfers_succeed_with_one_of_three_nodes_down() -> None:
     run = simulate(replace(config(), events=(KillNonLeader(time=0.1),)), seed=1)
     assert run.findings == ()
     assert run.events["leadership.transferred"] == len(TIMES)
 
 
-def test_recorded_run_with_transfers_replays(tmp_path: Path) -> None:
+def test_recorded_simulation_with_leadership_transfers_replays(tmp_path: Path) -> None:
     assert simulate(config(durable=True, times=TIMES[:4]), seed=1, trails=tmp_path).findings == ()
     trails = read(tmp_path).nodes
     assert [check_replay(trail).divergence for trail in trails] == [None] * 3

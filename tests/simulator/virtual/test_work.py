@@ -43,7 +43,7 @@ def rules(config: Config) -> set[str]:
     return {finding.rule for finding in simulate(config, SEED).findings}
 
 
-def test_large_commands_take_seconds_and_cause_no_election_and_no_error() -> None:
+def test_simulated_commands_that_take_seconds_cause_no_election_and_no_error() -> None:
     instant = simulate(replace(BUSY, redis=replace(LARGE, work_ms=0.0)), SEED)
     busy = simulate(BUSY, SEED)
     assert instant.findings == busy.findings == ()
@@ -52,13 +52,15 @@ def test_large_commands_take_seconds_and_cause_no_election_and_no_error() -> Non
     assert "slow handlers" in busy.faults.keys() - instant.faults.keys()
 
 
-def test_run_with_simulated_work_is_the_same_with_trails(tmp_path: Path) -> None:
+def test_simulation_with_cpu_heavy_commands_is_the_same_with_audit_trails(tmp_path: Path) -> None:
     config = replace(BUSY, requests=2, redis=replace(LARGE, work_ms=1.0))
     plain, recorded = simulate(config, SEED), simulate(config, SEED, trails=tmp_path)
     assert (plain.steps, plain.virtual_s, plain.findings) == (recorded.steps, recorded.virtual_s, ())
 
 
-def test_store_that_blocks_the_consensus_thread_is_reported_and_shrunk(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_reports_and_shrinks_a_store_that_blocks_the_consensus_thread(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr("simulator.virtual.world.threaded_node.DETACHABLE", ("gateway",))
     assert rules(BUSY) in ({NO_ELECTION}, {SHOWS_ITSELF})
     small = shrink(BUSY, SEED, play=simulate, tries=15, left=lambda: 1.0)
@@ -68,7 +70,7 @@ def test_store_that_blocks_the_consensus_thread_is_reported_and_shrunk(monkeypat
     assert small.after.config.redis.work_ms > 0
 
 
-def test_a_gateway_that_times_out_on_a_busy_leader_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_reports_a_gateway_that_times_out_on_a_busy_leader(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kvstore.gateway.actor.EXTENSION_MAX_S", 0.0)
     assert rules(BUSY) == {SERVED}
 
@@ -79,11 +81,11 @@ def test_a_leader_whose_store_hangs_is_replaced() -> None:
     assert len(played.report.leaders) == 2
 
 
-def test_a_leader_that_outlasts_its_hanging_store_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_reports_a_leader_that_stays_although_its_store_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("simulator.virtual.world.threaded_node.LIMITS", WatchdogLimits(blocked_s=60.0))
     assert rules(HANGING) == {IS_REPLACED}
 
 
-def test_only_server_nodes_have_a_store_that_can_hang() -> None:
+def test_scenario_can_hang_the_store_only_of_redis_server_nodes() -> None:
     assert list(problems(HANGING)) == []
     assert "requires `redis`" in "".join(problems(replace(HANGING, redis=None)))

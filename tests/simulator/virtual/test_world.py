@@ -43,24 +43,24 @@ def taken(seed: int, counts: dict[str, int]) -> list[tuple[str, object]]:
     return order
 
 
-def test_actor_handles_its_messages_in_the_order_sent() -> None:
+def test_simulated_actor_handles_its_messages_in_the_order_sent() -> None:
     order = taken(1, {"a": 20, "b": 20})
     assert [number for name, number in order if name == "a"] == list(range(20))
     assert [number for name, number in order if name == "b"] == list(range(20))
 
 
-def test_the_seed_decides_which_of_several_actors_is_next() -> None:
+def test_seed_decides_which_of_several_simulated_actors_runs_next() -> None:
     orders = [taken(seed, {"a": 5, "b": 5}) for seed in (1, 1, 2, 3)]
     assert orders[0] == orders[1]
     assert len({tuple(order) for order in orders}) == 3
 
 
-def test_actor_with_more_pending_messages_is_more_likely_to_run_next() -> None:
+def test_simulated_actor_with_more_pending_messages_is_more_likely_to_run_next() -> None:
     first = taken(1, {"busy": 900, "idle": 100})[:100]
     assert 80 < sum(name == "busy" for name, _ in first) < 100
 
 
-def test_each_handled_message_is_one_step() -> None:
+def test_each_handled_message_is_one_simulation_step() -> None:
     def build(node: Node) -> None:
         for number in range(7):
             actor(node, f"{number}", nothing).tell("begin")
@@ -69,7 +69,7 @@ def test_each_handled_message_is_one_step() -> None:
 
 
 @pytest.mark.parametrize(("least_ms", "most_ms"), [(0.05, 0.25), (30.0, 50.0), (10.0, 10.0)])
-def test_datagram_latency_stays_within_the_configured_range(least_ms: float, most_ms: float) -> None:
+def test_simulated_datagram_latency_stays_within_the_configured_range(least_ms: float, most_ms: float) -> None:
     arrivals: list[float] = []
 
     def build(node: Node) -> None:
@@ -84,7 +84,7 @@ def test_datagram_latency_stays_within_the_configured_range(least_ms: float, mos
     assert all(least_ms - 1e-6 <= each <= most_ms + 1e-6 for each in took_ms)
 
 
-def test_actor_output_is_sent_after_its_handler_returns() -> None:
+def test_simulated_actor_output_is_sent_after_its_handler_returns() -> None:
     seen: list[float | None] = []
 
     def build(node: Node) -> None:
@@ -112,13 +112,13 @@ def failing(node: Node) -> None:
     actor(node, "clerk", fail).tell("begin")
 
 
-def test_an_actor_that_raises_is_a_finding_that_names_it_and_its_node() -> None:
+def test_simulator_reports_an_actor_that_raises_with_its_name_and_node() -> None:
     (found,) = play(only(SECOND, failing)).monitor.findings
     assert (found.checker, found.rule, found.step) == ("assertions", ASSERTIONS, 1)
     assert found.sentence == "clerk of 0001 raises AssertionError: two and two are four (virtual/test_world.py:110)"
 
 
-def test_an_actor_that_raises_ends_its_node_and_the_run_counts_a_death() -> None:
+def test_simulated_actor_that_raises_ends_its_node_and_counts_as_a_crash() -> None:
     factory = Probes(only(SECOND, failing))
     played = play(factory)
     node = played.machines.nodes[SECOND]
@@ -129,14 +129,14 @@ def test_an_actor_that_raises_ends_its_node_and_the_run_counts_a_death() -> None
     assert "0001 died by itself (exit code 1): AssertionError: two and two are four" in death.text
 
 
-def test_a_run_ends_with_the_step_in_which_an_actor_raises() -> None:
+def test_simulation_ends_with_the_step_in_which_an_actor_raises() -> None:
     played = play(only(SECOND, failing))
     assert played.run.over
     assert played.steps == 1
     assert played.now < 0.5
 
 
-def test_output_sent_before_an_actor_raises_is_delivered() -> None:
+def test_simulator_delivers_the_output_that_an_actor_sent_before_it_raised() -> None:
     assert as_the_run_sees(play(only(SECOND, failing)), SECOND).ready_at is not None
 
 
@@ -151,7 +151,7 @@ def endless(node: Node) -> None:
 
 
 @pytest.mark.parametrize("haste", [0.0, 0.1])
-def test_livelock_of_actors_at_one_instant_is_reported(haste: float) -> None:
+def test_simulator_reports_livelock_of_actors_at_one_instant(haste: float) -> None:
     played = play(only(FIRST, endless), config(Caption(time=-1.0, text=""), virtual=Virtual(haste=haste)))
     (found,) = played.monitor.findings
     assert (found.checker, found.rule) == ("liveness", COMES_TO_REST)
@@ -181,13 +181,13 @@ def instants(haste: float, *, starts_s: float = 0.0) -> set[float]:
     return seen
 
 
-def test_without_haste_no_time_passes_while_an_actor_has_work() -> None:
+def test_virtual_time_does_not_advance_while_an_actor_has_work_by_default() -> None:
     assert len(instants(0.0)) == 1
 
 
-def test_with_haste_time_passes_while_an_actor_has_work() -> None:
+def test_virtual_time_advances_while_an_actor_has_work_if_early_advancing_is_enabled() -> None:
     assert len(instants(0.3)) > 10
 
 
-def test_haste_stops_after_the_last_event() -> None:
+def test_virtual_time_stops_advancing_ahead_of_busy_actors_after_the_last_scenario_event() -> None:
     assert len(instants(0.9, starts_s=0.6)) == 1

@@ -49,7 +49,7 @@ def history(monkeypatch: pytest.MonkeyPatch) -> list[object]:
     return noted
 
 
-def test_redis_cluster_without_faults_answers_every_request(history) -> None:
+def test_simulated_redis_cluster_without_faults_answers_every_request(history) -> None:
     played = simulate(config(expiry=20.0), 1)
     assert played.findings == ()
     assert played.report.passed
@@ -58,7 +58,7 @@ def test_redis_cluster_without_faults_answers_every_request(history) -> None:
 
 
 @pytest.mark.parametrize("seed", range(sized(5)))
-def test_redis_cluster_with_faults_violates_no_rule(seed: int, history) -> None:
+def test_simulated_redis_cluster_with_faults_violates_no_invariant(seed: int, history) -> None:
     trouble = (
         KillLeader(time=1.0),
         PartLeader(time=3.0),
@@ -71,7 +71,7 @@ def test_redis_cluster_with_faults_violates_no_rule(seed: int, history) -> None:
 
 
 @pytest.mark.sweep
-def test_redis_run_is_the_same_with_a_trail_and_the_trail_verifies(tmp_path: Path) -> None:
+def test_redis_simulation_is_the_same_with_an_audit_trail_and_the_trail_passes_verification(tmp_path: Path) -> None:
     asked = config(Restart(time=2.0, after_s=0.5), scripts=30.0, breaks=10.0)
     first, second = simulate(asked, 7), simulate(asked, 7, trails=tmp_path)
     assert _essence(first) == _essence(second)
@@ -84,7 +84,7 @@ def _essence(played: RunResult) -> tuple[object, ...]:
     return played.steps, played.virtual_s, played.events, played.report.traffic
 
 
-def test_lost_redis_write_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_simulator_detects_a_lost_redis_write(monkeypatch: pytest.MonkeyPatch) -> None:
     """The leader acknowledges everything, but keeps only the first change of each entry."""
     propose = LeaderState._propose
 

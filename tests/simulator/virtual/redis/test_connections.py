@@ -61,7 +61,7 @@ class _Now(float):
         return float(self)
 
 
-def test_node_learns_of_a_connection_with_its_first_bytes() -> None:
+def test_simulated_node_learns_of_a_connection_with_its_first_bytes() -> None:
     line = Line()
     assert line.wait() == []
     for piece in (b"PI", b"NG", b"\r\n"):
@@ -69,7 +69,7 @@ def test_node_learns_of_a_connection_with_its_first_bytes() -> None:
     assert line.wait() == [Connected, b"PI", b"NG", b"\r\n"]
 
 
-def test_bytes_in_flight_are_lost_when_a_connection_breaks() -> None:
+def test_bytes_in_flight_are_lost_when_a_simulated_connection_breaks() -> None:
     line = Line()
     line.connection.send(b"a")
     line.wait()
@@ -81,7 +81,7 @@ def test_bytes_in_flight_are_lost_when_a_connection_breaks() -> None:
     assert line.heard == []
 
 
-def test_paused_connection_delivers_its_bytes_in_order_on_resume() -> None:
+def test_paused_simulated_connection_delivers_its_bytes_in_order_on_resume() -> None:
     line = Line()
     line.connection.send(b"a")
     line.wait()
@@ -93,7 +93,7 @@ def test_paused_connection_delivers_its_bytes_in_order_on_resume() -> None:
     assert line.wait() == [Connected, b"a", b"b", b"c"]
 
 
-def test_node_gets_no_disconnect_event_for_a_connection_it_closed() -> None:
+def test_simulated_node_gets_no_disconnect_event_for_a_connection_it_closed() -> None:
     line = Line()
     line.connection.send(b"QUIT\r\n")
     line.wait()
@@ -104,7 +104,7 @@ def test_node_gets_no_disconnect_event_for_a_connection_it_closed() -> None:
     assert line.heard == [b"+OK\r\n", None]
 
 
-def test_client_sees_a_disconnect_when_the_node_dies() -> None:
+def test_simulated_client_sees_a_disconnect_when_the_node_dies() -> None:
     line = Line()
     line.connection.send(b"a")
     line.wait()
@@ -114,7 +114,7 @@ def test_client_sees_a_disconnect_when_the_node_dies() -> None:
     assert line.heard == [None]
 
 
-def test_slow_client_receives_all_replies_in_order() -> None:
+def test_simulated_slow_client_receives_all_replies_in_order() -> None:
     line = Line(pause_s=0.5)
     line.connection.send(b"a")
     line.wait()
@@ -126,7 +126,7 @@ def test_slow_client_receives_all_replies_in_order() -> None:
     assert line.heard == [b"1", b"2", b"3"]
 
 
-def test_node_is_notified_when_a_client_has_drained_a_large_output() -> None:
+def test_simulated_node_is_notified_when_a_client_has_drained_a_large_output() -> None:
     """Its session stops until then."""
     told, heard = [], []
     world = SimpleNamespace(now=0.0, at=lambda at, task, piece: task(piece))

@@ -54,40 +54,40 @@ def error(text: str) -> Exception:
     return hiredis.ReplyError(text)
 
 
-def test_transcript_records_each_data_command_as_a_request() -> None:
+def test_simulated_client_history_records_each_data_command_as_a_request() -> None:
     exchange = Exchange().asks("GET k", "ECHO a", "INCR c").hears(b"v", b"a", 3)
     assert exchange.seen == [(("GET", "k"), b"v", True), (("INCR", "c"), 3, True)]
     assert exchange.reports == []
 
 
-def test_transcript_records_a_transaction_and_its_watched_reads_as_one_request() -> None:
+def test_simulated_client_history_records_a_transaction_and_its_watched_reads_as_one_request() -> None:
     exchange = Exchange().asks("WATCH k", "GET k", "MULTI", "SET k w", "INCR c", "EXEC")
     exchange.hears(OK, b"v", OK, QUEUED, QUEUED, [OK, 1])
     assert exchange.seen[1:] == [((("GET", "k"), ("SET", "k", "w"), ("INCR", "c")), (b"v", OK, 1), True)]
     assert exchange.reports == []
 
 
-def test_aborted_transaction_is_recorded_as_a_change_of_the_watched_key() -> None:
+def test_simulated_client_history_records_an_aborted_transaction_as_a_change_of_the_watched_key() -> None:
     exchange = (
         Exchange({"v": 0.5}).asks("WATCH k", "GET k", "MULTI", "SET k w", "EXEC").hears(OK, b"v", OK, QUEUED, None)
     )
     assert exchange.seen[1:] == [((CHANGED, "k", b"v"), None, True)]
 
 
-def test_aborted_transaction_is_omitted_if_the_key_may_have_changed_earlier() -> None:
+def test_simulated_client_history_omits_an_aborted_transaction_if_the_key_may_have_changed_earlier() -> None:
     exchange = (
         Exchange({"v": 1.5}).asks("WATCH k", "GET k", "MULTI", "SET k w", "EXEC").hears(OK, b"v", OK, QUEUED, None)
     )
     assert len(exchange.seen) == 1
 
 
-def test_discarded_transaction_is_not_recorded() -> None:
+def test_simulated_client_history_omits_a_discarded_transaction() -> None:
     assert Exchange().asks("MULTI", "INCR c", "DISCARD", "GET k").hears(OK, QUEUED, OK, None).seen == [
         (("GET", "k"), None, True)
     ]
 
 
-def test_transcript_omits_unavailable_requests_and_leaves_unknown_ones_open() -> None:
+def test_simulated_client_history_omits_unavailable_requests_and_leaves_unknown_ones_open() -> None:
     exchange = Exchange().asks("INCR a", "INCR b", "MULTI", "INCR c", "EXEC", "MULTI", "INCR d", "EXEC")
     exchange.hears(error("UNAVAILABLE x"), error("UNKNOWN x"), OK, QUEUED, error("UNKNOWN x"), OK, QUEUED)
     exchange.hears(error("UNAVAILABLE x"))
@@ -95,7 +95,7 @@ def test_transcript_omits_unavailable_requests_and_leaves_unknown_ones_open() ->
     assert exchange.reports == []
 
 
-def test_broken_connection_leaves_all_pending_requests_unknown() -> None:
+def test_simulated_client_history_leaves_all_pending_requests_of_a_broken_connection_unknown() -> None:
     exchange = Exchange().asks("INCR a", "MULTI", "INCR b", "EXEC", "INCR c", "MULTI", "INCR d").hears(1)
     exchange.transcript.broken()
     assert exchange.seen[1:] == [((("INCR", "b"),), None, False), (("INCR", "c"), None, False)]
@@ -112,15 +112,15 @@ def test_broken_connection_leaves_all_pending_requests_unknown() -> None:
         (("MULTI", "INCR c", "EXEC"), (OK, QUEUED, None)),
     ],
 )
-def test_reply_out_of_order_or_of_the_wrong_shape_is_reported(commands, answers) -> None:
+def test_simulator_reports_reply_out_of_order_or_of_the_wrong_shape(commands, answers) -> None:
     assert set(Exchange().asks(*commands).hears(*answers).reports) == {IN_ORDER}
 
 
-def test_unexpected_error_reply_is_reported() -> None:
+def test_simulator_reports_unexpected_error_reply() -> None:
     assert Exchange().asks("INCR c").hears(error("ERR internal error")).reports == [EXPLAINED]
 
 
-def test_unavailable_or_unknown_under_a_stable_leader_is_reported() -> None:
+def test_simulator_reports_an_unavailable_or_unknown_error_under_a_stable_leader() -> None:
     for answer in ("UNAVAILABLE x", "UNKNOWN x"):
         assert Exchange(steady_since=0.5).asks("INCR c").hears(error(answer)).reports == [SERVED]
 
@@ -138,14 +138,14 @@ def test_unavailable_or_unknown_under_a_stable_leader_is_reported() -> None:
         (("INCR c", "INCR c"), (5, 5 - 1)),
     ],
 )
-def test_reply_that_violates_the_connection_order_is_reported(
+def test_simulator_reports_reply_that_violates_the_connection_order(
     commands: tuple[str, ...], answers: tuple[object, ...]
 ) -> None:
     exchange = Exchange({"old": 0.5}).asks(*commands).hears(*answers)
     assert exchange.reports == [TAKES_EFFECT_IN_ORDER]
 
 
-def test_connection_may_read_a_later_write_of_another_client() -> None:
+def test_simulator_allows_a_connection_to_read_a_later_write_of_another_client() -> None:
     exchange = Exchange({"old": 0.5}).asks("SET k a", "GET k", "GET k").hears(OK, b"other", b"a")
     assert exchange.reports == []
 
@@ -155,7 +155,7 @@ IN_VAIN = " ".join(scripts.together(scripts.FAILING, [("SET", "k", "v")]))
 IF_SAME = " ".join(scripts.call(scripts.IF_SAME, "k", "v", "SET", "k", "w"))
 
 
-def test_transcript_records_a_script_as_one_request() -> None:
+def test_simulated_client_history_records_a_script_as_one_request() -> None:
     exchange = Exchange().asks(BOTH, IF_SAME, IF_SAME).hears([OK, 3], OK, None)
     assert exchange.seen == [
         ((("SET", "k", "v"), ("INCR", "c")), (OK, 3), True),
@@ -165,20 +165,20 @@ def test_transcript_records_a_script_as_one_request() -> None:
     assert exchange.reports == []
 
 
-def test_script_with_an_unknown_outcome_may_have_run_unless_it_must_fail() -> None:
+def test_simulator_assumes_that_a_script_with_an_unknown_outcome_may_have_run_unless_it_must_fail() -> None:
     exchange = Exchange().asks(BOTH, IF_SAME, IN_VAIN)
     exchange.hears(error("UNKNOWN x"), error("UNKNOWN x"), error("UNKNOWN x"))
     assert exchange.seen == [((("SET", "k", "v"), ("INCR", "c")), None, False), (("SET", "k", "w"), None, False)]
 
 
-def test_success_reply_to_a_script_that_must_fail_is_reported() -> None:
+def test_simulator_reports_success_reply_to_a_script_that_must_fail() -> None:
     exchange = Exchange().asks(IN_VAIN, IN_VAIN).hears(error("ERR user_script:9: in vain"), [OK])
     assert exchange.seen == []
     assert exchange.reports == [EXPLAINED]
 
 
 @pytest.mark.parametrize(("since", "reports"), [(0.5, [STAYS_KNOWN]), (1.5, [])])
-def test_noscript_is_allowed_only_until_the_script_has_run(since: float, reports: list[str]) -> None:
+def test_simulator_allows_a_noscript_error_only_until_the_script_has_run(since: float, reports: list[str]) -> None:
     exchange = Exchange(known={scripts.TOGETHER: since}).asks(BOTH).hears(error("NOSCRIPT x"))
     assert (exchange.seen, exchange.reports) == ([], reports)
 
@@ -191,7 +191,7 @@ def test_noscript_is_allowed_only_until_the_script_has_run(since: float, reports
         (OK, hiredis.ReplyError("EXECABORT discarded"), [EXPLAINED]),
     ],
 )
-def test_exec_is_refused_exactly_after_a_failed_watch(watch, exec_, reports) -> None:
+def test_simulator_expects_exec_to_be_refused_exactly_after_a_failed_watch(watch, exec_, reports) -> None:
     transaction = ("MULTI", "INCR a", "EXEC")
     exchange = Exchange().asks("WATCH a", *transaction, *transaction).hears(watch, OK, QUEUED, exec_, OK, QUEUED, [2])
     assert exchange.reports == reports
