@@ -45,26 +45,26 @@ def test_busy_node_extends_request_deadlines_only_while_it_is_busy_and_has_a_lea
     ("peer", "hears", "sent"),
     [(LEADER, (ME,), [ON, Working(at=START)]), (LEADER, (), []), (OTHER, (ME,), [Working(at=START)]), (OTHER, (), [])],
 )
-def test_work_of_a_peer_extends_request_deadlines_only_if_the_peer_hears_this_node(peer, hears, sent) -> None:
+def test_busy_peer_extends_request_deadlines_only_if_that_peer_hears_this_node(peer, hears, sent) -> None:
     node = Node()
     node.hears(peer, may_pause=True, hears=hears)
     assert node.window() == sent
 
 
-def test_elections_tolerate_pauses_for_a_while_after_heavy_work() -> None:
+def test_election_timeout_is_extended_for_a_while_after_cpu_heavy_work() -> None:
     node = Node()
     assert ON in node.window(LARGE_WORK_CPU_S)
     assert node.window(at=START + LARGE_WORK_LASTS_S - 0.1) == []
     assert node.window(at=START + LARGE_WORK_LASTS_S) == [OFF]
 
 
-def test_an_idle_leader_waits_for_a_busy_follower() -> None:
+def test_idle_leader_extends_its_timeouts_while_a_follower_is_busy() -> None:
     node = Node(leader=ME)
     node.hears(OTHER, may_pause=True)
     assert node.window() == [ON, Working(at=START)]
 
 
-def test_a_crash_of_the_leader_is_not_taken_for_a_pause() -> None:
+def test_follower_stops_extending_its_election_timeout_when_the_busy_leader_disconnects() -> None:
     node = Node()
     node.hears(LEADER, may_pause=True)
     node.window()

@@ -122,7 +122,9 @@ def test_node_that_restarts_with_a_wrong_clock_takes_the_time_of_its_only_peer(e
 
 
 @EITHER_WAY
-def test_cluster_time_is_a_range_while_a_bare_majority_disagrees_until_another_voter_decides(error_s: float) -> None:
+def test_cluster_time_is_a_range_while_a_bare_majority_of_clocks_disagrees_until_another_voter_decides(
+    error_s: float,
+) -> None:
     machines = Machines("abc", a=error_s, b=0)
     machines.run(5)
     del machines.up["b"]

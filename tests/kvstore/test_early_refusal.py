@@ -43,7 +43,9 @@ def refusal(keyspace: Keyspace, *words: str) -> tuple[str, int]:
         ("EVAL return(('x'):rep(1e9)) 0", "ERR script exceeded its memory limit"),
     ],
 )
-def test_size_that_follows_from_the_arguments_is_refused_before_execution(keyspace, command: str, error: str) -> None:
+def test_oversized_result_that_follows_from_the_arguments_is_refused_before_the_command_executes(
+    keyspace, command: str, error: str
+) -> None:
     text, work = refusal(keyspace, *command.split())
     assert text.startswith(error)
     assert work < 100
@@ -65,6 +67,6 @@ def test_a_pop_whose_reply_is_too_large_removes_nothing(keyspace, monkeypatch) -
     assert not batch.changes
 
 
-def test_repeating_an_empty_string_takes_no_time(keyspace) -> None:
+def test_lua_string_rep_of_an_empty_string_with_a_huge_count_returns_at_once(keyspace) -> None:
     script = "for _ = 1, 1000 do string.rep('', 2e9) end return string.rep(12, '2.5')"
     assert BatchExecutor(keyspace, index=2, now_ms=1).execute(call("EVAL", script, "0")) == "$4\r\n1212\r\n"

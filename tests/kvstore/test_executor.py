@@ -28,7 +28,7 @@ def test_memory_limit_refuses_commands_that_grow_data_and_allows_all_others() ->
     assert BatchExecutor(keyspace, index=3, now_ms=1, memory_max=1000).execute(call("SET b 1")) == "+OK\r\n"
 
 
-def test_a_bug_in_a_command_changes_nothing_and_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_internal_error_in_a_command_changes_nothing_and_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     def broken(*_: object) -> int:
         raise ZeroDivisionError
 
@@ -47,7 +47,7 @@ def transaction(*commands: str, watched: tuple[Watched, ...] = ()) -> Call:
     return Call(db=0, protocol=2, arguments=("EXEC",), transaction=Transaction(watched=watched, calls=calls))
 
 
-def test_a_bug_in_a_transaction_undoes_what_it_has_changed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_internal_error_in_a_transaction_undoes_what_it_has_changed(monkeypatch: pytest.MonkeyPatch) -> None:
     def broken(*_: object) -> int:
         raise ZeroDivisionError
 
@@ -106,7 +106,7 @@ def test_every_command_has_exactly_one_handler() -> None:
     assert own - {"exec", "sync", "session|messages", "session|run"} == set(LOCAL_HANDLERS), "Session handles these"
 
 
-def test_batch_is_freed_without_the_cycle_collector() -> None:
+def test_batch_executor_is_freed_without_the_cycle_collector() -> None:
     """A cycle would need a garbage collection, which pauses all clients."""
     batch = BatchExecutor(Keyspace(), index=1, now_ms=1)
     batch.execute(Call(db=0, protocol=2, arguments=("EVAL", "return redis.call('SET', 'a', 'b')", "0")))

@@ -59,7 +59,7 @@ def test_unrelated_subscriptions_add_no_work_to_a_publish_or_disconnect(line, me
     assert operations(many.on_receive, message) <= operations(few.on_receive, message)
 
 
-def test_a_message_is_encoded_once_for_all_subscribers(monkeypatch) -> None:
+def test_published_message_is_encoded_once_for_all_subscribers(monkeypatch) -> None:
     gateway, _ = gateway_with(["SUBSCRIBE c"] * 20)
     pushes, push = [], replies.push
     monkeypatch.setattr(replies, "push", lambda *arguments: pushes.append(arguments) or push(*arguments))
@@ -67,7 +67,7 @@ def test_a_message_is_encoded_once_for_all_subscribers(monkeypatch) -> None:
     assert len(pushes) == 2
 
 
-def test_a_timer_tick_does_not_visit_waiting_watchers() -> None:
+def test_gateway_timer_tick_costs_the_same_for_any_number_of_blocked_change_feed_clients() -> None:
     costs = []
     for count in (10, 100):
         gateway, _ = gateway_with(["CHANGES $ BLOCK 60000"] * count, timer := FakeTimer())
@@ -76,7 +76,7 @@ def test_a_timer_tick_does_not_visit_waiting_watchers() -> None:
 
 
 @pytest.mark.parametrize("cursor", [None, Cursor()])
-def test_idle_watchers_cost_nothing_until_their_key_changes(cursor) -> None:
+def test_idle_change_feed_clients_cost_nothing_until_their_key_changes(cursor) -> None:
     def write(index, key):
         return Apply(first=index, entries=(Entry(term=1, batch=Batch(changes=((key, "s2::x"),), answers=())),))
 

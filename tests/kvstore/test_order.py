@@ -132,7 +132,7 @@ def answered(batches, overtaken_times) -> dict[int, str]:
         [["1 BLPOP q 0", "2 BLPOP r q 0", "3 BLPOP r 0"], ["4 RPUSH q x"], ["4 RPUSH r y"], ["4 RPUSH r z"]],
     ],
 )
-def test_batch_executed_again_after_a_membership_change_gives_the_same_replies(batches, times) -> None:
+def test_write_batch_executed_again_after_a_membership_change_gives_the_same_replies(batches, times) -> None:
     assert answered(batches, times) == answered(batches, 0)
 
 
@@ -154,7 +154,7 @@ def test_blocked_clients_left_over_from_a_full_entry_are_served_first_in_the_nex
         (["PUBLISH c x", "BLPOP q 0"], b":1\r\n"),
     ],
 )
-def test_a_subscriber_gets_its_own_message_after_the_reply(asked, reply) -> None:
+def test_subscriber_that_publishes_gets_its_own_message_after_the_reply(asked, reply) -> None:
     stage, *both = clients()
     for client in both:
         client.ask("HELLO 3", "SUBSCRIBE c")

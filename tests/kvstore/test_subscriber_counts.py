@@ -105,7 +105,9 @@ def test_first_request_to_a_new_leader_counts_the_subscribers_of_the_surviving_n
     assert [each.heard for each in askers] == [b":2\r\n"] * 2
 
 
-def test_subscriber_reports_are_bounded_and_incremental_and_end_with_the_last_subscriber(reports, monkeypatch) -> None:
+def test_subscriber_count_reports_are_bounded_and_incremental_and_end_with_the_last_subscriber(
+    reports, monkeypatch
+) -> None:
     monkeypatch.setattr(subscription_reports, "REPORT_NAMES", 2)
     stage, asker, subscriber, _ = cluster()
     assert reports == []
@@ -170,7 +172,7 @@ def test_older_leader_reads_the_subscriber_count_of_a_shard_channel_as_zero() ->
 
 
 @pytest.mark.parametrize("is_leader", [True, False])
-def test_subscribers_of_a_node_count_while_its_reports_are_delayed(is_leader, monkeypatch) -> None:
+def test_leader_keeps_counting_the_subscribers_of_a_node_whose_reports_are_delayed(is_leader, monkeypatch) -> None:
     """On a busy node, a report may wait for seconds behind the requests of its clients."""
     stage, on_leader, on_follower, other = cluster()
     subscriber = on_leader if is_leader else on_follower
@@ -181,7 +183,7 @@ def test_subscribers_of_a_node_count_while_its_reports_are_delayed(is_leader, mo
     assert publisher.ask("PUBLISH c x") == b":1\r\n"
 
 
-def test_subscribers_that_left_during_a_partition_do_not_count_after_it(monkeypatch) -> None:
+def test_leader_does_not_count_subscribers_that_left_during_a_partition_after_it_heals(monkeypatch) -> None:
     monkeypatch.setattr(subscription_reports, "UNREPORTED_MAX", 1)
     stage, asker, subscriber, _ = cluster()
     subscriber.ask("SUBSCRIBE c d")
@@ -194,7 +196,7 @@ def test_subscribers_that_left_during_a_partition_do_not_count_after_it(monkeypa
     assert Client(stage, subscriber.node.name).ask("PUBLISH c x") == asker.ask("PUBLISH c x") == b":0\r\n"
 
 
-def test_counts_of_a_gateway_that_stays_silent_are_discarded() -> None:
+def test_subscriber_counts_of_a_gateway_that_stays_silent_are_discarded() -> None:
     counts = SubscriberCounts()
     counts.take(report_call("p", [("sc", 1)], is_first=True).arguments)
     for step in range(int(5 * subscriber_counts.RETENTION_S) + 5):

@@ -16,7 +16,7 @@ def test_wait_for_all_replicas_blocks_until_the_lagging_one_has_the_write(line: 
     assert client.heard.endswith(reply)
 
 
-def test_wait_returns_the_known_number_of_replicas_at_its_timeout() -> None:
+def test_wait_command_returns_the_known_number_of_replicas_at_its_timeout() -> None:
     stage, _, client, lagging = cluster()
     assert client.ask("WAIT 3 500", for_s=0.45) == b""
     stage.cluster.run(0.2)

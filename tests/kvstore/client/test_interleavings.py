@@ -40,7 +40,7 @@ def test_session_is_not_used_again_after_the_reply_to_its_closing_was_lost(stage
     assert app.call("INCR n") == 1
 
 
-def test_subscriber_gets_no_position_after_its_node_has_skipped_messages(stage) -> None:
+def test_subscriber_gets_no_resume_position_after_a_snapshot_made_its_node_skip_messages(stage) -> None:
     app = stage.application()
     app.call("SUBSCRIBE news")
     name, replies = app.node.name, []
@@ -71,7 +71,7 @@ def test_audit_accepts_session_records_in_a_snapshot(stage) -> None:
     assert (len(records), read.invalid, read.records) == (1, [], records)
 
 
-def test_session_can_delete_above_the_memory_limit(stage) -> None:
+def test_client_session_can_delete_keys_above_the_memory_limit(stage) -> None:
     stage.application().call(["SET", "large", "x" * 3_000_000], "CONFIG SET maxmemory 2000000")
     app = stage.application()
     assert app.call("SET small 1").startswith("-OOM")

@@ -30,24 +30,24 @@ def kind(command):
     )
 
 
-def test_no_command_that_may_write_is_sent_without_a_session() -> None:
+def test_exactly_once_client_sends_no_command_that_may_write_without_a_session() -> None:
     writes = [each for each in ALL if (each.may_write or "write" in each.flags) and not each.name.startswith("session")]
     assert [
         each.name for each in writes if kind(each) not in {"write", "blocking"} or each.name in BLOCKING_READS
     ] == []
 
 
-def test_every_read_except_scripts_is_sent_without_a_session() -> None:
+def test_exactly_once_client_sends_every_read_except_scripts_without_a_session() -> None:
     reads = [each for each in ALL if "readonly" in each.flags and "noscript" not in each.flags]
     assert [each.name for each in reads if kind(each) != "read" and each.name not in BLOCKING_READS] == []
 
 
-def test_every_command_that_blocks_or_changes_the_connection_is_sent_alone() -> None:
+def test_exactly_once_client_sends_blocking_and_connection_changing_commands_alone() -> None:
     special = [each for each in ALL if "blocking" in each.flags or each.name in SETS_MODE]
     assert [each.name for each in special if kind(each) in {"read", "write"}] == []
 
 
-def test_client_limits_follow_those_of_the_server() -> None:
+def test_exactly_once_client_limits_follow_those_of_the_server() -> None:
     assert (connection.SESSION_USE_S * 4000, connection.SMALL_REPLY_MAX) == (TTL_MS, lifecycle.SMALL_REPLY_MAX)
 
 
@@ -55,14 +55,14 @@ def test_client_limits_follow_those_of_the_server() -> None:
 @pytest.mark.parametrize(
     "words", ["BLPOP q {}", "BZMPOP {} 1 z MIN", "XREAD COUNT 1 BLOCK {} STREAMS s $", "WAIT 1 {}"]
 )
-def test_client_accepts_the_same_timeouts_as_the_server(words, word) -> None:
+def test_exactly_once_client_accepts_the_same_timeouts_as_the_server(words, word) -> None:
     request = [each.format(word) for each in words.split()]
     timeout, expected_ms = timeout_of(request), timeout_ms_of(tuple(request))
     assert (None if timeout is None else timeout.seconds * 1000) == (expected_ms if expected_ms != 0 else float("inf"))
 
 
 @given(st.lists(st.sampled_from(FRAMES)), st.lists(st.integers(1, 9), min_size=1))
-def test_splitter_returns_whole_replies_however_the_bytes_arrive(frames, sizes) -> None:
+def test_reply_splitter_returns_whole_replies_however_the_bytes_arrive(frames, sizes) -> None:
     data, splitter, found = b"".join(frames), ReplySplitter(), []
     while data:
         sizes.append(size := sizes.pop(0))
@@ -71,12 +71,12 @@ def test_splitter_returns_whole_replies_however_the_bytes_arrive(frames, sizes) 
     assert found == frames
 
 
-def test_splitter_rejects_another_protocol() -> None:
+def test_reply_splitter_rejects_another_protocol() -> None:
     with pytest.raises(ValueError, match="400 Bad"):
         ReplySplitter().feed(b"HTTP/1.1 400 Bad Request\r\n")
 
 
-def test_reported_nodes_are_used_only_while_all_given_ones_have_failed_recently() -> None:
+def test_client_uses_discovered_nodes_only_while_all_configured_ones_have_failed_recently() -> None:
     nodes = NodeList([("a", 1), ("b", 1)])
     nodes.learn("b:1 [::1]:2")
     nodes.leave(("a", 1), 0.0)

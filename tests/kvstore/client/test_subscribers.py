@@ -83,7 +83,7 @@ def test_quiet_subscriber_survives_a_failover_after_many_other_entries(stage, pu
     assert app.take(1) == [["message", "news", "1"]]
 
 
-def test_connection_is_closed_if_no_node_has_the_missed_messages(stage, publisher, monkeypatch) -> None:
+def test_subscriber_connection_is_closed_if_no_node_has_the_missed_messages(stage, publisher, monkeypatch) -> None:
     monkeypatch.setattr(change_buffer, "CHANGED_ENTRIES_MAX", 5)
     app = stage.application()
     app.call("SUBSCRIBE news")
@@ -95,7 +95,7 @@ def test_connection_is_closed_if_no_node_has_the_missed_messages(stage, publishe
     assert (app.replies, "messages may have been missed" in app.close_reason) == ([], True)
 
 
-def test_idle_subscriber_leaves_a_frozen_node(stage, publisher) -> None:
+def test_idle_subscriber_fails_over_from_a_frozen_node(stage, publisher) -> None:
     app = stage.application()
     app.call("SUBSCRIBE news")
     app.node.paused_until = stage.cluster.now + 100

@@ -18,7 +18,7 @@ def may(keys: str, *options: str) -> bool:
 
 
 @pytest.mark.parametrize("keys", ["~user:*", "%R~user:*", "~a ~user:*"])
-def test_changes_is_allowed_only_for_a_prefix_that_the_user_may_read(keys: str) -> None:
+def test_change_feed_is_allowed_only_for_a_prefix_that_the_user_may_read(keys: str) -> None:
     assert may(keys, "PREFIX", "user:")
     assert may(keys, "PREFIX", "user:ann")
     assert not may(keys)
@@ -27,7 +27,7 @@ def test_changes_is_allowed_only_for_a_prefix_that_the_user_may_read(keys: str) 
 
 
 @pytest.mark.parametrize("keys", ["resetkeys", "~user:1", "%W~user:*", "~u?er:*", "~[u]ser:*", "~*:*"])
-def test_changes_is_denied_if_no_read_pattern_covers_the_whole_prefix(keys: str) -> None:
+def test_change_feed_is_denied_if_no_read_pattern_covers_the_whole_prefix(keys: str) -> None:
     assert not may(keys, "PREFIX", "user:")
 
 

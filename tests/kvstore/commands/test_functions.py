@@ -40,7 +40,7 @@ def store() -> Store:
     return Store()
 
 
-def test_a_replica_that_has_only_the_records_can_call_the_function(store) -> None:
+def test_replica_that_has_only_the_replicated_records_can_call_a_loaded_lua_function(store) -> None:
     store.load("return args[1]")
     assert store.batch.needs == STREAMS
     store("FLUSHALL")
@@ -71,7 +71,7 @@ def test_function_library_variables_keep_no_state_between_calls(store) -> None:
         ("return ('x'):rep(1e8)", "memory limit"),
     ],
 )
-def test_a_failed_function_changes_nothing(store, end: str, error: str) -> None:
+def test_failed_lua_function_changes_nothing(store, end: str, error: str) -> None:
     store.load(f"redis.call('set', 'a', 1) {end}")
     assert error in store("FCALL", "f", "0")
     assert not store.batch.changes
@@ -84,12 +84,12 @@ def test_failed_function_load_changes_neither_records_nor_script_globals(store, 
     assert store("EVAL", "return type(redis.call)", "0") == "$8\r\nfunction\r\n"
 
 
-def test_a_function_cannot_leave_data_in_the_table_that_libraries_share(store) -> None:
+def test_lua_function_cannot_leave_data_in_the_table_that_libraries_share(store) -> None:
     store.load("table.insert(shared, 1) return #shared", "local shared = redis")
     assert [store("FCALL", "f", "0") for _ in range(2)] == [":1\r\n", ":1\r\n"]
 
 
-def test_a_function_has_the_permissions_of_its_caller(store) -> None:
+def test_lua_function_has_the_permissions_of_its_caller(store) -> None:
     store.load("return redis.call('get', args[1])")
     store.load("return redis.acl_check_cmd(unpack(args)) and 1 or 0", name="other", function="may")
     store("ACL", "SETUSER", "ann", "on", "~a", "+@all", "-@write")
@@ -117,7 +117,7 @@ def test_total_size_of_function_libraries_is_limited(store) -> None:
     assert ["too large" in reply for reply in large] == [False, False, False, False, True]
 
 
-def test_function_that_may_publish_is_recognized_as_needing_subscriber_counts(store) -> None:
+def test_lua_function_that_may_publish_is_recognized_as_needing_subscriber_counts(store) -> None:
     store.load("return redis.call('PUBLISH', 'a', 1)")
     store.load("", name="other", function="g")
     calls = [Call(db=0, protocol=2, arguments=("FCALL", name, "0")) for name in "fgh"]
@@ -125,7 +125,7 @@ def test_function_that_may_publish_is_recognized_as_needing_subscriber_counts(st
 
 
 @pytest.mark.processes
-def test_resent_function_load_and_fcall_run_in_the_child_process(store, request) -> None:
+def test_resent_function_load_and_fcall_run_in_an_isolated_child_process(store, request) -> None:
     runner = store.options["scripts"] = ScriptRunner(30_000)
     request.addfinalizer(runner.release)
     code = library("return redis.acl_check_cmd('incr', 'a') and redis.call('incr', keys[1])")

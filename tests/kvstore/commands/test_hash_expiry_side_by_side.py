@@ -19,5 +19,7 @@ CALL = st.sampled_from([FIELD_TTLS, FIELD_TTLS, FIELD_TTLS, FILLING, AROUND]).fl
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @settings(max_examples=COMMANDS_IN_ALL // 2 // LENGTH, deadline=None, suppress_health_check=list(HealthCheck))
 @given(calls=st.lists(CALL, min_size=LENGTH, max_size=LENGTH), together=st.integers(1, 25))
-def test_field_ttls_reply_as_in_redis(real: Real, protocol: str, calls: list[tuple[str, ...]], together: int) -> None:
+def test_hash_field_ttl_commands_reply_as_in_redis(
+    real: Real, protocol: str, calls: list[tuple[str, ...]], together: int
+) -> None:
     compare(real, [FILL, *calls, READ_BACK], protocol, together)

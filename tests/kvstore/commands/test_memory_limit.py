@@ -31,7 +31,7 @@ def evaluate(store: Store, script: str, *arguments: str) -> str:
 
 
 @pytest.mark.parametrize("script", [DELETE + ADD, "redis.call('del', 'missing') " + ADD, ALLOW_OOM + ADD])
-def test_script_adds_data_above_the_limit_after_a_write_or_with_allow_oom(store, script) -> None:
+def test_script_may_add_data_above_the_memory_limit_after_a_write_or_with_allow_oom(store, script) -> None:
     assert evaluate(store, script) == ":1\r\n"
     assert store.ask("LLEN", "events") == ":1\r\n"
 
@@ -40,25 +40,25 @@ def test_script_adds_data_above_the_limit_after_a_write_or_with_allow_oom(store,
     "script",
     [ADD + DELETE, "redis.call('exists', 'job') " + ADD, "redis.pcall('set', 'a', 1) " + ADD, "#!lua\n" + DELETE + ADD],
 )
-def test_other_scripts_that_add_data_above_the_limit_are_refused(store, script) -> None:
+def test_script_without_an_earlier_write_or_allow_oom_cannot_add_data_above_the_memory_limit(store, script) -> None:
     assert evaluate(store, script).startswith(OOM)
     assert store.ask("EXISTS", "job", "events") == store.ask("EXISTS", "job") == ":1\r\n"
 
 
 @pytest.mark.parametrize(("flags", "reply"), [("{'allow-oom'}", ":1"), ("{}", OOM)])
-def test_function_needs_allow_oom_to_add_data_above_the_limit(store, flags, reply) -> None:
+def test_lua_function_needs_allow_oom_to_add_data_above_the_memory_limit(store, flags, reply) -> None:
     register = f"function_name='f', flags={flags}, callback=function() {DELETE} {ADD} return 1 end"
     store(("FUNCTION", "LOAD", f"#!lua name=jobs\nredis.register_function{{{register}}}"), usable=USABLE)
     assert store(("FCALL", "f", "0"), memory_max=1)[0].startswith(reply)
 
 
-def test_exemption_of_a_script_does_not_extend_to_later_requests(store) -> None:
+def test_scripts_exemption_from_the_memory_limit_does_not_extend_to_later_requests(store) -> None:
     replies = store(("EVAL", DELETE + ADD, "0"), ("SET", "a", "1"), ("EVAL", ADD, "0"), memory_max=1)
     assert [reply.startswith(OOM) for reply in replies] == [False, True, True]
 
 
 @pytest.mark.parametrize("per_batch", [1, 30])
-def test_scripts_stop_adding_data_at_the_hard_limit(store, per_batch) -> None:
+def test_scripts_stop_adding_data_at_the_hard_memory_limit(store, per_batch) -> None:
     grow = ("EVAL", f"{ALLOW_OOM}return redis.call('rpush', 'large', string.rep('x', 1e6))", "0")
     replies = [reply for _ in range(30 // per_batch) for reply in store(*[grow] * per_batch, memory_max=1)]
     assert replies[-1].startswith("-OOM script changed nothing")
@@ -74,7 +74,7 @@ def test_scripts_stop_adding_data_at_the_hard_limit(store, per_batch) -> None:
         ("redis.call('rename', 'job', 'other') ", "-OOM"),
     ],
 )
-def test_beyond_the_hard_limit_only_scripts_that_free_more_than_they_add_succeed(store, first, reply) -> None:
+def test_beyond_the_hard_memory_limit_only_scripts_that_free_more_than_they_add_succeed(store, first, reply) -> None:
     store(*[("SET", f"large{number}", "x" * 8_000_000) for number in range(3)])
     before = store.keyspace.bytes
     assert evaluate(store, first + ADD).startswith(reply)
@@ -92,13 +92,13 @@ def test_beyond_the_hard_limit_only_scripts_that_free_more_than_they_add_succeed
         ("SET job token PX 9000", False),
     ],
 )
-def test_worker_may_take_a_job_and_renew_its_lease_above_the_limit(store, line, is_allowed) -> None:
+def test_commands_that_take_a_job_or_renew_a_lease_are_allowed_above_the_memory_limit(store, line, is_allowed) -> None:
     store(("RPUSH", "waiting", "1", "2"), ("SET", "lock", "token", "PX", "5000"))
     assert store(tuple(line.split()), memory_max=1)[0].startswith(OOM) != is_allowed
     assert evaluate(store, "redis.call(unpack(ARGV)) " + ADD, *line.split()).startswith(OOM) != is_allowed
 
 
-def test_beyond_the_hard_limit_an_element_moves_only_to_an_existing_list(store) -> None:
+def test_beyond_the_hard_memory_limit_rpoplpush_moves_an_element_only_to_an_existing_list(store) -> None:
     store(("RPUSH", "a", "1", "2"), ("RPUSH", "b", "3"), *[("SET", key, "x" * 8_000_000) for key in "xyz"])
     assert store(("RPOPLPUSH", "a", "b"), ("RPOPLPUSH", "a", "c"), memory_max=1) == ["$1\r\n2\r\n", f"{OOM}\r\n"]
 

@@ -68,11 +68,13 @@ def test_keyspace_notifications_match_redis(real: Real, calls: list[tuple[str, .
 @needs_redis(7, 4)
 @settings(max_examples=sized(100), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=st.lists(st.one_of(FILLING, FIELD_TTLS, FIELD_TTLS), min_size=1, max_size=25))
-def test_field_ttls_send_the_events_of_redis(real: Real, calls: list[tuple[str, ...]]) -> None:
+def test_hash_field_ttls_send_the_same_keyspace_notifications_as_redis(
+    real: Real, calls: list[tuple[str, ...]]
+) -> None:
     compare_events(real, calls, "KEA")
 
 
-def test_stream_events_are_those_of_redis(real: Real) -> None:
+def test_stream_commands_send_the_same_keyspace_notifications_as_redis(real: Real) -> None:
     for number in range(sized(50)):
         calls = [words for words in generated(Random(number), 100) if words[0] != "XSETID" or VERSION >= (7, 2)]
         compare_events(real, calls, "KEA" if number % 2 else "Kt")

@@ -89,7 +89,7 @@ def sample(strategy: st.SearchStrategy, random: Random) -> Iterator[tuple[str, .
 
 
 @pytest.mark.skipif(VERSION > (7, 2), reason="newer servers have options that Redis 7.2 lacks")
-def test_comparison_with_redis_generates_every_documented_option(real: Real) -> None:
+def test_differential_test_against_redis_generates_every_documented_command_option(real: Real) -> None:
     """Each strategy is sampled until the commands that it generates lack no option."""
     docs = (replies(real.ask(request("COMMAND", "DOCS", name)))[0] for name in COMMANDS)
     options = {option for each in docs for option in documented(each)}

@@ -25,7 +25,7 @@ CALLS = st.one_of(
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @settings(max_examples=sized(100), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=st.lists(CALLS, min_size=1, max_size=10))
-def test_shard_subscriptions_reply_as_in_redis(real: Real, protocol: str, calls: list[tuple[str, ...]]) -> None:
+def test_sharded_pubsub_commands_reply_as_in_redis(real: Real, protocol: str, calls: list[tuple[str, ...]]) -> None:
     data = b"".join(request(*words) for words in [("HELLO", protocol), ("ECHO", "start"), *calls])
     assert Ours(together=1).ask(data).partition(b"start")[2] == real.ask(data).partition(b"start")[2]
 

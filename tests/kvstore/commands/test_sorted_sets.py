@@ -28,7 +28,7 @@ def members(reply: str) -> list[str]:
         {"": 5, "a": 5, "a\0": 5, "c": 5, "\xff": 5},
     ],
 )
-def test_lex_commands_select_exactly_the_members_in_the_range(scores: dict[str, int]) -> None:
+def test_sorted_set_lex_commands_select_exactly_the_members_in_the_range(scores: dict[str, int]) -> None:
     """`scores` is in the order of the set."""
     for low, high in product(BOUNDS, BOUNDS):
         store, within = Store(), [name for name in scores if is_within(name, low, high)]

@@ -191,7 +191,7 @@ def test_stored_key_patterns_have_no_byte_that_older_releases_take_for_a_space()
     ("rules", "is_allowed"),
     [("~* +@read", True), ("%R~* +changes", True), ("~* +@all -@read", False), ("%W~* +@all", False)],
 )
-def test_changes_command_needs_read_permission(rules, is_allowed) -> None:
+def test_change_feed_command_needs_read_permission(rules, is_allowed) -> None:
     here = LocalNode()
     here.say(f"ACL SETUSER ann on nopass {rules}")
     assert here.users.may("ann", "CHANGES", "0") == is_allowed

@@ -68,7 +68,7 @@ def test_read_is_not_retried_after_a_later_write_of_the_same_client_committed() 
     assert (gateway.stats.counts().answered, gateway.stats.counts().waiting) == (4, 1)
 
 
-def test_retried_requests_keep_their_numbers_after_the_log_answered_an_earlier_one() -> None:
+def test_gateway_keeps_the_numbers_of_retried_requests_after_the_log_answered_an_earlier_one() -> None:
     """Otherwise the leader would take the second request for the first, and send a client another client's reply."""
     wire, timer, connections = Wire(), FakeTimer(), ConnectionsProbe()
     gateway = gateway_of(wire, timer, connections)
@@ -102,7 +102,7 @@ def test_timed_out_write_is_not_sent_again_after_a_partition() -> None:
     assert (again.first, [asked.call.arguments for asked in again.asked]) == (1, [("TIME",)])
 
 
-def test_the_reply_timeout_grows_with_the_election_timeout() -> None:
+def test_gateway_reply_timeout_grows_with_the_election_timeout() -> None:
     timer, connections = FakeTimer(), ConnectionsProbe()
     gateway = gateway_of(Wire(), timer, connections, wait_scale=4.0)
     events = (Connected(connection=1, address=""), Received(connection=1, data=b"GET one\r\n"))
@@ -174,7 +174,7 @@ def waits_for_a_working_leader(seconds: int) -> tuple[Gateway, Wire, FakeTimer, 
     return gateway, wire, timer, connections
 
 
-def test_request_times_out_only_after_the_leader_stops_reporting_work() -> None:
+def test_gateway_times_out_a_request_only_after_the_leader_stops_reporting_that_it_is_busy() -> None:
     gateway, _, timer, connections = waits_for_a_working_leader(30)
     gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(30 + WORKING_GRACE_S - 0.1)))
     assert connections.sent == {}
@@ -182,18 +182,18 @@ def test_request_times_out_only_after_the_leader_stops_reporting_work() -> None:
     assert connections.sent == {1: replies.error(UNKNOWN).encode()}
 
 
-def test_reports_of_work_do_not_extend_a_request_deadline_indefinitely() -> None:
+def test_gateway_times_out_a_request_eventually_although_the_leader_keeps_reporting_that_it_is_busy() -> None:
     *_, connections = waits_for_a_working_leader(int(EXTENSION_MAX_S + REPLY_TIMEOUT_S) + 1)
     assert connections.sent == {1: replies.error(UNKNOWN).encode()}
 
 
-def test_request_to_a_busy_leader_is_resent_at_doubling_intervals() -> None:
+def test_gateway_resends_a_request_to_a_busy_leader_at_doubling_intervals() -> None:
     _, wire, _, _ = waits_for_a_working_leader(30)
     assert len([forward for forward in wire.only(Forward) if forward.asked]) == len((0, 2, 4, 8, 16))
 
 
 @pytest.mark.parametrize(("rerouted", "expected"), [(LEADER, [0.5, 1.0]), (NodeId("0003"), [2.0])])
-def test_retries_do_not_back_off_just_after_the_route_to_the_leader_has_changed(
+def test_gateway_retries_do_not_back_off_just_after_the_route_to_the_leader_has_changed(
     rerouted: NodeId, expected: list[float]
 ) -> None:
     gateway, wire, timer, _ = waits_for_a_working_leader(0)

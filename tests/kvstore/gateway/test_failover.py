@@ -57,7 +57,7 @@ def subscribed(*lines: str) -> Node:
     return follower
 
 
-def test_named_master_is_reported_for_any_service_name() -> None:
+def test_sentinel_command_reports_the_current_master_for_any_service_name() -> None:
     ask = Node().ask
     assert ask("SENTINEL GET-MASTER-ADDR-BY-NAME anything") == ["db1", "7001"]
     masters = [parse_sentinel_state(each) for each in ask("SENTINEL MASTERS")]
@@ -128,7 +128,7 @@ def test_sentinel_events_reach_only_clients_subscribed_to_them() -> None:
     assert follower.read(3) == []
 
 
-def test_loss_of_another_node_than_the_master_moves_no_client() -> None:
+def test_loss_of_a_node_other_than_the_sentinel_master_disconnects_no_client() -> None:
     follower = subscribed("SUBSCRIBE +switch-master", "PSUBSCRIBE [-+]sdown")
     follower.change(HEALTHY, lost=(node(3),), returned=(node(2),))
     assert follower.read(1) == []
@@ -138,7 +138,7 @@ def test_loss_of_another_node_than_the_master_moves_no_client() -> None:
     ]
 
 
-def test_master_that_was_cut_off_announces_its_successor_when_it_returns() -> None:
+def test_sentinel_master_that_was_cut_off_announces_its_successor_when_it_returns() -> None:
     follower = subscribed("SUBSCRIBE +switch-master +sdown")
     follower.change(CUT_OFF, lost=(node(1),))
     assert follower.read(1)[0] == ["message", "+sdown", "master typed-raft db1 7001"]
@@ -146,7 +146,7 @@ def test_master_that_was_cut_off_announces_its_successor_when_it_returns() -> No
     assert ["message", "+switch-master", "typed-raft db1 7001 db2 7002"] in follower.read(1)
 
 
-def test_healthy_node_that_is_not_named_passes_health_checks_and_lists_the_same_shard() -> None:
+def test_healthy_node_that_is_not_the_master_passes_health_checks_and_lists_the_same_shard() -> None:
     ask = Node(REPLICA).ask
     assert (ask("ROLE")[0], "role:master" in ask("INFO replication")) == ("master", True)
     assert ask("SENTINEL GET-MASTER-ADDR-BY-NAME x") == ["db2", "7002"]
@@ -164,7 +164,7 @@ def test_sentinel_events_use_a_bounded_number_of_requested_service_names() -> No
     assert (len(names), names[-1]) == (2 + ASKED_SERVICES_MAX, "name99")
 
 
-def test_dismissed_clients_get_pending_replies_first_and_may_reconnect() -> None:
+def test_clients_disconnected_for_a_failover_get_pending_replies_first_and_may_reconnect() -> None:
     follower = Node(CUT_OFF)
     for client, line in enumerate(("PING", "INCR a", "READONLY", "RAFT MEMBERS"), 1):
         follower.send(line, client=client)
@@ -176,7 +176,7 @@ def test_dismissed_clients_get_pending_replies_first_and_may_reconnect() -> None
     assert [follower.replies(client) for client in (2, 5)] == [["UNAVAILABLE", "closed"], ["UNAVAILABLE"]]
 
 
-def test_a_node_is_drained_after_the_last_reply() -> None:
+def test_stopping_node_counts_as_drained_only_after_its_last_reply_to_a_client() -> None:
     follower = Node(STOPPING)
     follower.send("READONLY", client=1)
     follower.send("INCR a", client=2)
@@ -190,7 +190,7 @@ def test_a_node_is_drained_after_the_last_reply() -> None:
 @pytest.mark.parametrize(
     ("rules", "is_allowed"), [("+@all -@dangerous", True), ("+@connection", True), ("+get", False)]
 )
-def test_a_user_that_sees_the_cluster_also_sees_the_number_of_databases(rules: str, is_allowed: bool) -> None:
+def test_user_allowed_to_query_the_cluster_may_also_read_the_number_of_databases(rules: str, is_allowed: bool) -> None:
     """Otherwise StackExchange.Redis takes the node for a Redis Cluster."""
     ask = Node(users={"ann": user("a", rules)}).ask
     ask("AUTH ann a")

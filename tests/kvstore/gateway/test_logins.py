@@ -167,7 +167,7 @@ def test_partitioned_node_never_replies_wrongpass() -> None:
     assert node.replies() == ["UNAVAILABLE", "closed"]
 
 
-def test_confirmation_round_that_began_before_a_login_does_not_confirm_it() -> None:
+def test_leader_confirmation_that_began_before_a_login_does_not_validate_that_login() -> None:
     node = Follower(OLD)
     node.send("PING", client=2)
     node.send("AUTH ann old", "GET a")
@@ -177,7 +177,7 @@ def test_confirmation_round_that_began_before_a_login_does_not_confirm_it() -> N
     assert (node.replies(), node.commands()) == (["OK"], ["GET"])
 
 
-def test_confirmed_login_needs_no_further_round_and_survives_a_password_change() -> None:
+def test_login_confirmed_by_the_leader_is_not_checked_again_and_survives_a_password_change() -> None:
     node = Follower(OLD)
     node.send("AUTH ann old")
     node.confirm(OLD)
@@ -197,7 +197,7 @@ def test_under_a_leader_of_an_older_release_a_login_waits_for_its_applied_index(
     assert node.replies() == ["OK"]
 
 
-def test_logins_are_checked_again_after_a_snapshot() -> None:
+def test_client_logins_are_checked_again_after_a_snapshot_is_installed() -> None:
     node = Follower(OLD)
     node.send("AUTH ann old")
     node.confirm(OLD)
@@ -244,7 +244,7 @@ def test_exec_checks_queued_commands_against_the_current_rights() -> None:
 
 
 @pytest.mark.parametrize("lines", [("RAFT INVITE",), ("MULTI", "RAFT INVITE", "EXEC")])
-def test_an_invitation_needs_current_users_on_a_confirmed_connection_too(lines) -> None:
+def test_invite_command_needs_up_to_date_acl_users_even_on_an_authenticated_connection(lines) -> None:
     node = Follower(OLD)
     node.send("AUTH ann old")
     node.confirm(OLD)
@@ -256,7 +256,7 @@ def test_an_invitation_needs_current_users_on_a_confirmed_connection_too(lines) 
     assert node.commands() == []
 
 
-def test_backup_request_waits_for_its_own_confirmation_round() -> None:
+def test_backup_request_waits_for_its_own_confirmation_of_the_acl_users_by_the_leader() -> None:
     node = Follower(OLD)
     node.send("PING")
     node.gateway.on_receive(ConfirmUsers(at=Instant(1.0)))
@@ -266,7 +266,7 @@ def test_backup_request_waits_for_its_own_confirmation_round() -> None:
     assert node.gateway.users.confirmed_at == 1.0
 
 
-def test_the_mark_durable_new_users_before_later_messages() -> None:
+def test_store_tells_the_gateway_of_changed_users_before_later_published_messages() -> None:
     store, gateway = store_of(("a/ann", user("old")))
     gateway.take()
     changes = ((("a/ann", None),), (("p/0/a", "1"),))

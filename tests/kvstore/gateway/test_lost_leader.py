@@ -88,7 +88,7 @@ def test_briefly_partitioned_node_resumes_serving_in_the_same_term() -> None:
     assert len(writer.done) > 100
 
 
-def test_queued_requests_continue_the_numbering_when_the_leader_is_reachable_again() -> None:
+def test_gateway_continues_the_numbering_of_queued_requests_when_the_leader_is_reachable_again() -> None:
     node = OneNode()
     node.receive(b"INCR one\r\n")
     node.answer(1, replies.integer(1))

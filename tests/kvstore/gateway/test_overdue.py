@@ -15,7 +15,7 @@ def become_overdue(node: OneNode) -> None:
     node.ring(REPLY_TIMEOUT_S + 0.1)
 
 
-def test_an_overdue_request_is_not_sent_to_the_next_leader_because_it_may_have_made_the_last_one_hang() -> None:
+def test_gateway_does_not_resend_an_overdue_request_to_the_next_leader_as_it_may_have_hung_the_last() -> None:
     node = OneNode()
     node.receive(b"SUNIONSTORE a b c\r\n")
     become_overdue(node)
@@ -25,7 +25,7 @@ def test_an_overdue_request_is_not_sent_to_the_next_leader_because_it_may_have_m
     assert node.connections.sent == {1: f"-{NOT_RETRIED}\r\n".encode()}
 
 
-def test_the_leader_drops_the_replies_that_have_arrived_while_an_older_request_is_overdue() -> None:
+def test_leader_frees_cached_replies_that_the_gateway_received_while_an_older_request_is_overdue() -> None:
     node, leader = OneNode(), RequestDeduplicator("p", ME)
 
     def deliver() -> None:

@@ -38,14 +38,14 @@ class Scene:
         return sum(any(w.returned_at < read.at and w.number > read.number for w in writes) for read in reads)
 
 
-def test_reads_are_stale_at_a_replica_and_current_once_it_is_the_named_master() -> None:
+def test_readonly_client_gets_stale_reads_at_a_replica_and_current_ones_once_it_is_the_master() -> None:
     scene = Scene(REPLICA)
     assert scene.stale_reads() > 0
     scene.change(MASTER)
     assert scene.stale_reads() == 0
 
 
-def test_a_client_of_the_master_keeps_current_reads_when_another_is_named() -> None:
+def test_readonly_client_of_the_master_keeps_current_reads_when_another_node_becomes_master() -> None:
     scene = Scene(MASTER)
     assert scene.stale_reads() == 0
     scene.change(REPLICA)
@@ -53,7 +53,9 @@ def test_a_client_of_the_master_keeps_current_reads_when_another_is_named() -> N
 
 
 @pytest.mark.parametrize(("writes", "is_served"), [(0.0, True), (0.1, False)])
-def test_without_a_majority_the_master_serves_only_clients_that_never_wrote(writes: float, is_served: bool) -> None:
+def test_master_without_a_majority_serves_stale_reads_only_to_clients_that_never_wrote(
+    writes: float, is_served: bool
+) -> None:
     scene = Scene(MASTER, writes=writes)
     scene.reads(1.5)
     scene.reader.next_words = lambda: [("GET", "count")]

@@ -36,7 +36,7 @@ def after_failed_watch(stage: str = "unsent") -> Follower:
 
 
 @pytest.mark.parametrize("stage", ["login", "unsent", "sent"])
-def test_exec_is_refused_once_after_a_failed_watch(stage: str) -> None:
+def test_exec_is_refused_once_after_a_watch_that_failed_in_an_outage(stage: str) -> None:
     node = after_failed_watch(stage)
     node.send(*TRANSACTION)
     assert (node.replies(), "EXEC" in node.commands()) == (["OK", "QUEUED", "EXECABORT"], False)
@@ -45,7 +45,7 @@ def test_exec_is_refused_once_after_a_failed_watch(stage: str) -> None:
 
 
 @pytest.mark.parametrize("lines", [("UNWATCH",), ("MULTI", "DISCARD")])
-def test_a_failed_watch_ends_like_any_other(lines) -> None:
+def test_watch_that_failed_in_an_outage_is_cleared_like_any_other_watch(lines) -> None:
     node = after_failed_watch()
     node.send(*lines, *TRANSACTION)
     assert node.commands() == ["EXEC"]
@@ -64,7 +64,7 @@ def test_exec_replies_nil_if_one_of_several_watches_has_failed(monkeypatch) -> N
 
 
 @pytest.mark.parametrize("line", ["AUTH ann old", "CLIENT REPLY OFF", "SUBSCRIBE a", "PSUBSCRIBE a*", "MONITOR"])
-def test_the_connection_is_closed_after_a_refused_change_of_mode(line: str) -> None:
+def test_connection_is_closed_after_a_command_that_changes_its_mode_is_refused_in_an_outage(line: str) -> None:
     node = Follower(OLD, is_running=False)
     node.send(line, "SET a 1")
     node.wait(REPLY_TIMEOUT_S)

@@ -114,7 +114,9 @@ def transaction(*commands: tuple[str, ...]) -> Call:
 
 
 @pytest.mark.parametrize(("setup", "removal"), REMOVALS, ids=[words[0] for _, words in REMOVALS])
-def test_removal_beyond_the_size_of_a_request_has_the_same_result_in_a_small_entry(setup, removal, monkeypatch) -> None:
+def test_bulk_deletion_larger_than_a_request_is_logged_as_a_small_entry_with_the_same_result(
+    setup, removal, monkeypatch
+) -> None:
     unlimited, limited = Log(*setup), Log(*setup)
     expected = unlimited.commit(call(*removal))
     assert not is_packed(unlimited.changes)
@@ -126,7 +128,7 @@ def test_removal_beyond_the_size_of_a_request_has_the_same_result_in_a_small_ent
 
 
 @pytest.mark.parametrize(("setup", "trim"), [(LIST, "LTRIM k -1100 -1"), (STREAM, "XTRIM k MAXLEN 1100")])
-def test_trim_does_not_rewrite_large_members_that_it_keeps(setup, trim) -> None:
+def test_trimming_a_collection_does_not_rewrite_the_large_members_that_it_keeps(setup, trim) -> None:
     log = Log(*setup)
     log.commit(call(*trim.split()), version=STREAMS)
     assert sum(content is not None for _, content in log.changes) <= 2
@@ -139,7 +141,7 @@ def test_bulk_deletions_are_not_used_before_all_nodes_support_them(monkeypatch) 
     assert log.changes == ()
 
 
-def test_transaction_that_restores_what_it_removed_is_still_limited(monkeypatch) -> None:
+def test_transaction_that_removes_and_readds_many_members_is_still_subject_to_the_write_size_limit(monkeypatch) -> None:
     log = Log(*SET)
     lower_limit(monkeypatch)
     reply = log.commit(transaction(("SREM", "k", *NAMES[::2]), ("SADD", "k", *NAMES[::2])))

@@ -54,7 +54,7 @@ def test_collection_has_the_same_members_as_a_dict_after_the_same_changes(
     assert left_over.take(1) == []
 
 
-def test_members_with_the_same_hash_are_scanned_in_one_step(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_collection_scan_returns_members_with_the_same_hash_in_one_step(monkeypatch: pytest.MonkeyPatch) -> None:
     """`plumless` and `buckeroo` have the same hash, so no cursor can separate them."""
     monkeypatch.setattr(collection, "_LEAF_MAX", 1)
     tree, known = made([("plumless", ""), ("buckeroo", ""), ("other", "")])

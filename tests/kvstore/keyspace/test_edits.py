@@ -50,7 +50,9 @@ def holding(text: str) -> Keyspace:
         (("GETEX", "k", "PX", "9"), "e2:1009:1::"),
     ],
 )
-def test_only_the_difference_is_logged_if_the_string_is_large_and_all_nodes_support_it(command, edit) -> None:
+def test_only_the_difference_of_a_changed_string_is_logged_if_it_is_large_and_all_nodes_support_that(
+    command, edit
+) -> None:
     assert executed(holding(LARGE), 2, command).for_log() == (((NAME, edit),), EDITS)
     for batch in (
         executed(holding(LARGE), 2, command, version=EDITS - 1),
@@ -113,7 +115,7 @@ def test_all_log_readers_get_the_same_state_from_string_edits_as_from_whole_reco
         assert feed.read(since, follow) == whole_feed.read(since, follow)
 
 
-def test_a_snapshot_counts_an_edited_string_once() -> None:
+def test_snapshot_size_counts_an_edited_string_once() -> None:
     state = AppliedState()
     state.add([(NAME, f"s0::{LARGE}")])
     for index in range(1, 4):

@@ -9,7 +9,7 @@ from kvstore.keyspace.lazy_free import SortedDrain
 
 
 @pytest.mark.parametrize("count", [0, 1, 99, 100, 101, 1_000])
-def test_sorted_drain_returns_each_name_once_in_order_and_in_bounded_steps(
+def test_lazy_freeing_returns_each_member_name_once_in_order_and_in_bounded_steps(
     count: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(lazy_free, "SORTED_AT_ONCE", 100)

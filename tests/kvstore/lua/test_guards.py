@@ -48,7 +48,7 @@ def compile_errors(text: str) -> list[str | None]:
         "return function() return function(a, b, c, d, --[[ ) ]] ...) return {...} end end",
     ],
 )
-def test_a_vararg_function_with_many_parameters_is_compiled_only_after_rewriting(function: str) -> None:
+def test_lua_vararg_function_with_many_parameters_is_compiled_only_after_rewriting(function: str) -> None:
     assert compile_errors(BEFORE + function) == [None] * 3
 
     runtime = lua51.LuaRuntime()
@@ -67,11 +67,11 @@ def test_a_vararg_function_with_many_parameters_is_compiled_only_after_rewriting
         "function t.g(a, b, c, d, e) return 'function(a, b, c, d, ...) return ... end' end",
     ],
 )
-def test_vararg_guard_lets_other_lua_functions_compile(function: str) -> None:
+def test_guard_against_unsafe_lua_vararg_functions_lets_other_functions_compile(function: str) -> None:
     assert compile_errors(BEFORE + function) == [None] * 3
 
 
-def test_sandbox_functions_pass_the_vararg_guard() -> None:
+def test_lua_sandbox_functions_pass_the_guard_against_unsafe_vararg_functions() -> None:
     """Scripts call them, with any number of arguments."""
     texts = [path.read_text("latin-1") for path in Path(kvstore.lua.__file__).parent.glob("*.lua")]
     assert {ENGINE.compile(sha1hex(text), text) for text in texts} == {None}

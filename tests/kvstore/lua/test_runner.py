@@ -62,7 +62,9 @@ def test_the_scripts_of_a_transaction_share_the_time_limit_and_the_next_request_
         (request("INCR", "a"), False),
     ],
 )
-def test_gateway_marks_a_script_that_it_resends_to_a_new_leader(data: bytes, is_marked: bool) -> None:
+def test_gateway_marks_a_script_that_it_resends_to_a_new_leader_for_isolated_execution(
+    data: bytes, is_marked: bool
+) -> None:
     node = OneNode()
     node.receive(data)
     node.lead(2)

@@ -162,7 +162,7 @@ def test_corrupted_rdb_file_without_a_checksum_raises_only_format_errors(server,
 
 
 @pytest.mark.parametrize(("length", "added"), [(0, 3), (1, 1), (3, 3), (2**64 - 1, 3)])
-def test_stream_with_a_wrong_recorded_length_is_read_from_its_entries(length, added):
+def test_rdb_stream_with_a_wrong_recorded_length_is_read_from_its_entries(length, added):
     """Redis 7.0.0 wrote such streams, and every Redis loads them."""
     entries = [("1-1", "a", "b"), ("2-1", "a", "c")]
     parts = list(streams.encode_stream(entries, StreamState("2-1", "0-0", added), 2, pads=False))

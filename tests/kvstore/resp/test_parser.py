@@ -30,7 +30,9 @@ def read(pieces: list[bytes], limits: Limits = LIMITS) -> tuple[list[Request], s
 
 
 @given(st.lists(st.lists(ARGUMENT, min_size=1, max_size=4), max_size=5), st.data())
-def test_requests_are_parsed_the_same_however_the_input_is_split(sent: list[list[bytes]], data: st.DataObject) -> None:
+def test_resp_requests_are_parsed_the_same_however_the_input_is_split(
+    sent: list[list[bytes]], data: st.DataObject
+) -> None:
     whole = b"".join(request(*words) for words in sent)
     cuts = sorted(data.draw(st.lists(st.integers(0, len(whole)), max_size=4)))
     pieces = [whole[start:end] for start, end in zip([0, *cuts], [*cuts, len(whole)], strict=True)]
@@ -38,14 +40,14 @@ def test_requests_are_parsed_the_same_however_the_input_is_split(sent: list[list
 
 
 @pytest.mark.parametrize("byte", b"01239*$-\r\n \0\xc3\xff")
-def test_corrupted_request_is_parsed_the_same_whole_and_byte_by_byte(byte):
+def test_corrupted_resp_request_is_parsed_the_same_whole_and_byte_by_byte(byte):
     whole = request("SET", "", "$1")
     for place in range(len(whole)):
         data = whole[:place] + bytes([byte]) + whole[place + 1 :]
         assert read([data], UNAUTHENTICATED_LIMITS) == read([bytes([each]) for each in data], UNAUTHENTICATED_LIMITS)
 
 
-def test_parser_limits_also_apply_to_a_single_short_request():
+def test_resp_parser_limits_also_apply_to_a_single_short_request():
     assert read([request(*"abcdefghijk")], UNAUTHENTICATED_LIMITS) == ([], "unauthenticated multibulk length")
 
 
@@ -82,7 +84,7 @@ def test_oversized_request_is_rejected_before_it_is_buffered(data: bytes, wrong:
         tracemalloc.stop()
 
 
-def test_parser_allocates_no_memory_for_arguments_that_are_only_announced() -> None:
+def test_resp_parser_allocates_no_memory_for_arguments_that_are_only_announced() -> None:
     tracemalloc.start()
     try:
         assert read([b"*1000000\r\n$4\r\nMGET\r\n"]) == ([], "")

@@ -70,7 +70,7 @@ def test_client_unblock_ends_a_blocking_command_permanently(
     assert (node.ask("RPUSH q x"), node.ask("LLEN q"), node.ask(f"CLIENT UNBLOCK {node.app.connection}")) == (1, 1, 0)
 
 
-def test_xread_from_the_end_of_a_stream_counts_as_one_command(node: Follower) -> None:
+def test_xread_from_the_end_of_a_stream_counts_as_one_command_in_the_statistics(node: Follower) -> None:
     node.app.ask("XREAD BLOCK 0 STREAMS s $")
     node.ask(f"CLIENT UNBLOCK {node.app.connection}")
     assert (node.app.heard, node.counts("xread")) == (b"*-1\r\n", (1, 0, 0))
@@ -140,7 +140,9 @@ def test_the_slow_log_is_bounded_and_has_no_password(node: Follower) -> None:
     ]
 
 
-def test_commands_and_errors_are_counted_alone_in_pipelines_and_in_transactions(node: Follower) -> None:
+def test_command_statistics_count_commands_and_errors_sent_alone_in_pipelines_and_in_transactions(
+    node: Follower,
+) -> None:
     node.app.ask("SET a x")
     node.app.ask("incr a")
     node.app.ask("INCR b", "INCR a", "HGET a f")
@@ -188,5 +190,5 @@ def test_a_transaction_cannot_kill_clients(node: Follower) -> None:
 
 
 @pytest.mark.parametrize("command", ["INVITE", "PROMOTE 0002 a", "REMOVE 0002 a", "TRANSFER 0002 a", "UPGRADE a"])
-def test_a_transaction_cannot_change_the_cluster(node: Follower, command: str) -> None:
+def test_transaction_cannot_contain_commands_that_change_the_cluster(node: Follower, command: str) -> None:
     assert b"EXECABORT" in node.admin.ask("MULTI", f"RAFT {command}", "EXEC")

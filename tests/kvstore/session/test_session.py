@@ -132,7 +132,7 @@ def test_large_unread_reply_holds_back_further_requests() -> None:
     assert len(connection.calls()) == 2
 
 
-def test_few_requests_are_in_flight_until_the_first_reply_arrives() -> None:
+def test_connection_has_few_requests_in_flight_until_its_first_reply_arrives() -> None:
     """The size of the replies is unknown at first; each short reply doubles the window."""
     connection = session(initial_window=1, in_flight_max=5)
     connection.receive(request("GET", "a") * 20)

@@ -29,7 +29,7 @@ def test_single_command_fast_path_equals_the_general_path_for_every_command(pass
     assert short == [outcome(password, *story) for story in stories]
 
 
-def test_largest_call_that_skips_the_size_check_fits_into_a_message():
+def test_largest_request_that_skips_the_size_check_fits_into_a_peer_message():
     assert call_bytes(("\x01" * Limits().argument_bytes_max,) * pipeline._FEW_ARGUMENTS) <= PART_BYTES_MAX
 
 

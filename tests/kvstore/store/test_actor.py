@@ -51,5 +51,7 @@ def largest_snapshot_step(keys: int, writes: int) -> int:
 
 
 @pytest.mark.parametrize(("keys", "least", "most"), [(1000, 0, 0), (2400, 1900, 2000), (1_000_000, 450, 550)])
-def test_hot_keys_are_collected_for_longer_but_snapshot_steps_stay_small(keys: int, least: int, most: int) -> None:
+def test_snapshot_writer_collects_writes_to_hot_keys_for_longer_but_keeps_its_steps_small(
+    keys: int, least: int, most: int
+) -> None:
     assert least <= largest_snapshot_step(keys, writes=8000) <= most

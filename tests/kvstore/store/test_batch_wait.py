@@ -29,25 +29,25 @@ def test_single_client_never_waits_for_a_batch_even_on_new_connections() -> None
     assert leader.alarms == []
 
 
-def test_a_client_that_was_just_answered_joins_the_next_batch() -> None:
+def test_client_that_was_just_answered_joins_the_leaders_next_write_batch() -> None:
     leader = leader_with_one_answered_and_one_waiting()
     leader.take(WRITE, connection=1)
     assert writes_per_entry(leader) == [1, 2]
 
 
-def test_client_that_returns_with_a_read_ends_the_batch_wait() -> None:
+def test_leader_stops_waiting_to_fill_a_write_batch_when_the_client_returns_with_a_read() -> None:
     leader = leader_with_one_answered_and_one_waiting()
     leader.take(call("GET", "a"), connection=1)
     assert writes_per_entry(leader) == [1, 1]
 
 
-def test_the_batch_starts_without_a_client_that_does_not_return() -> None:
+def test_leader_starts_a_write_batch_without_a_client_that_does_not_return() -> None:
     leader = leader_with_one_answered_and_one_waiting()
     leader.ring()
     assert writes_per_entry(leader) == [1, 1]
 
 
-def test_a_batch_that_is_large_already_does_not_wait() -> None:
+def test_leader_does_not_wait_to_fill_a_write_batch_that_is_already_large() -> None:
     wait = BatchWait(BASE_S)
     wait.begin(answered=10, waiting=CLIENTS_ENOUGH)
     assert not wait.is_on
@@ -64,7 +64,7 @@ def waits_of(wait: BatchWait, batches: int, *, clients_return: bool) -> int:
     return waits
 
 
-def test_batch_waits_become_rare_while_clients_do_not_return_and_resume_when_they_do() -> None:
+def test_leader_rarely_waits_to_fill_a_batch_while_clients_do_not_return_and_resumes_when_they_do() -> None:
     wait = BatchWait(BASE_S)
     assert waits_of(wait, 1000, clients_return=False) <= 10
     assert waits_of(wait, 1000, clients_return=True) >= 1000 - SKIPPED_MAX

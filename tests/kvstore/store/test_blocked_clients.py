@@ -230,7 +230,7 @@ def test_gateway_periodically_reports_its_blocked_clients_to_the_leader() -> Non
     assert [each.waiting for each in node.wire.only(Forward)] == [(1,)]
 
 
-def test_cached_replies_are_repeated_on_request_but_not_for_a_selective_acknowledgement() -> None:
+def test_leader_resends_cached_replies_for_a_repeated_request_but_not_for_a_selective_acknowledgement() -> None:
     nodes = Nodes()
     reply = nodes.ask("0002", "GET", "k", at=1.0)
     assert list(reply) == [("0002", 1)]

@@ -150,7 +150,9 @@ class Cluster:
 
 
 @pytest.mark.parametrize("seed", range(sized(12)))
-def test_each_complete_mirror_copy_equals_the_state_at_its_index(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_copy_built_from_the_change_feed_equals_the_state_at_its_index_whenever_it_is_complete(
+    seed: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(state_pages, "PAGE_RECORDS", (2, 3, 5)[seed % 3])
     monkeypatch.setattr(state_pages, "RANGES_MAX", 2)
     monkeypatch.setattr(change_buffer, "RENAMED_MEMBERS_MAX", 5)
@@ -181,7 +183,7 @@ def test_change_feed_mirror_that_falls_too_far_behind_starts_again(monkeypatch: 
 
 
 @pytest.mark.parametrize("size", [3, 2_500])
-def test_collection_renamed_into_the_followed_prefix_is_mirrored_with_its_members(size: int) -> None:
+def test_change_feed_mirrors_a_collection_renamed_into_the_followed_prefix_with_its_members(size: int) -> None:
     cluster = Cluster(0)
     cluster.write(("SADD", "out:new", *map(str, range(size))), ("SADD", "in:set", "old"))
     copies = cluster.mirror()
@@ -221,7 +223,7 @@ def large_set(key: str, first: int = 0) -> tuple[str, ...]:
     ],
     ids=["the key being paged is replaced", "changes need several replies"],
 )
-def test_mirror_stays_correct_when_collections_change_between_two_pages(
+def test_change_feed_mirror_stays_correct_when_collections_change_between_two_pages(
     entries: list, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(change_buffer, "SCANNED_CHANGES_MAX", 1_000)
@@ -233,7 +235,7 @@ def test_mirror_stays_correct_when_collections_change_between_two_pages(
         assert next(copies) == cluster.states[cluster.index]
 
 
-def test_mirror_stays_correct_with_more_large_renames_than_a_cursor_has_ranges() -> None:
+def test_change_feed_mirror_stays_correct_with_more_large_renames_than_a_cursor_has_ranges() -> None:
     cluster = Cluster(0)
     cluster.write(*(large_set(f"out:{number}") for number in range(10)))
     cluster.before_second_request = [[("RENAME", f"out:{number}", f"in:{number}") for number in range(10)]]

@@ -27,13 +27,13 @@ def taken(asker: RequestDeduplicator, message: Forward) -> list[int]:
     return [number for number, _ in asker.take(message)]
 
 
-def test_out_of_order_requests_are_accepted_once_the_gap_is_filled() -> None:
+def test_leader_accepts_out_of_order_forwarded_requests_once_the_gap_is_filled() -> None:
     asker = RequestDeduplicator("p", NODE)
     assert taken(asker, forward(3, 4)) == taken(asker, forward(5, 8)) == []
     assert taken(asker, forward(1, 6)) == [1, 2, 3, 4, 5, 6, 7, 8]
 
 
-def test_out_of_order_buffer_is_freed_when_a_resend_covers_its_requests() -> None:
+def test_leader_frees_its_buffer_of_out_of_order_requests_when_a_resend_covers_them() -> None:
     asker = RequestDeduplicator("p", NODE)
     for _ in range(3):
         first = asker.taken + 2

@@ -13,7 +13,7 @@ from tests.kvstore.single_leader import NOW_MS, Leader, call
 
 
 @pytest.mark.parametrize(("version", "expected"), [(ENTRY_TIMES, NOW_MS), (ENTRY_TIMES - 1, UNSET)])
-def test_entry_has_its_time_once_all_members_support_that(version, expected) -> None:
+def test_log_entry_has_a_timestamp_once_all_members_support_that(version, expected) -> None:
     leader = Leader()
     leader.led.usable = Usable(version=version)
     leader.take(call("SET", "a", "1"))
@@ -22,7 +22,7 @@ def test_entry_has_its_time_once_all_members_support_that(version, expected) -> 
     assert proposal.needs < ENTRY_TIMES
 
 
-def test_entry_has_no_time_while_the_clocks_disagree() -> None:
+def test_log_entry_has_no_timestamp_while_the_clocks_disagree() -> None:
     leader = Leader()
     leader.led.usable = Usable(version=ENTRY_TIMES)
     leader.ask(call("SET", "a", "1", "PX", "1"))
@@ -32,7 +32,7 @@ def test_entry_has_no_time_while_the_clocks_disagree() -> None:
 
 
 @pytest.mark.parametrize("value", ["short", "long" * 1000])
-def test_stored_entry_keeps_its_time(value) -> None:
+def test_stored_log_entry_keeps_its_timestamp(value) -> None:
     entry = Entry(term=1, batch=Batch(changes=(("k/0.0/a", value),), answers=(), unix_ms=NOW_MS))
     index, term, write, checksum = entry_row(1, entry)
     assert entry_from((index, term, write.encode() if isinstance(write, str) else write, checksum)) == entry

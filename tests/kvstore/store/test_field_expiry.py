@@ -58,7 +58,7 @@ class Data:
         ("HSETEX h FXX FIELDS 1 old 3", ":0"),
     ],
 )
-def test_an_expired_field_is_invisible_and_stays_so_if_the_clock_goes_back(line: str, reply: str) -> None:
+def test_expired_hash_field_is_invisible_and_stays_so_if_the_clock_goes_back(line: str, reply: str) -> None:
     data = Data()
     assert data.run("HGET h old", at=1999) == "$1 1"
     assert data.run(line, at=2000) == reply
@@ -67,7 +67,7 @@ def test_an_expired_field_is_invisible_and_stays_so_if_the_clock_goes_back(line:
 
 
 @pytest.mark.parametrize("line", ["HSET h old 1", "HSETNX h old 1", "HINCRBY h old 1", "HINCRBYFLOAT h old 1"])
-def test_a_write_to_an_expired_field_creates_it_without_a_ttl(line: str) -> None:
+def test_write_to_an_expired_hash_field_creates_it_without_a_ttl(line: str) -> None:
     data = Data()
     data.run(line, at=2000)
     assert data.run("HGET h old", at=9000) == "$1 1"
@@ -158,7 +158,7 @@ def test_the_leader_deletes_no_field_whose_ttl_the_same_entry_changes() -> None:
 
 
 @pytest.mark.parametrize("words", [("MOVE", "list", "0"), ("SWAPDB", "0", "1")])
-def test_a_list_from_another_database_wakes_a_blocked_client(words: tuple[str, ...]) -> None:
+def test_list_moved_from_another_database_wakes_a_blocked_client(words: tuple[str, ...]) -> None:
     leader = Leader(("k/1.0/list", "l1::l1.0"), ("m/1.0/l1.0/8000000000000000", "a"))
     leader.take(call("BLPOP", "list", "0"), connection=2)
     leader.ask(Call(db=1, protocol=2, arguments=words))

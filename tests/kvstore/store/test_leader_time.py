@@ -51,7 +51,7 @@ class LeadingStore:
         return int(dict(proposed.batch.changes)["k/0.0/key"].split(":")[1]) - 100_000
 
 
-def test_timer_message_that_waited_behind_a_request_does_not_set_the_time_back() -> None:
+def test_delayed_timer_message_does_not_set_the_leaders_time_back() -> None:
     leader = LeadingStore()
     leader.write(at=2.0)
     leader.write(at=2.0)

@@ -65,7 +65,7 @@ def test_new_leader_aborts_exec_on_a_missing_key_even_if_another_client_watches_
     assert execute(successor, watched) == ABORTED
 
 
-def test_least_recently_watched_missing_keys_are_evicted_from_tracking():
+def test_least_recently_watched_missing_keys_are_evicted_from_the_leaders_watch_tracking():
     missing, (first, second, third) = MissingKeys(), (letter * (BYTES_MAX * 2 // 5) for letter in "abc")
     for key in first, second, first, third:
         missing.watch(0, key, 1)

@@ -83,7 +83,9 @@ def test_pipeline_continues_only_after_a_read_of_another_client_is_confirmed(fil
 
 
 @pytest.mark.parametrize("expensive", EXPENSIVE)
-def test_expensive_requests_of_many_clients_do_not_hold_up_the_mailbox(filled: Leader, expensive: str) -> None:
+def test_expensive_requests_of_many_clients_do_not_block_the_mailbox_of_the_store_actor(
+    filled: Leader, expensive: str
+) -> None:
     for connection in range(5):
         filled.take(EXPENSIVE[expensive], connection=connection)
     (first,) = filled.consensus.take()
@@ -91,7 +93,7 @@ def test_expensive_requests_of_many_clients_do_not_hold_up_the_mailbox(filled: L
     assert len(served(filled)) == 5
 
 
-def test_cheap_pipelines_share_one_entry() -> None:
+def test_cheap_pipelines_of_several_clients_share_one_log_entry() -> None:
     leader = Leader()
     leader.take(call("SET", "first", "1"))
     for connection in range(2, 22):

@@ -17,7 +17,7 @@ def steps(first: int, last: int, records: int = MERGED_RECORDS_MAX) -> list[Save
     ]
 
 
-def test_snapshot_steps_added_together_are_sent_at_intervals() -> None:
+def test_snapshot_writer_sends_steps_that_were_added_together_at_intervals() -> None:
     log_store, told_at = Probe(), []
     saving = SnapshotWriter(log_store)
     for step in steps(1, 4):
@@ -42,7 +42,7 @@ def test_queue_of_snapshot_steps_is_bounded_and_keeps_its_order() -> None:
     assert log_store.told == steps(1, 5)
 
 
-def test_snapshot_steps_with_writes_are_delayed_less_than_those_with_deletions() -> None:
+def test_snapshot_writer_delays_steps_with_writes_less_than_those_with_deletions() -> None:
     log_store = Probe()
     saving = SnapshotWriter(log_store)
     for index, content in enumerate((None, None, None, "x", "x", None), 1):

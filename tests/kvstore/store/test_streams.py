@@ -202,7 +202,7 @@ def test_sorted_index_returns_ranges_that_span_several_chunks() -> None:
 
 
 @pytest.mark.parametrize("line", [GROUP_READ, "XREAD BLOCK 0 STREAMS s 99999"])
-def test_idle_stream_readers_add_no_lookups_to_a_new_entry(line, monkeypatch) -> None:
+def test_idle_blocked_stream_readers_add_no_lookups_to_xadd(line, monkeypatch) -> None:
     clients = Clients("XGROUP CREATE s g $ MKSTREAM", GROUP_READ.format("first"), *map(line.format, range(200)))
     lookups, is_ready = [], BatchExecutor.is_ready
     monkeypatch.setattr(BatchExecutor, "is_ready", lambda *arguments: lookups.append(1) or is_ready(*arguments))
@@ -210,7 +210,7 @@ def test_idle_stream_readers_add_no_lookups_to_a_new_entry(line, monkeypatch) ->
     assert len(lookups) == 2
 
 
-def test_idle_stream_readers_do_not_hide_those_of_another_group_or_position() -> None:
+def test_xadd_wakes_matching_blocked_readers_behind_idle_ones_of_another_group_or_position() -> None:
     idle = ("XREAD BLOCK 0 STREAMS s 9", GROUP_READ.format("a"), GROUP_READ.format("b"))
     others = ("XREADGROUP GROUP h c BLOCK 0 STREAMS s >", "XREAD BLOCK 0 STREAMS s 0")
     clients = Clients("XGROUP CREATE s g $ MKSTREAM", "XGROUP CREATE s h $", *idle, *others)
