@@ -44,7 +44,7 @@ class AdminNode:
         ),
     ],
 )
-def test_only_unreachable_voters_are_reported_and_only_without_a_quorum(silent, learners, missing) -> None:
+def test_admin_commands_report_only_unreachable_voters_and_only_without_a_quorum(silent, learners, missing) -> None:
     known = AdminNode(silent=silent, learners=learners)
     assert known.administration.missing() == known.ask("members")["missing"] == missing
 
@@ -77,11 +77,11 @@ def test_leadership_transfer_to_an_unreachable_node_is_refused() -> None:
     assert (said["ruling"], said["reason"]) == ("refused", "node 0002 is unreachable")
 
 
-def test_members_does_not_name_an_unreachable_leader() -> None:
+def test_members_command_does_not_name_an_unreachable_leader() -> None:
     assert [AdminNode(leader=B, silent=silent).ask("members")["leader"] for silent in ((), (B,))] == ["0002", ""]
 
 
-def test_members_shows_no_lag_for_a_node_the_leader_never_reached() -> None:
+def test_members_command_shows_no_lag_for_a_node_the_leader_never_reached() -> None:
     known = AdminNode(silent=(B,))
     others = tuple(Seen(node=node, match_index=0 if node in {B, C} else 7, silent_ms=0) for node in (B, C, D))
     known.administration.surveyed = Surveyed(last_index=9, others=others)

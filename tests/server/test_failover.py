@@ -45,7 +45,7 @@ def test_brief_peer_stall_causes_no_failover() -> None:
         assert policy.observe(observation, Instant(at)) is None
 
 
-def test_a_lost_peer_is_announced_once_and_so_is_its_return() -> None:
+def test_sentinel_events_announce_a_lost_peer_once_and_also_its_return() -> None:
     policy = healthy()
     assert policy.observe(seen(2), Instant(1)) is None
     message = told(policy, seen(2), 1 + DOWN_AFTER_S)
@@ -54,12 +54,12 @@ def test_a_lost_peer_is_announced_once_and_so_is_its_return() -> None:
     assert told(policy, seen(), 61).returned == (node(2),)
 
 
-def test_a_removed_member_is_announced_and_a_new_one_is_listed() -> None:
+def test_sentinel_announces_a_removed_member_and_lists_a_new_one() -> None:
     message = told(healthy(), seen(members=(3, 4)), 1)
     assert (message.lost, message.returned, message.topology.others) == ((node(2),), (), (node(3), node(4)))
 
 
-def test_node_without_quorum_names_no_master_and_dismisses_clients_once() -> None:
+def test_node_without_quorum_names_no_master_and_disconnects_clients_once() -> None:
     policy = healthy()
     for start in (10, 100):
         assert policy.observe(seen(2, 3), Instant(start)) is None
@@ -71,7 +71,7 @@ def test_node_without_quorum_names_no_master_and_dismisses_clients_once() -> Non
         assert told(policy, seen(), start + 51).topology.master == node(1)
 
 
-def test_node_started_without_quorum_names_no_master_and_dismisses_no_client() -> None:
+def test_node_started_without_quorum_names_no_master_and_disconnects_no_client() -> None:
     policy = FailoverPolicy()
     assert told(policy, seen(2, 3), 0).topology.master is None
     assert policy.observe(seen(2, 3), Instant(60)) is None
@@ -83,7 +83,7 @@ def test_failover_delays_scale_with_the_election_timeout() -> None:
     assert policy.observe(seen(2, 3), Instant(1 + DISMISS_AFTER_S)) is None
 
 
-def test_stopping_node_names_a_reachable_voter_then_closes_all_clients() -> None:
+def test_stopping_node_names_a_reachable_voter_as_master_then_closes_all_clients() -> None:
     policy, observation = healthy(), seen(2, members=(2, 3, 4), learner=3)
     policy.is_stopping = True
     message = told(policy, observation, 1)

@@ -73,7 +73,7 @@ def test_log_message_cannot_forge_a_line_or_fail_to_encode(log_format: Format, t
 
 
 @pytest.mark.parametrize("is_blocking", [True, False])
-def test_lines_for_a_full_pipe_are_dropped_counted_and_reported(is_blocking: bool, pipe: tuple[int, int]) -> None:
+def test_log_lines_for_a_full_pipe_are_dropped_counted_and_reported(is_blocking: bool, pipe: tuple[int, int]) -> None:
     reading, writing = pipe
     filling = fill(writing)
     os.set_blocking(writing, is_blocking)
@@ -96,7 +96,7 @@ def test_lines_for_a_full_pipe_are_dropped_counted_and_reported(is_blocking: boo
     assert expected == 1000
 
 
-def test_lines_lost_to_write_errors_are_reported_once_writing_works_again(pipe: tuple[int, int]) -> None:
+def test_log_lines_lost_to_write_errors_are_reported_once_writing_works_again(pipe: tuple[int, int]) -> None:
     closed, descriptor = os.pipe()
     os.close(closed)
     stream = LogStream(descriptor)

@@ -124,7 +124,7 @@ FAULTS = {"killed": 0.8, "frozen": 1.4, "cut off": 1.4, "stopping": 0.4}
 
 @pytest.mark.parametrize("size", [3, 5])
 @pytest.mark.parametrize("fault", FAULTS)
-def test_a_failed_master_is_replaced_once_and_does_not_return_as_master(fault: str, size: int) -> None:
+def test_failed_sentinel_master_is_replaced_once_and_does_not_return_as_master(fault: str, size: int) -> None:
     for seed in SEEDS:
         cluster = Cluster(seed, size)
         first = cluster.master()
@@ -139,7 +139,7 @@ def test_a_failed_master_is_replaced_once_and_does_not_return_as_master(fault: s
 
 
 @pytest.mark.parametrize("fault", FAULTS)
-def test_the_failure_and_return_of_another_node_change_nothing(fault: str) -> None:
+def test_failure_and_return_of_another_node_do_not_change_the_sentinel_master(fault: str) -> None:
     for seed in SEEDS:
         cluster = Cluster(seed)
         cluster.fail("stopping", 1)  # so that the node with the lowest id is not the master
@@ -154,7 +154,7 @@ def test_the_failure_and_return_of_another_node_change_nothing(fault: str) -> No
 
 
 @pytest.mark.parametrize(("may_pause", "seconds"), [(False, 0.6), (True, PAUSE_S)])
-def test_a_pause_of_the_master_changes_nothing(may_pause: bool, seconds: float) -> None:
+def test_pause_of_the_sentinel_master_does_not_replace_it(may_pause: bool, seconds: float) -> None:
     for seed in SEEDS:
         cluster = Cluster(seed)
         master = cluster.nodes[cluster.master()]
@@ -166,7 +166,7 @@ def test_a_pause_of_the_master_changes_nothing(may_pause: bool, seconds: float) 
         assert named | cluster.run(3.0) == {master.number}
 
 
-def test_a_master_that_reports_but_reads_nothing_is_kept_only_for_an_announced_pause() -> None:
+def test_sentinel_master_that_sends_but_reads_nothing_is_kept_only_for_an_announced_pause() -> None:
     cluster = Cluster(1)
     master = cluster.nodes[cluster.master()]
     master.may_pause = True
@@ -176,7 +176,7 @@ def test_a_master_that_reports_but_reads_nothing_is_kept_only_for_an_announced_p
     assert cluster.master(without=[master.number]) != master.number
 
 
-def test_a_removed_master_is_replaced_before_it_stops() -> None:
+def test_removed_sentinel_master_is_replaced_before_it_stops() -> None:
     cluster = Cluster(1)
     removed = cluster.master()
     cluster.members.remove(removed)
@@ -188,7 +188,7 @@ def test_a_removed_master_is_replaced_before_it_stops() -> None:
 
 
 @pytest.mark.parametrize("size", [3, 5, 7])
-def test_any_partial_partition_ends_with_one_master_that_stays(size: int) -> None:
+def test_any_partial_partition_ends_with_one_stable_sentinel_master(size: int) -> None:
     for seed in range(sized(50)):
         cluster = Cluster(seed, size)
         cluster.cut = {frozenset(pair) for pair in combinations(cluster.members, 2) if cluster.random.random() < 0.5}
@@ -199,7 +199,7 @@ def test_any_partial_partition_ends_with_one_master_that_stays(size: int) -> Non
         assert cluster.run(1.0) == {cluster.master()}
 
 
-def test_a_rolling_upgrade_names_only_upgraded_nodes_while_one_is_running() -> None:
+def test_rolling_upgrade_picks_only_upgraded_nodes_as_sentinel_master_while_one_is_running() -> None:
     for seed in SEEDS:
         cluster = Cluster(seed, old=(1, 2))
         assert cluster.master() == 3
@@ -211,7 +211,7 @@ def test_a_rolling_upgrade_names_only_upgraded_nodes_while_one_is_running() -> N
         assert cluster.master() == 1
 
 
-def test_a_node_of_an_older_release_is_named_if_no_other_can_be() -> None:
+def test_node_of_an_older_release_becomes_sentinel_master_if_no_other_can() -> None:
     assert Cluster(1, 4, old=(1, 2, 3), learners=(4,)).master() == 1
     cluster = Cluster(1, old=(1, 2))
     cluster.fail("stopping", 3)
@@ -219,17 +219,17 @@ def test_a_node_of_an_older_release_is_named_if_no_other_can_be() -> None:
     assert cluster.master() == 1
 
 
-def test_a_learner_is_not_named() -> None:
+def test_learner_is_not_chosen_as_sentinel_master() -> None:
     assert Cluster(1, 4, learners=(1,)).master() == 2
 
 
-def test_a_report_of_an_older_release_has_no_nomination() -> None:
+def test_reachability_report_of_an_older_release_nominates_no_sentinel_master() -> None:
     payload = REPORT_PREFIX + msgspec.json.encode({"node": "0002", "hears": {}})
     report = RelayRouter(name(1), [name(2)]).receive(payload, Instant(0))
     assert (report.nomination, report.is_candidate) == (None, None)
 
 
-def test_only_a_report_with_news_calls_for_an_early_update() -> None:
+def test_only_a_changed_reachability_report_triggers_an_early_update() -> None:
     sender, receiver = RelayRouter(name(2), [name(1)]), RelayRouter(name(1), [name(2)])
     news = []
     for nomination in (None, None, Nomination(epoch=1, node=name(2)), Nomination(epoch=1, node=name(2))):

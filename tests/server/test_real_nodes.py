@@ -137,7 +137,7 @@ def test_python_examples_in_the_clients_manual_run_as_printed(nodes, tmp_path, m
     assert capsys.readouterr().out.endswith("{'user:1': ('string', -1, 'Ann')}\n")
 
 
-def test_watch_prints_the_state_and_a_cursor_that_any_node_of_this_cluster_accepts(nodes) -> None:
+def test_watch_command_prints_the_state_and_a_cursor_that_any_node_of_this_cluster_accepts(nodes) -> None:
     first, second = (node.endpoint for node in nodes.all[:2])
     with first.connect() as client:
         client.hset("state:1", "name", "Ann")

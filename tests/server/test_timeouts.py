@@ -32,7 +32,7 @@ def test_default_timeout_options_give_the_default_settings() -> None:
 
 
 @pytest.mark.parametrize("text", ["1500", "1500ms", "1.5s"])
-def test_the_heartbeat_and_the_waits_follow_the_election_timeout(text: str) -> None:
+def test_heartbeat_interval_and_other_timeouts_scale_with_the_election_timeout(text: str) -> None:
     found = settings_of("--election-timeout", text)
     assert (found.election_timeout_min_ms, found.election_timeout_max_ms) == (1500, 2700)
     assert (found.heartbeat_ms, found.wait_scale) == (300, 3)
@@ -47,7 +47,7 @@ def test_the_heartbeat_and_the_waits_follow_the_election_timeout(text: str) -> N
         (["--election-timeout=3s", "--heartbeat=0"], "--heartbeat must be from 10ms to 1000ms, not 0ms"),
     ],
 )
-def test_timeouts_out_of_range_are_rejected(arguments: list[str], error: str) -> None:
+def test_timeout_options_out_of_range_are_rejected(arguments: list[str], error: str) -> None:
     with pytest.raises(ClusterError, match=error):
         settings_of(*arguments)
 

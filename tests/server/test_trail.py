@@ -51,7 +51,7 @@ def check_replay(directory, capsys) -> None:
 
 
 @pytest.mark.processes
-def test_node_that_served_redis_clients_replays_from_its_trail(tmp_path, capsys) -> None:
+def test_node_that_served_redis_clients_replays_from_its_audit_trail(tmp_path, capsys) -> None:
     with recorded_node(tmp_path, "--memory", "1") as address, contextlib.closing(asking(address)) as client:
         assert [client.ask("INCR", "n") for _ in range(20)] == list(range(1, 21))
         assert client.ask("SET", "brief", "x", "PX", "1") == "OK"
@@ -72,7 +72,7 @@ def test_node_that_served_redis_clients_replays_from_its_trail(tmp_path, capsys)
 
 
 @pytest.mark.processes
-def test_logins_with_the_nodes_password_are_replayed(tmp_path, capsys) -> None:
+def test_logins_with_the_node_password_replay_from_the_audit_trail(tmp_path, capsys) -> None:
     node, password_file, password = tmp_path / "node", tmp_path / "password", "a-long-secret-word"
     password_file.touch(0o600)
     password_file.write_text(password)

@@ -42,14 +42,14 @@ def seen(directory, until: LogPosition | None = None) -> dict[str, str]:
 SNAPSHOT = {"c": "3", "long": LONG, "ö": "name"}
 
 
-def test_image_applies_the_log_to_the_snapshot_up_to_the_commit_index(storage, tmp_path) -> None:
+def test_backup_image_applies_the_log_to_the_snapshot_up_to_the_commit_index(storage, tmp_path) -> None:
     assert seen(tmp_path, LogPosition(index=3, term=1)) == {**SNAPSHOT, "a": "1", "b": "ü"}
     assert seen(tmp_path, LogPosition(index=1, term=1)) == {**SNAPSHOT, "a": "1", "b": "ü"}, "the snapshot is committed"
     assert seen(tmp_path, LogPosition(index=4, term=1)) == {**SNAPSHOT, "a": "4", "b": "ü"}
     assert seen(tmp_path) == {**SNAPSHOT, "a": "6", "d": "5", "t/0000000000000005": "2"}
 
 
-def test_image_excludes_writes_made_while_it_is_read(storage, tmp_path) -> None:
+def test_backup_image_excludes_writes_made_while_it_is_read(storage, tmp_path) -> None:
     with open_image(tmp_path / "0001") as found:
         first = next(found.rows)
         storage.append((entry(2, c="7", e="8"),))
@@ -61,7 +61,7 @@ def test_image_excludes_writes_made_while_it_is_read(storage, tmp_path) -> None:
     assert seen(tmp_path)["c"] == "7"
 
 
-def test_image_waits_until_an_uncommitted_entry_is_replaced(storage, tmp_path, monkeypatch) -> None:
+def test_backup_image_waits_until_an_uncommitted_entry_is_replaced(storage, tmp_path, monkeypatch) -> None:
     """The disk may still hold entries that another leader has replaced."""
     looks = []
 
@@ -89,13 +89,13 @@ def test_image_waits_until_an_uncommitted_entry_is_replaced(storage, tmp_path, m
         ("DELETE FROM state", "the log state is missing"),
     ],
 )
-def test_image_of_damaged_storage_raises_backup_error(storage, damage, fault, tmp_path) -> None:
+def test_backup_image_of_damaged_storage_raises_backup_error(storage, damage, fault, tmp_path) -> None:
     storage._connection.execute(damage)
     with pytest.raises(BackupError, match=fault):
         seen(tmp_path)
 
 
-def test_edits_are_applied_to_the_snapshot_and_to_earlier_entries(storage, tmp_path) -> None:
+def test_backup_image_applies_string_edits_to_the_snapshot_and_to_earlier_entries(storage, tmp_path) -> None:
     key, other = "k/0.0/\xf6", "k/0.0/other"
     storage.save_snapshot(6, ((key, f"s3::{LONG}"),), 1)
     storage.append((entry(2, **{key: "e7::3:2000+1:a", other: "s7::b"}),))
@@ -109,7 +109,7 @@ def test_edits_are_applied_to_the_snapshot_and_to_earlier_entries(storage, tmp_p
         seen(tmp_path)
 
 
-def test_image_has_no_records_for_published_messages(storage, tmp_path) -> None:
+def test_backup_image_has_no_records_for_published_messages(storage, tmp_path) -> None:
     before = seen(tmp_path)
     storage.append((entry(2, **{"p/0/news": "secret", "p/s1/shard": "secret"}),))
     storage.sync()

@@ -16,7 +16,7 @@ ROWS = [
 ]
 
 
-def test_key_count_excludes_fields_scripts_and_old_generations() -> None:
+def test_backup_key_count_excludes_hash_fields_scripts_and_flushed_keys() -> None:
     for rows in (ROWS, ROWS[::-1]):
         keys = KeyCounter()
         assert (list(keys.among(rows)), keys.count) == (rows, 3)

@@ -33,7 +33,7 @@ def began(directory) -> AppliedState:
     return records_of_replica(directory, "0001", ("0002",))
 
 
-def test_salvage_takes_the_most_up_to_date_log(tmp_path, capsys) -> None:
+def test_restore_from_data_directories_takes_the_most_up_to_date_log(tmp_path, capsys) -> None:
     wrote(tmp_path / "old", "0001", 2, "a", "b", "c", "d")
     wrote(tmp_path / "old", "0002", 3, "a", "é")
     assert main(["--from", str(tmp_path / "old"), str(tmp_path / "new")]) == 0
@@ -41,7 +41,7 @@ def test_salvage_takes_the_most_up_to_date_log(tmp_path, capsys) -> None:
     assert ask(began(tmp_path / "new"), "GET", "k") == "$2\r\nÃ©\r\n"
 
 
-def test_salvage_from_a_minority_requires_the_incomplete_flag(tmp_path, capsys) -> None:
+def test_restore_from_the_data_directories_of_a_minority_requires_the_incomplete_flag(tmp_path, capsys) -> None:
     wrote(tmp_path / "old", "0001", 2, "a")
     assert main(["--from", str(tmp_path / "old"), str(tmp_path / "new")]) == 2
     assert "Found only 0001 of the voters 0001, 0002, 0003," in capsys.readouterr().err
@@ -58,7 +58,9 @@ def changed(directory, me: str, founders: tuple[str, ...], *standings: str) -> N
         storage.sync()
 
 
-def test_salvage_needs_a_majority_of_the_latest_configuration_and_drops_it(tmp_path, capsys) -> None:
+def test_restore_from_data_directories_needs_a_majority_of_the_latest_membership_and_discards_that(
+    tmp_path, capsys
+) -> None:
     changed(tmp_path / "1", "0001", ("0001",), "voter", "voter", "voter", "learner")
     arguments = ["--from", str(tmp_path / "1"), str(tmp_path / "new")]
     assert main(arguments) == 2
@@ -71,7 +73,7 @@ def test_salvage_needs_a_majority_of_the_latest_configuration_and_drops_it(tmp_p
         assert image.configuration is None
 
 
-def test_salvage_omits_the_configuration_record_of_a_snapshot(tmp_path) -> None:
+def test_restore_from_data_directories_omits_the_configuration_record_of_a_snapshot(tmp_path) -> None:
     configuration = Configuration(members=(Member(node="0001"), Member(node="0002")), next=3)
     records = (configuration_record(configuration), ("t/0000000000000001", "1"))
     with closing(SqliteStorage.open(tmp_path, me="0001", cluster=("0001",), version=VERSION_OF_CLUSTERS)) as storage:
@@ -84,7 +86,7 @@ def test_salvage_omits_the_configuration_record_of_a_snapshot(tmp_path) -> None:
         assert [name for name, _ in image.rows] == [b"t/0000000000000001"]
 
 
-def test_salvage_refuses_replicas_of_two_clusters(tmp_path, capsys) -> None:
+def test_restore_from_data_directories_refuses_replicas_of_two_clusters(tmp_path, capsys) -> None:
     wrote(tmp_path / "old", "0001", 2, "a")
     with closing(SqliteStorage.open(tmp_path / "other", me="0002", cluster=("0002",))):
         pass
@@ -115,7 +117,7 @@ def test_restore_refuses_an_invalid_source_or_target_with_the_reason(
 
 
 @pytest.mark.parametrize("archive", [*CLUSTERS, *REPLICAS], ids=lambda archive: archive.name)
-def test_salvage_reads_every_released_storage_format(archive, tmp_path) -> None:
+def test_restore_from_data_directories_reads_every_released_storage_format(archive, tmp_path) -> None:
     values = unpacked(archive, tmp_path)
     old = tmp_path / "node" / "data" if archive in REPLICAS else tmp_path / "node"
     assert main(["--incomplete", "--from", str(old), str(tmp_path / "new")]) == 0

@@ -40,14 +40,14 @@ def directory(tmp_path) -> Path:
     return tmp_path / "node"
 
 
-def test_image_has_no_sessions_and_no_messages(directory) -> None:
+def test_backup_image_has_no_client_sessions_and_no_published_messages(directory) -> None:
     with open_image(directory / IdentityFile(directory).identity().node) as image:
         names = [name for name, _ in image.rows]
     assert KEY[0].encode() in names
     assert not [name for name in names if name.startswith((b"s/", b"p/"))]
 
 
-def test_recover_deletes_the_sessions(directory) -> None:
+def test_recover_command_deletes_the_client_sessions(directory) -> None:
     assert recover.main([str(directory), "--yes"]) == 0
     with opened(directory) as storage:
         *_, last = (entry for part in storage.restored() if isinstance(part, Restored) for entry in part.entries)
@@ -55,7 +55,7 @@ def test_recover_deletes_the_sessions(directory) -> None:
     assert sorted(last.batch.changes) == [("s/new", None), ("s/old", None)]
 
 
-def test_restore_drops_the_messages_in_a_backup_of_an_earlier_release(tmp_path) -> None:
+def test_restore_drops_the_published_messages_in_a_backup_of_an_earlier_release(tmp_path) -> None:
     head = Head(release="0.2.0", version=12, cluster="c", index=5, term=1, taken_at="")
     rows = [(b"p/0/news", b"text"), (b"s/session", b"1 1 a "), (b"k/0.0/a", b"s1::b")]
     (tmp_path / "backup").write_bytes(b"".join(encode_backup(head, rows)))

@@ -90,7 +90,7 @@ def row_of(node) -> str:
     return f"#members tbody tr:nth-child({int(name_of(node))})"
 
 
-def test_a_frozen_node_is_shown(nodes, page) -> None:
+def test_web_console_shows_a_frozen_node(nodes, page) -> None:
     viewer, frozen, _ = nodes.all
     page.open(viewer)
     assert page.text("h1") == "Available · can lose 1 more node"
@@ -105,7 +105,7 @@ def test_a_frozen_node_is_shown(nodes, page) -> None:
     assert page.chrome.errors == []
 
 
-def test_a_full_disk_is_shown(nodes, page) -> None:
+def test_web_console_shows_a_full_disk(nodes, page) -> None:
     viewer, _, small = nodes.all
     if not small.endpoint.inside:
         pytest.skip("needs mount namespaces")
@@ -119,7 +119,7 @@ def test_a_full_disk_is_shown(nodes, page) -> None:
         filler.unlink()
 
 
-def test_a_killed_leader_is_shown_and_the_election_is_explained(nodes, page) -> None:
+def test_web_console_shows_a_killed_leader_and_explains_the_election(nodes, page) -> None:
     viewer, leader, _ = nodes.all
     page.open(viewer)
     name, row = name_of(leader), row_of(leader)
@@ -135,7 +135,7 @@ def test_a_killed_leader_is_shown_and_the_election_is_explained(nodes, page) -> 
     assert page.chrome.errors == []
 
 
-def test_the_page_says_when_its_node_stops_responding_and_links_to_the_others(nodes, page) -> None:
+def test_web_console_says_when_its_node_stops_responding_and_links_to_the_others(nodes, page) -> None:
     viewer, *others = nodes.all
     page.open(viewer)
     viewer.signal(signal.SIGSTOP)
@@ -151,7 +151,7 @@ def test_the_page_says_when_its_node_stops_responding_and_links_to_the_others(no
     assert {name_of(viewer): "paused"} in [each["states"] for each in changes], "its pause is no outage of the others"
 
 
-def test_markup_in_keys_and_values_stays_text_and_the_keyboard_reaches_it(nodes, page) -> None:
+def test_web_console_shows_markup_in_keys_and_values_as_text_reachable_by_keyboard(nodes, page) -> None:
     key, value = "<script>alert(1)</script>%41#?&+", '"><img src=x onerror=alert(1)>'
     with nodes.all[0].endpoint.connect(retries=True) as client:
         client.set(key, value)
@@ -172,7 +172,7 @@ def test_markup_in_keys_and_values_stays_text_and_the_keyboard_reaches_it(nodes,
     assert {url.split("/")[2] for url in page.chrome.requested} == {metrics_of(nodes.all[0])}
 
 
-def test_every_page_fits_a_narrow_window_in_both_themes(nodes, page) -> None:
+def test_every_web_console_page_fits_a_narrow_window_in_both_themes(nodes, page) -> None:
     with nodes.all[0].endpoint.connect(retries=True) as client:
         client.xadd("wide" * 100, {"wide" * 100: "wide" * 100})
     page.chrome.call("Emulation.setDeviceMetricsOverride", width=360, height=800, deviceScaleFactor=1, mobile=False)
@@ -188,7 +188,7 @@ def test_every_page_fits_a_narrow_window_in_both_themes(nodes, page) -> None:
     page.chrome.call("Emulation.clearDeviceMetricsOverride")
 
 
-def test_a_restricted_user_sees_no_other_key(nodes, page) -> None:
+def test_web_console_page_shows_a_restricted_user_only_the_permitted_keys(nodes, page) -> None:
     """This test is the last, because the browser keeps the login."""
     with nodes.all[0].endpoint.connect(retries=True) as client:
         client.mset({"app:own": "own value", "other:key": "other value"})

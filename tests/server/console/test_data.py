@@ -84,13 +84,13 @@ def console(running):
 
 
 @pytest.mark.parametrize("path", DATA_PATHS)
-def test_data_needs_a_login_and_the_permission_for_its_commands(console, path) -> None:
+def test_web_console_data_needs_a_login_and_the_permission_for_its_commands(console, path) -> None:
     responses = [console.get(path, user) for user in ("default", None, "monitoring")]
     assert [status for status, _ in responses] == [200, 401, 403]
     assert not any("secret" in body or "hidden" in body for _, body in responses[1:])
 
 
-def test_a_monitoring_user_sees_the_overview_which_has_no_data(console) -> None:
+def test_web_console_shows_a_monitoring_user_the_overview_which_has_no_stored_data(console) -> None:
     for path in ("overview", "timeline"):
         status, body = console.get(path, "monitoring")
         assert (status, "secret" in body) == (200, False)
@@ -100,17 +100,17 @@ def test_a_monitoring_user_sees_the_overview_which_has_no_data(console) -> None:
 
 
 @pytest.mark.parametrize("path", DATA_PATHS)
-def test_a_page_of_another_origin_gets_no_data(console, path) -> None:
+def test_web_console_gives_no_data_to_a_page_of_another_origin(console, path) -> None:
     assert [console.get(path, **{"Sec-Fetch-Site": site})[0] for site in ("cross-site", "same-site")] == [403, 403]
 
 
-def test_a_user_without_a_password_gets_data_only_on_loopback(console) -> None:
+def test_web_console_gives_data_to_a_user_without_a_password_only_on_loopback(console) -> None:
     assert console.get("keys", "guest")[0] == 200
     assert console.get("keys", "guest", Host="rebound.example")[0] == 403
     assert console.get("keys", "app", Host="db1.example")[0] == 200
 
 
-def test_a_restricted_user_sees_no_other_key(console) -> None:
+def test_web_console_api_returns_only_the_permitted_keys_to_a_restricted_user(console) -> None:
     console.store.mset({"app:a": 1, "drop:box": 2, "other:a": 3})
     console.store.xadd("other:stream", {"a": 1})
     (page,) = console.pages("keys", "app")
@@ -121,12 +121,12 @@ def test_a_restricted_user_sees_no_other_key(console) -> None:
     assert console.get("value?key=drop:box", "app")[0] == 403
 
 
-def test_a_user_who_may_only_list_keys_sees_no_value(console) -> None:
+def test_web_console_shows_no_value_to_a_user_that_may_only_list_keys(console) -> None:
     assert [(row["type"], row["preview"]) for row in console.rows("keys", "lister")] == [(None, None)]
     assert console.get("value?key=secret", "lister")[0] == 403
 
 
-def test_slow_commands_have_arguments_only_for_a_reader_of_all_keys(console) -> None:
+def test_web_console_shows_slow_command_arguments_only_to_a_user_that_may_read_all_keys(console) -> None:
     console.store.config_set("slowlog-log-slower-than", 0)
     console.store.set("secret", "slow value")
     console.store.config_set("slowlog-log-slower-than", 100_000)
@@ -136,7 +136,7 @@ def test_slow_commands_have_arguments_only_for_a_reader_of_all_keys(console) -> 
 
 
 @pytest.mark.parametrize("count", [120, keys.SCAN_COUNT_MAX + 200])
-def test_the_pages_of_a_prefix_have_each_key_once(console, count) -> None:
+def test_web_console_lists_each_key_of_a_prefix_once_across_pages(console, count) -> None:
     console.store.mset({f"{'ab'[number % 10 > 0]}:{number:04}": number for number in range(count)})
     pages = console.pages("keys", prefix="b:")
     names = [row["key"]["text"] for page in pages for row in page["rows"]]
@@ -145,27 +145,27 @@ def test_the_pages_of_a_prefix_have_each_key_once(console, count) -> None:
     assert (names == sorted(names)) == (count < keys.SCAN_COUNT_MAX)
 
 
-def test_a_prefix_is_no_pattern_and_names_a_database(console) -> None:
+def test_web_console_matches_a_key_prefix_literally_and_lists_the_selected_database(console) -> None:
     console.store.mset({"a*[\\b": 1, "ab": 2, "é:1": 3})
     console.store.move("ab", 3)
     assert [console.names(prefix=prefix) for prefix in ("a*[\\", "?", "é")] == [["a*[\\b"], [], ["é:1"]]
     assert console.names(db=3) == ["ab"]
 
 
-def test_binary_keys_and_control_characters_are_escaped_and_can_be_opened(console) -> None:
+def test_web_console_escapes_binary_keys_and_control_characters_and_can_open_them(console) -> None:
     console.store.set(b"k\xff\x00\n%41 +&\xe2\x80\xae", b"\x1b[2J\xfe")
     (row,) = console.rows("keys", prefix="k")
     assert (row["key"]["text"], row["preview"]) == ("k\\xff\\x00\\n%41 +&\\u202e", "\\x1b[2J\\xfe")
     assert json.loads(console.get(f"value?key={row['key']['id']}")[1])["rows"] == [["\\x1b[2J\\xfe"]]
 
 
-def test_a_long_string_is_paged_between_its_characters(console) -> None:
+def test_web_console_pages_a_long_string_at_character_boundaries(console) -> None:
     text = "a" + "€😀" * keys.STRING_PAGE_BYTES
     console.store.set("long", text)
     assert "".join(cell for (cell,) in console.rows("value", key="long")) == text
 
 
-def test_every_kind_of_collection_is_paged_completely(console) -> None:
+def test_web_console_pages_every_kind_of_collection_completely(console) -> None:
     members = [f"{number:03}" for number in range(2 * keys.PAGE_ROWS + 1)]
     pipeline = console.store.pipeline()
     for number, member in enumerate(members):
@@ -179,7 +179,7 @@ def test_every_kind_of_collection_is_paged_completely(console) -> None:
     assert console.rows("value", key="stream") == [[f"1-{number}", f"n: {member}"] for number, member in numbered]
 
 
-def test_large_members_are_read_in_small_pages_and_cut(console) -> None:
+def test_web_console_reads_large_members_in_small_pages_and_truncates_them(console) -> None:
     console.store.rpush("large", *["x" * keys.COLLECTION_PAGE_BYTES] * 2)
     pages = console.pages("value", key="large")
     assert [page["rows"] for page in pages] == [[[index, "x" * keys.CELL_BYTES + "…"]] for index in "01"]
@@ -197,11 +197,11 @@ def test_large_members_are_read_in_small_pages_and_cut(console) -> None:
         ("timeline?seconds=%B2", 400),
     ],
 )
-def test_a_bad_request_is_refused(console, path, status) -> None:
+def test_web_console_refuses_a_bad_request(console, path, status) -> None:
     assert console.get(path)[0] == status
 
 
-def test_streams_show_the_backlog_of_their_groups(console) -> None:
+def test_web_console_shows_the_backlog_of_the_consumer_groups_of_a_stream(console) -> None:
     for number in range(5):
         console.store.xadd("jobs", {"n": number})
     console.store.xgroup_create("jobs", "workers", "0")
@@ -211,7 +211,7 @@ def test_streams_show_the_backlog_of_their_groups(console) -> None:
     assert (row["length"], group["name"], group["consumers"], group["lag"], group["pending"]) == (5, "workers", 1, 3, 2)
 
 
-def test_locks_show_their_holder_and_their_waiters(console) -> None:
+def test_web_console_shows_the_holder_and_the_waiters_of_a_lock(console) -> None:
     console.store.zadd("jobs:queue", {"an application's own": 1})
     with typed_raft.connect(console.node.name, **console.node.endpoint.access) as store:
         election = typed_raft.Election(store, "scheduler", ttl_s=60)
@@ -229,7 +229,7 @@ def test_locks_show_their_holder_and_their_waiters(console) -> None:
     assert console.rows("locks") == []
 
 
-def test_locks_of_release_0_2_are_shown_without_their_dead_contenders(console) -> None:
+def test_web_console_shows_locks_of_release_0_2_without_their_dead_contenders(console) -> None:
     holder, dead, left, waiter = (digit * 32 for digit in "abcd")
     console.store.zadd("old:queue", {holder: 7, dead: 8, left: 9, waiter: 10})
     console.store.mset(

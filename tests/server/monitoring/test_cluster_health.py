@@ -48,29 +48,29 @@ def test_only_healthy_voters_count_towards_the_failure_tolerance(size, unusual, 
     ],
     ids=["stall", "busy", "frozen", "killed", "never seen", "stuck", "relayed", "just started", "older release"],
 )
-def test_the_state_of_a_member_depends_on_its_contact(seen, state) -> None:
+def test_health_state_of_a_member_depends_on_when_it_was_last_heard(seen, state) -> None:
     assert health_of(member(2, **seen)).member("0002").state == state
 
 
-def test_a_member_of_an_older_release_is_judged_by_the_leaders_lag() -> None:
+def test_health_of_a_member_of_an_older_release_follows_from_the_lag_that_the_leader_reports() -> None:
     leader = member(1, reports={"lags": {"0002": 10_001}})
     found = health_of(leader, member(2, report=None, sends_reports=False)).member("0002")
     assert (found.state, found.lag) == (State.CATCHING_UP, 10_001)
 
 
-def test_full_disks_are_the_reason_for_an_outage() -> None:
+def test_cluster_health_gives_full_disks_as_the_reason_for_an_outage() -> None:
     health = health_of(member(1, State.NO_LEADER), member(2, State.DISK_FULL), member(3, **KILLED), leader=None)
     assert (health.available, health.reason) == (False, "the disk of node 0002 is full and node 0003 is unreachable")
     assert [(each.node, each.kind) for each in health.problems] == [("0002", "disk_full"), ("0003", "unreachable")]
 
 
-def test_an_unreachable_leader_is_not_named() -> None:
+def test_cluster_health_does_not_name_an_unreachable_leader() -> None:
     health = health_of(member(2, **KILLED), leader="0002")
     assert (health.leader, health.available, health.reason) == ("", False, "no leader is elected yet")
 
 
 @pytest.mark.parametrize(("term", "leader"), [(3, "0002"), (1, "")])
-def test_a_node_without_a_leader_believes_the_report_of_a_current_one(term, leader) -> None:
+def test_cluster_health_at_a_node_without_a_leader_accepts_a_leaders_report_of_a_current_term(term, leader) -> None:
     claim = member(2, reports={"is_leader": True, "term": term})
     assert health_of(member(1, State.DISK_FULL), claim, leader=None, term=2).leader == leader
 
@@ -88,15 +88,15 @@ def test_a_node_without_a_leader_believes_the_report_of_a_current_one(term, lead
         ({"certificate_left_s": 0}, "The certificate of node 0001 has expired: new connections fail."),
     ],
 )
-def test_a_shortage_is_a_problem_but_the_member_still_counts(usage, text) -> None:
+def test_cluster_health_lists_a_resource_shortage_as_a_problem_but_still_counts_the_member(usage, text) -> None:
     health = health_of(member(1, usage=usage))
     assert ([each.text for each in health.problems], health.failure_tolerance) == ([text], 1)
 
 
 @pytest.mark.parametrize("payload", [b"", b"\xff", b"[]", b'{"node":"0002","state":"healthy","lag":-1}'])
-def test_a_malformed_report_is_dropped(payload) -> None:
+def test_malformed_health_report_is_dropped(payload) -> None:
     assert decode_report(payload) is None
 
 
-def test_a_report_of_a_later_release_is_read() -> None:
+def test_health_report_of_a_later_release_is_read() -> None:
     assert decode_report(b'{"node":"0002","state":"new","more":1}').state == "new"

@@ -70,7 +70,7 @@ def test_a_follower_under_steady_writes_is_healthy_although_it_always_lacks_entr
     assert found == [State.CATCHING_UP] + [State.HEALTHY] * 19
 
 
-def test_a_follower_that_stays_a_second_behind_has_not_caught_up() -> None:
+def test_health_check_says_that_a_follower_that_stays_a_second_behind_has_not_caught_up() -> None:
     assert set(states(*({"committed": step + 5, "applied": step + 1} for step in range(40)))) == {State.CATCHING_UP}
 
 
@@ -78,7 +78,7 @@ def test_a_healthy_follower_may_fall_behind_for_two_seconds() -> None:
     assert states({}, *[{"committed": 10}] * 10) == [State.HEALTHY] * 9 + [State.CATCHING_UP] * 2
 
 
-def test_a_follower_that_returns_from_a_partition_must_catch_up_again() -> None:
+def test_follower_that_returns_from_a_partition_must_catch_up_again_to_be_healthy() -> None:
     cut_off = {"raft": {"heard_at": 98.0}}
     found = states({}, cut_off, {"committed": 400}, {"committed": 400, "applied": 400})
     assert found == [State.HEALTHY, State.NO_LEADER, State.CATCHING_UP, State.HEALTHY]
@@ -91,7 +91,7 @@ def test_old_heartbeats_after_a_pause_do_not_make_a_follower_healthy() -> None:
     assert found == [State.HEALTHY, State.CATCHING_UP, State.CATCHING_UP, State.HEALTHY]
 
 
-def test_blocked_core_thread_fails_liveness(monkeypatch) -> None:
+def test_blocked_event_loop_fails_the_liveness_probe(monkeypatch) -> None:
     monkeypatch.setattr("server.monitoring.core_query.TIMEOUT_S", 0.01)
     asked = []
 
@@ -104,12 +104,12 @@ def test_blocked_core_thread_fails_liveness(monkeypatch) -> None:
     assert len(asked) == 1
 
 
-def test_core_query_error_is_raised_in_the_caller_not_the_core_thread() -> None:
+def test_error_of_a_monitoring_query_is_raised_in_the_caller_not_in_the_event_loop() -> None:
     core_query = CoreQuery(lambda do: do())
     assert core_query.run(lambda: 5) == 5
     with pytest.raises(ZeroDivisionError):
         core_query.run(lambda: 1 // 0)
 
 
-def test_a_node_whose_store_is_stuck_is_not_live() -> None:
+def test_node_whose_store_is_stuck_fails_the_liveness_probe() -> None:
     assert as_text(liveness(lambda: 0.0, "the store is blocked")) == "[-] core: the store is blocked\nnot ok\n"

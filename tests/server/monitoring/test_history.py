@@ -16,14 +16,14 @@ def report(requests: int, failed: int = 0, durations_s=(), process: str = "a") -
     return NodeReport(node="0001", process=process, state="healthy", traffic=traffic)
 
 
-def test_steady_traffic_has_a_steady_rate_whenever_the_reports_arrive() -> None:
+def test_metrics_history_shows_a_steady_rate_for_steady_traffic_whenever_the_reports_arrive() -> None:
     history = History(0)
     for step in range(40):
         history.count(report(30 * step), 0.3 * step, report(30 * (step + 1)), 0.3 * (step + 1))
     assert {history.rates(second, second + 1).requests_per_s for second in range(11)} == {100}
 
 
-def test_the_traffic_of_all_members_is_added_up() -> None:
+def test_metrics_history_adds_up_the_traffic_of_all_members() -> None:
     history = History(0)
     history.count(report(0), 5.0, report(98, 1, [0.0015] * 98), 5.5)
     history.count(report(10), 5.2, report(12, 2, [0.3] * 2), 5.7)
@@ -33,13 +33,13 @@ def test_the_traffic_of_all_members_is_added_up() -> None:
     assert history.rates(6, 9).p50_ms is None
 
 
-def test_the_counters_of_a_restarted_member_are_not_compared_with_its_old_ones() -> None:
+def test_metrics_history_does_not_compare_the_counters_of_a_restarted_member_with_its_old_ones() -> None:
     history = History(0)
     history.count(report(10), 5.0, report(500, process="b"), 5.5)
     assert history.rates(0, 10).requests_per_s == 0
 
 
-def test_traffic_is_forgotten_after_an_hour() -> None:
+def test_metrics_history_forgets_traffic_after_an_hour() -> None:
     history = History(0)
     history.count(report(0), 5.0, report(10), 5.5)
     history.record(health_of(), KEPT_S)
@@ -48,7 +48,7 @@ def test_traffic_is_forgotten_after_an_hour() -> None:
     assert history.rates(5, 6).requests_per_s == 0
 
 
-def test_a_period_begins_with_the_states_that_were_in_effect() -> None:
+def test_health_history_of_a_period_begins_with_the_member_states_in_effect_at_its_start() -> None:
     history = History(0)
     for at, health in enumerate([health_of()] * 3 + [health_of(member(2, **KILLED))] * 3 + [health_of()]):
         history.record(health, at)
@@ -57,7 +57,7 @@ def test_a_period_begins_with_the_states_that_were_in_effect() -> None:
 
 
 @pytest.mark.parametrize(("contact_s", "expected"), [(0.75, [(9.25, False), (10, True)]), (0.2, [(10, True)])])
-def test_a_failover_is_an_outage_but_a_leadership_transfer_is_not(contact_s, expected) -> None:
+def test_health_history_counts_a_failover_as_an_outage_but_not_a_leadership_transfer(contact_s, expected) -> None:
     history = History(0)
     history.record(health_of(leader="0002"), 0)
     history.record(health_of(member(2, contact_s=contact_s), leader="0003", term=3), 10)

@@ -127,7 +127,9 @@ def test_plaintext_request_to_a_tls_endpoint_gets_400_and_tls_still_works(serve,
 
 
 @pytest.mark.parametrize("protection", ["host", "password", "tls"])
-def test_probes_give_their_status_to_everyone_and_details_to_users(serve, tmp_path, protection) -> None:
+def test_health_probes_give_their_status_to_everyone_and_details_to_logged_in_users(
+    serve, tmp_path, protection
+) -> None:
     routes = {
         "/livez": lambda _: Response(body=b"details"),
         "/readyz": lambda _: Response(body=b"details", status=http.HTTPStatus.SERVICE_UNAVAILABLE),
@@ -163,7 +165,7 @@ def test_idle_http_connection_is_evicted_at_the_connection_limit(serve, monkeypa
         assert silent[0].recv(1) == b""
 
 
-def test_closed_socket_does_not_keep_a_connection_slot(monkeypatch) -> None:
+def test_closed_socket_does_not_keep_a_connection_slot_of_the_http_server(monkeypatch) -> None:
     monkeypatch.setattr(http_server, "CONNECTIONS_MAX", 1)
     places, (one, other) = http_server.ConnectionSlots(), socket.socketpair()
     with one, other:

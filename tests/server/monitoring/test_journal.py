@@ -19,7 +19,7 @@ def play(*phases) -> tuple[list[str], list[str]]:
     return [f"{line.level} {line.event}: {line}" for line in log], [each.text for each in journal.events]
 
 
-def test_a_frozen_member_is_logged_once_and_so_is_its_return() -> None:
+def test_health_log_reports_a_frozen_member_once_and_also_its_return() -> None:
     log, _ = play((20, health_of(member(2, **FROZEN))), (5, HEALTHY))
     assert log == [
         "warning health.problem: Node 0002 is unreachable: it is connected but does not respond, so it is frozen or "
@@ -28,21 +28,21 @@ def test_a_frozen_member_is_logged_once_and_so_is_its_return() -> None:
     ]
 
 
-def test_a_brief_stall_is_not_logged() -> None:
+def test_health_log_omits_a_brief_stall_of_a_member() -> None:
     assert play(*[(1, health_of(member(2, **FROZEN))), (1, HEALTHY)] * 5) == ([], [])
 
 
-def test_a_member_that_keeps_failing_is_not_logged_each_time() -> None:
+def test_health_log_does_not_report_each_failure_of_a_member_that_keeps_failing() -> None:
     log, _ = play(*[(3, health_of(member(2, **FROZEN))), (1, HEALTHY)] * 5)
     assert len(log) == 1
 
 
-def test_a_member_is_not_called_healthy_while_it_catches_up() -> None:
+def test_health_log_does_not_call_a_member_healthy_while_it_catches_up() -> None:
     _, events = play((5, health_of(member(2, **KILLED))), (5, health_of(member(2, State.CATCHING_UP))), (5, HEALTHY))
     assert events[1:] == ["Node 0002 is catching up with the leader.", "Node 0002 is healthy again."]
 
 
-def test_an_outage_is_logged_with_its_cause_and_its_duration() -> None:
+def test_cluster_outage_is_logged_with_its_cause_and_its_duration() -> None:
     log, _ = play((10, health_of(member(1, State.DISK_FULL), member(2, State.DISK_FULL), leader=None)), (1, HEALTHY))
     assert [line for line in log if "cluster." in line] == [
         "error cluster.unavailable: The cluster is unavailable through this node: the disk of node 0001 is full and "
@@ -60,7 +60,7 @@ def test_an_expiring_certificate_is_logged_daily_and_only_by_its_own_node() -> N
     assert log == ["The certificate of node 0001 expires in 9 days."] * 2
 
 
-def test_a_shortage_of_an_unreachable_member_does_not_count_as_resolved() -> None:
+def test_health_log_does_not_call_the_resource_shortage_of_an_unreachable_member_resolved() -> None:
     _, events = play((5, health_of(member(2, usage={"disk_free_bytes": 0}))), (10, health_of(member(2, **KILLED))))
     assert not any("again" in text for text in events)
 
@@ -74,7 +74,7 @@ def test_a_shortage_of_an_unreachable_member_does_not_count_as_resolved() -> Non
         (member(3), member(3), "is running: it transferred its leadership, or briefly had no majority"),
     ],
 )
-def test_an_election_is_explained_even_if_its_cause_shows_later(before, after, cause) -> None:
+def test_health_log_explains_an_election_even_if_its_cause_shows_later(before, after, cause) -> None:
     _, events = play(
         (5, health_of(leader="0003", term=3)),
         (0.5, health_of(before, leader="0002", term=4)),
@@ -83,7 +83,7 @@ def test_an_election_is_explained_even_if_its_cause_shows_later(before, after, c
     assert events[1] == f"Node 0002 was elected leader in term 4. The previous leader, 0003, {cause}."
 
 
-def test_membership_changes_are_events() -> None:
+def test_health_log_reports_membership_changes_as_events() -> None:
     _, events = play((1, health_of(member(4, standing="learner"))), (1, health_of(size=4)), (1, HEALTHY))
     assert events == [
         "Node 0004 at db4:7001 joined as a learner.",
@@ -92,13 +92,13 @@ def test_membership_changes_are_events() -> None:
     ]
 
 
-def test_the_brief_states_of_a_returning_member_are_not_logged() -> None:
+def test_health_log_omits_the_brief_states_of_a_returning_member() -> None:
     returning = [(0.5, health_of(member(2, state))) for state in (State.NO_LEADER, State.CATCHING_UP)]
     _, events = play((5, health_of(member(2, **KILLED))), *returning, (5, HEALTHY))
     assert events == ["Node 0002 is unreachable: there is no connection to it.", "Node 0002 is healthy again."]
 
 
-def test_an_archive_that_falls_behind_is_logged_and_so_is_its_recovery() -> None:
+def test_health_log_reports_a_backup_archive_that_falls_behind_and_its_recovery() -> None:
     log, _ = play((5, health_of(archive_age_s=60)), (5, health_of(archive_age_s=300)), (5, health_of(archive_age_s=1)))
     assert log == [
         "warning health.problem: The archive is 5 minutes behind: check 'typed-raft archive' and its disk.",

@@ -25,7 +25,7 @@ def seen(node: Node) -> Scrape:
     return Scrape.of(metrics_of(node))
 
 
-def test_requests_are_counted_at_the_gateway_and_commits_at_the_leader(nodes) -> None:
+def test_metrics_count_requests_at_the_gateway_and_commits_at_the_leader(nodes) -> None:
     leader = nodes.leader()
     follower = next(node for node in nodes.all if node is not leader)
     with follower.endpoint.connect() as client, follower.endpoint.connect() as other:

@@ -47,7 +47,7 @@ class ProbedActors:
         self.to.store.tell(Apply(first=first, entries=tuple(Entry(term=term) for term in terms)))
 
 
-def test_commit_probe_counts_committed_entries_but_not_overwritten_ones() -> None:
+def test_commit_metric_counts_committed_entries_but_not_overwritten_ones() -> None:
     measured = ProbedActors()
     measured.propose(term=1, after=4)
     measured.commit(4, 1)
@@ -61,7 +61,7 @@ def test_commit_probe_counts_committed_entries_but_not_overwritten_ones() -> Non
     assert (len(measured.consensus.told), len(measured.store.told)) == (2, 4), "every message was forwarded"
 
 
-def test_leader_change_is_counted_once_per_term() -> None:
+def test_leader_change_metric_counts_once_per_term() -> None:
     measured = ProbedActors()
     for term, leader in ((1, None), (1, "0001"), (2, None), (2, "0001")):
         measured.to.store.tell(Leadership(term=term, leader=leader))

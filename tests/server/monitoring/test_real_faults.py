@@ -38,7 +38,7 @@ def test_a_restarted_node_is_not_ready_before_it_has_the_missed_writes(nodes) ->
     assert Scrape.of(metrics_of(late))["server_applied_index"] >= committed
 
 
-def test_a_frozen_member_is_unreachable_everywhere(nodes, capsys) -> None:
+def test_every_node_reports_a_frozen_member_as_unreachable(nodes, capsys) -> None:
     leader = nodes.leader()
     frozen, other = (node for node in nodes.all if node is not leader)
     name, logged = name_of(frozen), len(other.output)
@@ -62,12 +62,12 @@ def test_a_frozen_member_is_unreachable_everywhere(nodes, capsys) -> None:
     until(lambda: f"Node {name} is healthy again" in other.output[logged:], "the return is not logged")
 
 
-def test_the_json_report_is_in_info_only_on_request(nodes) -> None:
+def test_info_command_includes_the_json_health_report_only_on_request(nodes) -> None:
     with nodes.all[0].endpoint.connect() as client:
         assert ["report" in client.info(section) for section in ("default", "all", "health")] == [False, False, True]
 
 
-def test_a_full_disk_is_named_and_a_learner_is_not_counted(tmp_path, capsys) -> None:
+def test_cluster_health_names_a_full_disk_and_does_not_count_a_learner_for_failure_tolerance(tmp_path, capsys) -> None:
     port, metrics, learner_port = free_ports(3)
     options = ("--metrics", f"127.0.0.1:{metrics}")
     with Nodes(tmp_path, [Endpoint(port=port, options=options, inside=on_small_disk(tmp_path / "node1"))]) as nodes:
@@ -92,7 +92,7 @@ def test_a_full_disk_is_named_and_a_learner_is_not_counted(tmp_path, capsys) -> 
         until(lambda: is_ready(node), "the node does not recover")
 
 
-def test_the_wait_of_a_blocked_client_is_not_latency(nodes) -> None:
+def test_latency_metric_excludes_the_wait_of_a_blocked_client(nodes) -> None:
     node = nodes.leader()
     with node.endpoint.connect() as client:
         client.ping()

@@ -26,7 +26,7 @@ def test_address_parses_as_host_and_port(text: str, host: str) -> None:
         *("a b:1", "a,b:1", "a/b:1", "\x1b[2J:1", "a" * 254 + ":1"),
     ],
 )
-def test_invalid_address_is_rejected(text: str) -> None:
+def test_invalid_host_and_port_address_is_rejected(text: str) -> None:
     with pytest.raises(ClusterError, match="is not a valid address; use HOST:PORT"):
         Address.parse(text)
 
@@ -62,7 +62,7 @@ def test_local_address_is_the_one_that_routes_to_the_peer(host: str, own: str) -
     assert local_address_towards(Address(host=host, port=7001), 7009) == Address(host=own, port=7009)
 
 
-def test_unknown_local_address_asks_for_the_address_option() -> None:
+def test_node_that_cannot_determine_its_local_address_asks_for_the_address_option() -> None:
     with pytest.raises(ClusterError, match=r"; or set this node's address with --address\.$"):
         local_address_towards(Address(host="a" * 64, port=7001), 7001)
 

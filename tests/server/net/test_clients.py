@@ -74,7 +74,7 @@ def test_total_output_buffer_limit_closes_the_largest_client(stage: Stage) -> No
     assert gone(node) == [2], "the client with the most unread output"
 
 
-def test_a_client_with_no_evict_is_closed_last(stage: Stage) -> None:
+def test_client_with_no_evict_is_closed_last_at_the_buffer_limit(stage: Stage) -> None:
     node = stage.alone(ClientLimits(unread_total_bytes_max=20_000_000))
     for _ in range(2):
         client(stage, node)
@@ -160,7 +160,7 @@ def test_closed_client_gets_its_last_reply_despite_unread_input(stage: Stage) ->
     stage.until(lambda: gone(node) == [2])
 
 
-def test_paused_client_is_not_read_until_resumed(stage: Stage) -> None:
+def test_paused_client_connection_is_not_read_until_resumed(stage: Stage) -> None:
     node = stage.alone()
     stream = client(stage, node, b"a")
     stage.until(lambda: connected(node))
@@ -173,7 +173,7 @@ def test_paused_client_is_not_read_until_resumed(stage: Stage) -> None:
     stage.until(lambda: received(node, 1) == b"ab")
 
 
-def test_a_thousand_clients_connect_and_disconnect(stage: Stage) -> None:
+def test_server_handles_a_thousand_clients_that_connect_and_disconnect(stage: Stage) -> None:
     node = stage.alone()
     for count in range(100, 1100, 100):
         streams = [client(stage, node) for _ in range(100)]

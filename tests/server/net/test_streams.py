@@ -29,7 +29,7 @@ def test_oversized_frame_is_rejected_at_its_length_prefix() -> None:
         FrameReader(400).receive((401).to_bytes(4, "big"))
 
 
-def test_hello_may_arrive_one_byte_at_a_time() -> None:
+def test_peer_hello_may_arrive_one_byte_at_a_time() -> None:
     said = BootstrapRequest(disk="d", address="db1:7001", cluster=("db1:7001",))
     first = HelloReader()
     *before, last = [first.receive(bytes([byte])) for byte in encode_hello(said)]
@@ -46,7 +46,7 @@ def test_hello_may_arrive_one_byte_at_a_time() -> None:
         (MAGIC + b"\x7f\0\0\0", "a frame of 2130706432 bytes exceeds the limit"),
     ],
 )
-def test_hello_reader_rejects_another_protocol(said: bytes, wrong: str) -> None:
+def test_peer_hello_reader_rejects_another_protocol(said: bytes, wrong: str) -> None:
     with pytest.raises(ClusterError, match=wrong):
         HelloReader().receive(said)
 
@@ -54,11 +54,11 @@ def test_hello_reader_rejects_another_protocol(said: bytes, wrong: str) -> None:
 @pytest.mark.parametrize(
     "payload", [b"", b"{}", b"\xff", b'{"type":"song"}', b'{"type":"link","lane":"slow"}', b"[" * 9999]
 )
-def test_malformed_hello_is_rejected(payload: bytes) -> None:
+def test_malformed_peer_hello_is_rejected(payload: bytes) -> None:
     with pytest.raises(ClusterError, match="malformed handshake: "):
         decode_hello(payload)
 
 
-def test_unknown_hello_fields_of_later_versions_are_ignored() -> None:
+def test_unknown_peer_hello_fields_of_later_versions_are_ignored() -> None:
     later = b'{"type":"founder","protocol":[1,7],"disk":"d","address":"a:1","cluster":["a:1"],"mood":{"good":true}}'
     assert decode_hello(later) == BootstrapRequest(protocol=(1, 7), disk="d", address="a:1", cluster=("a:1",))

@@ -132,7 +132,7 @@ def client(stage: Stage, node: Node, authority: Path) -> ssl.SSLSocket:
     return stage.enter_context(safe.result())
 
 
-def test_a_client_needs_no_certificate(stage: Stage, safe: Node, tmp_path: Path) -> None:
+def test_tls_client_needs_no_certificate(stage: Stage, safe: Node, tmp_path: Path) -> None:
     stream = client(stage, safe, tmp_path / "a")
     stream.sendall(b"PING\r\n")
     stage.until(safe.events)
@@ -228,7 +228,7 @@ def test_tls_replies_are_sent_after_a_half_close(how: str, stage: Stage, safe: N
     assert stream.recv(100) == b"+PONG\r\n"
 
 
-def test_a_connection_reset_before_the_handshake_does_not_end_the_thread(
+def test_connection_reset_before_the_tls_handshake_does_not_end_the_handshake_thread(
     stage: Stage, safe: Node, tmp_path: Path
 ) -> None:
     with socket.create_connection(safe.bound.getsockname()) as early:

@@ -51,7 +51,7 @@ def stage(monkeypatch):
     resource.setrlimit(resource.RLIMIT_NOFILE, files)
 
 
-def test_the_first_and_the_last_of_many_waiting_clients_get_through(stage, tmp_path) -> None:
+def test_first_and_last_of_many_waiting_tls_clients_complete_their_handshakes(stage, tmp_path) -> None:
     storm = Storm(stage, tmp_path / "a", clients_max=2000)
     streams = [storm.connect() for _ in range(1100)]
     stage.until(lambda: storm.handshakes.pending == len(streams))
@@ -69,7 +69,9 @@ def test_beyond_the_connection_limit_clients_wait_until_a_slot_is_free(stage, tm
     assert storm.shake_hands(streams[-1])
 
 
-def test_stalled_handshakes_do_not_keep_a_full_node_closed(stage, tmp_path, monkeypatch) -> None:
+def test_stalled_tls_handshakes_do_not_lock_clients_out_of_a_node_at_its_connection_limit(
+    stage, tmp_path, monkeypatch
+) -> None:
     storm = Storm(stage, tmp_path / "a", clients_max=1)
     stalled = [storm.connect() for _ in range(1 + UNIDENTIFIED_MAX)]
     last = storm.connect()

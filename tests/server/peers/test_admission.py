@@ -50,7 +50,7 @@ def greet(stage: Stage, node: Node, greeting: Hello) -> HelloReply:
     return reply.result()
 
 
-def test_member_of_the_cluster_is_admitted(stage: Stage, node: Node) -> None:
+def test_peer_connection_from_a_member_of_the_cluster_is_admitted(stage: Stage, node: Node) -> None:
     reply = greet(stage, node, LinkRequest(sender=OTHER, to=A, lane="urgent"))
     assert isinstance(reply, Welcome)
     assert (reply.sender.node, reply.sender.cluster, reply.sender.address) == (A, "c1", str(address_of(node.bound)))
@@ -78,7 +78,7 @@ def test_member_of_the_cluster_is_admitted(stage: Stage, node: Node) -> None:
         ({"address": "nowhere"}, "'nowhere' is not a valid address"),
     ],
 )
-def test_non_member_is_refused_and_both_sides_get_the_reason(
+def test_peer_connection_from_a_non_member_is_refused_and_both_sides_get_the_reason(
     stage: Stage, node: Node, change: dict[str, object], sentence: str
 ) -> None:
     reply = greet(stage, node, LinkRequest(sender=msgspec.structs.replace(OTHER, **change), to=A, lane="urgent"))

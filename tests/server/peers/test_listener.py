@@ -11,7 +11,7 @@ from server.net.clients import ClientLimits
 from server.peers.listener import Listener
 
 
-def test_poll_returns_at_once_when_events_are_pending():
+def test_listener_poll_returns_at_once_when_events_are_pending():
     unused = {name: Mock() for name in ("handler", "on_linked", "audit", "log")}
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,

@@ -43,7 +43,7 @@ def append(size: int) -> AppendEntries:
     )
 
 
-def test_a_large_message_delays_no_small_one(stage: Stage) -> None:
+def test_large_peer_message_delays_no_small_one(stage: Stage) -> None:
     one, two = stage.cluster(2)
     large = append(8_000_000)
     one.network.send(large)
@@ -53,7 +53,7 @@ def test_a_large_message_delays_no_small_one(stage: Stage) -> None:
     assert [decode(payload, framing) for payload in two.payloads()] == [SMALL, large]
 
 
-def test_message_over_the_frame_limit_is_not_sent(stage: Stage) -> None:
+def test_peer_message_over_the_frame_limit_is_not_sent(stage: Stage) -> None:
     one, two = stage.cluster(2, framing=Framing(frame_bytes_max=1000))
     one.network.send(append(1000))
     one.network.send(SMALL)
@@ -161,7 +161,7 @@ def test_peer_that_stops_reading_is_redialed(stage: Stage, monkeypatch: pytest.M
         end.close()
 
 
-def test_loss_of_one_lane_also_reconnects_the_other(stage: Stage) -> None:
+def test_loss_of_one_of_the_two_connections_to_a_peer_also_reconnects_the_other(stage: Stage) -> None:
     """Both connections were lost, but on the bulk lane that would go unnoticed for seconds."""
     one, _ = stage.cluster(2)
     stage.until(lambda: len(one.audit.events("link.up")) == 2)
@@ -171,7 +171,7 @@ def test_loss_of_one_lane_also_reconnects_the_other(stage: Stage) -> None:
     assert lost == ["urgent", "bulk"]
 
 
-def test_reconnect_keeps_a_connection_newer_than_the_failure(stage: Stage) -> None:
+def test_peer_reconnect_keeps_a_connection_newer_than_the_failure(stage: Stage) -> None:
     before = time.monotonic()
     one, _ = stage.cluster(2)
     stage.until(lambda: len(one.audit.events("link.up")) == 2)
@@ -181,7 +181,7 @@ def test_reconnect_keeps_a_connection_newer_than_the_failure(stage: Stage) -> No
     assert one.audit.events("link.down") == []
 
 
-def test_idle_link_sends_keepalives(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_idle_peer_link_sends_keepalives(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(outbound, "KEEPALIVE_INTERVAL_S", 0.01)
     wire = Wire()
     wire.link.start()
@@ -191,7 +191,7 @@ def test_idle_link_sends_keepalives(stage: Stage, monkeypatch: pytest.MonkeyPatc
         assert end.recv(4) == end.recv(4) == frame(b"")
 
 
-def test_messages_sent_while_disconnected_are_dropped(stage: Stage) -> None:
+def test_messages_sent_to_a_disconnected_peer_are_dropped(stage: Stage) -> None:
     wire = Wire()
     wire.link.send(frame(b"early"))
     wire.link.start()
@@ -218,7 +218,7 @@ def test_brief_peer_outage_is_not_logged(stage: Stage) -> None:
     wire.ends[1].close()
 
 
-def test_a_link_dials_again_after_an_unexpected_error(stage: Stage) -> None:
+def test_peer_link_dials_again_after_an_unexpected_error(stage: Stage) -> None:
     class Failing(Wire):
         def connect(self, node: NodeId, lane: str) -> socket.socket:
             if not self.audit.events("link.down"):

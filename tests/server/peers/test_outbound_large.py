@@ -45,7 +45,7 @@ def heard(node: Node) -> list[object]:
     return [decode(payload, transport.TCP) for payload in node.payloads()]
 
 
-def test_large_messages_of_any_bytes_arrive_in_order(stage: Stage) -> None:
+def test_large_peer_messages_of_any_bytes_arrive_in_order(stage: Stage) -> None:
     one, two = stage.cluster(2)
     sent = [append(size, number) for number, size in enumerate((8_000_000, 100_000, 8_000_000), 1)]
     for message in sent:
@@ -54,7 +54,7 @@ def test_large_messages_of_any_bytes_arrive_in_order(stage: Stage) -> None:
     assert heard(two) == sent
 
 
-def test_large_message_is_encoded_on_the_link_thread_not_the_senders(
+def test_large_peer_message_is_encoded_on_the_link_thread_not_the_senders(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The sender is the core thread or the log store's, and others wait for it."""
@@ -73,7 +73,7 @@ def test_large_message_is_encoded_on_the_link_thread_not_the_senders(
     assert writers == [threading.current_thread().name, f"link {B} bulk"]
 
 
-def test_large_messages_beyond_the_queue_limit_are_dropped(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_large_peer_messages_beyond_the_queue_limit_are_dropped(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(transport, "QUEUE_BYTES_MAX", {"urgent": 1000, "bulk": 1_000_000})
     one, two = stage.cluster(2)
     for number in range(1, 50):

@@ -44,12 +44,12 @@ def test_two_disconnected_nodes_relay_through_a_third() -> None:
     assert routers.advance(1).by() == {}
 
 
-def test_one_way_cut_is_relayed_in_both_directions() -> None:
+def test_link_cut_in_one_direction_is_relayed_through_a_third_node_in_both_directions() -> None:
     """TCP needs both directions, at least for its acknowledgements."""
     assert Routers((A, B)).advance(1).by() == {(A, B): C, (B, A): C}
 
 
-def test_ring_of_one_way_links_relays_in_a_circle() -> None:
+def test_nodes_in_a_ring_of_one_way_links_relay_messages_around_the_ring() -> None:
     routers = Routers((A, B), (B, C), (C, A), (D, A), (D, B), (D, C), (A, D), (B, D), (C, D)).advance(1)
     assert routers.by() == {(A, B): C, (B, C): A, (C, A): B}
 
@@ -60,7 +60,7 @@ def test_relay_is_found_before_the_election_timeout() -> None:
     assert routers.advance(REPORT_TIMEOUT_S + 0.3).by() == {(A, B): C, (B, A): C}
 
 
-def test_a_lasting_relay_is_reported_once() -> None:
+def test_lasting_relay_through_a_third_node_is_logged_once() -> None:
     routers = Routers().advance(1)
     routers.cut |= {(A, B), (B, A)}
     assert [node for _ in range(20) for node in routers.advance(0.1).nodes[A].newly_relayed] == [B]

@@ -113,21 +113,21 @@ def encrypt(key: Path) -> bytes:
     return plain
 
 
-def test_an_encrypted_key_is_named_at_the_start(files: Path) -> None:
+def test_encrypted_tls_key_is_named_in_the_error_at_startup(files: Path) -> None:
     encrypt(files / "node.key")
     with pytest.raises(ClusterError, match=r"node\.key: the key is encrypted"):
         tls_from(files)
 
 
 @pytest.mark.parametrize("name", ["node.key", "authority.key"])
-def test_an_encrypted_key_is_named_when_a_certificate_is_signed(name: str, tmp_path: Path) -> None:
+def test_encrypted_key_is_named_in_the_error_when_a_certificate_is_signed(name: str, tmp_path: Path) -> None:
     made = credentials(tmp_path / "secure")
     encrypt(made.folder / name)
     with pytest.raises(ClusterError, match=f"Cannot use .*{name}: the key is encrypted"):
         made.renew(Address(host="db9", port=7001))
 
 
-def test_reloading_continues_after_an_encrypted_key(files: Path) -> None:
+def test_certificate_reloading_continues_after_an_encrypted_key(files: Path) -> None:
     said: list[str] = []
     reloader = CertificateReloader(files, tls_from(files), said.append)
     plain = encrypt(files / "node.key")
@@ -141,7 +141,7 @@ def test_reloading_continues_after_an_encrypted_key(files: Path) -> None:
     assert "node.key: the key is encrypted" in said[0]
 
 
-def test_an_unexpected_error_at_renewal_is_logged_and_not_raised(files: Path) -> None:
+def test_unexpected_error_at_certificate_renewal_is_logged_and_not_raised(files: Path) -> None:
     said: list[str] = []
     reloader = CertificateReloader(files, tls_from(files), said.append, lambda: 1 / 0)
     reloader.check()

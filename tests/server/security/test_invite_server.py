@@ -141,25 +141,25 @@ def test_follower_forwards_an_invited_join_to_the_leader(host: Host, stage: Stag
     assert host.refuses(host.invites()) == f"{leader} refused the connection: 0009 is no member."
 
 
-def test_invitation_can_be_reused_after_a_crash_only_by_the_same_node(host: Host) -> None:
+def test_join_invitation_can_be_reused_after_a_crash_only_by_the_same_node(host: Host) -> None:
     invitation, made = host.invites(), host.newcomer()
     host.enters(invitation, made)
     host.enters(invitation, made)
     assert host.refuses(invitation) == "the invitation was already used by another node; each is valid once."
 
 
-def test_an_invitation_that_has_expired_is_refused(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_join_invitation_that_has_expired_is_refused(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(invitation, "VALID_S", -1.0)
     assert host.refuses(host.invites()).startswith("the invitation has expired; each is valid for")
 
 
-def test_invitation_used_at_another_member_names_its_issuer(host: Host) -> None:
+def test_join_invitation_used_at_another_member_names_its_issuer(host: Host) -> None:
     elsewhere = replace(host.invites(B), address=host.cluster.members[A])
     expected = f"the invitation was issued by node 0002: only {host.cluster.members[B]} accepts it."
     assert host.refuses(elsewhere) == expected
 
 
-def test_invitation_of_another_cluster_is_refused_without_sending_its_secret(host: Host) -> None:
+def test_join_invitation_of_another_cluster_is_refused_without_sending_its_secret(host: Host) -> None:
     foreign = replace(host.invites(), host="0" * 32)
     assert host.refuses(foreign).startswith("the invitation was not issued by a member of the cluster of ")
     assert [each.secret for each in host.heard] == [""]
