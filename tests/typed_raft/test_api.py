@@ -36,7 +36,7 @@ def test_every_message_of_a_public_actor_can_be_built_from_public_names():
     assert [each for each in needed if getattr(messages, each.__name__, None) is not each] == []
 
 
-def test_a_manual_timer_expires_with_its_latest_setting():
+def test_manual_test_timer_fires_with_its_latest_setting():
     timer = ManualTimer()
     with pytest.raises(AssertionError, match="has not set"):
         timer.expiry()

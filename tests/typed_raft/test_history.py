@@ -25,7 +25,7 @@ def serial(*steps) -> History:
     return history
 
 
-def test_a_stale_read_is_explained_by_the_calls_that_it_conflicts_with():
+def test_history_check_explains_a_stale_read_by_the_calls_that_it_conflicts_with():
     history = serial(("SET other x", True), ("SET k old", True), ("SET k new", True), ("GET k", b"old"))
     with pytest.raises(NotLinearizableError) as raised:
         history.check()
@@ -40,7 +40,7 @@ def test_history_example_in_the_manual_is_not_linearizable():
         exec(section.split("```")[1].removeprefix("python"), {})
 
 
-def test_overlapping_calls_may_execute_in_any_order():
+def test_history_check_lets_overlapping_calls_execute_in_any_order():
     first = Call(client="a", command=("INCR", "n"), invoked_at=0, returned_at=2, reply=2)
     History([first, Call(client="b", command=("INCR", "n"), invoked_at=1, returned_at=3, reply=1)]).check()
     with pytest.raises(NotLinearizableError):
@@ -51,7 +51,7 @@ def test_overlapping_calls_may_execute_in_any_order():
     ("error", "possible"), [("UNKNOWN outcome", {1, 2}), ("timed out", {1, 2}), ("UNAVAILABLE no leader", {1})]
 )
 @pytest.mark.parametrize("count", [1, 2, 3])
-def test_a_failed_call_may_have_executed_once_unless_the_cluster_was_unavailable(error, possible, count):
+def test_history_check_lets_a_failed_call_execute_once_unless_the_cluster_was_unavailable(error, possible, count):
     history = serial(("INCR n", OSError(error)), ("INCR n", count))
     if count in possible:
         history.check()
@@ -60,7 +60,7 @@ def test_a_failed_call_may_have_executed_once_unless_the_cluster_was_unavailable
             history.check()
 
 
-def test_a_call_in_flight_has_an_unknown_outcome_also_in_another_process():
+def test_recorded_call_in_flight_has_an_unknown_outcome_also_in_another_process():
     history = History()
     with history.record("SET", "k", 1.5) as writing:
         with history.record("GET", "k") as reading:
@@ -69,14 +69,14 @@ def test_a_call_in_flight_has_an_unknown_outcome_also_in_another_process():
         writing.reply = True
 
 
-def test_a_transaction_is_atomic():
+def test_history_check_requires_a_transaction_to_be_atomic():
     both = ([("SET", "a", "1"), ("SADD", "b", "1")], OSError())
     serial(both, ([("GET", "a"), ("SISMEMBER", "b", "1")], ["1", True])).check()
     with pytest.raises(NotLinearizableError):
         serial(both, ([("GET", "a"), ("SISMEMBER", "b", "1")], ["1", False])).check()
 
 
-def test_early_expiry_is_a_violation_only_beyond_the_tolerance():
+def test_history_check_reports_early_key_expiry_only_beyond_the_tolerance():
     history = serial(("SET lock a nx px 600000", True), ("SET lock b nx px 600000", True))
     history.check()
     with pytest.raises(NotLinearizableError):
@@ -108,7 +108,7 @@ def test_history_with_unsupported_calls_raises_value_error(steps, problem):
         serial(*steps).check()
 
 
-def test_record_block_without_a_reply_raises_value_error():
+def test_history_recording_block_without_a_reply_raises_value_error():
     with pytest.raises(ValueError, match=r"assign it to call\.reply"), History().record("GET", "k"):
         pass
 
@@ -142,7 +142,7 @@ def node():
 
 @pytest.mark.processes
 @pytest.mark.parametrize(("protocol", "decodes"), [(2, False), (3, True)])
-def test_history_of_every_supported_command_on_a_real_node_passes(node, protocol, decodes):
+def test_history_of_every_supported_command_on_a_real_node_is_linearizable(node, protocol, decodes):
     history, random = History(), Random(protocol)
     with redis.Redis(node.host, node.port, protocol=protocol, decode_responses=decodes) as store:
         for _ in range(sized(4000)):

@@ -22,7 +22,7 @@ from typed_raft.command import main
 
 
 @pytest.mark.parametrize("other", ["shorter", "later term", "compacted later term", "same term"])
-def test_archive_of_another_history_is_refused(rig, other, tmp_path) -> None:
+def test_archiver_refuses_an_archive_with_another_log_history(rig, other, tmp_path) -> None:
     rig.node.run("SET", "a", "1")
     rig.tick()
     rig.node.storage.close()
@@ -40,7 +40,7 @@ def test_archive_of_another_history_is_refused(rig, other, tmp_path) -> None:
     assert rig.files() == files
 
 
-def test_entries_that_a_lagging_disk_has_not_replaced_yet_are_not_sent(rig, monkeypatch) -> None:
+def test_node_does_not_send_the_archiver_entries_that_its_lagging_disk_has_not_replaced_yet(rig, monkeypatch) -> None:
     monkeypatch.setattr(log_sender, "ENTRY_TIMEOUT_S", 0)
     rig.node.commit(Entry(term=1))
     replies = log_sender.LogSender(rig.node.storage.stored_log).reply(
@@ -50,7 +50,7 @@ def test_entries_that_a_lagging_disk_has_not_replaced_yet_are_not_sent(rig, monk
         next(replies)
 
 
-def test_other_node_is_tried_before_a_gap_is_recorded(rig, tmp_path) -> None:
+def test_archiver_tries_another_node_before_it_records_a_gap(rig, tmp_path) -> None:
     other = Node(tmp_path / "other")
     other.address, other.now_ms = replace(other.address, host="db2"), rig.node.now_ms
     for node in (rig.node, other):
@@ -62,7 +62,7 @@ def test_other_node_is_tried_before_a_gap_is_recorded(rig, tmp_path) -> None:
     assert (len(Catalog(rig.archive).ranges()), rig.state()) == (1, other.states[2])
 
 
-def test_age_counts_from_the_last_restorable_moment(rig) -> None:
+def test_archive_age_counts_from_the_last_restorable_moment(rig) -> None:
     rig.tick(50)
     assert rig.node.ages_ms[-1] < 50_000
     rig.node.run("SET", "a", "1")
@@ -74,7 +74,7 @@ def test_age_counts_from_the_last_restorable_moment(rig) -> None:
     assert rig.node.ages_ms[-1] < 100_000
 
 
-def test_idle_cluster_gets_a_segment_every_ten_seconds(rig) -> None:
+def test_archiver_writes_a_log_segment_every_ten_seconds_for_an_idle_cluster(rig) -> None:
     before = len(rig.files())
     for _ in range(30):
         rig.tick()
@@ -82,7 +82,7 @@ def test_idle_cluster_gets_a_segment_every_ten_seconds(rig) -> None:
     assert rig.state(AtTime(rig.node.now_ms)) == {}
 
 
-def test_full_disk_is_retried_without_asking_the_cluster_again(rig, monkeypatch) -> None:
+def test_archiver_retries_a_full_disk_without_asking_the_cluster_again(rig, monkeypatch) -> None:
     last, write, attempts = rig.node.run("SET", "a", "1"), archiver.write_segment, []
 
     def write_when_free(*arguments) -> None:
@@ -109,7 +109,7 @@ def test_failed_base_backup_leaves_no_file_and_is_not_retried_at_once(rig, monke
     assert (len(rig.files("base-*")), rig.events().count("archive.base_failed")) == (1, 1)
 
 
-def test_merged_segments_stay_for_an_hour_and_no_file_ever_changes(rig) -> None:
+def test_archiver_keeps_merged_segments_for_an_hour_and_never_changes_a_file(rig) -> None:
     for number in range(5):
         rig.node.run("FLUSHALL") if number == 3 else rig.node.run("SET", "a", str(number))
         rig.tick()
@@ -129,7 +129,7 @@ def test_merged_segments_stay_for_an_hour_and_no_file_ever_changes(rig) -> None:
 
 
 @pytest.mark.parametrize("rig", [{"keep_s": 100, "base_every_s": 60}], indirect=True)
-def test_pruning_keeps_every_moment_of_keep_and_any_copy_is_intact(rig, tmp_path) -> None:
+def test_archive_pruning_keeps_the_whole_retention_period_restorable_and_any_copy_intact(rig, tmp_path) -> None:
     copy, times = tmp_path / "copy", {}
     for _ in range(30):
         listed = rig.files()
@@ -148,7 +148,7 @@ def test_pruning_keeps_every_moment_of_keep_and_any_copy_is_intact(rig, tmp_path
 
 
 @pytest.mark.parametrize("rig", [{"keep_s": 1}], indirect=True)
-def test_only_base_backup_is_never_pruned(rig) -> None:
+def test_archiver_never_prunes_its_only_base_backup(rig) -> None:
     last = rig.node.run("SET", "a", "1")
     rig.restart()
     rig.tick(1800)
@@ -156,13 +156,13 @@ def test_only_base_backup_is_never_pruned(rig) -> None:
 
 
 @pytest.mark.parametrize("keep", ["7", "0s", "1w", "-1d"])
-def test_keep_needs_a_positive_time_with_a_unit(keep, tmp_path, capsys) -> None:
+def test_archive_retention_option_needs_a_positive_time_with_a_unit(keep, tmp_path, capsys) -> None:
     with pytest.raises(SystemExit):
         main(["archive", "127.0.0.1:1", str(tmp_path), f"--keep={keep}"])
     assert "is not a positive time with a unit" in capsys.readouterr().err
 
 
-def test_directory_with_other_files_is_left_alone(tmp_path, capfd) -> None:
+def test_archiver_leaves_a_directory_with_other_files_alone(tmp_path, capfd) -> None:
     (tmp_path / "node.json").touch()
     assert main(["archive", "127.0.0.1:1", str(tmp_path)]) == 2
     assert "is neither empty nor an archive" in capfd.readouterr().err

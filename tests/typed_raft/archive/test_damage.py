@@ -18,7 +18,7 @@ def written(rig):
     return rig
 
 
-def test_every_flipped_byte_and_every_truncation_is_named(written) -> None:
+def test_every_flipped_byte_and_every_truncation_of_an_archive_file_is_reported(written) -> None:
     for path in (written.files("base-*")[0], written.files("log-*")[3], written.files("log-*")[-1]):
         data = path.read_bytes()
         for at in range(0, len(data), 3):
@@ -40,7 +40,7 @@ DAMAGES = {
 
 @pytest.mark.parametrize("name", ["base-0000000001.backup", "log-0000000004.segment"])
 @pytest.mark.parametrize("damage", DAMAGES)
-def test_verify_restore_and_export_name_the_file(written, name, damage, tmp_path, capsys) -> None:
+def test_verify_restore_and_export_name_the_damaged_archive_file(written, name, damage, tmp_path, capsys) -> None:
     DAMAGES[damage](written.archive / name)
     assert main(["verify", str(written.archive)]) == 1
     assert name in capsys.readouterr().out
@@ -51,14 +51,14 @@ def test_verify_restore_and_export_name_the_file(written, name, damage, tmp_path
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
-def test_state_before_a_damaged_segment_is_offered_and_restored(written, damage) -> None:
+def test_restore_offers_and_restores_the_state_before_a_damaged_archive_segment(written, damage) -> None:
     DAMAGES[damage](written.archive / "log-0000000005.segment")
     with pytest.raises(BackupError, match=r"--until 3\b"):
         written.state()
     assert written.state(AtIndex(3)) == written.node.states[3]
 
 
-def test_missing_first_segments_are_named(written) -> None:
+def test_missing_first_segments_of_an_archive_are_named_in_the_error(written) -> None:
     for path in written.files("log-*")[:3]:
         path.unlink()
     with pytest.raises(BackupError, match=r"log-0000000001\.segment to log-0000000003\.segment are missing"):
@@ -66,7 +66,7 @@ def test_missing_first_segments_are_named(written) -> None:
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
-def test_earlier_base_backup_replaces_a_damaged_one(written, damage) -> None:
+def test_restore_uses_an_earlier_base_backup_in_place_of_a_damaged_one(written, damage) -> None:
     written.tick(3600)
     last = written.node.run("SET", "last", "1")
     written.tick()
@@ -76,7 +76,7 @@ def test_earlier_base_backup_replaces_a_damaged_one(written, damage) -> None:
     assert [path.name in text for text in written.warnings] == [True]
 
 
-def test_file_of_another_cluster_is_named(written, tmp_path, monkeypatch) -> None:
+def test_archive_file_of_another_cluster_is_named_in_the_error(written, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(Node, "cluster", "d" * 32)
     other = Rig(tmp_path / "other", monkeypatch)
     other.node.storage.close()
@@ -98,7 +98,7 @@ def test_restarted_archiver_makes_the_newest_state_restorable_again(written, nam
     assert ("archive.damaged" in written.events()) != is_fetched_again
 
 
-def test_verify_tells_a_damaged_backup_from_a_wrong_path(written, tmp_path, capsys) -> None:
+def test_verify_command_distinguishes_a_damaged_backup_from_a_wrong_path(written, tmp_path, capsys) -> None:
     (base,) = written.files("base-*")
     DAMAGES["truncated"](base)
     assert main(["verify", str(base)]) == 1

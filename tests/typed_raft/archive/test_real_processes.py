@@ -21,7 +21,7 @@ from typed_raft.command import main
 pytestmark = pytest.mark.processes
 
 
-def test_restores_are_right_after_nodes_and_the_archiver_were_killed(tmp_path) -> None:
+def test_archive_restores_correctly_after_nodes_and_the_archiver_were_killed(tmp_path) -> None:
     assert point_in_time.run(tmp_path, node_kills=sized(10), archiver_kills=sized(5), restores=sized(20)) == []
 
 
@@ -41,7 +41,7 @@ def node(tmp_path_factory):
         yield nodes.all[0]
 
 
-def test_archiver_with_tls_a_user_and_a_configuration_file(node, tmp_path, capfd) -> None:
+def test_archiver_works_with_tls_an_acl_user_and_a_configuration_file(node, tmp_path, capfd) -> None:
     tls = node.directory.parent / "tls"
     (tmp_path / "password").write_text("other\n")
     settings = f'tls = "{tls}"\nuser = "ann"\npassword-file = "password"\nlog-format = "json"\nkeep = "30 D"\n'
@@ -67,7 +67,7 @@ def test_archiver_with_tls_a_user_and_a_configuration_file(node, tmp_path, capfd
     assert "1 string" in capfd.readouterr().out
 
 
-def test_wrong_options_and_archives_end_the_archiver(node, rig, tmp_path, capfd, monkeypatch) -> None:
+def test_archiver_exits_with_2_for_wrong_options_or_a_wrong_archive(node, rig, tmp_path, capfd, monkeypatch) -> None:
     tls = str(node.directory.parent / "tls")
     (tmp_path / "password").write_text("secret")
     with node.endpoint.connect() as client:

@@ -46,7 +46,7 @@ def test_plaintext_client_of_a_tls_node_is_told_to_use_tls() -> None:
         asking.ask("INFO")
 
 
-def test_server_with_another_protocol_is_reported_as_not_a_node() -> None:
+def test_cli_reports_a_server_with_another_protocol_as_not_a_node() -> None:
     """For example, a node's metrics endpoint."""
     with (
         answering(b"HTTP/1.1 400 Bad Request\r\n\r\n") as address,
@@ -56,7 +56,7 @@ def test_server_with_another_protocol_is_reported_as_not_a_node() -> None:
         asking.ask("INFO")
 
 
-def test_loading_reply_is_reported_as_node_not_ready() -> None:
+def test_cli_reports_loading_reply_as_node_not_ready() -> None:
     with (
         answering(LOADING) as address,
         closing(NodeClient(address, Access())) as asking,
@@ -65,7 +65,7 @@ def test_loading_reply_is_reported_as_node_not_ready() -> None:
         asking.ask("DBSIZE")
 
 
-def test_noperm_reply_to_a_membership_change_is_reported_as_permission_denied() -> None:
+def test_cli_reports_noperm_reply_to_a_membership_change_as_permission_denied() -> None:
     refusal = b"-NOPERM this user has no permissions to run the 'raft|remove' command\r\n"
     sentence = r"Permission denied by .*:\d+: user default may not run RAFT REMOVE\.$"
     with answering(refusal) as address, pytest.raises(ClusterError, match=sentence):

@@ -35,7 +35,7 @@ def read(content: str | bytes, *flags: str) -> argparse.Namespace:
 
 
 @pytest.mark.parametrize("name", sorted(options_of(parser()).keys() - {"config"}))
-def test_every_option_means_the_same_as_flag_key_and_variable(name, monkeypatch) -> None:
+def test_every_option_means_the_same_as_a_flag_a_config_key_and_an_environment_variable(name, monkeypatch) -> None:
     action = options_of(parser())[name]
     samples = {"HOST:PORT": "db1:7001", "A,B": "db1:7001", "A,B,C": "db1:7001", "TIME": "10s"}
     text = "true" if action.nargs == 0 else action.choices[-1] if action.choices else samples.get(action.metavar, "7")
@@ -47,7 +47,7 @@ def test_every_option_means_the_same_as_flag_key_and_variable(name, monkeypatch)
     assert read("") == expected
 
 
-def test_flags_override_variables_which_override_the_file(monkeypatch) -> None:
+def test_flags_override_environment_variables_which_override_the_config_file(monkeypatch) -> None:
     monkeypatch.setenv("TYPED_RAFT_TRAIL", "full")
     monkeypatch.setenv("TYPED_RAFT_MEMORY", "")
     assert (read(TEXT).trail, read(TEXT).memory) == ("full", 500_000_000)
@@ -112,7 +112,7 @@ def test_a_conflict_between_options_names_where_each_was_set(monkeypatch, capfd)
     assert "(--cluster is set by node.toml:2; --join is set by TYPED_RAFT_JOIN)" in capfd.readouterr().err
 
 
-def test_variables_of_kubernetes_are_ignored_and_misspelled_ones_reported(monkeypatch) -> None:
+def test_kubernetes_environment_variables_are_ignored_and_misspelled_ones_reported(monkeypatch) -> None:
     for name in ("PORT", "SERVICE_HOST", "SERVICE_PORT_REDIS", "PORT_7001_TCP_ADDR", "METRICS_PORT", "ADRESS"):
         monkeypatch.setenv(f"TYPED_RAFT_{name}", "tcp://10.0.0.1:7001")
     assert read("") == parser().parse_args(FILE)
@@ -130,7 +130,9 @@ def test_variables_of_kubernetes_are_ignored_and_misspelled_ones_reported(monkey
         (["db2:7001", "--tls", "other", "0003"], "db2:7001", "other"),
     ],
 )
-def test_administrative_commands_take_the_same_variables(arguments, address, tls, monkeypatch) -> None:
+def test_administrative_commands_take_the_same_environment_variables_as_start(
+    arguments, address, tls, monkeypatch
+) -> None:
     monkeypatch.setenv("TYPED_RAFT_ADDRESS", "db1:7001")
     monkeypatch.setenv("TYPED_RAFT_TLS", "keys")
     monkeypatch.setenv("TYPED_RAFT_PASSWORD_FILE", "secret")

@@ -52,7 +52,7 @@ def test_replaced_node_shuts_down_when_it_comes_back(nodes) -> None:
 
 
 @pytest.mark.processes
-def test_remove_reports_the_result_and_the_removed_node_exits(nodes, capfd) -> None:
+def test_remove_command_reports_the_result_and_the_removed_node_exits(nodes, capfd) -> None:
     first, _, third, _ = nodes.all
     assert said(capfd, members.transfer, first.name, "0003")[0] == 0
     assert said(capfd, members.remove, third.name, "0003")[0] == 0, (
@@ -72,7 +72,7 @@ def test_remove_reports_the_result_and_the_removed_node_exits(nodes, capfd) -> N
         ("learner", "Node 0002 was promoted; it votes as soon as it has caught up.\n"),
     ],
 )
-def test_promote_reports_whether_the_node_was_a_voter_before(standing, text, monkeypatch, capfd) -> None:
+def test_promote_command_reports_whether_the_node_was_a_voter_before(standing, text, monkeypatch, capfd) -> None:
     listed = [
         {"node": "0001", "address": "127.0.0.1:7001", "standing": "voter"},
         {"node": "0002", "address": "127.0.0.1:7002", "standing": standing},
@@ -88,7 +88,7 @@ def test_promote_reports_whether_the_node_was_a_voter_before(standing, text, mon
     assert said(capfd, members.promote, "127.0.0.1:7001", "0002") == (0, text)
 
 
-def test_interrupted_remove_warns_that_the_change_may_still_complete(monkeypatch, capfd) -> None:
+def test_interrupted_remove_command_warns_that_the_membership_change_may_still_complete(monkeypatch, capfd) -> None:
     def interrupted(*_) -> None:
         raise KeyboardInterrupt
 
@@ -129,7 +129,7 @@ def test_cluster_survives_a_change_of_all_addresses_given_one_peer(nodes) -> Non
 
 
 @pytest.mark.processes
-def test_recover_starts_a_new_cluster_from_one_directory_after_quorum_loss(nodes, capfd) -> None:
+def test_recover_command_starts_a_new_cluster_from_one_directory_after_quorum_loss(nodes, capfd) -> None:
     lost, left = nodes.all[0], nodes.all[3]
     assert said(capfd, recover.main, str(left.directory))[1].endswith(": the node is already running.\n")
     for node in (lost, left):

@@ -70,7 +70,7 @@ def test_invalid_start_options_are_refused_with_the_reason(arguments, sentence, 
     assert not (tmp_path / "new").exists()
 
 
-def test_start_refuses_a_subdirectory_of_a_data_directory(tmp_path) -> None:
+def test_start_command_refuses_a_subdirectory_of_a_data_directory(tmp_path) -> None:
     inner = IdentityFile(tmp_path / "data").directory / "0001"
     inner.mkdir()
     (inner / DATABASE).touch()
@@ -78,7 +78,7 @@ def test_start_refuses_a_subdirectory_of_a_data_directory(tmp_path) -> None:
         plan_of(parser().parse_args([str(inner)]))
 
 
-def test_cluster_created_without_secure_cannot_be_restarted_with_it(tmp_path, capfd) -> None:
+def test_cluster_created_without_the_secure_option_cannot_be_restarted_with_it(tmp_path, capfd) -> None:
     here = Address(host="127.0.0.1", port=7001)
     papers = IdentityFile(tmp_path / "data")
     papers.save(
@@ -141,19 +141,19 @@ def test_password_file_is_read_in_any_encoding_and_line_ending(tmp_path) -> None
 
 
 @pytest.mark.parametrize(("arguments", "lease_reads"), [((), 0), (("--reads=majority",), 0), (("--reads=lease",), 1)])
-def test_reads_use_leases_only_on_request(arguments, lease_reads, tmp_path) -> None:
+def test_node_uses_lease_reads_only_if_the_option_requests_them(arguments, lease_reads, tmp_path) -> None:
     parsed = parser().parse_args([str(tmp_path), *arguments])
     assert _options(parsed, plan_of(parsed), None).settings.lease_reads == lease_reads
 
 
-def test_start_refuses_a_file_as_data_directory(tmp_path, capfd) -> None:
+def test_start_command_refuses_a_file_as_data_directory(tmp_path, capfd) -> None:
     file = tmp_path / "app.py"
     file.touch()
     assert main([str(file)]) == 2
     assert capfd.readouterr().err.endswith(f"Z ERROR   {file} is a file, not a directory.\n")
 
 
-def test_start_warns_about_ignored_options_and_variables(tmp_path, monkeypatch) -> None:
+def test_start_command_warns_about_ignored_options_and_variables(tmp_path, monkeypatch) -> None:
     def told(*arguments) -> list[str]:
         return list(option_warnings(plan_of(parser().parse_args([str(tmp_path), *arguments]))))
 

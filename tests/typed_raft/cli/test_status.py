@@ -50,7 +50,7 @@ def said(monkeypatch, capsys):
     return run
 
 
-def test_status_does_not_name_a_killed_leader(said) -> None:
+def test_status_command_does_not_name_a_killed_leader(said) -> None:
     assert said()[1][0] == "cluster c1c1c1c1: leader 0003, available"
     code, lines = said(killed="0003")
     assert (code, lines[0]) == (0, "cluster c1c1c1c1: leader 0001, available")
@@ -58,19 +58,19 @@ def test_status_does_not_name_a_killed_leader(said) -> None:
     assert "typed_raft.connect('127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003')" in lines[-1]
 
 
-def test_status_without_a_leader_gives_the_reason(said) -> None:
+def test_status_command_without_a_leader_gives_the_reason(said) -> None:
     how = {"killed": "0003", "serves": False, "more": "missing:cannot reach 0003\r\n"}
     assert said(**how)[1][0] == "cluster c1c1c1c1: no leader, unavailable: cannot reach 0003"
     how["more"] = ""
     assert said(**how) == (1, ["cluster c1c1c1c1: no leader, unavailable", *said(**how)[1][1:]])
 
 
-def test_status_reports_a_noperm_reply_to_info(said) -> None:
+def test_status_command_reports_a_noperm_reply_to_info(said) -> None:
     code, (sentence,) = said(refuses=True)
     assert (code, sentence[:30]) == (2, "The node rejected INFO: NOPERM")
 
 
-def test_status_reports_clock_skew(said) -> None:
+def test_status_command_reports_clock_skew(said) -> None:
     _, lines = said(more="clocks_ahead_ms:0002=3100,0003=-1500\r\n")
     assert lines[-3:-1] == [
         "The clock of node 0002 is 3.1 s ahead of that of the queried node.",

@@ -43,7 +43,7 @@ def nodes():
 
 
 @pytest.mark.parametrize("fault", ["killed", "frozen", "cut off", "foreign"])
-def test_watch_moves_to_a_node_that_works_and_stays_there(nodes, fault) -> None:
+def test_status_watch_moves_to_a_node_that_works_and_stays_there(nodes, fault) -> None:
     poller = Poller(Address.parse("db1:7001"), nodes.read)
     nodes.faults["db1"] = fault
     poller.poll()
@@ -51,7 +51,7 @@ def test_watch_moves_to_a_node_that_works_and_stays_there(nodes, fault) -> None:
     assert (poller.latest.health.node, poller.is_stale, nodes.asked) == ("0002", False, ["db1", "db1", "db2", "db2"])
 
 
-def test_watch_shows_an_outage_and_then_that_no_node_replies(nodes) -> None:
+def test_status_watch_shows_an_outage_and_then_that_no_node_replies(nodes) -> None:
     poller = Poller(Address.parse("db1:7001"), nodes.read)
     nodes.faults = {"db1": "killed", "db2": "cut off", "db3": "killed"}
     poller.poll()
@@ -61,7 +61,7 @@ def test_watch_shows_an_outage_and_then_that_no_node_replies(nodes) -> None:
     assert overview_text(poller.latest, is_stale=poller.is_stale).startswith("Unknown: no node replies.")
 
 
-def test_watch_prints_to_a_pipe_only_when_the_health_changes(monkeypatch, capsys) -> None:
+def test_status_watch_prints_to_a_pipe_only_when_the_health_changes(monkeypatch, capsys) -> None:
     healths = [health_of()] * 3 + [health_of(member(2, **KILLED))] * 2
     replies = iter(Overview(health=each, traffic=TRAFFIC, at=0) for each in healths)
     pauses = iter(range(len(healths) - 1, -1, -1))

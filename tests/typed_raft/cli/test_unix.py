@@ -42,7 +42,7 @@ def status_of(url: str) -> int:
         return error.code
 
 
-def test_a_waiting_node_answers_probes_and_ends_on_sigterm_as_pid_1(tmp_path) -> None:
+def test_node_waiting_for_its_peers_answers_probes_and_ends_on_sigterm_as_pid_1(tmp_path) -> None:
     before = ("unshare", "--map-root-user", "--pid", "--fork", "--kill-child")
     if sys.platform != "linux" or subprocess.run([*before, "true"], check=False).returncode:
         pytest.skip("needs a PID namespace")
@@ -55,7 +55,7 @@ def test_a_waiting_node_answers_probes_and_ends_on_sigterm_as_pid_1(tmp_path) ->
         assert outer.wait(60) == 143
 
 
-def test_a_backup_goes_through_a_pipe_onto_a_new_volume(tmp_path, monkeypatch, capsys) -> None:
+def test_backup_can_be_piped_into_a_restore_on_a_new_volume(tmp_path, monkeypatch, capsys) -> None:
     monkeypatch.setenv("TYPED_RAFT_ADDRESS", f"127.0.0.1:{free_ports(1)[0]}")
     with node(tmp_path / "data", until="became leader") as process:
         backup = subprocess.run([*COMMAND, "backup", "-"], cwd=ROOT, capture_output=True, check=True).stdout

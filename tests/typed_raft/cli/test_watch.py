@@ -60,12 +60,12 @@ def watch(monkeypatch: pytest.MonkeyPatch, *nodes: Node, since: int | None) -> W
     return Watcher(PLACES[0], Access(), since=since, say=said.append)
 
 
-def test_watch_resumes_at_the_next_node_from_its_last_index(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watch_command_resumes_at_the_next_node_from_its_last_index(monkeypatch: pytest.MonkeyPatch) -> None:
     changes = watch(monkeypatch, Node(1, 5), Node(4, 9), since=2).changes()
     assert [next(changes).index for _ in range(7)] == [3, 4, 5, 6, 7, 8, 9]
 
 
-def test_watch_tries_all_nodes_before_reporting_compacted_changes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watch_command_tries_all_nodes_before_reporting_compacted_changes(monkeypatch: pytest.MonkeyPatch) -> None:
     changes = watch(monkeypatch, Node(5, 9), Node(3, 9), since=2).changes()
     assert next(changes).index == 3
     changes = watch(monkeypatch, Node(5, 9), Node(4, 9), since=2).changes()
@@ -73,16 +73,16 @@ def test_watch_tries_all_nodes_before_reporting_compacted_changes(monkeypatch: p
         next(changes)
 
 
-def test_watch_without_an_index_starts_at_the_current_one(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watch_command_without_an_index_starts_at_the_current_one(monkeypatch: pytest.MonkeyPatch) -> None:
     assert watch(monkeypatch, Node(1, 5), Node(1, 9), since=None).since == 5
 
 
-def test_watch_reports_a_missing_quorum_once(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watch_command_reports_a_missing_quorum_once(monkeypatch: pytest.MonkeyPatch) -> None:
     changes = watch(monkeypatch, Node(1, 5, quiet=3), Node(1, 4), since=3).changes()
     assert ([next(changes).index for _ in range(2)], said) == ([4, 5], ["two"])
 
 
-def test_watch_reports_once_that_no_node_is_available(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watch_command_reports_once_that_no_node_is_available(monkeypatch: pytest.MonkeyPatch) -> None:
     changes = watch(monkeypatch, Node(1, 3), Node(1, 3), since=2).changes()
     assert next(changes).index == 3
     monkeypatch.setattr(watching, "NodeClient", gone := Unreachable())
@@ -101,7 +101,7 @@ class Unreachable:
         raise ClusterError("gone.") if self.left else KeyboardInterrupt
 
 
-def test_watch_refuses_a_database_index_out_of_range(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watch_command_refuses_a_database_index_out_of_range(monkeypatch: pytest.MonkeyPatch) -> None:
     """It must not show the changes of another database instead."""
     monkeypatch.setattr(watching, "NodeClient", lambda *_: Node(1, 5))
     assert Watcher(PLACES[0], Access(), db=15).since == 5
@@ -150,26 +150,28 @@ def watch_members(monkeypatch: pytest.MonkeyPatch, nodes: dict[int, object], **s
     return Watcher(Address.parse("127.0.0.1:1"), Access(), **(start or {"since": 0}))
 
 
-def test_watch_survives_the_replacement_of_all_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watch_command_survives_the_replacement_of_all_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
     nodes = {1: Member(1, (1,)), 2: Member(2, (2, 3)), 3: Member(3, (3,))}
     changes = watch_members(monkeypatch, nodes).changes()
     nodes[1].members = (1, 2)
     assert [next(changes).index for _ in range(3)] == [1, 2, 3]
 
 
-def test_watch_leaves_a_partitioned_node(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watch_command_fails_over_from_a_partitioned_node(monkeypatch: pytest.MonkeyPatch) -> None:
     nodes = {1: Member(0, (1, 2), then="UNAVAILABLE no leader"), 2: Member(1, (1, 2))}
     assert next(watch_members(monkeypatch, nodes).changes()).index == 1
 
 
-def test_watch_skips_an_address_taken_by_another_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watch_command_skips_an_address_taken_by_another_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
     nodes = {1: Member(0, (1, 2)), 2: Member(1, (1, 2))}
     changes = watch_members(monkeypatch, nodes).changes()
     nodes[1] = Member(9, (1,), "bbbbbbbb")
     assert next(changes).what == "aaaaaaaa"
 
 
-def test_watch_stops_at_a_restored_cluster_even_if_old_members_are_down(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watch_command_stops_at_a_restored_cluster_even_if_old_members_are_down(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     nodes = {1: Member(0, (1, 2, 3))}
     changes = watch_members(monkeypatch, nodes).changes()
     nodes[1] = Member(9, (1,), "bbbbbbbb")
@@ -177,7 +179,7 @@ def test_watch_stops_at_a_restored_cluster_even_if_old_members_are_down(monkeypa
         next(changes)
 
 
-def test_watch_emits_checkpoints_for_a_user_without_info_permission(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watch_command_emits_checkpoints_for_a_user_without_info_permission(monkeypatch: pytest.MonkeyPatch) -> None:
     node = Member(5, (1,))
     node.allows_info = False
     events = watch_members(monkeypatch, {1: node}, cursor="3-1-aaaaaaaa").events()
@@ -197,7 +199,7 @@ def test_watch_emits_checkpoints_for_a_user_without_info_permission(monkeypatch:
         ),
     ],
 )
-def test_watch_prints_non_utf_8_bytes_without_loss(options, lines, monkeypatch, capsys) -> None:
+def test_watch_command_prints_non_utf_8_bytes_without_loss(options, lines, monkeypatch, capsys) -> None:
     info, start = b"$29\r\ncluster:c\r\nmembers:1=db1:7001\r\n", b"*2\r\n:0\r\n*0\r\n"
     changes = (
         b"*2\r\n:1\r\n*2\r\n"
@@ -211,5 +213,5 @@ def test_watch_prints_non_utf_8_bytes_without_loss(options, lines, monkeypatch, 
     assert capsys.readouterr().out.splitlines() == lines
 
 
-def test_watch_prefix_may_contain_any_byte() -> None:
+def test_watch_command_prefix_may_contain_any_byte() -> None:
     assert encode_commands([[b"k\xff".decode(errors="surrogateescape")]], "utf-8") == b"*1\r\n$2\r\nk\xff\r\n"

@@ -19,7 +19,7 @@ from typed_raft.client.failover import time_limit
 from typed_raft.testing.ports import reserved_ports
 
 
-def test_connect_skips_dead_frozen_and_isolated_nodes(stage):
+def test_python_client_skips_dead_frozen_and_isolated_nodes(stage):
     scripts = {"ROLE": SILENCE}, {"ROLE": ISOLATED}, {"AUTH": UNAVAILABLE}, {"INCRBY": ONE}
     with reserved_ports(1) as (dead,):
         store = stage.connect(*scripts, before=[f"127.0.0.1:{dead}"], password="secret", failover_timeout_s=60)
@@ -38,7 +38,7 @@ def test_client_raises_unavailable_and_sends_nothing_if_no_node_serves(stage):
     ("reply", "error"),
     [(UNAVAILABLE, UnavailableError), *((each, UnknownOutcomeError) for each in (UNKNOWN, CLOSE, SILENCE))],
 )
-def test_a_failed_request_is_not_resent_and_the_next_one_uses_another_node(stage, reply, error):
+def test_python_client_does_not_resend_a_failed_request_and_uses_another_node_for_the_next(stage, reply, error):
     store = stage.connect({"INCRBY": reply}, {"INCRBY": ONE})
     stage(store.ping())
     limit_s = 0.1 if reply is SILENCE else 60
@@ -59,7 +59,7 @@ def test_a_failed_request_is_not_resent_and_the_next_one_uses_another_node(stage
         (ONE, b"-OOM full\r\n", redis.exceptions.OutOfMemoryError),
     ],
 )
-def test_a_pipeline_is_unavailable_only_if_none_of_it_has_executed(stage, first, second, error):
+def test_python_client_reports_a_pipeline_as_unavailable_only_if_none_of_it_has_executed(stage, first, second, error):
     store = stage.connect({"INCRBY a": first, "INCRBY b": second})
     with pytest.raises(error):
         stage(store.pipeline(transaction=False).incr("a").incr("b").execute())
@@ -68,7 +68,7 @@ def test_a_pipeline_is_unavailable_only_if_none_of_it_has_executed(stage, first,
 @pytest.mark.parametrize(
     ("reply", "error"), [(UNAVAILABLE, UnavailableError), (UNKNOWN, UnknownOutcomeError), (CLOSE, UnknownOutcomeError)]
 )
-def test_a_watched_transaction_is_not_repeated(stage, reply, error):
+def test_python_client_does_not_retry_a_watched_transaction(stage, reply, error):
     def increment(pipeline):
         assert sum(stage.counts("EXEC")) == 0
         pipeline.multi()
@@ -79,7 +79,7 @@ def test_a_watched_transaction_is_not_repeated(stage, reply, error):
         stage(store.transaction(increment, "n"))
 
 
-def test_a_blocking_command_may_outlast_the_timeout(stage):
+def test_python_client_lets_a_blocking_command_outlast_its_timeout(stage):
     def late():
         threading.Event().wait(0.3)
         return b"*2\r\n+jobs\r\n+1\r\n"
@@ -89,19 +89,19 @@ def test_a_blocking_command_may_outlast_the_timeout(stage):
     assert list(stage(store.pipeline(transaction=False).blpop(["jobs"], 0).execute())[0]) == [b"jobs", b"1"]
 
 
-def test_a_wrong_password_is_reported_at_once(stage):
+def test_python_client_reports_a_wrong_password_at_once(stage):
     store = stage.connect({"AUTH": b"-WRONGPASS invalid username-password pair\r\n"}, {}, password="wrong")
     with pytest.raises(redis.AuthenticationError):
         stage(store.ping())
 
 
 @pytest.mark.parametrize("addresses", [[], "db1", "db1:port", "redis://db1:7001", ("db1", 7001), ["db1:70000"]])
-def test_connect_rejects_an_invalid_address(addresses):
+def test_python_client_rejects_an_invalid_address(addresses):
     with pytest.raises(ValueError, match="address"):
         typed_raft.connect(addresses)
 
 
-def test_options_and_clients_that_would_break_the_guarantees_are_refused():
+def test_python_client_refuses_options_and_clients_that_would_break_the_guarantees():
     with pytest.raises(TypeError, match="could execute twice"):
         typed_raft.connect("127.0.0.1:7001", retry_on_timeout=True)
     with pytest.raises(TypeError, match=r"typed_raft\.connect"):
@@ -112,14 +112,14 @@ def test_options_and_clients_that_would_break_the_guarantees_are_refused():
 
 @pytest.mark.processes
 @pytest.mark.parametrize("use", ["from typed_raft import connect", "import typed_raft.asyncio"])
-def test_missing_redis_package_is_reported_with_the_install_command(use):
+def test_python_client_reports_missing_redis_package_with_the_install_command(use):
     program = f"import sys; sys.modules['redis'] = None; {use}"
     ended = subprocess.run([sys.executable, "-c", program], cwd=ROOT, text=True, capture_output=True, check=False)
     assert "pip install 'typed-raft[client]'" in ended.stderr.splitlines()[-1]
 
 
 @pytest.mark.parametrize("connect", [typed_raft.connect, typed_raft.asyncio.connect])
-def test_a_missing_ca_file_is_reported_at_once(connect, tmp_path) -> None:
+def test_python_client_reports_a_missing_ca_file_at_once(connect, tmp_path) -> None:
     with pytest.raises(FileNotFoundError, match="missing"):
         connect("127.0.0.1:1", ssl=True, ssl_ca_certs=tmp_path / "missing.pem")
 
@@ -140,13 +140,13 @@ def connect_with_tls(stage, tmp_path, *are_trusted: bool):
     return stage.stores[-1]
 
 
-def test_a_wrong_ca_file_is_reported_as_soon_as_every_node_has_failed_verification(stage, tmp_path):
+def test_python_client_reports_a_wrong_ca_file_as_soon_as_every_node_has_failed_verification(stage, tmp_path):
     store = connect_with_tls(stage, tmp_path, False, False)
     with pytest.raises(UnavailableError, match=r"check ssl_ca_certs .*certificate was rejected") as raised:
         stage(store.incr("n"))
     assert not is_transient(raised.value), "a lock or a watch would retry for ever"
 
 
-def test_a_single_node_with_an_untrusted_certificate_is_skipped(stage, tmp_path):
+def test_python_client_skips_a_single_node_with_an_untrusted_certificate(stage, tmp_path):
     assert stage(connect_with_tls(stage, tmp_path, False, True).incr("n")) == 1
     assert stage.counts("INCRBY") == [0, 1]

@@ -62,7 +62,7 @@ def token_of(worker, name):
     return int(token)
 
 
-def test_a_second_singleton_worker_takes_over_from_the_first(cluster):
+def test_second_singleton_worker_of_the_example_takes_over_from_the_first(cluster):
     with example("singleton_worker", cluster.addresses[0], "first") as first:
         token = token_of(first, "first")
         with example("singleton_worker", cluster.addresses[0], "second") as second:
@@ -71,7 +71,7 @@ def test_a_second_singleton_worker_takes_over_from_the_first(cluster):
             assert interrupt(second) == 0
 
 
-def test_the_live_configuration_follows_changes(cluster):
+def test_live_configuration_example_follows_changes(cluster):
     with typed_raft.connect(cluster.addresses) as store, example("live_configuration", *cluster.addresses) as service:
         assert service.stdout.readline() == "{'mode': 'safe', 'workers': '4'}\n"
         store.mset({"config:mode": "fast", "config:workers": 8})
@@ -81,7 +81,7 @@ def test_the_live_configuration_follows_changes(cluster):
         assert interrupt(service) == 0
 
 
-def test_service_discovery_notices_a_start_an_exit_and_a_crash(cluster):
+def test_service_discovery_example_notices_a_start_an_exit_and_a_crash(cluster):
     with example("service_discovery", *cluster.addresses, "a:1") as first:
         assert first.stdout.readline() == "a:1\n"
         for end in (interrupt, subprocess.Popen.kill):
@@ -96,7 +96,7 @@ def test_service_discovery_notices_a_start_an_exit_and_a_crash(cluster):
     not all(map(importlib.util.find_spec, ("fastapi", "gunicorn", "uvicorn_worker"))),
     reason="needs: pip install fastapi gunicorn uvicorn-worker",
 )
-def test_the_web_service_locks_orders_and_moves_its_singleton_task_to_another_worker(cluster):
+def test_web_service_example_locks_orders_and_moves_its_singleton_task_to_another_worker(cluster):
     def request(path, data=None):
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with opener.open(f"http://127.0.0.1:{port}{path}", data, PATIENCE_S) as response:

@@ -36,7 +36,7 @@ def test_the_reply_to_an_interrupted_request_does_not_reach_the_next_request(sta
     stage(store.aclose() if stage.module is typed_raft.asyncio else store.close())
 
 
-def test_replies_and_error_replies_leave_the_connection_open(stage):
+def test_python_client_keeps_its_connection_open_after_replies_and_error_replies(stage):
     store = stage.connect({"INCRBY": b"-ERR no integer\r\n"})
     for _ in range(2):
         stage(store.pipeline(transaction=False).incr("n").ping().execute(raise_on_error=False))
@@ -79,6 +79,6 @@ def test_a_forked_child_opens_its_own_connection_and_the_parent_keeps_its_own(na
 
 
 @pytest.mark.parametrize("connect", [typed_raft.connect, typed_raft.asyncio.connect])
-def test_a_tls_option_without_tls_is_refused(connect):
+def test_python_client_refuses_a_tls_option_without_tls(connect):
     with pytest.raises(TypeError, match="ssl_ca_certs only together with ssl=True"):
         connect("127.0.0.1:1", ssl_ca_certs="authority.pem")

@@ -43,7 +43,7 @@ async def test_partitioned_lock_holder_learns_of_the_loss_before_its_successor_s
 
 
 @virtual
-async def test_a_former_holder_cannot_renew_or_release_its_successors_lease(server):
+async def test_former_lock_holder_cannot_renew_or_release_its_successors_lease(server):
     former = await acquire(VirtualClient(server), value="former")
     server.run("DEL", *(key.decode() for key in server.run("KEYS", "job:lease:*")))
     holder = await acquire(VirtualClient(server), value="next one")
@@ -87,7 +87,7 @@ async def test_lock_waiter_cancelled_twice_leaves_the_queue(server, after_s):
 
 @pytest.mark.parametrize("seed", range(sized(20)))
 @virtual
-async def test_leases_never_overlap_and_tokens_grow(server, seed):
+async def test_lock_leases_never_overlap_and_fencing_tokens_grow(server, seed):
     random, holders = Random(seed), []
 
     async def contend():
@@ -117,7 +117,7 @@ async def test_leases_never_overlap_and_tokens_grow(server, seed):
 @pytest.mark.parametrize("timeout_s", [0, 3])
 @pytest.mark.parametrize("fault", ["unavailable", "lost"])
 @virtual
-async def test_a_timeout_during_an_outage_is_not_reported_as_contention(server, timeout_s, fault):
+async def test_lock_timeout_during_an_outage_is_not_reported_as_contention(server, timeout_s, fault):
     began = now()
     with pytest.raises(UnavailableError, match="if 'job' is free"):
         await acquire(VirtualClient(server, faults(then=fault)), timeout_s)
@@ -125,14 +125,14 @@ async def test_a_timeout_during_an_outage_is_not_reported_as_contention(server, 
 
 
 @virtual
-async def test_a_timeout_is_contention_while_the_holders_known_lease_lasts(server):
+async def test_lock_timeout_is_reported_as_contention_while_the_holders_known_lease_lasts(server):
     await acquire(VirtualClient(server))
     with pytest.raises(LockTimeoutError):
         await acquire(VirtualClient(server, faults(None, then="unavailable")), timeout_s=1)
 
 
 @virtual
-async def test_a_waiter_in_an_outage_backs_off_and_warns_once_a_minute(server, caplog):
+async def test_lock_waiter_in_an_outage_backs_off_and_warns_once_a_minute(server, caplog):
     client = VirtualClient(server, faults(then="unavailable"))
     await waiting(client)
     await asyncio.sleep(90)
@@ -141,7 +141,7 @@ async def test_a_waiter_in_an_outage_backs_off_and_warns_once_a_minute(server, c
 
 
 @virtual
-async def test_a_loss_is_logged_and_reported_to_callbacks_before_the_successor_starts(server, caplog):
+async def test_loss_of_a_lock_is_logged_and_reported_to_callbacks_before_the_successor_starts(server, caplog):
     client, calls = VirtualClient(server), []
     holder, waiter = await acquire(client), await waiting(VirtualClient(server))
     holder.on_lost(lambda: 1 / 0)
@@ -172,7 +172,7 @@ async def test_lock_that_is_released_right_after_its_loss_still_reports_the_loss
 
 
 @virtual
-async def test_a_delayed_request_does_not_undo_a_later_change_of_the_value(server):
+async def test_delayed_lock_request_does_not_undo_a_later_change_of_the_holders_value(server):
     client = VirtualClient(server, faults("delayed", None, "delayed"))
     holder = await acquire(client, value="first")
     await holder.proclaim("second")
@@ -185,7 +185,7 @@ async def test_a_delayed_request_does_not_undo_a_later_change_of_the_value(serve
 
 
 @virtual
-async def test_200_waiters_with_a_short_ttl_send_few_requests_and_are_served_in_order(server):
+async def test_200_lock_waiters_with_a_short_ttl_send_few_requests_and_are_served_in_order(server):
     holder, client = await acquire(VirtualClient(server), ttl_s=1), VirtualClient(server)
     waiters = [asyncio.create_task(acquire(client, ttl_s=1, value=str(number))) for number in range(200)]
     await asyncio.sleep(1)
@@ -200,7 +200,7 @@ async def test_200_waiters_with_a_short_ttl_send_few_requests_and_are_served_in_
 
 @pytest.mark.parametrize("dead", ["holder", "next holder", "first waiter"])
 @virtual
-async def test_a_dead_contender_delays_a_long_queue_by_only_its_ttl(server, dead):
+async def test_dead_lock_waiter_delays_a_long_queue_by_only_its_ttl(server, dead):
     clients = [VirtualClient(server) for _ in range(100)]
     holder = await acquire(clients[0], ttl_s=1)
     waiters = [asyncio.create_task(acquire(client, ttl_s=1)) for client in clients[1:3]]
@@ -221,7 +221,7 @@ async def test_a_dead_contender_delays_a_long_queue_by_only_its_ttl(server, dead
 
 
 @virtual
-async def test_a_waiter_that_renews_too_late_keeps_its_place_unless_its_turn_has_passed(server):
+async def test_lock_waiter_that_renews_too_late_keeps_its_place_unless_its_turn_has_passed(server):
     holder, late = await acquire(VirtualClient(server)), VirtualClient(server)
     first, second = await waiting(late, value="first"), await waiting(VirtualClient(server), value="second")
     queued = await read_waiters(late, "job")

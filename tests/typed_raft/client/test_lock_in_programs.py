@@ -58,7 +58,7 @@ def dependency(lock):
         yield lease
 
 
-def test_another_thread_can_end_a_block(lock):
+def test_lock_context_manager_can_be_exited_by_another_thread(lock):
     block = dependency(lock)
     with ThreadPoolExecutor(1) as one, ThreadPoolExecutor(1) as other:
         one.submit(block.__enter__).result()
@@ -66,7 +66,7 @@ def test_another_thread_can_end_a_block(lock):
     assert lock.holder() is None
 
 
-def test_a_pooled_thread_waits_for_its_earlier_request_but_a_nested_block_is_refused(lock):
+def test_pooled_thread_waits_for_a_lock_of_its_earlier_task_but_nested_acquisition_is_refused(lock):
     with dependency(lock), pytest.raises(RuntimeError, match="not reentrant"), dependency(lock):
         pass
     first, second = dependency(lock), dependency(lock)
@@ -80,7 +80,7 @@ def test_a_pooled_thread_waits_for_its_earlier_request_but_a_nested_block_is_ref
 
 
 @pytest.mark.parametrize("ends_first", ["lost", "held"])
-def test_each_block_of_a_shared_lock_ends_its_own_lease(store, lock, ends_first):
+def test_each_with_block_of_a_shared_lock_object_releases_its_own_lease(store, lock, ends_first):
     blocks = {"lost": dependency(lock), "held": dependency(lock)}
     lost = contextvars.copy_context().run(blocks["lost"].__enter__)
     store.delete(*store.keys("job:lease:*"))
@@ -89,7 +89,7 @@ def test_each_block_of_a_shared_lock_ends_its_own_lease(store, lock, ends_first)
     assert (lost.is_lost, held.is_lost) == (ends_first == "lost", ends_first == "held")
 
 
-def test_a_stop_event_ends_a_wait_and_the_lock_reports_its_contenders(store, lock):
+def test_stop_event_cancels_a_wait_for_a_lock_and_the_lock_lists_its_waiters(store, lock):
     stop, election = threading.Event(), typed_raft.Election(store, "job", ttl_s=TTL_S)
     with lock as lease, ThreadPoolExecutor(1) as pool:
         waiter = pool.submit(election.campaign, "second one", stop=stop)
@@ -102,7 +102,7 @@ def test_a_stop_event_ends_a_wait_and_the_lock_reports_its_contenders(store, loc
         wait_until(lambda: store.info("clients")["blocked_clients"] == 0)
 
 
-def test_a_leader_changes_its_value_until_it_resigns(store):
+def test_election_leader_can_change_its_published_value_until_it_resigns(store):
     election = typed_raft.Election(store, "job", ttl_s=TTL_S)
     with pytest.raises(LockLostError):
         election.proclaim("too early")
@@ -115,14 +115,14 @@ def test_a_leader_changes_its_value_until_it_resigns(store):
         election.proclaim("too late")
 
 
-def test_a_dropped_lease_and_a_dropped_ephemeral_key_are_released_with_a_warning(store, lock, caplog):
+def test_garbage_collected_lock_lease_and_ephemeral_key_are_released_with_a_warning(store, lock, caplog):
     lock.acquire()
     typed_raft.ephemeral(store, "service", "a", ttl_s=TTL_S)
     wait_until(lambda: not store.exists("job:owner", "service"))
     assert caplog.text.count("garbage-collected") == 2
 
 
-def test_an_interrupted_release_is_completed_in_the_background(store, lock):
+def test_interrupted_lock_release_is_completed_in_the_background(store, lock):
     def interrupt_once(*_, **__):
         del store.execute_command
         raise KeyboardInterrupt
@@ -134,7 +134,7 @@ def test_an_interrupted_release_is_completed_in_the_background(store, lock):
     wait_until(lambda: lock.holder() is None)
 
 
-def test_a_timed_out_attempt_keeps_no_reference_to_its_client(address, lock):
+def test_timed_out_lock_attempt_keeps_no_reference_to_its_client(address, lock):
     with lock, typed_raft.connect(address) as other, pytest.raises(LockTimeoutError):
         Lock(other, "job").acquire(timeout_s=0)
     reference = weakref.ref(other)
@@ -142,7 +142,7 @@ def test_a_timed_out_attempt_keeps_no_reference_to_its_client(address, lock):
     wait_until(lambda: gc.collect() >= 0 and reference() is None)
 
 
-def test_closing_a_client_releases_its_leases_and_cancels_its_waiters(address, store, lock):
+def test_closing_a_client_releases_its_locks_and_cancels_its_lock_waiters(address, store, lock):
     lost = threading.Event()
     with ThreadPoolExecutor(1) as pool:
         with typed_raft.connect(address) as other:
@@ -164,7 +164,7 @@ def test_closing_a_client_does_not_hand_over_a_lock_whose_block_is_still_running
     other.close()
 
 
-def test_asyncio_leases_end_when_dropped_stopped_or_closed(address, store, lock):
+def test_asyncio_lock_leases_end_when_dropped_stopped_or_closed(address, store, lock):
     async def main():
         async with typed_raft.asyncio.connect(address) as other:
             shared, stop = typed_raft.asyncio.Lock(other, "job", ttl_s=TTL_S, value="me"), threading.Event()
@@ -277,7 +277,7 @@ with lock:
 
 
 @pytest.mark.parametrize("name", PROGRAMS)
-def test_a_program_ends_without_an_error_and_leaves_nothing_held(address, store, name):
+def test_program_that_uses_locks_exits_without_an_error_and_leaves_no_lock_held(address, store, name):
     command = sys.executable, "-W", "ignore::DeprecationWarning", "-c", PRELUDE + PROGRAMS[name], address
     ended = subprocess.run(command, cwd=ROOT, text=True, capture_output=True, check=False, timeout=PATIENCE_S)
     assert (ended.returncode, ended.stderr) == (0, "")

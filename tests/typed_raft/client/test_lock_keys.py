@@ -70,7 +70,7 @@ async def test_keys_that_the_application_writes_while_a_lock_is_held_survive_it(
 
 
 @virtual
-async def test_tokens_grow_after_a_restore_of_older_data():
+async def test_fencing_tokens_grow_after_a_restore_of_older_data():
     tokens = []
     for _ in range(2):
         server = Server()
@@ -83,7 +83,7 @@ async def test_tokens_grow_after_a_restore_of_older_data():
 
 
 @virtual
-async def test_tokens_grow_if_cluster_time_steps_back_just_after_a_client_has_closed(server):
+async def test_fencing_tokens_grow_if_cluster_time_steps_back_just_after_a_client_has_closed(server):
     former = await acquire(client := VirtualClient(server))
     await client.registry().close()
     assert server.run("KEYS", "*") == [b"job:last-token"]
@@ -149,7 +149,7 @@ class EarlierContender:
 
 
 @virtual
-async def test_a_counter_that_a_client_of_0_2_0_has_used_is_kept(server):
+async def test_fencing_token_counter_that_a_client_of_release_0_2_0_has_used_is_kept(server):
     await (former := await acquire(VirtualClient(server))).release()
     first, second = EarlierContender(server), EarlierContender(server)
     assert first.enter()
@@ -167,7 +167,7 @@ async def test_a_counter_that_a_client_of_0_2_0_has_used_is_kept(server):
 
 @pytest.mark.parametrize("seed", range(sized(20)))
 @virtual
-async def test_clients_of_0_2_0_and_new_ones_exclude_each_other_with_growing_tokens(server, seed):
+async def test_lock_clients_of_release_0_2_0_and_new_ones_exclude_each_other_with_growing_tokens(server, seed):
     random, holding, tokens = Random(seed), [], []
 
     async def contend(is_earlier):

@@ -70,7 +70,7 @@ def test_election_watch_and_subscriber_survive_the_loss_of_their_node(cluster):
         subscriber.close()
 
 
-def test_tasks_share_a_lock_and_a_cancelled_one_leaves_the_queue(cluster):
+def test_asyncio_tasks_share_a_lock_and_a_cancelled_one_leaves_the_queue(cluster):
     async def main():
         async with typed_raft.asyncio.connect(cluster.addresses, protocol=3, **USER) as store:
             lock, tokens = typed_raft.asyncio.Lock(store, "app:lock", ttl_s=TTL_S), []

@@ -178,7 +178,7 @@ def test_import_does_not_overwrite_a_key_created_after_its_check(new_cluster, db
     assert not [key for key in cluster.contents() if "typed-raft-import" in str(key)]
 
 
-def test_unsupported_keys_are_named_before_anything_is_written(new_cluster):
+def test_import_names_unsupported_keys_before_anything_is_written(new_cluster):
     small = Value("string", [("v",)])
     others = [
         Key(16, "db", None, small),

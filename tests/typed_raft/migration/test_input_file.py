@@ -33,21 +33,21 @@ def base_file(directory, manifest: bytes | None, incremental: bytes | None, aof_
     [(MANIFEST, WRITE), (MANIFEST, None), (None, b""), (MANIFEST.replace(b"2.base", b"3.base"), b""), (b"\xff'", b"")],
     ids=["later writes", "missing file", "no manifest", "older base", "damaged manifest"],
 )
-def test_base_file_is_refused_if_it_may_lack_writes(tmp_path, manifest, incremental) -> None:
+def test_import_refuses_an_aof_base_file_that_may_lack_writes(tmp_path, manifest, incremental) -> None:
     with pytest.raises(InputError, match="only the base of an append-only directory"):
         keys_in(base_file(tmp_path, manifest, incremental))
 
 
-def test_base_file_without_later_writes_is_imported(tmp_path) -> None:
+def test_import_accepts_an_aof_base_file_without_later_writes(tmp_path) -> None:
     assert keys_in(base_file(tmp_path, MANIFEST, b"")) == ["k"]
 
 
-def test_ordinary_snapshot_is_imported(tmp_path) -> None:
+def test_import_accepts_an_ordinary_rdb_snapshot_in_an_aof_directory(tmp_path) -> None:
     assert keys_in(base_file(tmp_path, MANIFEST, WRITE, aof_base=0)) == ["k"]
 
 
 @pytest.mark.parametrize("data", [MANIFEST, WRITE, b"#TS:1700000000\r\n" + WRITE])
-def test_other_files_of_the_directory_are_named_in_the_error(tmp_path, data) -> None:
+def test_import_refuses_other_aof_files_and_advises_loading_them_into_redis(tmp_path, data) -> None:
     (tmp_path / "file").write_bytes(data)
     with pytest.raises(InputError, match=r"append-only .* let Redis load it"):
         keys_in(tmp_path / "file")

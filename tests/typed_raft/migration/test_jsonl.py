@@ -28,7 +28,7 @@ def test_jsonl_round_trip_preserves_keys_and_libraries(keys):
     assert read(b"".join(encode_lines(contents))) == contents
 
 
-def test_a_large_value_takes_several_lines_and_must_be_complete():
+def test_large_value_takes_several_jsonl_lines_and_must_be_complete():
     key = Key(0, "k", 5, Value("list", [(str(number),) for number in range(4001)]))
     lines = list(encode_lines([key]))
     assert (len(lines), read(b"".join(lines))) == (3, [key])
@@ -74,6 +74,6 @@ def test_invalid_jsonl_is_reported_with_its_line_number(line, message):
 @pytest.mark.parametrize(
     ("data", "message"), [(b"\x1f\x8b", "compressed"), (b"typed-raft backup 1", "restore"), (b"x", "neither")]
 )
-def test_file_of_another_format_is_identified_in_the_error(data, message):
+def test_import_identifies_a_file_of_another_format_in_its_error(data, message):
     with pytest.raises(InputError, match=message):
         read(data)

@@ -141,7 +141,7 @@ def test_import_and_export_round_trip_keeps_the_redis_digest(node: Node, run, tm
     [(), ("--repl-diskless-sync", "no"), ("--rename-command", "SYNC", "")],
     ids=["diskless", "disk", "no SYNC"],
 )
-def test_a_running_server_is_imported_and_its_password_is_never_shown(node: Node, run, tmp_path, options) -> None:
+def test_import_from_a_running_server_works_and_never_shows_its_password(node: Node, run, tmp_path, options) -> None:
     with real_redis(tmp_path, *options) as (client, port):
         client.pipeline().set("a", 1, pxat=FAR).select(2).rpush("b", "x").execute()
         client.config_set("requirepass", "s3cr/et@")

@@ -63,7 +63,7 @@ def get(port: int, path: str) -> tuple[int, str]:
             return error.code, error.read().decode()
 
 
-def test_counts_and_messages_are_exact_while_each_node_is_killed_frozen_or_stopped() -> None:
+def test_proxy_loses_and_repeats_no_increment_or_message_while_each_node_is_killed_frozen_or_stopped() -> None:
     with LocalCluster(3) as cluster, LocalProxy(cluster.addresses[:1], ("--timeout", "120s")) as proxy:
         subscriber = client_of(proxy).pubsub(ignore_subscribe_messages=True)
         subscriber.subscribe("counts")
@@ -93,11 +93,11 @@ def test_counts_and_messages_are_exact_while_each_node_is_killed_frozen_or_stopp
         subscriber.close()
 
 
-def test_inline_commands_and_a_half_closed_connection_get_their_replies(proxy) -> None:
+def test_proxy_answers_inline_commands_and_a_half_closed_connection(proxy) -> None:
     assert exchange(proxy, b"set a 1\nINCR a\r\nGET a\r\n") == b"+OK\r\n:2\r\n$1\r\n2\r\n"
 
 
-def test_protocol_error_follows_the_earlier_replies_and_ends_the_connection(proxy) -> None:
+def test_proxy_sends_a_protocol_error_after_the_earlier_replies_and_closes_the_connection(proxy) -> None:
     replies = exchange(proxy, b"PING\r\n*1\r\n$x\r\nPING\r\n")
     assert replies == b"+PONG\r\n-ERR Protocol error: invalid bulk length\r\n"
 
@@ -107,7 +107,7 @@ def test_clients_cannot_discover_the_nodes_behind_the_proxy(proxy) -> None:
     assert (b"cluster support disabled" in replies[0], replies[1][:4], replies[4]) == (True, b"-ERR", b"master")
 
 
-def test_largest_value_as_the_first_request_is_stored_and_popped(proxy) -> None:
+def test_proxy_stores_and_pops_the_largest_value_as_the_first_request(proxy) -> None:
     value = bytes(range(256)) * 32_768
     request = b"*3\r\n$5\r\nLPUSH\r\n$3\r\nbig\r\n$%d\r\n%s\r\n" % (len(value), value)
     assert exchange(proxy, request) == b":1\r\n"
@@ -120,7 +120,7 @@ def test_client_that_sends_too_large_a_value_reads_the_reason(proxy) -> None:
         store.set("huge", b"x" * 20_000_000)
 
 
-def test_pipeline_that_is_sent_whole_before_any_read_does_not_deadlock(proxy) -> None:
+def test_proxy_does_not_deadlock_on_a_pipeline_that_is_sent_whole_before_any_read(proxy) -> None:
     with client_of(proxy) as store:
         pipeline = store.pipeline(transaction=False)
         for _ in range(300):
@@ -128,7 +128,7 @@ def test_pipeline_that_is_sent_whole_before_any_read_does_not_deadlock(proxy) ->
         assert len(pipeline.execute()) == 300
 
 
-def test_client_that_disconnects_while_blocked_takes_no_element_and_frees_its_session(single, proxy) -> None:
+def test_proxy_client_that_disconnects_while_blocked_takes_no_element_and_frees_its_session(single, proxy) -> None:
     with redis.Redis(single.nodes[0].host, single.nodes[0].port) as direct:
         with socket.create_connection((proxy.host, proxy.port)) as stream:
             stream.sendall(b"BLPOP abandoned 0\r\n")
@@ -137,7 +137,7 @@ def test_client_that_disconnects_while_blocked_takes_no_element_and_frees_its_se
         assert (direct.rpush("abandoned", "a"), direct.llen("abandoned")) == (1, 1)
 
 
-def test_client_that_never_reads_is_closed_at_the_buffer_limit_and_others_go_on(single) -> None:
+def test_proxy_closes_a_client_that_never_reads_at_the_buffer_limit_and_serves_the_others(single) -> None:
     with LocalProxy(single.addresses, ("--buffers", "5")) as proxy, client_of(proxy) as store:
         store.set("page", "x" * 100_000)
         with socket.create_connection((proxy.host, proxy.port), HANG_S) as stream, pytest.raises(ConnectionError):
@@ -145,7 +145,7 @@ def test_client_that_never_reads_is_closed_at_the_buffer_limit_and_others_go_on(
         assert (store.strlen("page"), "--buffers is reached" in proxy.log) == (100_000, True)
 
 
-def test_sigterm_finishes_an_open_transaction_and_removes_the_unix_socket(single, tmp_path_factory) -> None:
+def test_proxy_finishes_an_open_transaction_on_sigterm_and_removes_its_unix_socket(single, tmp_path_factory) -> None:
     path, (port,) = tmp_path_factory.mktemp("s") / "s", free_ports(1)
     options = ("--socket", str(path), "--socket-mode", "600", "--metrics", f"127.0.0.1:{port}")
     with LocalProxy(single.addresses, options) as proxy, socket.socket(socket.AF_UNIX) as stream:
@@ -169,7 +169,7 @@ def test_sighup_drains_like_sigterm(single) -> None:
         wait_until(lambda: "Stopping: finishing the requests" in proxy.log)
 
 
-def test_unreachable_cluster_is_named_in_the_reply_the_log_and_the_probe() -> None:
+def test_proxy_reports_an_unreachable_cluster_in_its_reply_its_log_and_its_readiness_probe() -> None:
     node, port = free_ports(2)
     with LocalProxy([f"127.0.0.1:{node}"], ("--timeout", "1s", "--metrics", f"127.0.0.1:{port}")) as proxy:
         reason = f"127.0.0.1:{node}: connection refused"
@@ -180,7 +180,7 @@ def test_unreachable_cluster_is_named_in_the_reply_the_log_and_the_probe() -> No
         assert (get(port, "/readyz"), get(port, "/livez")[0]) == ((503, f"{reason}\n"), 200)
 
 
-def test_logins_pass_through_tls_and_the_proxys_own_password_grants_nothing(tmp_path) -> None:
+def test_proxy_passes_logins_through_over_tls_and_its_own_password_grants_clients_nothing(tmp_path) -> None:
     certificates = Authority().directory(tmp_path / "tls", names=("localhost",))
     (tmp_path / "password").write_text("secret\n")
     options = ("--listen-tls", str(certificates), "--password-file", str(tmp_path / "password"))
@@ -200,7 +200,7 @@ def test_logins_pass_through_tls_and_the_proxys_own_password_grants_nothing(tmp_
                 ann.incr("bob:n")
 
 
-def test_large_request_before_the_login_is_refused() -> None:
+def test_proxy_refuses_a_large_request_before_the_login() -> None:
     value = b"x" * 100_000
     large = b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$%d\r\n%s" % (10 * len(value), value)
     with LocalCluster(1, password="secret") as cluster, LocalProxy(cluster.addresses) as proxy:
@@ -220,7 +220,7 @@ def test_large_request_before_the_login_is_refused() -> None:
         ("127.0.0.1:7001 --socket /missing/redis.sock", "Cannot listen on /missing/redis.sock"),
     ],
 )
-def test_invalid_options_end_with_exit_code_2_and_their_cause(arguments, cause, capfd) -> None:
+def test_proxy_exits_with_2_and_the_cause_for_invalid_options(arguments, cause, capfd) -> None:
     assert (proxy_command.main(arguments.split()), cause in capfd.readouterr().err) == (2, True)
 
 

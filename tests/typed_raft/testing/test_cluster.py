@@ -41,7 +41,7 @@ def cluster(shared):
 
 @pytest.mark.processes
 @pytest.mark.parametrize("end", [LocalNode.kill, LocalNode.stop])
-def test_stopped_leader_refuses_connections_and_restarts_with_its_data(cluster, end):
+def test_stopped_leader_of_a_local_cluster_refuses_connections_and_restarts_with_its_data(cluster, end):
     old = cluster.leader()
     with client(old) as store:
         count = store.incr("n")
@@ -62,7 +62,7 @@ def test_stopped_leader_refuses_connections_and_restarts_with_its_data(cluster, 
     [(LocalNode.pause, LocalNode.resume), (lambda node: node.cut_off(from_clients=True), LocalNode.heal)],
     ids=["pause", "cut_off"],
 )
-def test_unreachable_leader_is_replaced_and_replies_only_after_the_repair(cluster, fault, repair):
+def test_isolated_leader_of_a_local_cluster_is_replaced_and_replies_only_after_healing(cluster, fault, repair):
     old = cluster.leader()
     fault(old)
     with socket.create_connection((old.host, old.port), timeout=30) as waiting:
@@ -97,7 +97,7 @@ def test_a_node_that_is_cut_off_sends_sentinel_clients_to_another_one(cluster):
 
 
 @pytest.mark.processes
-def test_a_node_restarts_without_a_majority(cluster):
+def test_local_cluster_restarts_a_node_without_a_majority(cluster):
     node = cluster.followers()[0]
     node.cut_off()
     before = node.pid
@@ -108,7 +108,7 @@ def test_a_node_restarts_without_a_majority(cluster):
 
 
 @pytest.mark.processes
-def test_a_node_that_cannot_start_is_reported_with_its_log(tmp_path):
+def test_local_cluster_reports_a_node_that_cannot_start_with_its_log(tmp_path):
     with pytest.raises(LocalClusterError, match="exited with code 2") as raised:
         LocalCluster(1, options=["--reads", "guessed"], directory=tmp_path).__enter__()
     assert "invalid choice: 'guessed'" in raised.value.__notes__[0]
@@ -173,7 +173,7 @@ def test_local_cluster_raises_if_used_before_it_is_started():
         LocalCluster().leader()
 
 
-def test_a_reserved_port_is_not_handed_out_again(monkeypatch):
+def test_test_port_allocator_does_not_hand_out_a_reserved_port_again(monkeypatch):
     with ports.reserved_ports(1) as (port,):
         monkeypatch.setattr(ports, "PORTS", range(port, port + 1))
         with pytest.raises(OSError, match="Fewer than 1 ports"):
