@@ -24,7 +24,7 @@ def increments(*asked):
         ([(0, 1), (2, 2), (4, None)], 3),
     ],
 )
-def test_possible_counter_history_has_no_violation(asked, final) -> None:
+def test_benchmark_checker_accepts_a_possible_counter_history(asked, final) -> None:
     assert list(counter_violations(increments(*asked), {"c": final})) == []
 
 
@@ -37,22 +37,22 @@ def test_possible_counter_history_has_no_violation(asked, final) -> None:
         ([(0, 2), (2, 1)], 2, "c returned 1 after a higher value"),
     ],
 )
-def test_impossible_counter_history_is_reported(asked, final, complaint) -> None:
+def test_benchmark_checker_reports_an_impossible_counter_history(asked, final, complaint) -> None:
     assert complaint in list(counter_violations(increments(*asked), {"c": final}))
 
 
 @pytest.mark.parametrize(("final", "complaints"), [(1, 0), (3, 0), (0, 1), (4, 1)])
-def test_resent_increment_may_be_applied_once_per_send(final, complaints) -> None:
+def test_benchmark_checker_allows_a_resent_increment_to_be_applied_once_per_send(final, complaints) -> None:
     asked = [Increment(counter="c", value=1, asked_at=0, returned_at=1, sends=3)]
     assert len([each for each in counter_violations(asked, {"c": final}) if "acknowledged" in each]) == complaints
 
 
-def test_client_errors_map_to_request_outcomes() -> None:
+def test_benchmark_maps_client_errors_to_request_outcomes() -> None:
     assert outcome_of(redis.ResponseError("UNAVAILABLE nobody leads")) == "not done"
     assert outcome_of(redis.ResponseError("UNKNOWN the leader was lost")) == "unknown"
     assert outcome_of(redis.ConnectionError("UNAVAILABLE")) == "lost"
 
 
-def test_a_failover_client_that_found_no_node_has_sent_nothing() -> None:
+def test_benchmark_counts_a_request_as_unsent_if_its_failover_client_found_no_node() -> None:
     assert outcome_of(NoNodeError("UNAVAILABLE no node is available")) == "not done"
     assert outcome_of(NoReplyError("UNKNOWN no reply")) == "lost"

@@ -13,27 +13,27 @@ ALL.remove(find(("SYNC",)))  # it starts a backup, which has its own benchmark
 CHANGE_THE_CLUSTER = {f"raft|{name}" for name in ("invite", "promote", "remove", "transfer", "upgrade")}
 
 
-def test_every_command_that_touches_data_has_a_scaling_case() -> None:
+def test_every_command_that_touches_data_has_a_case_in_the_scaling_benchmark() -> None:
     assert names_in([case.line for case in CASES]) == {each.name for each in ALL if each.run is not None}
 
 
-def test_every_command_is_among_the_large_commands() -> None:
+def test_large_command_benchmark_covers_every_command_that_leaves_the_cluster_unchanged() -> None:
     assert names_in([step for group in plan() for step in group]) == {each.name for each in ALL} - CHANGE_THE_CLUSTER
 
 
-def test_no_scaling_case_gets_an_error() -> None:
+def test_no_case_of_the_scaling_benchmark_gets_an_error_reply() -> None:
     dataset = Dataset(size=10, keys=10)
     for case in CASES:
         assert dataset.seconds(case) >= 0
 
 
-def test_growth_beyond_the_documented_complexity_needs_an_excuse() -> None:
+def test_scaling_benchmark_flags_growth_beyond_the_documented_complexity_unless_it_is_exempted() -> None:
     assert verdict(Case("GET"), 2, 1) == verdict(Case("GET", size=1), 15, 1) == "ok"
     assert verdict(Case("GET"), 8, 1) == verdict(Case("GET", size=1), 1, 8) == "WORSE"
     assert verdict(Case("GET", excuse="why"), 8, 1) == "listed: why"
     assert verdict(Case("GET", excuse="why"), 80, 1) == "WORSE"
 
 
-def test_the_docs_list_every_command_with_an_excuse() -> None:
+def test_docs_list_every_command_that_the_scaling_benchmark_exempts() -> None:
     text = (ROOT / "docs" / "performance.md").read_text(encoding="utf-8")
     assert not [case.line for case in CASES if case.excuse and f"`{case.line.split()[0]}`" not in text]

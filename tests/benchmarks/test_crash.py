@@ -15,7 +15,7 @@ from simulator.scenarios.loading import parse
 from tests.benchmarks.runs import run
 
 
-def test_crash_scenario_has_the_requested_rounds_of_every_kind() -> None:
+def test_crash_benchmark_scenario_has_the_requested_rounds_of_every_kind() -> None:
     config, kinds = scenario(20, 1)
     assert kinds.total() == 20
     assert set(kinds) == {"the leader", "one", "two", "all"}
@@ -24,20 +24,20 @@ def test_crash_scenario_has_the_requested_rounds_of_every_kind() -> None:
     assert all(isinstance(event, Restart | RestartAll) for event in config.all_events)
 
 
-def test_crash_scenario_lets_replicas_return_before_the_next_round() -> None:
+def test_crash_benchmark_scenario_lets_replicas_return_before_the_next_round() -> None:
     config, _ = scenario(20, 3)
     times = sorted({event.time for event in config.all_events})
     assert all(later - earlier > 2.0 for earlier, later in pairwise(times))
     assert config.lifetime - times[-1] > 9.0
 
 
-def test_crash_scenario_is_a_valid_simulator_configuration() -> None:
+def test_crash_benchmark_scenario_is_a_valid_simulator_configuration() -> None:
     config, _ = scenario(20, 1)
     assert list(problems(config)) == []
     assert parse(msgspec.json.encode(config), "crash.json").config == config
 
 
-def test_crash_scenario_depends_only_on_the_seed() -> None:
+def test_crash_benchmark_scenario_depends_only_on_the_seed() -> None:
     assert scenario(20, 1) == scenario(20, 1)
     assert scenario(20, 1) != scenario(20, 2)
 

@@ -20,17 +20,17 @@ def begun(*terms: int | None, stall_s: float = 0.0) -> ElectionCheck:
     return check
 
 
-def test_an_election_without_a_stall_is_an_error() -> None:
+def test_benchmark_fails_on_an_election_without_a_machine_stall() -> None:
     with pytest.raises(UnexpectedElectionError, match="from 1 to 3"):
         begun(1, 3, stall_s=STALL_S / 2).verify()
 
 
-def test_an_election_on_a_machine_that_stalled_is_only_mentioned(capsys: pytest.CaptureFixture[str]) -> None:
+def test_benchmark_only_warns_about_an_election_on_a_machine_that_stalled(capsys: pytest.CaptureFixture[str]) -> None:
     begun(1, 3, stall_s=0.6).verify()
     assert "stalled for 0.60 s" in capsys.readouterr().err
 
 
-def test_an_election_before_a_fault_is_still_reported_at_the_end() -> None:
+def test_benchmark_still_reports_at_the_end_an_election_that_came_before_a_fault() -> None:
     check = begun(1, 2)
     check.end()
     with pytest.raises(UnexpectedElectionError):
@@ -38,23 +38,25 @@ def test_an_election_before_a_fault_is_still_reported_at_the_end() -> None:
 
 
 @pytest.mark.parametrize("terms", [(2, 2), (2, None), (None,)])
-def test_election_check_passes_for_an_unchanged_or_unknown_term(terms: tuple[int | None, ...]) -> None:
+def test_benchmark_election_check_passes_for_an_unchanged_or_unknown_term(terms: tuple[int | None, ...]) -> None:
     begun(*terms).verify()
 
 
-def test_time_spent_waiting_for_a_processor_is_a_stall(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_benchmark_counts_time_spent_waiting_for_a_processor_as_a_machine_stall(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     waited = count(7, 100)
     monkeypatch.setattr(elections, "waited_s", lambda _: next(waited))
     assert Stalls(lambda: [os.getpid()]).stop() >= 100
 
 
-def test_a_thread_that_stays_blocked_on_the_disk_is_a_stall(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_benchmark_counts_a_thread_blocked_on_the_disk_as_a_machine_stall(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(elections, "_blocked_threads", lambda _: ["1 2 3 4"])
     assert Stalls(lambda: [os.getpid()]).stop() >= STALL_S
 
 
 @pytest.mark.processes
-def test_unannounced_election_of_real_nodes_is_an_error(tmp_path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_benchmark_fails_on_an_unexpected_election_of_real_nodes(tmp_path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A leadership transfer that was not announced stands in for a defect."""
     monkeypatch.setattr(elections, "STALL_S", float("inf"))
 

@@ -19,15 +19,17 @@ COUNTED = Round("key", acknowledged={"0": (1.0, "1"), "2": (4.0, "1")})
         ({"0": "1", "1": "2", "2": "1"}, ["increment 1 was executed 2 times"]),
     ],
 )
-def test_an_increment_is_executed_once_if_acknowledged_and_at_most_once_otherwise(stored, faults) -> None:
+def test_failover_benchmark_requires_an_increment_to_run_once_if_acknowledged_and_at_most_once_otherwise(
+    stored, faults
+) -> None:
     assert list(COUNTED.faults(stored)) == faults
 
 
-def test_longest_gap_includes_a_client_that_never_resumes() -> None:
+def test_longest_gap_in_the_failover_benchmark_includes_a_client_that_never_resumes() -> None:
     assert (COUNTED.longest_gap_s(2.0, 5.0), COUNTED.longest_gap_s(2.0, 30.0)) == (2.0, 26.0)
 
 
 @pytest.mark.parametrize("name", CLIENTS)
-def test_the_guide_has_a_snippet_for_every_client(name: str) -> None:
+def test_guide_has_a_code_snippet_for_every_client_library_of_the_failover_benchmark(name: str) -> None:
     source = source_of(name)
     assert "store" in source if name in NODE_JS else ast.parse(source).body

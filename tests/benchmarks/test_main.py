@@ -17,7 +17,7 @@ def own_argv(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("arguments", [[], ["--help"], ["-h"]])
-def test_the_listing_has_every_benchmark_module(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+def test_benchmark_listing_has_every_benchmark_module(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     assert main(arguments) == 0
     listed = [line.split()[0] for line in capsys.readouterr().out.splitlines() if line.startswith("  ")]
     modules = {path.stem for path in (ROOT / "benchmarks").glob("[a-z]*.py")} - HELPER_PROGRAMS
@@ -26,7 +26,7 @@ def test_the_listing_has_every_benchmark_module(arguments: list[str], capsys: py
 
 @pytest.mark.filterwarnings("ignore:.*found in sys.modules:RuntimeWarning")  # other tests import these modules
 @pytest.mark.parametrize("name", [*NAMES, "cluster_kills"])
-def test_options_reach_the_named_benchmark(name: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_command_line_options_are_passed_to_the_named_benchmark(name: str, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as ended:
         main([name, "--help"])
     assert ended.value.code == 0
@@ -39,7 +39,7 @@ def test_unknown_benchmark_is_an_error_with_a_suggestion(capsys: pytest.CaptureF
 
 
 @pytest.mark.processes
-def test_make_passes_the_name_of_a_bench_target_on() -> None:
+def test_make_bench_target_runs_the_benchmark_of_that_name() -> None:
     command = ["make", "--dry-run", "-o", "environment", "bench-cluster-kills"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True)
     assert " -m benchmarks cluster-kills\n" in done.stdout

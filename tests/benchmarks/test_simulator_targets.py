@@ -30,21 +30,21 @@ def by_target(of: Family, results: list[FamilyRun]) -> dict[str, Verdict]:
     return {verdict.bar: verdict for verdict in verdicts(of, results, of.parts)}
 
 
-def test_message_target_is_decided_by_the_worst_run() -> None:
+def test_benchmark_target_for_the_message_count_is_decided_by_the_worst_run() -> None:
     counted = family("messages", below=2_000)
     assert first(counted, turns(run(messages=1_500), run(messages=1_999))).held is True
     verdict = first(counted, turns(run(messages=1_500), run(messages=2_000), run(messages=1_400)))
     assert (verdict.measured, verdict.held) == ("1,500, 2,000, 1,400", False)
 
 
-def test_message_counts_of_shortened_runs_are_shown_but_not_evaluated() -> None:
+def test_message_counts_of_shortened_benchmark_runs_are_shown_but_not_evaluated() -> None:
     counted = shortened(family("messages", below=2_000), 5)
     verdict = first(counted, turns(run(messages=9_000)))
     assert (verdict.measured, verdict.held) == ("9,000", None)
 
 
 @pytest.mark.parametrize(("median_ms", "held"), [(1.29, True), (1.31, False)])
-def test_median_latency_is_compared_with_the_baselines(median_ms: float, held: bool) -> None:
+def test_benchmark_compares_the_median_latency_with_that_of_the_baseline_program(median_ms: float, held: bool) -> None:
     floor = turns(run(median_ms=1.0), run(median_ms=1.0), run(median_ms=7.0), program="floor")
     replica = turns(run(median_ms=median_ms), run(median_ms=0.1), run(median_ms=9.0))
     verdict = first(family("latency"), floor + replica)
@@ -52,28 +52,28 @@ def test_median_latency_is_compared_with_the_baselines(median_ms: float, held: b
 
 
 @pytest.mark.parametrize(("p99_ms", "held"), [(4.0, True), (4.1, False)])
-def test_p99_latency_may_be_twice_the_baselines(p99_ms: float, held: bool) -> None:
+def test_benchmark_allows_a_p99_latency_of_twice_that_of_the_baseline_program(p99_ms: float, held: bool) -> None:
     both = turns(run(p99_ms=2.0), program="floor") + turns(run(p99_ms=p99_ms))
     assert by_target(family("latency"), both)["p99 at most 2 times the baseline's"].held is held
 
 
-def test_latency_target_fails_if_the_baseline_answered_nothing() -> None:
+def test_benchmark_latency_target_fails_if_the_baseline_answered_nothing() -> None:
     both = turns(run(median_ms=0.0), program="floor") + turns(run())
     assert first(family("latency"), both).held is False
 
 
-def test_failover_target_is_decided_by_the_longest_gap() -> None:
+def test_benchmark_failover_target_is_decided_by_the_longest_gap() -> None:
     verdict = first(family("failover", KILL, gap_ms=4_800), turns(run(gaps=(1_000,)), run(gaps=(4_800,))))
     assert (verdict.measured, verdict.held) == ("worst 4,800 ms, median 2,900 ms", True)
     assert first(family("failover", KILL, gap_ms=4_800), turns(run(gaps=(1_000,)), run(gaps=(4_801,)))).held is False
 
 
-def test_unfinished_failover_misses_the_target() -> None:
+def test_unfinished_failover_misses_the_benchmark_target() -> None:
     verdict = first(family("failover", KILL, gap_ms=4_800), turns(run(gaps=(1_000,)), run(gaps=(None,))))
     assert (verdict.measured, verdict.held) == ("worst unbounded, median unbounded", False)
 
 
-def test_run_without_a_kill_misses_the_failover_target() -> None:
+def test_benchmark_run_without_a_kill_misses_the_failover_target() -> None:
     verdict = first(family("failover", KILL, gap_ms=4_800), turns(run(gaps=(1_000,)), run()))
     assert (verdict.measured, verdict.held) == (
         "worst 1,000 ms, median 1,000 ms; 1 runs without a kill",
@@ -83,36 +83,36 @@ def test_run_without_a_kill_misses_the_failover_target() -> None:
 
 
 @pytest.mark.parametrize(("slowest_ms", "held"), [(250.0, True), (251.0, False)])
-def test_one_slow_reply_misses_the_follower_kill_target(slowest_ms: float, held: bool) -> None:
+def test_one_slow_reply_misses_the_target_of_the_follower_kill_benchmark(slowest_ms: float, held: bool) -> None:
     assert first(family("follower"), turns(run(), run(max_ms=slowest_ms))).held is held
 
 
 @pytest.mark.parametrize(("reigns", "held"), [(0, False), (1, True), (2, False)])
-def test_size_target_requires_a_single_stable_leader(reigns: int, held: bool) -> None:
+def test_cluster_size_benchmark_requires_a_single_stable_leader(reigns: int, held: bool) -> None:
     assert first(family("size"), turns(run(), run(reigns=reigns))).held is held
 
 
-def test_every_family_requires_zero_failures_and_duplicates() -> None:
+def test_every_benchmark_scenario_requires_zero_failures_and_duplicates() -> None:
     found = by_target(family("size"), turns(run(), run(failures=1), run(duplicates=2)))
     assert (found["no failures"].measured, found["no failures"].held) == ("0, 1, 0", False)
     assert (found["no duplicates"].measured, found["no duplicates"].held) == ("0, 0, 2", False)
 
 
-def test_requests_lost_with_a_killed_leader_are_excused() -> None:
+def test_benchmark_excuses_requests_lost_with_a_killed_leader() -> None:
     excused = "no failures except requests lost with the leader"
     killed = family("failover", KILL, gap_ms=4_800)
     assert by_target(killed, turns(run(gaps=(1,), failures=2, died_with_leader=2)))[excused].held is True
     assert by_target(killed, turns(run(gaps=(1,), failures=3, died_with_leader=2)))[excused].held is False
 
 
-def test_requests_lost_with_a_killed_follower_are_not_excused() -> None:
+def test_benchmark_does_not_excuse_requests_lost_with_a_killed_follower() -> None:
     config = Config(lifetime=30, replicas=5, requests=500, events=(KillNonLeader(time=10),))
     assert (
         by_target(family("follower", config), turns(run(failures=1, died_with_leader=1)))["no failures"].held is False
     )
 
 
-def test_baseline_runs_must_pass_but_their_failures_are_not_counted() -> None:
+def test_benchmark_baseline_runs_must_pass_but_their_failed_requests_are_not_counted() -> None:
     floor = turns(run(failures=1), run(broken=("history linearizable",)), program="floor")
     found = by_target(family("latency"), floor + turns(run(), run()))
     assert found["no failures"].held is True
@@ -122,13 +122,13 @@ def test_baseline_runs_must_pass_but_their_failures_are_not_counted() -> None:
     )
 
 
-def test_targets_of_unselected_parts_are_left_out() -> None:
+def test_benchmark_leaves_out_the_targets_of_unselected_parts() -> None:
     both = Family(name="some", parts=("messages", "latency"), config=STEADY, messages_below=2_000)
     bars = [verdict.bar for verdict in verdicts(both, turns(run()), MESSAGES)]
     assert bars == ["messages below 2,000", "no failures", "no duplicates", "every run passes all checks"]
 
 
-def test_results_table_has_a_row_for_each_target() -> None:
+def test_benchmark_results_table_has_a_row_for_each_target() -> None:
     results = [
         Verdict(family="reads", bar="messages below 900", measured="850", held=True),
         Verdict(family="reads", bar="no failures", measured="1", held=False),
