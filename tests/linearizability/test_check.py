@@ -114,32 +114,32 @@ def test_a_linearizable_history_is_accepted(history: History) -> None:
 
 
 @pytest.mark.parametrize(("history", "core"), NOT_LINEARIZABLE.values(), ids=NOT_LINEARIZABLE)
-def test_violation_lists_exactly_the_operations_that_cause_it(history: History, core: History) -> None:
+def test_linearizability_violation_lists_exactly_the_operations_that_cause_it(history: History, core: History) -> None:
     violation = check(history)
     assert violation is not None
     assert list(violation.operations) == core
 
 
-def test_verdict_does_not_depend_on_the_order_of_the_history() -> None:
+def test_linearizability_verdict_does_not_depend_on_the_order_of_the_history() -> None:
     for history, core in NOT_LINEARIZABLE.values():
         violation = check(reversed(history))
         assert violation is not None
         assert sorted(each.mid for each in violation.operations) == sorted(each.mid for each in core)
 
 
-def test_each_key_is_checked_as_an_independent_register() -> None:
+def test_linearizability_checker_treats_each_key_as_an_independent_register() -> None:
     elsewhere = [replace(each, key="elsewhere") for each in (put("b", 2, 3), get("b", 4, 5))]
     assert check([put("a", 0, 1), *elsewhere, get("a", 6, 7)]) is None
 
 
-def test_a_violation_names_its_key() -> None:
+def test_linearizability_violation_names_its_key() -> None:
     wrong = [replace(each, key="wrong") for each in (put("a", 0, 1), get("", 2, 3))]
     violation = check([put("a", 0, 1), *wrong, get("a", 2, 3)])
     assert violation is not None
     assert violation.key == "wrong"
 
 
-def test_explanation_names_the_reply_and_the_conflicting_operations() -> None:
+def test_linearizability_violation_explanation_names_the_reply_and_the_conflicting_operations() -> None:
     violation = check([put("a", 0, None), put("b", 1, 2), get("b", 3, 4), get("", 5, 6.25)])
     assert violation is not None
     assert violation.explanation == (
@@ -148,7 +148,7 @@ def test_explanation_names_the_reply_and_the_conflicting_operations() -> None:
     )
 
 
-def test_explanation_says_when_no_write_of_the_value_had_started() -> None:
+def test_linearizability_violation_explanation_says_when_no_write_of_the_value_had_started() -> None:
     violation = check([get("a", 0, 1), put("a", 2, 3)])
     assert violation is not None
     assert violation.explanation == (
@@ -156,14 +156,14 @@ def test_explanation_says_when_no_write_of_the_value_had_started() -> None:
     )
 
 
-def test_the_explanation_shortens_a_large_value() -> None:
+def test_linearizability_violation_explanation_shortens_a_large_value() -> None:
     violation = check([get("x" * 30_000, 0, 1)])
     assert violation is not None
     assert f"{'x' * 40!r}... (30000 characters)" in violation.explanation
     assert len(violation.explanation) < 200
 
 
-def test_the_explanation_shortens_a_long_list_of_operations() -> None:
+def test_linearizability_violation_explanation_shortens_a_long_list_of_operations() -> None:
     writes = [put(str(n % 2), n, None) for n in range(10)]
     reads = [get(str(n % 2), 10 + n, 10.5 + n) for n in range(11)]
     violation = check(writes + reads)
@@ -172,17 +172,17 @@ def test_the_explanation_shortens_a_long_list_of_operations() -> None:
     assert violation.explanation.endswith("; 12 more operations")
 
 
-def test_an_operation_cannot_return_before_it_was_invoked() -> None:
+def test_history_operation_cannot_return_before_it_was_invoked() -> None:
     with pytest.raises(ValueError, match=r"returned at 1 s, but was invoked at 2 s"):
         put("a", 2, 1)
 
 
-def test_operation_with_a_nan_return_time_is_rejected() -> None:
+def test_history_operation_with_a_nan_return_time_is_rejected() -> None:
     with pytest.raises(ValueError, match="returned at nan s"):
         put("a", 2, float("nan"))
 
 
-def test_violation_times_are_relative_to_the_given_zero() -> None:
+def test_linearizability_violation_times_are_relative_to_the_given_start_time() -> None:
     violation = check([get("a", 10, 11), put("a", 12, 13)], zero_s=9.5)
     assert violation is not None
     assert [(each.invoked_at, each.returned_at) for each in violation.operations] == [(0.5, 1.5)]

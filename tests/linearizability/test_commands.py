@@ -29,7 +29,7 @@ COMMANDS: list[Command] = [
 
 
 @pytest.mark.parametrize("asked", COMMANDS, ids=" ".join)
-def test_search_hints_of_each_command_hold_for_every_value(asked: Command) -> None:
+def test_linearizability_search_hints_of_each_command_model_hold_for_every_value(asked: Command) -> None:
     for answered in ANSWERS:
         for returned_at in (1, None):
             request = Request(client="a", asked=asked, answered=answered, invoked_at=0, returned_at=returned_at)

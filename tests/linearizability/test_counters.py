@@ -24,17 +24,17 @@ HISTORY = [
 
 
 @pytest.mark.parametrize("holds", [8, 9, 10])
-def test_unknown_increments_may_or_may_not_be_counted(holds: int) -> None:
+def test_counter_check_allows_increments_with_unknown_outcomes_to_count_or_not(holds: int) -> None:
     assert miscount(HISTORY, "hits", holds=holds) is None
 
 
-def test_increment_answered_with_an_error_adds_nothing() -> None:
+def test_counter_check_does_not_count_an_increment_answered_with_an_error() -> None:
     refused = replace(added("INCR", "hits"), answered=ERROR)
     in_transaction = replace(added(("INCR", "hits"), ("PING",)), answered=(ERROR, "PONG"))
     assert miscount([refused, in_transaction], "hits", holds=0) is None
 
 
-def test_counter_too_high_is_reported_as_applied_twice() -> None:
+def test_counter_check_reports_a_value_too_high_as_applied_twice() -> None:
     found = miscount(HISTORY, "hits", holds=13)
     assert found is not None
     assert (found.kind, found.by) == ("applied twice", 3)
@@ -44,19 +44,19 @@ def test_counter_too_high_is_reported_as_applied_twice() -> None:
     )
 
 
-def test_counter_too_low_is_reported_as_lost() -> None:
+def test_counter_check_reports_a_value_too_low_as_a_lost_increment() -> None:
     found = miscount(HISTORY, "hits", holds=106, held=100)
     assert found is not None
     assert (found.kind, found.by) == ("lost", 2)
 
 
-def test_decremented_counter_too_high_is_reported_as_lost() -> None:
+def test_counter_check_reports_a_decremented_value_too_high_as_a_lost_decrement() -> None:
     found = miscount([added("DECR", "left")] * 3, "left", holds=8, held=10)
     assert found is not None
     assert (found.kind, found.by) == ("lost", 1)
 
 
-def test_miscount_of_a_two_way_counter_is_lost_or_applied_twice() -> None:
+def test_counter_check_reports_a_miscount_after_incr_and_decr_as_lost_or_applied_twice() -> None:
     found = miscount([added("INCR", "k"), added("DECR", "k")], "k", holds=1)
     assert found is not None
     assert (found.kind, found.by) == ("lost or applied twice", 1)

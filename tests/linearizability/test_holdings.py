@@ -164,7 +164,7 @@ def answered_in_turn(seed: int, protocol: str, some: type[RandomHashesAndSets | 
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @pytest.mark.parametrize("seed", range(sized(10)))
 @pytest.mark.parametrize(("some", "keys"), [(RandomHashesAndSets, HASH_AND_SET_KEYS), (RandomOrdered, ORDERED_KEYS)])
-def test_checker_accepts_the_real_stores_replies_to_every_command(
+def test_linearizability_checker_accepts_the_real_stores_replies_to_every_command(
     seed: int, protocol: str, some: type[RandomHashesAndSets | RandomOrdered], keys: tuple[str, ...]
 ) -> None:
     history = answered_in_turn(seed, protocol, some)

@@ -101,13 +101,15 @@ def test_linearizable_redis_history_is_accepted(history: History) -> None:
 
 
 @pytest.mark.parametrize(("history", "core"), NOT_LINEARIZABLE.values(), ids=NOT_LINEARIZABLE)
-def test_non_linearizable_history_is_rejected_with_a_minimal_core(history: History, core: list[int]) -> None:
+def test_non_linearizable_history_is_rejected_with_a_minimal_set_of_conflicting_requests(
+    history: History, core: list[int]
+) -> None:
     found = judge(history)
     assert isinstance(found, Unexplained)
     assert [each.invoked_at for each in found.requests] == [history[number].invoked_at for number in core]
 
 
-def test_the_explanation_names_key_client_answer_and_time() -> None:
+def test_linearizability_violation_report_names_key_client_reply_and_time() -> None:
     found = judge([asked("INCR hits", 57, 1, 2), asked("INCR hits", 57, 1.5, 3, client="b")])
     assert isinstance(found, Unexplained)
     assert found.explanation == (
@@ -124,14 +126,14 @@ def test_the_explanation_names_key_client_answer_and_time() -> None:
     )
 
 
-def test_explanation_omits_a_reply_that_does_not_matter() -> None:
+def test_linearizability_violation_explanation_omits_a_reply_that_does_not_matter() -> None:
     found = judge(NOT_LINEARIZABLE["MSET half seen"][0])
     assert isinstance(found, Unexplained)
     assert found.requests[0].returned_at is None
     assert "MSET x 1 y 1 of client a (from 0.000000 s, with any outcome)" in found.explanation
 
 
-def test_contended_lock_with_unknown_outcomes_is_checked_cheaply() -> None:
+def test_linearizability_check_of_a_contended_lock_with_unknown_outcomes_takes_few_steps() -> None:
     def command(rng: random.Random, number: int) -> Command:
         take: Command = ("SET", "lock", f"token{number}", "NX")
         return rng.choice([take, take, ("DEL", "lock"), ("GET", "lock")])
@@ -142,31 +144,31 @@ def test_contended_lock_with_unknown_outcomes_is_checked_cheaply() -> None:
     assert effort.calls < 2_000_000
 
 
-def test_a_search_that_takes_too_long_is_undecided() -> None:
+def test_linearizability_search_that_takes_too_long_is_reported_as_undecided() -> None:
     words = [asked(f"APPEND k {number:02}", None, 0) for number in range(30)]
     found = judge([*words, asked("GET k", "".join(f"{n:02}" for n in (*range(0, 30, 2), 99)), 1, 2)], steps_max=5_000)
     assert isinstance(found, Undecided)
     assert found.explanation == "undecided after 5000 steps: 31 requests on 'k'"
 
 
-def test_violation_on_one_key_outranks_an_undecided_key() -> None:
+def test_linearizability_violation_on_one_key_outranks_an_undecided_key() -> None:
     words = [asked(f"APPEND k {number:02}", None, 0) for number in range(30)]
     hard = [*words, asked("GET k", "".join(f"{n:02}" for n in (*range(0, 30, 2), 99)), 1, 2)]
     assert isinstance(judge([*hard, asked("GET other", "x", 0, 1)], steps_max=5_000), Unexplained)
 
 
 @pytest.mark.parametrize("command", ["LPUSH k a", "SET k v EX 10", "SET k v NX XX", "GET", "MSET a b c"])
-def test_a_command_without_a_model_is_refused(command: str) -> None:
+def test_linearizability_checker_refuses_a_command_without_a_model(command: str) -> None:
     with pytest.raises(ValueError, match="the checker has no model of"):
         judge([asked(command, "OK", 0, 1)])
 
 
-def test_a_transaction_needs_an_answer_for_each_command() -> None:
+def test_transaction_in_a_checked_history_needs_a_reply_for_each_command() -> None:
     with pytest.raises(ValueError, match="expected a tuple of 2 replies, not None"):
         judge([asked("GET a;GET b", None, 0, 1)])
 
 
-def test_a_request_cannot_return_before_it_was_invoked() -> None:
+def test_request_in_a_checked_history_cannot_return_before_it_was_invoked() -> None:
     with pytest.raises(ValueError, match="returned at 1 s, but was invoked at 2 s"):
         asked("GET k", None, 2, 1)
 
@@ -189,7 +191,7 @@ class Queues:
         return Action(keys=(str(queue),), step=step)
 
 
-def test_checker_accepts_a_custom_model() -> None:
+def test_linearizability_checker_accepts_a_custom_model() -> None:
     puts = [asked("PUT q a", None, 0, 5), asked("PUT q b", None, 1, 4)]
     takes = [asked("TAKE q", "b", 6, 7), asked("TAKE q", "a", 8, 9)]
     assert judge([*puts, *takes], model=Queues()) is None
@@ -198,6 +200,6 @@ def test_checker_accepts_a_custom_model() -> None:
     assert found.requests[-1].invoked_at == 10
 
 
-def test_checker_defaults_to_the_redis_command_model() -> None:
+def test_linearizability_checker_defaults_to_the_redis_command_model() -> None:
     history = [asked("INCR k", 2, 0, 1)]
     assert judge(history) == judge(history, model=Commands()) is not None

@@ -72,13 +72,13 @@ class WithoutHints(Commands):
 
 
 @given(small_histories())
-def test_history_checker_agrees_with_brute_force(history: list[Request]) -> None:
+def test_linearizability_checker_agrees_with_brute_force(history: list[Request]) -> None:
     expected = is_linearizable_by_brute_force(history)
     assert (judge(history) is None) == expected
     assert (judge(history, model=WithoutHints()) is None) == expected
 
 
-def test_checker_and_brute_force_agree_on_many_histories_of_both_verdicts() -> None:
+def test_linearizability_checker_and_brute_force_agree_on_many_valid_and_invalid_histories() -> None:
     rng = random.Random(4)
     verdicts = {True: 0, False: 0}
     for _ in range(1_000):
@@ -102,7 +102,9 @@ def test_checker_and_brute_force_agree_on_many_histories_of_both_verdicts() -> N
 
 @pytest.mark.parametrize("shared", [0.0, 0.1, 0.3], ids="{} on several keys".format)
 @pytest.mark.parametrize("unknown", [0.0, 0.02], ids="{} unknown".format)
-def test_history_of_a_correct_store_is_accepted_cheaply(shared: float, unknown: float) -> None:
+def test_linearizability_checker_accepts_the_history_of_a_correct_store_in_few_steps(
+    shared: float, unknown: float
+) -> None:
     for seed in range(2):
         seen = history(seed, 600, mixed(50, shared), unknown=unknown)
         with Effort() as effort:
@@ -110,7 +112,7 @@ def test_history_of_a_correct_store_is_accepted_cheaply(shared: float, unknown: 
         assert effort.calls < 400_000
 
 
-def test_stalled_search_of_a_correct_history_suspects_no_contradiction() -> None:
+def test_unfinished_linearizability_search_of_a_correct_history_suspects_no_contradiction() -> None:
     model = Commands()
     looked = 0
     for seed in range(12):
@@ -134,7 +136,7 @@ def test_linearizable_history_stays_so_with_an_unknown_initial_state() -> None:
         assert Search([(request, model.action(request)) for request in seen], ANYTHING).finds_an_order(), seed
 
 
-def test_unknown_transaction_may_be_needed_to_explain_another_key() -> None:
+def test_linearizability_checker_uses_a_transaction_with_unknown_outcome_to_explain_another_key() -> None:
     seen = [
         Request(client="a", asked=("SET", "m", "5"), invoked_at=5, returned_at=None),
         Request(client="b", asked=(("INCR", "m"), ("INCR", "k")), invoked_at=2, returned_at=None),
@@ -198,7 +200,7 @@ def broken(bug: Callable[[Store, Command, Store], Hashable], commands: set[objec
     ],
     ids=["stale read", "lost update", "applied twice", "never written", "MSET in halves", "transaction in halves"],
 )
-def test_history_of_a_broken_store_is_rejected_with_few_requests(
+def test_linearizability_checker_rejects_the_history_of_a_broken_store_citing_few_requests(
     bug: Callable[[Store, Command, Store], Hashable], commands: set[object], every: int
 ) -> None:
     for seed in (1, 2):
@@ -209,7 +211,7 @@ def test_history_of_a_broken_store_is_rejected_with_few_requests(
         assert isinstance(judge(found.requests), Unexplained)
 
 
-def test_every_reply_in_an_explanation_is_needed() -> None:
+def test_every_reply_cited_in_a_linearizability_violation_is_needed_for_it() -> None:
     seen = history(1, 600, mixed(6, 0.2), clients=4, executing=broken(lost_update, {"INCR"}, every=20))
     found = judge(seen)
     assert isinstance(found, Unexplained)

@@ -98,16 +98,16 @@ WRONG: dict[str, History] = {
 
 
 @pytest.mark.parametrize("history", RIGHT.values(), ids=RIGHT)
-def test_linearizable_history_with_expiry_is_accepted(history: History) -> None:
+def test_linearizable_history_with_key_expiry_is_accepted(history: History) -> None:
     assert judged(history) == ""
 
 
 @pytest.mark.parametrize("history", WRONG.values(), ids=WRONG)
-def test_impossible_history_with_expiry_is_rejected(history: History) -> None:
+def test_impossible_history_with_key_expiry_is_rejected(history: History) -> None:
     assert judged(history)
 
 
-def test_with_unbounded_clock_error_a_key_expires_at_any_time_but_only_once() -> None:
+def test_linearizability_checker_with_unbounded_clock_error_lets_a_key_expire_at_any_time_but_once() -> None:
     """The expiry may come at once or never, but an expired key does not come back."""
     for name in ("it is gone too early", "it is there too long"):
         assert judged(WRONG[name], early_s=math.inf, late_s=None) == ""
@@ -115,6 +115,6 @@ def test_with_unbounded_clock_error_a_key_expires_at_any_time_but_only_once() ->
         assert judged(WRONG[name], early_s=math.inf, late_s=None)
 
 
-def test_expiry_option_without_a_model_is_refused() -> None:
+def test_linearizability_checker_refuses_an_expiry_option_without_a_model() -> None:
     with pytest.raises(ValueError, match="no model of SET"):
         judged([asked("SET k a EXAT 5", "OK", 0, 1)])

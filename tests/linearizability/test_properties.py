@@ -118,12 +118,12 @@ def contended_history(seed: int, operations: int, clients: int, values: int, unk
 
 
 @given(atomic_histories())
-def test_history_of_a_real_register_is_accepted(history: list[Operation]) -> None:
+def test_linearizability_checker_accepts_the_history_of_a_real_register(history: list[Operation]) -> None:
     assert check(history) is None
 
 
 @given(atomic_histories(min_size=1, max_size=6), st.data())
-def test_a_changed_answer_is_accepted_only_where_brute_force_accepts_it(
+def test_linearizability_checker_accepts_a_changed_reply_only_where_brute_force_does(
     history: list[Operation], data: st.DataObject
 ) -> None:
     place = data.draw(st.integers(0, len(history) - 1))
@@ -133,7 +133,7 @@ def test_a_changed_answer_is_accepted_only_where_brute_force_accepts_it(
     assert (check(changed) is None) == is_linearizable_by_brute_force(changed)
 
 
-def test_the_checker_and_brute_force_agree_on_tiny_histories_of_both_verdicts() -> None:
+def test_linearizability_checker_and_brute_force_agree_on_tiny_valid_and_invalid_histories() -> None:
     rng = random.Random(4)
     verdicts = {True: 0, False: 0}
     for _ in range(2_000):
@@ -144,7 +144,7 @@ def test_the_checker_and_brute_force_agree_on_tiny_histories_of_both_verdicts() 
     assert min(verdicts.values()) >= 500, verdicts
 
 
-def test_reported_violation_is_minimal() -> None:
+def test_reported_linearizability_violation_is_minimal() -> None:
     rng = random.Random(5)
     sizes = set()
     for _ in range(2_000):
@@ -164,7 +164,9 @@ def test_reported_violation_is_minimal() -> None:
 @pytest.mark.parametrize("clients", [8, 16], ids="{} clients".format)
 @pytest.mark.parametrize("values", [2, 10, 10_000], ids="{} values".format)
 @pytest.mark.parametrize("unknown", [0.0, 0.1], ids="{} unknown".format)
-def test_a_contended_history_is_accepted_cheaply(clients: int, values: int, unknown: float) -> None:
+def test_linearizability_checker_accepts_a_contended_history_in_few_steps(
+    clients: int, values: int, unknown: float
+) -> None:
     history = contended_history(2, 16_000 // clients, clients=clients, values=values, unknown=unknown)
     with Effort() as effort:
         assert check(history) is None
@@ -174,7 +176,9 @@ def test_a_contended_history_is_accepted_cheaply(clients: int, values: int, unkn
 @pytest.mark.parametrize(
     ("values", "operations", "calls"), [(3, 1_000, 15_000_000), (10, 250, 2_000_000), (10_000, 1_000, 15_000_000)]
 )
-def test_a_stale_read_in_a_contended_history_is_found_cheaply(values: int, operations: int, calls: int) -> None:
+def test_linearizability_checker_finds_a_stale_read_in_a_contended_history_in_few_steps(
+    values: int, operations: int, calls: int
+) -> None:
     history = contended_history(2, operations, clients=8, values=values, unknown=0.0)
     last_write = operation(2_000, "put", "last", 10_000, 10_001)
     stale_read = operation(2_001, "get", history[-1].value, 10_002, 10_003)
@@ -185,7 +189,7 @@ def test_a_stale_read_in_a_contended_history_is_found_cheaply(values: int, opera
     assert {last_write, stale_read} <= set(violation.operations)
 
 
-def test_a_stale_read_in_a_long_history_is_explained_within_a_few_more_checks() -> None:
+def test_explaining_a_stale_read_in_a_long_history_costs_only_a_few_linearizability_checks() -> None:
     history = contended_history(2, 8_000, clients=8, values=10**9, unknown=0.01)
     (place,) = [place for place, each in enumerate(history) if place > 7_900 and each.kind == "get"][:1]
     with Effort() as accepted:
@@ -198,7 +202,7 @@ def test_a_stale_read_in_a_long_history_is_explained_within_a_few_more_checks() 
     assert refused.calls < 5 * accepted.calls
 
 
-def test_ten_thousand_operations_on_a_thousand_keys_are_decided_cheaply() -> None:
+def test_linearizability_checker_decides_ten_thousand_operations_on_a_thousand_keys_in_few_steps() -> None:
     history = [
         replace(each, key=f"k{key}")
         for key in range(1_000)
@@ -209,7 +213,7 @@ def test_ten_thousand_operations_on_a_thousand_keys_are_decided_cheaply() -> Non
     assert effort.calls < 1_000_000
 
 
-def test_memory_grows_with_the_operations_and_not_with_their_square() -> None:
+def test_linearizability_checker_memory_grows_linearly_with_the_operations() -> None:
     def peak(operations: int) -> int:
         history = [operation(n, "put", f"v{n}", n, n + 0.5) for n in range(operations)]
         tracemalloc.start()
@@ -223,7 +227,7 @@ def test_memory_grows_with_the_operations_and_not_with_their_square() -> None:
 
 
 @pytest.mark.parametrize("returned_at", [1_000, None], ids=["answered", "unknown"])
-def test_hundreds_of_concurrent_puts_are_checked_cheaply(returned_at: float | None) -> None:
+def test_linearizability_checker_decides_hundreds_of_concurrent_puts_in_few_steps(returned_at: float | None) -> None:
     numbers = list(range(400))
     puts = [operation(n, "put", f"v{n}", n / 1_000, returned_at) for n in numbers]
     random.Random(3).shuffle(numbers)
@@ -235,7 +239,7 @@ def test_hundreds_of_concurrent_puts_are_checked_cheaply(returned_at: float | No
     assert effort.calls < 12_000_000
 
 
-def test_each_unknown_put_can_explain_only_one_change_of_value() -> None:
+def test_linearizability_checker_lets_a_put_with_unknown_outcome_explain_only_one_change_of_value() -> None:
     puts = [operation(n, "put", f"v{n % 2}", n / 100, None) for n in range(20)]
     reads = [operation(20 + n, "get", f"v{n % 2}", 1 + n, 1.5 + n) for n in range(21)]
     with Effort() as effort:

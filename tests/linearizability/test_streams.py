@@ -98,24 +98,24 @@ WRONG: dict[str, History] = {
 
 
 @pytest.mark.parametrize("history", RIGHT.values(), ids=RIGHT)
-def test_possible_stream_history_is_accepted(history: History) -> None:
+def test_linearizability_checker_accepts_possible_stream_history(history: History) -> None:
     assert judged(history) == ""
 
 
 @pytest.mark.parametrize("history", WRONG.values(), ids=WRONG)
-def test_impossible_stream_history_is_rejected(history: History) -> None:
+def test_linearizability_checker_rejects_impossible_stream_history(history: History) -> None:
     assert judged(history) != ""
 
 
 @pytest.mark.parametrize("command", ["XREAD STREAMS s t 0 0", "XCLAIM s g bob 60 5-0", "XGROUP CREATECONSUMER s g bob"])
-def test_an_unsupported_command_gets_an_error_instead_of_a_verdict(command: str) -> None:
+def test_linearizability_checker_raises_an_error_for_an_unsupported_stream_command(command: str) -> None:
     with pytest.raises(ValueError, match="no model"):
         judged([*DELIVERED, asked(command, (), 6, 7)])
 
 
 @pytest.mark.parametrize("protocol", ["2", "3"])
 @pytest.mark.parametrize("seed", range(sized(10)))
-def test_stream_model_agrees_with_the_store(seed: int, protocol: str) -> None:
+def test_linearizability_model_of_streams_agrees_with_the_store(seed: int, protocol: str) -> None:
     ours, reader, clock = Ours(), hiredis.Reader(), count()
     streams = RandomStreams(Random(seed), lambda: f"v{next(clock)}")
     history: list[Request] = []

@@ -55,7 +55,7 @@ def frequent_thread_switches() -> Iterator[None]:
 # --- datagrams ---
 
 
-def test_message_is_recorded_before_it_is_sent(recording: Recording) -> None:
+def test_outgoing_message_is_recorded_in_the_audit_trail_before_it_is_sent(recording: Recording) -> None:
     network = Network(recording.sink)
     datagrams = RecordingDatagrams(network, recording.recorder)
     datagrams.send(HELLO)
@@ -63,7 +63,7 @@ def test_message_is_recorded_before_it_is_sent(recording: Recording) -> None:
     assert network.recorded_then == [1, 2]
 
 
-def test_sent_message_is_recorded_with_its_stamp(recording: Recording) -> None:
+def test_sent_message_is_recorded_with_its_logical_timestamp(recording: Recording) -> None:
     network = Network(recording.sink)
     datagrams = RecordingDatagrams(network, recording.recorder)
     recording.recorder.here.cause = ("log_store", 3)
@@ -76,7 +76,7 @@ def test_sent_message_is_recorded_with_its_stamp(recording: Recording) -> None:
     ]
 
 
-def test_message_that_the_system_refuses_to_send_is_still_recorded(recording: Recording) -> None:
+def test_message_that_the_system_refuses_to_send_is_still_recorded_in_the_audit_trail(recording: Recording) -> None:
     """The actor has sent it, and a replay must show the same."""
     audit, bound = AuditProbe(), bound_socket()
     datagrams = RecordingDatagrams(UdpDatagrams(bound, 9, recording.clock, audit.log), recording.recorder)
@@ -86,7 +86,7 @@ def test_message_that_the_system_refuses_to_send_is_still_recorded(recording: Re
     assert [did.clock for did in recording.sink.did("datagrams")] == [1]
 
 
-def test_stamp_on_the_wire_equals_the_recorded_stamp(recording: Recording) -> None:
+def test_logical_timestamp_on_the_wire_equals_the_one_recorded_in_the_audit_trail(recording: Recording) -> None:
     """The real UDP port uses the recorded stamp, and takes no second one."""
     bound, receiver = bound_socket(), bound_socket()
     network = UdpDatagrams(bound, receiver.getsockname()[1], recording.clock, AuditProbe().log)
@@ -117,7 +117,7 @@ def test_logical_clock_cannot_advance_before_a_sent_message_is_recorded() -> Non
 
 
 @pytest.mark.usefixtures("frequent_thread_switches")
-def test_messages_sent_by_several_threads_are_recorded_in_stamp_order(recording: Recording) -> None:
+def test_messages_sent_by_several_threads_are_recorded_in_logical_timestamp_order(recording: Recording) -> None:
     """Meanwhile other threads handle messages and receive later times, and none of their records comes early."""
     network = Network(recording.sink)
     datagrams = RecordingDatagrams(network, recording.recorder)
@@ -171,7 +171,7 @@ def calls(recording: Recording) -> list[tuple[str, object]]:
     return [(did.call, did.value) for did in recording.sink.did("storage")]
 
 
-def test_storage_writes_are_recorded_and_performed(recording: Recording) -> None:
+def test_storage_writes_are_recorded_in_the_audit_trail_and_performed(recording: Recording) -> None:
     behind = SyncedStorage()
     storage = RecordingStorage(behind, recording.recorder)
     entries = puts(3, 4)
@@ -192,7 +192,7 @@ def test_storage_writes_are_recorded_and_performed(recording: Recording) -> None
     assert not behind.needs_sync()
 
 
-def test_saved_snapshot_is_recorded_in_full_and_written(recording: Recording) -> None:
+def test_saved_snapshot_is_recorded_in_full_in_the_audit_trail_and_written_to_storage(recording: Recording) -> None:
     behind = SyncedMemoryStorage()
     storage = RecordingStorage(behind, recording.recorder)
     changes: tuple[Change, ...] = (("v/k", "4"), ("w/0000000000000001", None))
@@ -203,7 +203,7 @@ def test_saved_snapshot_is_recorded_in_full_and_written(recording: Recording) ->
     assert behind.read_snapshot(0, "", 10) == (("v/k", "4"),)
 
 
-def test_an_installed_snapshot_is_recorded_in_full_and_written(recording: Recording) -> None:
+def test_installed_snapshot_is_recorded_in_full_in_the_audit_trail_and_written_to_storage(recording: Recording) -> None:
     behind = SyncedMemoryStorage()
     storage = RecordingStorage(behind, recording.recorder)
     records = (("t/0000000000000001", "5"), ("v/k", "é"))
@@ -214,14 +214,14 @@ def test_an_installed_snapshot_is_recorded_in_full_and_written(recording: Record
     assert behind.read_snapshot(0, "", 10) == records
 
 
-def test_staged_snapshot_records_are_not_recorded(recording: Recording) -> None:
+def test_staged_snapshot_records_are_not_recorded_in_the_audit_trail(recording: Recording) -> None:
     behind = SyncedMemoryStorage()
     RecordingStorage(behind, recording.recorder).stage_records(0, (("v/k", "2"),))
     assert calls(recording) == []
     assert behind.needs_sync()
 
 
-def test_storage_reads_return_the_data_and_are_not_recorded(recording: Recording) -> None:
+def test_storage_reads_return_the_data_and_are_not_recorded_in_the_audit_trail(recording: Recording) -> None:
     storage = RecordingStorage(SyncedMemoryStorage(), recording.recorder)
     storage.append(puts(3, 4))
     storage.save_snapshot(index(2), (("v/k", "2"),), index(2))
@@ -233,7 +233,9 @@ def test_storage_reads_return_the_data_and_are_not_recorded(recording: Recording
     assert len(recording.sink.records) == written
 
 
-def test_sync_is_recorded_as_durable_only_on_success_and_otherwise_with_its_error(recording: Recording) -> None:
+def test_audit_trail_records_a_sync_as_durable_only_on_success_and_otherwise_with_its_error(
+    recording: Recording,
+) -> None:
     storage = RecordingStorage(FailingStorage(), recording.recorder)
     storage.append(puts(1, 1))
     with pytest.raises(OSError, match="Input/output"):
@@ -245,7 +247,7 @@ def test_sync_is_recorded_as_durable_only_on_success_and_otherwise_with_its_erro
     assert "Input/output" in failed["reason"]
 
 
-def test_storage_calls_are_attributed_to_the_calling_actor(recording: Recording) -> None:
+def test_audit_trail_attributes_storage_calls_to_the_calling_actor(recording: Recording) -> None:
     storage = RecordingStorage(MemoryStorage(), recording.recorder)
     recording.recorder.here.cause = ("log_store", 7)
     recording.clock.value = 4
@@ -256,7 +258,7 @@ def test_storage_calls_are_attributed_to_the_calling_actor(recording: Recording)
 # --- timers ---
 
 
-def test_setting_a_timer_is_recorded_and_performed(recording: Recording) -> None:
+def test_setting_a_timer_is_recorded_in_the_audit_trail_and_performed(recording: Recording) -> None:
     behind = FakeTimer()
     RecordingTimer(behind, recording.recorder).set(at(3.0), 8)
     assert behind.alarms == [(3.0, 8)]

@@ -60,7 +60,7 @@ def test_every_message_that_a_replica_sends_is_recorded_verbatim(tmp_path: Path)
         assert [did.clock for did in sent] == sorted({did.clock for did in sent})
 
 
-def test_every_recorded_cause_is_an_earlier_delivery(tmp_path: Path) -> None:
+def test_every_cause_recorded_in_the_audit_trail_is_an_earlier_message_delivery(tmp_path: Path) -> None:
     cluster = RecordedCluster(tmp_path, 3, 2, SETTINGS)
     said(cluster)
     cluster.close()

@@ -34,14 +34,16 @@ def harness() -> Harness:
     return Harness()
 
 
-def test_delivery_is_recorded_with_all_its_fields(harness: Harness) -> None:
+def test_message_delivery_is_recorded_in_the_audit_trail_with_all_its_fields(harness: Harness) -> None:
     harness.recording.clock.value = 9
     harness.runtime.spawn("actor", CallbackActor, lambda message: None).tell("message")
     harness.within.settle()
     assert harness.sink.records == [Took(1.5, 9, NODE, "actor", 1, None, "str", "message")]
 
 
-def test_delivery_is_recorded_when_it_is_dequeued_and_not_when_it_is_sent(harness: Harness) -> None:
+def test_message_delivery_is_recorded_in_the_audit_trail_when_it_is_dequeued_and_not_when_it_is_sent(
+    harness: Harness,
+) -> None:
     address = harness.runtime.spawn("actor", CallbackActor, lambda message: None)
     address.tell("message")
     assert harness.sink.records == []
@@ -63,21 +65,21 @@ def spawned_in_each_way(harness: Harness, do: Callable[[object], object]) -> Non
         harness.within.reader.on_receive(Datagrams(payloads=(payload,), at=at(1.0)))
 
 
-def test_every_delivery_is_recorded_before_it_is_handled(harness: Harness) -> None:
+def test_every_message_delivery_is_recorded_in_the_audit_trail_before_it_is_handled(harness: Harness) -> None:
     recorded_then: list[object] = []
     spawned_in_each_way(harness, lambda message: recorded_then.append(harness.sink.took()[-1]))
     assert recorded_then == harness.sink.took()
     assert len(recorded_then) == 8
 
 
-def test_deliveries_are_numbered_from_1_without_gaps_per_actor(harness: Harness) -> None:
+def test_audit_trail_numbers_the_message_deliveries_of_each_actor_from_1_without_gaps(harness: Harness) -> None:
     spawned_in_each_way(harness, lambda message: None)
     numbers = {(took.actor, took.n) for took in harness.sink.took()}
     actors = ("spawn", "spawn_beside", "spawn_core", "spawn_reader")
     assert numbers == {(actor, n) for actor in actors for n in (1, 2)}
 
 
-def test_recording_changes_neither_an_actors_messages_nor_its_arguments(harness: Harness) -> None:
+def test_audit_trail_recording_changes_neither_an_actors_messages_nor_its_arguments(harness: Harness) -> None:
     message, handed = object(), Probe[object]()
     harness.runtime.spawn("actor", CallbackActor, do=handed.tell).tell(message)
     harness.within.settle()
@@ -85,7 +87,7 @@ def test_recording_changes_neither_an_actors_messages_nor_its_arguments(harness:
     assert type(harness.within.built[0]) is CallbackActor
 
 
-def test_cause_of_a_message_is_the_delivery_whose_handler_sent_it(harness: Harness) -> None:
+def test_recorded_cause_of_a_message_is_the_delivery_whose_handler_sent_it(harness: Harness) -> None:
     """Two actors pass a number back and forth."""
     to_one: Forward[int] = Forward()
     two = harness.runtime.spawn("two", CountdownActor, to_one)
@@ -97,7 +99,7 @@ def test_cause_of_a_message_is_the_delivery_whose_handler_sent_it(harness: Harne
     assert harness.causes("two") == [(1, ("one", 1)), (2, ("one", 2))]
 
 
-def test_cause_of_a_message_is_fixed_when_it_is_sent_whatever_is_handled_later(harness: Harness) -> None:
+def test_recorded_cause_of_a_message_is_fixed_when_it_is_sent_whatever_is_handled_later(harness: Harness) -> None:
     last = harness.runtime.spawn("last", CallbackActor, lambda message: None)
     first = harness.runtime.spawn("first", CallbackActor, last.tell)
     second = harness.runtime.spawn("second", CallbackActor, last.tell)
@@ -107,7 +109,7 @@ def test_cause_of_a_message_is_fixed_when_it_is_sent_whatever_is_handled_later(h
     assert harness.causes("last") == [(1, ("first", 1)), (2, ("second", 1)), (3, ("first", 2))]
 
 
-def test_message_that_an_actor_sends_to_itself_is_caused_by_its_own_delivery(harness: Harness) -> None:
+def test_recorded_cause_of_a_message_that_an_actor_sends_to_itself_is_its_own_delivery(harness: Harness) -> None:
     myself: Forward[int] = Forward()
     actor = harness.runtime.spawn("actor", CountdownActor, myself)
     myself.bind(actor)
@@ -116,7 +118,7 @@ def test_message_that_an_actor_sends_to_itself_is_caused_by_its_own_delivery(har
     assert harness.causes("actor") == [(1, None), (2, ("actor", 1)), (3, ("actor", 2))]
 
 
-def test_message_from_outside_the_actors_has_no_cause_even_after_other_deliveries(harness: Harness) -> None:
+def test_message_from_outside_the_actors_has_no_recorded_cause_even_after_other_deliveries(harness: Harness) -> None:
     address = harness.runtime.spawn("actor", CallbackActor, lambda message: None)
     for _ in range(2):
         address.tell("from outside")
@@ -124,7 +126,7 @@ def test_message_from_outside_the_actors_has_no_cause_even_after_other_deliverie
     assert harness.causes("actor") == [(1, None), (2, None)]
 
 
-def test_timer_expiry_has_no_cause_and_setting_the_timer_is_recorded(harness: Harness) -> None:
+def test_timer_expiry_has_no_recorded_cause_and_setting_the_timer_is_recorded(harness: Harness) -> None:
     """A timer may fire long after the delivery that set it."""
     actor = harness.runtime.spawn("actor", CountdownActor, Probe[int]())
     timer = harness.runtime.timer(actor)
@@ -139,7 +141,9 @@ def test_timer_expiry_has_no_cause_and_setting_the_timer_is_recorded(harness: Ha
     assert harness.causes("actor") == [(1, None)]
 
 
-def test_network_input_has_no_cause_and_is_weighted_by_its_size(harness: Harness) -> None:
+def test_recorded_network_input_has_no_cause_and_counts_with_its_size_in_the_audit_trail_queue(
+    harness: Harness,
+) -> None:
     owner = harness.runtime.spawn("owner", CallbackActor, lambda message: None)
     harness.runtime.spawn_reader("reader", Reader, owner.tell)
     harness.within.reader.on_receive(Datagrams(payloads=(b"abc", b"", b"de"), at=at(1.25)))
@@ -152,7 +156,7 @@ def test_network_input_has_no_cause_and_is_weighted_by_its_size(harness: Harness
     assert harness.sink.weights == [5, 0]
 
 
-def test_delivery_stays_recorded_when_its_handler_raises(harness: Harness) -> None:
+def test_message_delivery_stays_in_the_audit_trail_when_its_handler_raises(harness: Harness) -> None:
     def fail(message: object) -> None:
         raise ValueError(message)
 
@@ -168,7 +172,7 @@ def test_delivery_stays_recorded_when_its_handler_raises(harness: Harness) -> No
     ]
 
 
-def test_current_delivery_is_known_while_a_handler_failure_is_reported(harness: Harness) -> None:
+def test_recorder_knows_the_current_message_delivery_while_a_handler_failure_is_reported(harness: Harness) -> None:
     def fail(message: object) -> None:
         raise ValueError(message)
 
@@ -178,7 +182,7 @@ def test_current_delivery_is_known_while_a_handler_failure_is_reported(harness: 
     assert harness.recording.recorder.here.cause == ("actor", 1)
 
 
-def test_port_calls_outside_any_actor_are_attributed_to_the_node(harness: Harness) -> None:
+def test_audit_trail_attributes_io_calls_outside_any_actor_to_the_node(harness: Harness) -> None:
     harness.recording.recorder.did("timer", "set", {})
     (did,) = harness.sink.did()
     assert (did.actor, did.n) == ("node", 0)

@@ -55,7 +55,7 @@ def harness() -> Iterator[Harness]:
     harness.bound.close()
 
 
-def test_recorded_causes_cross_threads(harness: Harness) -> None:
+def test_recorded_cause_of_a_message_is_kept_across_threads(harness: Harness) -> None:
     """Two actors on two threads pass a number back and forth."""
     to_one: Forward[int] = Forward()
 
@@ -96,7 +96,7 @@ def test_concurrent_senders_leave_no_gap_in_delivery_numbers_and_each_is_the_rec
     )
 
 
-def test_actors_on_the_core_thread_do_not_inherit_each_others_causes(harness: Harness) -> None:
+def test_actors_that_share_a_thread_do_not_inherit_each_others_recorded_causes(harness: Harness) -> None:
     beside = harness.recorded.spawn_beside("beside", CallbackActor, harness.done.put)
     core = harness.recorded.spawn_core("core", CallbackActor, beside.tell)
     harness.recorded.spawn_reader("reader", Reader, core.tell)
@@ -148,7 +148,7 @@ def test_failing_recorded_actor_stops_the_node_and_its_delivery_stays_recorded(h
     assert [took.message for took in harness.sink.took()] == ["poison"]
 
 
-def test_concurrent_sends_of_real_actors_are_recorded_in_stamp_order(harness: Harness) -> None:
+def test_concurrent_sends_of_real_actors_are_recorded_in_logical_timestamp_order(harness: Harness) -> None:
     """With the real UDP port, each message is attributed to the actor that sent it."""
     network = UdpDatagrams(harness.bound, 9, harness.clock, AuditProbe().log)
     datagrams = RecordingDatagrams(network, harness.recorder)

@@ -16,7 +16,7 @@ def written(level: Level, method: str = "info") -> list[EventDict]:
     return records
 
 
-def test_event_record_has_time_node_event_and_actor() -> None:
+def test_audit_trail_event_record_has_time_node_event_and_actor() -> None:
     (record,) = written("events")
     assert record == {
         "record": "event",
@@ -33,13 +33,13 @@ def test_event_record_has_time_node_event_and_actor() -> None:
 
 @pytest.mark.parametrize("method", ["debug", "info", "warning", "error", "critical"])
 @pytest.mark.parametrize("level", ["events", "full"])
-def test_every_named_event_is_written_under_its_level(level: Level, method: str) -> None:
+def test_audit_trail_writes_every_named_event_under_its_log_level(level: Level, method: str) -> None:
     (record,) = written(level, method)
     assert record["level"] == method
 
 
 @pytest.mark.parametrize("method", ["debug", "info", "warning", "error"])
-def test_trail_level_off_writes_nothing(method: str) -> None:
+def test_audit_trail_level_off_writes_nothing(method: str) -> None:
     assert written("off", method) == []
 
 
@@ -57,10 +57,10 @@ def test_binding_an_actor_name_does_not_affect_other_loggers() -> None:
     ("environment", "level"),
     [({}, "full"), ({"RAFT_TRAIL_LEVEL": ""}, "full"), *(({"RAFT_TRAIL_LEVEL": name}, name) for name in LEVELS)],
 )
-def test_trail_level_is_read_from_the_environment(environment: Mapping[str, str], level: Level) -> None:
+def test_audit_trail_level_is_read_from_the_environment(environment: Mapping[str, str], level: Level) -> None:
     assert level_from(environment) == level
 
 
-def test_unknown_trail_level_is_a_one_line_error() -> None:
+def test_unknown_audit_trail_level_is_a_one_line_error() -> None:
     with pytest.raises(TrailError, match=r"^RAFT_TRAIL_LEVEL must be one of off, .*, not 'loud'\.$"):
         level_from({"RAFT_TRAIL_LEVEL": "loud"})

@@ -36,21 +36,21 @@ def filled(count: int, weight_bytes: int = 0) -> Backlog:
     return backlog
 
 
-def test_backlog_returns_records_in_order_in_batches() -> None:
+def test_audit_trail_queue_returns_records_in_order_in_batches() -> None:
     backlog = filled(5)
     assert drained(backlog, 3) == [0, 1, 2]
     assert drained(backlog, 3) == [3, 4]
     assert drained(backlog, 3) == []
 
 
-def test_shed_note_takes_the_place_of_the_missing_records() -> None:
+def test_audit_trail_queue_puts_a_note_in_place_of_the_records_that_it_dropped() -> None:
     backlog = filled(15)
     assert drained(backlog, 8) == list(range(8))
     backlog.add(took(15), 0)
     assert drained(backlog) == [8, 9, "5 missing", 15]
 
 
-def test_shed_note_has_the_time_of_the_first_missing_record() -> None:
+def test_audit_trail_note_about_dropped_records_has_the_time_of_the_first_missing_record() -> None:
     backlog = filled(15)
     backlog.add_event(event(15))
     note = backlog.take(12)[10]
@@ -66,14 +66,14 @@ def test_shed_note_has_the_time_of_the_first_missing_record() -> None:
     }
 
 
-def test_records_shed_at_the_end_are_counted_too() -> None:
+def test_audit_trail_queue_also_counts_records_dropped_at_the_end() -> None:
     backlog = filled(15)
     assert drained(backlog, 10) == list(range(10))
     assert drained(backlog) == ["5 missing"]
     assert drained(backlog) == []
 
 
-def test_backlog_sheds_until_half_of_it_is_written() -> None:
+def test_full_audit_trail_queue_drops_records_until_half_of_it_is_written() -> None:
     backlog = filled(11)
     drained(backlog, 4)
     backlog.add(took(11), 0)
@@ -82,7 +82,7 @@ def test_backlog_sheds_until_half_of_it_is_written() -> None:
     assert drained(backlog) == [5, 6, 7, 8, 9, "2 missing", 12]
 
 
-def test_events_survive_shedding_and_each_gap_gets_a_note() -> None:
+def test_full_audit_trail_queue_keeps_events_and_notes_each_gap_of_dropped_records() -> None:
     backlog = filled(12)
     backlog.add_event(event(12))
     backlog.add(took(13), 0)
@@ -90,26 +90,26 @@ def test_events_survive_shedding_and_each_gap_gets_a_note() -> None:
     assert drained(backlog) == [*range(10), "2 missing", 12, "1 missing", 14]
 
 
-def test_large_records_are_shed_sooner() -> None:
+def test_audit_trail_queue_drops_large_records_sooner() -> None:
     backlog = filled(5, weight_bytes=400)
     assert drained(backlog, 3) == [0, 1, 2]
     backlog.add(took(5), 0)
     assert drained(backlog) == ["2 missing", 5]
 
 
-def test_written_records_no_longer_count_towards_the_size_limit() -> None:
+def test_written_records_no_longer_count_towards_the_size_limit_of_the_audit_trail_queue() -> None:
     backlog = Backlog()
     for number in range(100):
         backlog.add(took(number), 999)
         assert drained(backlog) == [number]
 
 
-def test_events_have_their_own_backlog_limit() -> None:
+def test_events_have_their_own_limit_in_the_audit_trail_queue() -> None:
     backlog = Backlog()
     assert [backlog.add_event(event(number)) for number in range(42)] == [True] * 40 + [False] * 2
 
 
-def test_records_of_concurrent_threads_are_all_taken_or_counted_as_shed() -> None:
+def test_audit_trail_queue_returns_or_counts_as_dropped_every_record_of_concurrent_threads() -> None:
     """Each thread's records keep their order, with a note in every gap."""
     backlog, adders, random = Backlog(), 3, Random(7)
     taken: list[object] = []
@@ -143,7 +143,7 @@ def _assert_gaps_have_notes(taken: list[object]) -> None:
             noted = True
 
 
-def test_dropping_traced_records_keeps_events_and_counts_the_rest() -> None:
+def test_clearing_the_audit_trail_queue_of_message_records_keeps_events_and_counts_the_rest() -> None:
     backlog = Backlog()
     for number in range(10):
         backlog.add(took(number), 0)
@@ -156,7 +156,7 @@ def test_dropping_traced_records_keeps_events_and_counts_the_rest() -> None:
     assert backlog.take(100) == []
 
 
-def test_dropping_traced_records_leaves_a_shed_note_even_without_events() -> None:
+def test_clearing_the_audit_trail_queue_of_message_records_leaves_a_note_even_without_events() -> None:
     backlog = Backlog()
     backlog.add(took(1), 5)
     backlog.drop_traced_records()

@@ -41,11 +41,11 @@ def lines(*given: Record) -> bytes:
 
 
 @given(st.lists(RECORDS, max_size=10))
-def test_every_record_becomes_a_json_line_with_a_valid_checksum(given_records: list[Record]) -> None:
+def test_every_audit_trail_record_becomes_a_json_line_with_a_valid_checksum(given_records: list[Record]) -> None:
     assert len(records(lines(*given_records))) == len(given_records)
 
 
-def test_a_delivery_is_written_in_the_order_of_its_fields() -> None:
+def test_audit_trail_writes_a_message_delivery_in_the_order_of_its_fields() -> None:
     (line,) = lines(took(12, Message(first=1, second=("a", "b")))).splitlines()
     assert line.startswith(
         b'{"record":"took","at":1.2,"clock":12,"node":"0001","actor":"consensus","n":12,"by":null,"type":"str",'
@@ -53,7 +53,7 @@ def test_a_delivery_is_written_in_the_order_of_its_fields() -> None:
     )
 
 
-def test_port_call_is_written_in_the_order_of_its_fields() -> None:
+def test_audit_trail_writes_an_actor_output_in_the_order_of_its_fields() -> None:
     (line,) = lines(did(5, {})).splitlines()
     assert line.startswith(
         b'{"record":"did","at":0.5,"clock":5,"node":"0001","actor":"log_store","n":5,"port":"storage","call":"sync",'
@@ -61,42 +61,42 @@ def test_port_call_is_written_in_the_order_of_its_fields() -> None:
     )
 
 
-def test_checksum_is_the_last_field_and_chains_from_the_previous_line() -> None:
+def test_audit_trail_checksum_is_the_last_field_and_chains_from_the_previous_line() -> None:
     first, second = lines(event(1), event(2)).splitlines()
     before = zlib.crc32(first[: first.index(b',"crc":')])
     assert first.endswith(b',"crc":"%08x"}' % before)
     assert second.endswith(b',"crc":"%08x"}' % zlib.crc32(second[: second.index(b',"crc":')], before))
 
 
-def test_two_equal_records_have_different_checksums() -> None:
+def test_two_equal_audit_trail_records_have_different_checksums() -> None:
     first, second = lines(event(1), event(1)).splitlines()
     assert first != second
 
 
-def test_payloads_are_texts_where_they_are_utf_8_and_base64_elsewhere() -> None:
+def test_audit_trail_writes_payloads_as_text_where_they_are_utf_8_and_as_base64_elsewhere() -> None:
     payloads = ('{"key":"é\u2028"}'.encode(), b"\xff\x00", b"")
     (record,) = records(lines(took(1, Payloads(payloads, 2.5))))
     assert record["message"] == {"payloads": ['{"key":"é\u2028"}', {"base64": "/wA="}, ""], "at": 2.5}
 
 
 @given(st.binary(max_size=50))
-def test_text_payload_round_trips_exactly(payload: bytes) -> None:
+def test_text_payload_round_trips_through_the_audit_trail_exactly(payload: bytes) -> None:
     (line,) = lines(took(1, Payloads((payload,), 0.0))).splitlines()
     (read,) = json.loads(line)["message"]["payloads"]
     assert isinstance(read, dict) or read.encode() == payload
 
 
-def test_values_without_a_json_form_are_written_as_their_repr() -> None:
+def test_audit_trail_writes_values_without_a_json_form_as_their_repr() -> None:
     (record,) = records(lines({**event(1), "value": ValueError("x")}))
     assert record["value"] == "ValueError('x')"
 
 
-def test_any_mapping_is_written_as_a_json_object() -> None:
+def test_audit_trail_writes_any_mapping_as_a_json_object() -> None:
     (record,) = records(lines(MappingProxyType({**event(1), "inner": MappingProxyType({"a": 1})})))
     assert record == {**event(1), "inner": {"a": 1}}
 
 
-def test_unencodable_record_is_replaced_by_an_error_event() -> None:
+def test_audit_trail_replaces_an_unencodable_record_by_an_error_event() -> None:
     for record in (took(7, "half a surrogate \ud800"), {**event(7), "value": "half a surrogate \ud800"}):
         (found,) = records(lines(record))
         assert "half a surrogate \\ud800" in str(found.pop("what"))

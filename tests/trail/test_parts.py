@@ -23,7 +23,7 @@ def rotated(directory: Path, count: int, *, parts_max: int = 0) -> list[str]:
     return [path.name for path in sorted(directory.iterdir(), key=lambda path: (len(path.name), path.name))]
 
 
-def test_trail_part_starts_with_the_data_needed_for_replay(tmp_path: Path) -> None:
+def test_each_rotated_audit_trail_file_starts_with_the_data_needed_for_replay(tmp_path: Path) -> None:
     PartWriter(tmp_path, OPENING, Rotation(), lambda: 12.5, lambda: 1000.0).close()
     (opened,) = records((tmp_path / "0001.jsonl").read_bytes())
     assert list(opened.items()) == [
@@ -46,7 +46,7 @@ def test_trail_part_starts_with_the_data_needed_for_replay(tmp_path: Path) -> No
     ]
 
 
-def test_new_process_never_reuses_an_earlier_trail_file(tmp_path: Path) -> None:
+def test_new_process_never_reuses_an_earlier_audit_trail_file(tmp_path: Path) -> None:
     paths = []
     for number in range(3):
         trail = Trail(tmp_path / "new" / "directories", OPENING)
@@ -58,7 +58,7 @@ def test_new_process_never_reuses_an_earlier_trail_file(tmp_path: Path) -> None:
     assert [records(path.read_bytes())[0]["incarnation"] for path in paths] == [1, 2, 3]
 
 
-def test_trail_part_records_the_checksum_of_the_previous_parts_last_line(tmp_path: Path) -> None:
+def test_rotated_audit_trail_file_records_the_checksum_of_the_previous_files_last_line(tmp_path: Path) -> None:
     names = rotated(tmp_path, 60)
     assert len(names) > 2
     contents = [(tmp_path / name).read_bytes() for name in names]
@@ -66,7 +66,7 @@ def test_trail_part_records_the_checksum_of_the_previous_parts_last_line(tmp_pat
         assert json.loads(after.splitlines()[0])["before"] == json.loads(before.splitlines()[-1])["crc"]
 
 
-def test_trail_rotation_loses_no_record(tmp_path: Path) -> None:
+def test_audit_trail_rotation_loses_no_record(tmp_path: Path) -> None:
     names = rotated(tmp_path, 60)
     assert names == ["0001.jsonl", *(f"0001.part{part}.jsonl" for part in range(2, len(names) + 1))]
     assert len(names) >= 3
@@ -75,20 +75,20 @@ def test_trail_rotation_loses_no_record(tmp_path: Path) -> None:
     assert [records(file)[0]["part"] for file in files] == list(range(1, len(names) + 1))
 
 
-def test_parts_of_a_second_process_carry_its_incarnation_number(tmp_path: Path) -> None:
+def test_audit_trail_files_of_a_restarted_process_carry_its_incarnation_number(tmp_path: Path) -> None:
     first = rotated(tmp_path, 30)
     second = sorted(set(rotated(tmp_path, 30)) - set(first))
     assert second == ["0001.2.jsonl", "0001.2.part2.jsonl"]
 
 
-def test_trail_part_ends_with_the_line_that_fills_it(tmp_path: Path) -> None:
+def test_audit_trail_file_ends_with_the_line_that_fills_it(tmp_path: Path) -> None:
     *full, _last = [(tmp_path / name).read_bytes() for name in rotated(tmp_path, 60)]
     for file in full:
         assert len(file) >= SMALL
         assert len(file[: file.rstrip(b"\n").rindex(b"\n")]) < SMALL
 
 
-def test_trail_rotates_in_the_middle_of_a_batch(tmp_path: Path) -> None:
+def test_audit_trail_rotates_in_the_middle_of_a_batch(tmp_path: Path) -> None:
     parts = PartWriter(tmp_path, OPENING, Rotation(part_bytes=SMALL))
     parts.write([event(number) for number in range(60)])
     parts.close()
@@ -97,7 +97,7 @@ def test_trail_rotates_in_the_middle_of_a_batch(tmp_path: Path) -> None:
     assert [number for file in files for number in numbers(file.read_bytes())] == list(range(60))
 
 
-def test_new_trail_part_opens_at_the_time_of_the_preceding_record(tmp_path: Path) -> None:
+def test_new_audit_trail_file_opens_at_the_time_of_the_preceding_record(tmp_path: Path) -> None:
     """A later time could make receipts elsewhere appear before their sends."""
     parts = PartWriter(tmp_path, OPENING, Rotation(part_bytes=1), lambda: 100.0, lambda: 5000.0)
     parts.write([took(30), took(20), took(40)])
@@ -107,7 +107,7 @@ def test_new_trail_part_opens_at_the_time_of_the_preceding_record(tmp_path: Path
     assert (third["at"], third["clock"], third["wall"]) == (2.0, 30, 5000.0 - 98.0), "the highest clock so far"
 
 
-def test_rotation_keeps_the_first_and_the_newest_parts(tmp_path: Path) -> None:
+def test_audit_trail_rotation_keeps_the_first_and_the_newest_files(tmp_path: Path) -> None:
     names = rotated(tmp_path, 100, parts_max=3)
     assert len(names) == 3
     assert names[0] == "0001.jsonl"
@@ -117,7 +117,7 @@ def test_rotation_keeps_the_first_and_the_newest_parts(tmp_path: Path) -> None:
     assert numbers((tmp_path / names[-1]).read_bytes())[-1] == 99
 
 
-def test_trail_continues_after_a_part_is_deleted_externally(tmp_path: Path) -> None:
+def test_audit_trail_continues_after_one_of_its_files_is_deleted_externally(tmp_path: Path) -> None:
     parts = PartWriter(tmp_path, OPENING, Rotation(part_bytes=1, parts_max=2))
     parts.write([event(1), event(2)])
     parts.path.unlink()
@@ -126,7 +126,7 @@ def test_trail_continues_after_a_part_is_deleted_externally(tmp_path: Path) -> N
     assert numbers(parts.path.read_bytes()) == [5]
 
 
-def test_rotation_limits_are_read_from_the_environment() -> None:
+def test_audit_trail_rotation_limits_are_read_from_the_environment() -> None:
     assert rotation_from({}) == rotation_from({"RAFT_TRAIL_PART_MB": "", "RAFT_TRAIL_PARTS_MAX": ""}) == Rotation()
     assert Rotation() == Rotation(part_bytes=64_000_000, parts_max=0)
     given = {"RAFT_TRAIL_PART_MB": "2", "RAFT_TRAIL_PARTS_MAX": "5"}
@@ -135,13 +135,13 @@ def test_rotation_limits_are_read_from_the_environment() -> None:
 
 
 @pytest.mark.parametrize("text", ["0", "-1", "1.5", "100001", "many", "٣", "9" * 5000])
-def test_invalid_part_size_is_a_one_line_error(text: str) -> None:
+def test_invalid_audit_trail_file_size_limit_is_a_one_line_error(text: str) -> None:
     with pytest.raises(TrailError, match=r"^RAFT_TRAIL_PART_MB must be an integer from 1 to 100000, not '.*'\.$"):
         rotation_from({"RAFT_TRAIL_PART_MB": text})
 
 
 @pytest.mark.parametrize("text", ["1", "-1", "100001", "all"])
-def test_invalid_part_count_is_a_one_line_error(text: str) -> None:
+def test_invalid_audit_trail_file_count_limit_is_a_one_line_error(text: str) -> None:
     sentence = r"^RAFT_TRAIL_PARTS_MAX must be 0, which keeps all parts, or an integer from 2 to 100000, not '.*'\.$"
     with pytest.raises(TrailError, match=sentence):
         rotation_from({"RAFT_TRAIL_PARTS_MAX": text})

@@ -53,13 +53,13 @@ def elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
-def test_records_are_json_lines_in_the_order_of_writing(tmp_path: Path) -> None:
+def test_audit_trail_records_are_json_lines_in_the_order_of_writing(tmp_path: Path) -> None:
     data = written(tmp_path, *(event(number) if number % 2 else took(number) for number in range(5000)))
     assert [record["clock"] for record in after_opened(data)] == list(range(5000))
     assert after_opened(data)[1] == event(1)
 
 
-def test_records_of_several_threads_are_all_written_in_per_thread_order(tmp_path: Path) -> None:
+def test_audit_trail_records_of_several_threads_are_all_written_in_per_thread_order(tmp_path: Path) -> None:
     trail = Trail(tmp_path, OPENING)
 
     def write(name: str) -> None:
@@ -78,7 +78,7 @@ def test_records_of_several_threads_are_all_written_in_per_thread_order(tmp_path
         assert [record["number"] for record in found if record["thread"] == name] == list(range(500))
 
 
-def test_trail_is_flushed_without_a_close(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_audit_trail_is_flushed_without_a_close(monkeypatch: pytest.MonkeyPatch) -> None:
     """A replica may be killed at any time."""
     file = BlockingFile()
     file.opened.set()
@@ -90,7 +90,7 @@ def test_trail_is_flushed_without_a_close(monkeypatch: pytest.MonkeyPatch) -> No
     trail.close(within_s=GENEROUS_S)
 
 
-def test_trail_flushes_only_whole_lines(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_audit_trail_flushes_only_whole_lines(monkeypatch: pytest.MonkeyPatch) -> None:
     """So only the system can cut a line, and only the last one."""
     file = FlushRecorder()
     trail = trail_on(file, monkeypatch)
@@ -102,7 +102,7 @@ def test_trail_flushes_only_whole_lines(monkeypatch: pytest.MonkeyPatch) -> None
     assert len(after_opened(file.held[-1])) == 1000
 
 
-def test_unwritable_trail_directory_is_a_one_line_error(tmp_path: Path) -> None:
+def test_unwritable_audit_trail_directory_is_a_one_line_error(tmp_path: Path) -> None:
     file = tmp_path / "file"
     file.write_text("not a directory")
     with pytest.raises(TrailError) as caught:
@@ -110,7 +110,7 @@ def test_unwritable_trail_directory_is_a_one_line_error(tmp_path: Path) -> None:
     assert str(caught.value) == f"Cannot write the audit trail to {file / 'trail'}: not a directory."
 
 
-def test_full_disk_is_reported_once_and_stops_only_the_trail(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_disk_is_reported_once_and_stops_only_the_audit_trail(monkeypatch: pytest.MonkeyPatch) -> None:
     """Scenario 29: disk full in the audit file."""
     complaints = io.StringIO()
     trail = trail_on(full_disk(), monkeypatch, complaints)
@@ -122,7 +122,7 @@ def test_full_disk_is_reported_once_and_stops_only_the_trail(monkeypatch: pytest
     assert complaints.getvalue() == "Stopped writing the audit trail nowhere/0001.jsonl: No space left on device.\n"
 
 
-def test_failure_to_create_the_next_part_is_reported_once(tmp_path: Path) -> None:
+def test_failure_to_create_the_next_audit_trail_file_is_reported_once(tmp_path: Path) -> None:
     complaints = io.StringIO()
     directory = tmp_path / "trail"
     trail = Trail(directory, OPENING, rotation=Rotation(part_bytes=1000), complaints=complaints)
@@ -136,7 +136,7 @@ def test_failure_to_create_the_next_part_is_reported_once(tmp_path: Path) -> Non
     assert found == list(range(len(found))), "what came before is there"
 
 
-def test_closed_trail_keeps_no_reference_to_new_records(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_closed_audit_trail_keeps_no_reference_to_new_records(monkeypatch: pytest.MonkeyPatch) -> None:
     """The node goes on for days, and its memory must not grow."""
     trail = trail_on(full_disk(), monkeypatch)
     trail.close(within_s=GENEROUS_S)
@@ -147,7 +147,7 @@ def test_closed_trail_keeps_no_reference_to_new_records(monkeypatch: pytest.Monk
     assert kept() is None
 
 
-def test_failed_trail_releases_its_queued_records(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failed_audit_trail_releases_its_queued_records(monkeypatch: pytest.MonkeyPatch) -> None:
     file = FailingFile()
     trail = trail_on(file, monkeypatch)
     record = WeakRecord(event(1))
@@ -160,7 +160,7 @@ def test_failed_trail_releases_its_queued_records(monkeypatch: pytest.MonkeyPatc
     assert kept() is None
 
 
-def test_trail_failure_with_two_causes_is_reported_once(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_audit_trail_failure_with_two_causes_is_reported_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(backlog, "EVENTS_MAX", 100)
     file, complaints = FailingFile(), io.StringIO()
     trail = trail_on(file, monkeypatch, complaints)
@@ -171,7 +171,7 @@ def test_trail_failure_with_two_causes_is_reported_once(monkeypatch: pytest.Monk
     assert complaints.getvalue().count("Stopped writing") == 1
 
 
-def test_trail_close_returns_at_its_timeout_when_the_disk_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_audit_trail_close_returns_at_its_timeout_when_the_disk_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
     file = BlockingFile()
     trail = trail_on(file, monkeypatch)
     assert file.reached.wait(GENEROUS_S)
@@ -183,7 +183,7 @@ def test_trail_close_returns_at_its_timeout_when_the_disk_hangs(monkeypatch: pyt
     assert numbers(file.getvalue()) == [1]
 
 
-def test_trail_close_writes_all_queued_records(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_audit_trail_close_writes_all_queued_records(monkeypatch: pytest.MonkeyPatch) -> None:
     file = BlockingFile()
     trail = trail_on(file, monkeypatch)
     for number in range(10_000):
@@ -193,7 +193,7 @@ def test_trail_close_writes_all_queued_records(monkeypatch: pytest.MonkeyPatch) 
     assert [record["n"] for record in after_opened(file.getvalue())] == list(range(10_000))
 
 
-def test_hanging_disk_sheds_deliveries_but_not_events(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_audit_trail_on_a_hanging_disk_drops_message_records_but_not_events(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(backlog, "RECORDS_MAX", 10)
     file = BlockingFile()
     trail = trail_on(file, monkeypatch)
@@ -210,7 +210,7 @@ def test_hanging_disk_sheds_deliveries_but_not_events(monkeypatch: pytest.Monkey
     assert [record["number"] for record in found[11:]] == list(range(25, 50))
 
 
-def test_event_queue_overflow_stops_the_trail_with_a_message(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_event_queue_overflow_stops_the_audit_trail_with_a_message(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(backlog, "EVENTS_MAX", 100)
     file, complaints = BlockingFile(), io.StringIO()
     trail = trail_on(file, monkeypatch, complaints)

@@ -16,7 +16,7 @@ def shown(payload):
     return json.loads(raw)
 
 
-def test_json_datagram_is_kept_verbatim_except_for_line_ends():
+def test_network_trail_keeps_a_json_datagram_verbatim_except_for_line_ends():
     written = b'{"type": "vote",\r\n "term": 12345678901234567890123, "of": 1.10}'
     assert bytes(as_json(written)) == written.replace(b"\r\n", b"  ")
 
@@ -32,11 +32,11 @@ def test_json_datagram_is_kept_verbatim_except_for_line_ends():
         (b"[" * 3000, "[" * 200 + "… (3000 characters)"),
     ],
 )
-def test_non_json_datagram_is_shown_as_text_or_base64(payload, says):
+def test_network_trail_shows_non_json_datagram_as_text_or_base64(payload, says):
     assert shown(payload) == says
 
 
-def test_long_strings_in_a_long_datagram_are_truncated():
+def test_network_trail_truncates_long_strings_in_a_long_datagram():
     entries = [{"term": number, "value": "x" * 1000} for number in range(10)]
     said = shown(json.dumps({"type": "append", "entries": entries}).encode())
     assert said["type"] == "append"
@@ -45,5 +45,5 @@ def test_long_strings_in_a_long_datagram_are_truncated():
 
 
 @given(st.binary(max_size=60) | st.text(max_size=5000).map(lambda text: text.encode(errors="surrogatepass")))
-def test_any_datagram_is_shown_as_one_json_line(payload):
+def test_network_trail_shows_any_datagram_as_one_json_line(payload):
     shown(payload)
