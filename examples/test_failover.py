@@ -29,7 +29,7 @@ def draw_tickets(node: LocalNode, history: History, count: int) -> list[int]:
     return tickets
 
 
-def test_tickets_are_unique_across_a_failover(raft_cluster: LocalCluster) -> None:
+def test_example_ticket_counter_issues_unique_tickets_across_a_failover(raft_cluster: LocalCluster) -> None:
     """The fixture `raft_cluster` runs three real nodes."""
     history, leader, followers = History(), raft_cluster.leader(), raft_cluster.followers()
     tickets = draw_tickets(leader, history, 10)

@@ -69,14 +69,14 @@ def complaints_about(line: str) -> list[str]:
     return assertions_that_do_more(Source(path="actors/bad.py", text=line))
 
 
-def test_product_assertions_only_narrow_types() -> None:
+def test_assert_statements_in_product_code_only_narrow_types() -> None:
     sources = having("assert")
     assert sources
     assert [complaint for source in sources for complaint in assertions_that_do_more(source)] == []
 
 
 @pytest.mark.parametrize("path", ["storage/sqlite.py", "actors/storage.py"])
-def test_side_effect_in_an_assertion_of_the_disk_check_is_reported(path: str) -> None:
+def test_assertion_lint_reports_a_side_effect_in_an_assert_of_the_disk_id_check(path: str) -> None:
     """Under `python -O` replicas would forget their peers' disks, and elect no leader after a power cut."""
     right = """\
         if self._disks.setdefault(replica, disk) != disk:
@@ -104,7 +104,7 @@ def test_side_effect_in_an_assertion_of_the_disk_check_is_reported(path: str) ->
         "assert False",
     ],
 )
-def test_assertion_with_a_side_effect_or_a_guard_is_reported(line: str) -> None:
+def test_assertion_lint_reports_an_assert_with_a_side_effect_or_a_safety_guard(line: str) -> None:
     assert len(complaints_about(line)) == 1
 
 
@@ -117,11 +117,11 @@ def test_assertion_with_a_side_effect_or_a_guard_is_reported(line: str) -> None:
         "if term <= old_term:\n    raise AssertionError('terms only grow')",
     ],
 )
-def test_type_narrowing_assertions_and_raise_statements_are_allowed(line: str) -> None:
+def test_assertion_lint_allows_type_narrowing_asserts_and_raise_statements(line: str) -> None:
     assert complaints_about(line) == []
 
 
-def test_the_product_depends_on_no_docstring() -> None:
+def test_product_code_does_not_read_docstrings_at_run_time() -> None:
     """Benchmarks are not shipped, and use their docstrings only as the description in `--help`."""
     shipped = [source for source in having(*LEFT_OUT) if source.package != "benchmarks"]
     assert [complaint for source in shipped for complaint in looks_at_what_is_left_out(source)] == []
@@ -130,5 +130,5 @@ def test_the_product_depends_on_no_docstring() -> None:
 @pytest.mark.parametrize(
     "line", ["print(__doc__)", "print(main.__doc__)", "if __debug__: pass", "inspect.getdoc(main)"]
 )
-def test_code_that_depends_on_a_docstring_is_reported(line: str) -> None:
+def test_lint_reports_code_that_depends_on_a_docstring(line: str) -> None:
     assert len(looks_at_what_is_left_out(Source(path="node.py", text=line))) == 1

@@ -10,21 +10,19 @@ from util.exit_codes import INTERRUPTED
 from util.program_name import command
 
 
-def test_command_without_a_subcommand_lists_them_all(capsys: pytest.CaptureFixture[str]) -> None:
+def test_cli_without_a_subcommand_lists_all_subcommands(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([]) == 0
     shown = capsys.readouterr().out
     assert all(f"  {each.name} " in shown and each.line in shown for each in SUBCOMMANDS)
 
 
 @pytest.mark.parametrize("wrong", ["simulat", "--verbose", "", "\n"])
-def test_an_unknown_subcommand_is_rejected(capsys: pytest.CaptureFixture[str], wrong: str) -> None:
+def test_cli_rejects_an_unknown_subcommand(capsys: pytest.CaptureFixture[str], wrong: str) -> None:
     assert main([wrong]) == 2
     assert capsys.readouterr().err == f"Unknown subcommand {wrong!a}; 'typed-raft --help' lists them.\n"
 
 
-def test_a_package_that_is_missing_is_named(
-    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_cli_names_a_missing_dependency(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("typed_raft.command.SUBCOMMANDS", (SUBCOMMANDS[0]._replace(name="x", module="nowhere"),))
     assert main(["x"]) == 2
     assert capsys.readouterr().err.startswith("typed-raft needs the package nowhere, which ")
@@ -50,7 +48,7 @@ def test_ctrl_c_while_a_subcommand_is_loaded_shows_no_traceback(
         ("/somewhere/audit/__main__.py", "python -m typed_raft"),
     ],
 )
-def test_the_program_name_follows_how_it_was_started(
+def test_program_name_in_the_cli_help_follows_how_it_was_started(
     monkeypatch: pytest.MonkeyPatch, started: str, expected: str
 ) -> None:
     monkeypatch.setattr(sys, "argv", [started])

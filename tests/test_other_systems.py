@@ -19,7 +19,7 @@ def without_posix(*arguments: object) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, env=environment, capture_output=True, text=True, check=False, timeout=120)
 
 
-def test_a_soft_limit_is_raised_although_the_hard_limit_is_infinite(monkeypatch) -> None:
+def test_soft_resource_limit_is_raised_although_the_hard_limit_is_infinite(monkeypatch) -> None:
     limits = [256, resource.RLIM_INFINITY]
 
     def setrlimit(_kind: int, new: tuple[int, int]) -> None:
@@ -46,7 +46,7 @@ def test_macos_reports_memory_in_bytes_and_needs_a_full_sync(monkeypatch) -> Non
 
 @pytest.mark.processes
 @pytest.mark.parametrize("command", ["start data", "demo", "node", "restore a b", "recover data", "simulate loss-5"])
-def test_commands_that_need_posix_say_so(command) -> None:
+def test_cli_commands_that_need_posix_say_so_on_other_systems(command) -> None:
     done = without_posix(*command.split())
     assert (done.returncode, systems.NEEDS_POSIX in done.stderr) == (2, True), done.stderr
 

@@ -33,7 +33,7 @@ def test_shared(shared): pass
 
 
 @pytest.mark.processes
-def test_only_unmarked_tests_with_processes_fail(tmp_path: Path) -> None:
+def test_tests_that_start_processes_fail_unless_they_are_marked_for_it(tmp_path: Path) -> None:
     (tmp_path / "conftest.py").write_text(CONFTEST)
     (tmp_path / "test_it.py").write_text(TESTS)
     environment = {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "COLUMNS": "200"}

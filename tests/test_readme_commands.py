@@ -37,7 +37,7 @@ def run(command: str, directory: Path) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.skipif(not (ROOT / ".venv/bin/typed-raft").exists(), reason="needs the environment that make creates")
-def test_the_first_command_ends_with_three_nodes_that_serve_clients() -> None:
+def test_first_readme_command_starts_three_nodes_that_serve_clients() -> None:
     first_block = (ROOT / "README.md").read_text(encoding="utf-8").split("```")[1]
     start, test = (line.partition("#")[0].split() for line in first_block.splitlines()[1:])
     assert (start, test) == (["make", "run"], ["make", "test"])
@@ -53,7 +53,7 @@ def test_the_first_command_ends_with_three_nodes_that_serve_clients() -> None:
             make.stdout.read()
 
 
-def test_real_replicas_run_under_the_simulator_and_are_replayed(tmp_path: Path) -> None:
+def test_readme_commands_run_real_replicas_under_the_simulator_and_replay_them(tmp_path: Path) -> None:
     (tmp_path / "node.py").symlink_to(ROOT / "node.py")
     simulated = run(SIMULATE, tmp_path)
     assert simulated.returncode in {0, OVERLOADED}, simulated.stdout + simulated.stderr
@@ -62,7 +62,7 @@ def test_real_replicas_run_under_the_simulator_and_are_replayed(tmp_path: Path) 
     assert "one leader per term" in replayed.stdout
 
 
-def test_mypy_rejects_the_wrong_message() -> None:
+def test_mypy_rejects_the_wrong_message_in_the_readme_example() -> None:
     checked = run(TYPE_CHECK, ROOT)
     assert 'Argument 1 to "tell" of "Address" has incompatible type "Truncate"' in checked.stdout
     assert "Found 1 error" in checked.stdout
@@ -73,7 +73,7 @@ def test_readme_actor_test_passes() -> None:
     assert tested.returncode == 0, tested.stdout
 
 
-def test_the_virtual_run_matches_the_caption_of_the_picture(tmp_path: Path) -> None:
+def test_readme_simulation_matches_the_caption_of_the_readme_picture(tmp_path: Path) -> None:
     """If not, update the caption and run `python -m tools.readme_picture`."""
     drawn = run(DRAW, tmp_path)
     assert drawn.returncode == 0, drawn.stdout + drawn.stderr

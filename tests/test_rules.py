@@ -25,7 +25,7 @@ def test_every_raft_rule_in_the_docs_names_a_function_and_a_test() -> None:
 
 
 @pytest.mark.parametrize(("rule", "function"), [row[:2] for row in ROWS])
-def test_the_function_that_implements_a_rule_exists(rule: str, function: str) -> None:
+def test_function_that_the_docs_name_for_a_raft_rule_exists(rule: str, function: str) -> None:
     """Named from `actors` on: a module, perhaps a class, and a function."""
     parts = ["actors", *function.split(".")]
     length = max(
@@ -38,7 +38,7 @@ def test_the_function_that_implements_a_rule_exists(rule: str, function: str) ->
 
 
 @pytest.mark.parametrize(("rule", "file", "test"), [(row[0], *row[2:]) for row in ROWS])
-def test_the_test_that_shows_a_rule_exists(rule: str, file: str, test: str) -> None:
+def test_test_that_the_docs_name_for_a_raft_rule_exists(rule: str, file: str, test: str) -> None:
     """Named by its file, wherever that is under `tests`; not two of the same name in two such files."""
     complaint = complaint_about(file, test)
     assert complaint is None, f"'{rule}' names {complaint}"
@@ -47,7 +47,7 @@ def test_the_test_that_shows_a_rule_exists(rule: str, file: str, test: str) -> N
 GUIDE: Final = (DOCS / "raft.md").read_text(encoding="utf-8")
 
 
-def test_the_guide_and_the_files_of_basic_raft_have_at_most_1500_lines() -> None:
+def test_raft_guide_and_the_files_of_basic_raft_have_at_most_1500_lines() -> None:
     stated = {path: int(lines) for path, lines in re.findall(r"^\| `(actors/.+)` \| (\d+) \|", GUIDE, re.MULTILINE)}
     counted = {path: (DOCS.parent / path).read_text(encoding="utf-8").count("\n") for path in stated}
     assert len(stated) == 10
@@ -56,6 +56,6 @@ def test_the_guide_and_the_files_of_basic_raft_have_at_most_1500_lines() -> None
 
 
 @pytest.mark.parametrize(("owner", "method"), sorted(set(re.findall(r"`([A-Z]\w+)\.(\w+)`", GUIDE))))
-def test_a_handler_named_in_the_guide_exists(owner: str, method: str) -> None:
+def test_handler_named_in_the_raft_guide_exists(owner: str, method: str) -> None:
     classes = {**vars(actor), "Election": election.Election, "Log": log.Log, "ReplicationPolicy": ReplicationPolicy}
     assert callable(getattr(classes[owner], method))

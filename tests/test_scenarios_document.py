@@ -35,35 +35,35 @@ SCENARIOS_NAMED: Final = sorted(
 CITED: Final = [(where, number) for where, text in docstrings() for number in sorted(scenarios_cited(text))]
 
 
-def test_known_failures_are_numbered_1_to_40_in_order() -> None:
+def test_documented_raft_failure_scenarios_are_numbered_1_to_40_in_order() -> None:
     """No item of the list is written so that this file cannot read it."""
     assert [int(number) for number, _ in ITEMS] == list(range(1, 41))
     assert len(re.findall(r"^\d", DOCUMENT, re.MULTILINE)) == 40
 
 
 @pytest.mark.parametrize("number", SHOWN_BY)
-def test_each_known_failure_names_a_test_a_scenario_or_a_gap(number: int) -> None:
+def test_each_documented_raft_failure_names_a_test_a_simulator_scenario_or_a_coverage_gap(number: int) -> None:
     assert SHOWN_BY[number]
     assert [part for part in SHOWN_BY[number] if not EVIDENCE.fullmatch(part)] == []
 
 
 @pytest.mark.parametrize(("file", "test"), TESTS_NAMED)
-def test_a_test_that_the_document_names_exists(file: str, test: str) -> None:
+def test_test_named_in_the_list_of_raft_failures_exists(file: str, test: str) -> None:
     complaint = complaint_about(file, test)
     assert complaint is None, f"tests/README.md names {complaint}"
 
 
-def test_every_test_reference_in_the_failure_list_is_checked() -> None:
+def test_every_test_reference_in_the_list_of_raft_failures_is_checked() -> None:
     assert len(TESTS_NAMED) == len(set(re.findall(r"[^`\s]+::[^`\s]+", DOCUMENT))) >= 70
 
 
 @pytest.mark.parametrize("name", SCENARIOS_NAMED)
-def test_a_scenario_of_the_simulator_that_the_document_names_is_built_in(name: str) -> None:
+def test_simulator_scenario_named_in_the_list_of_raft_failures_is_built_in(name: str) -> None:
     assert name in SCENARIOS
 
 
 @pytest.mark.parametrize(("where", "number"), CITED)
-def test_a_scenario_that_a_docstring_cites_is_shown_by_a_test(where: str, number: int) -> None:
+def test_raft_failure_scenario_that_a_docstring_cites_has_a_test(where: str, number: int) -> None:
     shown_by = " ".join(SHOWN_BY.get(number, []))
     assert re.search(NAMED_TEST, shown_by), f"{where} cites scenario {number}, which no test shows"
 
@@ -80,15 +80,15 @@ def test_a_scenario_that_a_docstring_cites_is_shown_by_a_test(where: str, number
         ("No scenario.", set()),
     ],
 )
-def test_all_numbers_of_a_scenario_citation_are_parsed(text: str, numbers: set[int]) -> None:
+def test_all_numbers_of_a_failure_scenario_citation_in_a_docstring_are_parsed(text: str, numbers: set[int]) -> None:
     assert scenarios_cited(text) == numbers
 
 
-def test_docstrings_cite_at_least_80_known_failures() -> None:
+def test_docstrings_cite_the_documented_raft_failures_at_least_80_times() -> None:
     assert len(CITED) >= 80
 
 
-def test_reference_to_a_missing_test_is_reported(tmp_path: Path) -> None:
+def test_docs_check_reports_reference_to_a_missing_test(tmp_path: Path) -> None:
     (tmp_path / "test_one.py").write_text("\ndef test_it_holds() -> None: ...\n", encoding="utf-8")
     assert complaint_about("test_one.py", "test_it_holds", tmp_path) is None
     assert complaint_about("test_one.py", "test_it", tmp_path) == "test_one.py::test_it, which does not exist"
@@ -97,7 +97,7 @@ def test_reference_to_a_missing_test_is_reported(tmp_path: Path) -> None:
     )
 
 
-def test_ambiguous_test_reference_is_reported(tmp_path: Path) -> None:
+def test_docs_check_reports_ambiguous_test_reference(tmp_path: Path) -> None:
     for directory in (tmp_path / "one", tmp_path / "other"):
         directory.mkdir()
         (directory / "test_one.py").write_text("\ndef test_it_holds() -> None: ...\n", encoding="utf-8")

@@ -27,14 +27,16 @@ SECOND_TIME = """
 """
 
 
-def test_case_that_failed_during_a_machine_pause_is_rerun(pytester: pytest.Pytester) -> None:
+def test_test_that_failed_while_the_machine_was_suspended_is_rerun(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(SECOND_TIME)
     stood_s = chain((0.0, 24.6), repeat(24.6))
     done = pytester.inline_run("-p", "no:cacheprovider", plugins=[Standstill(lambda: next(stood_s))])
     done.assertoutcome(passed=2)
 
 
-def test_rerun_tests_are_named_in_the_summary(pytester: pytest.Pytester, capsys: pytest.CaptureFixture[str]) -> None:
+def test_tests_rerun_after_a_machine_pause_are_named_in_the_pytest_summary(
+    pytester: pytest.Pytester, capsys: pytest.CaptureFixture[str]
+) -> None:
     pytester.makepyfile(SECOND_TIME)
     stood_s = chain((0.0, 24.6), repeat(24.6))
     pytester.inline_run("-p", "no:cacheprovider", plugins=[Standstill(lambda: next(stood_s))])
@@ -42,7 +44,7 @@ def test_rerun_tests_are_named_in_the_summary(pytester: pytest.Pytester, capsys:
 
 
 @pytest.mark.parametrize("stood_s", [chain((0.0,), repeat(0.0)), (0.0, 5.0, 5.0, 9.0, 9.0, 12.0, 12.0, 12.0)])
-def test_case_that_fails_without_a_pause_or_repeatedly_stays_failed(stood_s, pytester: pytest.Pytester) -> None:
+def test_test_that_fails_without_a_machine_pause_or_repeatedly_stays_failed(stood_s, pytester: pytest.Pytester) -> None:
     pytester.makepyfile("def test_fails():\n    assert False\n\ndef test_holds():\n    pass\n")
     each = iter(stood_s)
     done = pytester.inline_run("-p", "no:cacheprovider", plugins=[Standstill(lambda: next(each))])

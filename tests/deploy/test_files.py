@@ -30,7 +30,7 @@ def pod_environment() -> dict[str, str]:
     return variables
 
 
-def test_pods_advertise_names_that_resolve_in_other_namespaces() -> None:
+def test_kubernetes_pods_advertise_names_that_resolve_in_other_namespaces() -> None:
     names = [f"typed-raft-{number}.typed-raft-peers.shop.svc:7001" for number in range(3)]
     variables = pod_environment()
     assert (variables["TYPED_RAFT_CLUSTER"].split(","), variables["TYPED_RAFT_ADDRESS"]) == (names, names[1])
@@ -59,7 +59,7 @@ def test_proxy_accepts_the_options_of_its_sidecar_and_its_configuration_file(mon
     assert 2.5 * parsed.buffers + 100e6 <= int(sidecar["resources"]["limits"]["memory"].removesuffix("Mi")) * 2**20
 
 
-def test_the_image_installs_only_packages_of_the_lock_file() -> None:
+def test_container_image_installs_only_packages_of_the_lock_file() -> None:
     download, install = re.findall(r"pip (.*)", (DEPLOY / "Dockerfile").read_text())
     assert re.match(r"download .*--requirement /source/requirements.lock --dest /wheels", download)
     assert re.match(r"install .*--no-index --find-links /wheels", install)

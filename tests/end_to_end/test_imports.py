@@ -11,7 +11,7 @@ pytestmark = pytest.mark.processes
 
 
 @pytest.mark.parametrize("command", [["node.py"], ["-m", "typed_raft", "start"], ["-m", "typed_raft", "node"]])
-def test_a_node_imports_no_rich_though_it_is_installed(command: list[str]) -> None:
+def test_node_does_not_import_the_rich_library_although_it_is_installed(command: list[str]) -> None:
     done = subprocess.run(
         [sys.executable, "-X", "importtime", *command, "--help"], cwd=ROOT, capture_output=True, text=True, check=True
     )
@@ -20,6 +20,6 @@ def test_a_node_imports_no_rich_though_it_is_installed(command: list[str]) -> No
     assert "rich.console" not in imported
 
 
-def test_rich_can_still_be_imported_after_the_lean_structlog_import() -> None:
+def test_rich_library_can_still_be_imported_after_structlog_was_imported_without_it() -> None:
     program = "from util.lazy_imports import import_structlog; import_structlog(); import structlog, rich.console"
     subprocess.run([sys.executable, "-c", program], cwd=ROOT, check=True)

@@ -24,7 +24,7 @@ LIBRARIES = "import argparse, msgspec, pykka, sqlite3, structlog"
 
 
 @pytest.mark.processes
-def test_replica_first_sends_the_hello_of_the_protocol(tmp_path: Path) -> None:
+def test_replica_first_sends_the_hello_message_of_the_simulator_protocol(tmp_path: Path) -> None:
     """From any directory, in a shell where nothing was activated."""
     with Launched(tmp_path, {}) as replica:
         assert said(replica.receive()) == HELLO
@@ -55,7 +55,7 @@ def test_replica_stays_silent_after_hello_until_its_peers_can_be_up(tmp_path: Pa
 
 
 @pytest.mark.processes
-def test_unwritable_trail_does_not_stop_the_replica(tmp_path: Path) -> None:
+def test_unwritable_audit_trail_does_not_stop_the_replica(tmp_path: Path) -> None:
     """Scenario 29."""
     with Launched(tmp_path, {"RAFT_TRAIL": "/proc/nowhere"}) as replica:
         assert said(replica.receive()) == HELLO
@@ -113,7 +113,7 @@ def test_replica_help_explains_the_format_of_ids_and_values() -> None:
 
 
 @pytest.mark.processes
-def test_version_option_prints_name_and_version() -> None:
+def test_replica_version_option_prints_name_and_version() -> None:
     done = run("--version")
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout.startswith("typed-raft 0.")

@@ -59,7 +59,7 @@ def only(trails: Trails) -> NodeTrail:
 # --- level full ---
 
 
-def test_node_trail_starts_with_the_data_needed_for_replay(tmp_path: Path) -> None:
+def test_node_audit_trail_starts_with_the_data_needed_for_replay(tmp_path: Path) -> None:
     before = time.time()
     trail = only(run_node(tmp_path, {"RAFT_SEED": "a seed", "RAFT_WINDOW": "7"}))
     opened = trail.opened
@@ -72,7 +72,7 @@ def test_node_trail_starts_with_the_data_needed_for_replay(tmp_path: Path) -> No
     assert opened.at <= trail.records[1].record.at
 
 
-def test_node_trail_has_every_actors_deliveries_without_gaps(tmp_path: Path) -> None:
+def test_node_audit_trail_has_every_actors_deliveries_without_gaps(tmp_path: Path) -> None:
     trail = only(run_node(tmp_path))
     continuity = Continuity()
     taken: dict[str, list[int]] = {}
@@ -87,14 +87,14 @@ def test_node_trail_has_every_actors_deliveries_without_gaps(tmp_path: Path) -> 
     assert last_event.event == "node.stopped"
 
 
-def test_node_trail_replays_without_divergence(tmp_path: Path) -> None:
+def test_node_audit_trail_replays_without_divergence(tmp_path: Path) -> None:
     trail = only(run_node(tmp_path, puts=2))
     again = check_replay(trail)
     assert (again.divergence, again.stopped) == (None, None)
     assert again.replayed == sum(isinstance(each.record, Took | Did) for each in trail.records) > 10
 
 
-def test_node_trail_has_every_sent_and_received_datagram_unchanged(tmp_path: Path) -> None:
+def test_node_audit_trail_has_every_sent_and_received_datagram_unchanged(tmp_path: Path) -> None:
     with Launched(tmp_path, PATIENT) as replica:
         left = [replica.receive(), asked(replica)]
         noise = stamped(b'{"type":"\xff"}', 40)
@@ -121,7 +121,7 @@ def as_message(value: object) -> Message:
     return value
 
 
-def test_killed_node_leaves_an_undamaged_trail(tmp_path: Path) -> None:
+def test_killed_node_leaves_an_undamaged_audit_trail(tmp_path: Path) -> None:
     with Launched(tmp_path, {"RAFT_TRAIL": str(tmp_path / "trail")}) as replica:
         replica.receive()
         for number in range(5):
@@ -154,20 +154,20 @@ def test_failing_node_records_the_delivery_that_it_failed_on(tmp_path: Path) -> 
 # --- files ---
 
 
-def test_node_trail_rotates_at_the_configured_size(tmp_path: Path) -> None:
+def test_node_audit_trail_rotates_at_the_configured_size(tmp_path: Path) -> None:
     trails = run_node(tmp_path, {"RAFT_TRAIL_PART_MB": "1"}, puts=18)
     assert only(trails).files == ("0000.jsonl", "0000.part2.jsonl", "0000.part3.jsonl")
     sizes = [(tmp_path / "trail" / name).stat().st_size for name in only(trails).files[:-1]]
     assert all(1_000_000 <= size < 1_200_000 for size in sizes)
 
 
-def test_node_keeps_only_the_configured_number_of_trail_parts(tmp_path: Path) -> None:
+def test_node_keeps_only_the_configured_number_of_rotated_audit_trail_files(tmp_path: Path) -> None:
     trails = run_node(tmp_path, {"RAFT_TRAIL_PART_MB": "1", "RAFT_TRAIL_PARTS_MAX": "2"}, puts=18)
     (trail,) = trails.nodes
     assert trail.files == ("0000.jsonl", "0000.part3.jsonl")
 
 
-def test_a_second_process_of_the_same_name_has_files_of_its_own(tmp_path: Path) -> None:
+def test_restarted_node_writes_audit_trail_files_of_its_own(tmp_path: Path) -> None:
     run_node(tmp_path)
     first, second = run_node(tmp_path).nodes
     assert (first.files, second.files) == (("0000.jsonl",), ("0000.2.jsonl",))
@@ -178,7 +178,7 @@ def test_a_second_process_of_the_same_name_has_files_of_its_own(tmp_path: Path) 
 # --- the other levels ---
 
 
-def test_trail_level_events_records_only_named_events(tmp_path: Path) -> None:
+def test_audit_trail_level_events_records_events_but_no_messages(tmp_path: Path) -> None:
     trail = only(run_node(tmp_path, {"RAFT_TRAIL_LEVEL": "events"}))
     assert trail.level == "events"
     assert {type(each.record) for each in trail.records} == {Opened, Event}
@@ -187,7 +187,7 @@ def test_trail_level_events_records_only_named_events(tmp_path: Path) -> None:
     assert "term.advanced" in names
 
 
-def test_trail_level_off_leaves_no_files(tmp_path: Path) -> None:
+def test_audit_trail_level_off_leaves_no_files(tmp_path: Path) -> None:
     with Launched(tmp_path, {"RAFT_TRAIL_LEVEL": "off"}) as replica:
         replica.receive()
         asked(replica)
@@ -195,7 +195,7 @@ def test_trail_level_off_leaves_no_files(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-def test_datagrams_are_stamped_even_without_a_trail(tmp_path: Path) -> None:
+def test_datagrams_carry_a_logical_timestamp_even_without_an_audit_trail(tmp_path: Path) -> None:
     """Others of the cluster may write theirs."""
     with Launched(tmp_path, {"RAFT_TRAIL_LEVEL": "off", **PATIENT}) as replica:
         assert said(replica.receive()) == HELLO
@@ -205,7 +205,7 @@ def test_datagrams_are_stamped_even_without_a_trail(tmp_path: Path) -> None:
 # --- people's mistakes ---
 
 
-def test_unwritable_trail_directory_is_reported_once_and_the_node_serves(tmp_path: Path) -> None:
+def test_unwritable_audit_trail_directory_is_reported_once_and_the_node_serves(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with Launched(tmp_path, {"RAFT_TRAIL": str(tmp_path / "file")}) as replica:
         replica.receive()
@@ -229,7 +229,9 @@ def test_unwritable_trail_directory_is_reported_once_and_the_node_serves(tmp_pat
         ("RAFT_TRAIL_PARTS_MAX", "-2"),
     ],
 )
-def test_invalid_trail_variable_is_a_one_line_error_with_exit_code_2(tmp_path: Path, variable: str, value: str) -> None:
+def test_invalid_audit_trail_variable_is_a_one_line_error_with_exit_code_2(
+    tmp_path: Path, variable: str, value: str
+) -> None:
     environment = {variable: value, "RAFT_TRAIL": str(tmp_path / "trail")}
     done = run("9000", "0000", "0001", "0002", environment=environment)
     assert (done.returncode, done.stdout) == (2, "")

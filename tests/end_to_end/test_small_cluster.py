@@ -22,7 +22,7 @@ def test_three_replicas_answer_a_put_and_a_get(tmp_path: Path) -> None:
         assert (missing["type"], missing["value"]) == ("ok", "")
 
 
-def test_each_request_is_answered_once(tmp_path: Path) -> None:
+def test_small_cluster_answers_each_request_once(tmp_path: Path) -> None:
     with SmallHub(tmp_path, IDS) as hub:
         for number in range(20):
             hub.follow("0000", "put", f"p{number}", key="k", value=str(number))
@@ -32,7 +32,7 @@ def test_each_request_is_answered_once(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("value_bytes", [0, 30_000, 60_000])
-def test_values_of_any_size_that_a_datagram_holds_are_kept(tmp_path: Path, value_bytes: int) -> None:
+def test_small_cluster_stores_values_of_any_size_that_a_datagram_holds(tmp_path: Path, value_bytes: int) -> None:
     with SmallHub(tmp_path, IDS) as hub:
         assert hub.follow("0000", "put", "p", key="k", value="v" * value_bytes)["type"] == "ok"
         assert hub.follow("0001", "get", "g", key="k")["value"] == "v" * value_bytes

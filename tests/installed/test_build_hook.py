@@ -22,7 +22,7 @@ INTERNAL = {"actors", "node"}
         "from typed_raft.actors import log\nimport_module('distributed')\n",
     ],
 )
-def test_only_imports_of_internal_packages_get_the_prefix(expected: str) -> None:
+def test_wheel_build_adds_the_package_prefix_only_to_imports_of_internal_packages(expected: str) -> None:
     rewritten = rewrite_imports(expected.replace("@", "").encode(), "x.py", INTERNAL)
     assert rewritten.decode() == expected.replace("@", "typed_raft._internal.")
 
@@ -40,7 +40,7 @@ def test_only_imports_of_internal_packages_get_the_prefix(expected: str) -> None
         ("from typed_raft._internal.actors import log", "x.py: typed_raft._internal does not exist in a checkout"),
     ],
 )
-def test_an_import_that_cannot_be_rewritten_fails_the_build(source: str, error: str) -> None:
+def test_import_that_cannot_be_rewritten_fails_the_wheel_build(source: str, error: str) -> None:
     with pytest.raises(RewriteError, match=error):
         rewrite_imports(source.encode(), "x.py", INTERNAL)
 

@@ -108,13 +108,13 @@ def test_importing_every_module_adds_no_other_top_level_name(installed: Environm
     assert (imported.stdout, imported.stderr) == ("typed_raft\n", "")
 
 
-def test_a_run_in_virtual_time_is_verified_from_its_trail(installed: Environment, trails: Path) -> None:
+def test_installed_wheel_runs_a_simulation_and_verifies_its_audit_trail(installed: Environment, trails: Path) -> None:
     verified = installed.run("typed-raft", "audit", "verify", str(trails))
     assert verified.returncode == 0, verified.stdout + verified.stderr
     assert "Verdict: all held" in verified.stdout
 
 
-def test_checkout_and_wheel_write_the_same_trails(installed: Environment, trails: Path, tmp_path: Path) -> None:
+def test_checkout_and_wheel_write_the_same_audit_trails(installed: Environment, trails: Path, tmp_path: Path) -> None:
     in_checkout("simulate", "--virtual", str(installed.away / "virtual.json"), "--seed", "1", "--trails", str(tmp_path))
     for name in ("0000.jsonl", "0001.jsonl", "0002.jsonl"):
         assert (tmp_path / trails.name / name).read_bytes() == (trails / name).read_bytes()
@@ -132,7 +132,9 @@ def test_checkout_and_wheel_compute_the_same_code_digest(installed: Environment)
     assert installed.run("python", "-c", program).stdout == f"{code_digest()}\n"
 
 
-def test_an_extracted_test_passes_without_pythonpath(installed: Environment, trails: Path) -> None:
+def test_test_generated_from_an_audit_trail_passes_in_an_installation_without_pythonpath(
+    installed: Environment, trails: Path
+) -> None:
     extracted = installed.run("typed-raft", "audit", "extract", str(trails), "--node", "0000", "--actor", "consensus")
     tested = installed.run(
         *shlex.split(extracted.stdout.partition("run it with: ")[2]), PYTEST_DISABLE_PLUGIN_AUTOLOAD="1"
@@ -140,7 +142,7 @@ def test_an_extracted_test_passes_without_pythonpath(installed: Environment, tra
     assert "1 passed" in tested.stdout, tested.stdout + tested.stderr
 
 
-def test_deprecated_house_constant_still_locates_packages_and_replica(installed: Environment) -> None:
+def test_deprecated_package_root_constant_still_locates_packages_and_replica(installed: Environment) -> None:
     found = installed.run("python", "-c", "from typed_raft import HOUSE; print(HOUSE, end='')")
     assert "DeprecationWarning: typed_raft.HOUSE is deprecated" in found.stderr
     house = found.stdout
@@ -155,7 +157,7 @@ def test_installed_demo_runs(installed: Environment) -> None:
     assert demo.returncode == 0, demo.stdout + demo.stderr
 
 
-def test_a_node_starts_and_its_child_process_writes_a_backup(installed: Environment, tmp_path: Path) -> None:
+def test_installed_node_starts_and_its_child_process_writes_a_backup(installed: Environment, tmp_path: Path) -> None:
     nodes = Nodes(tmp_path, [Endpoint(port=port) for port in free_ports(1)])
     (node,) = nodes.all
     node.program = (str(installed.folder / "bin" / "typed-raft"),)
@@ -164,14 +166,14 @@ def test_a_node_starts_and_its_child_process_writes_a_backup(installed: Environm
     assert backup.returncode == 0, backup.stdout + backup.stderr
 
 
-def test_real_replicas_run_and_their_run_becomes_a_page(installed: Environment) -> None:
+def test_installed_simulator_runs_real_replicas_and_writes_the_html_report(installed: Environment) -> None:
     (installed.away / "small.json").write_text(json.dumps(SMALL))
     run = installed.run("typed-raft", "simulate", "small.json", "--verify", "--page", "run.html")
     assert run.returncode == 0, run.stdout + run.stderr
     assert "<title>small, seed " in (installed.away / "run.html").read_text()
 
 
-def test_printed_command_to_reproduce_a_failure_works(installed: Environment) -> None:
+def test_installed_simulator_prints_a_working_command_to_reproduce_a_failure(installed: Environment) -> None:
     explored = installed.run("typed-raft", "explore", "--amnesia", "--seed", "1", "--seeds", "1", "--jobs", "2")
     (again,) = (line.partition("reproduce: ")[2] for line in explored.stdout.splitlines() if "reproduce: " in line)
     failed = installed.run(*shlex.split(again, comments=False)[:6])
@@ -200,7 +202,7 @@ def helps(installed: Environment) -> dict[str, tuple[int, str]]:
 
 
 @pytest.mark.parametrize("name", [each.name for each in SUBCOMMANDS])
-def test_help_names_the_subcommand_as_it_was_typed(helps: dict[str, tuple[int, str]], name: str) -> None:
+def test_installed_help_names_the_subcommand_as_it_was_typed(helps: dict[str, tuple[int, str]], name: str) -> None:
     code, shown = helps[name]
     assert code == 0
     assert shown.startswith(f"usage: typed-raft {name} ")

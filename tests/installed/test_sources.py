@@ -46,13 +46,13 @@ def assert_same_installation(other: Environment, installed: Environment) -> None
     assert other.run("typed-raft", "--version").stdout.startswith("typed-raft ")
 
 
-def test_an_sdist_installs_the_same_files(installed: Environment, repository: Path, tmp_path: Path) -> None:
+def test_sdist_installs_the_same_files_as_the_wheel(installed: Environment, repository: Path, tmp_path: Path) -> None:
     call([sys.executable, "-m", "hatchling", "build", "-t", "sdist", "-d", str(tmp_path / "dist")], cwd=repository)
     (sdist,) = (tmp_path / "dist").iterdir()
     assert_same_installation(made_in(tmp_path, sdist, compiled=False), installed)
 
 
-def test_a_git_url_installs_the_same_files(installed: Environment, repository: Path, tmp_path: Path) -> None:
+def test_git_url_installs_the_same_files_as_the_wheel(installed: Environment, repository: Path, tmp_path: Path) -> None:
     assert_same_installation(made_in(tmp_path, f"git+{repository.as_uri()}", compiled=False), installed)
 
 

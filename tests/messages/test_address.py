@@ -6,7 +6,7 @@ from messages.address import Forward
 from tests.actors.probes import Probe
 
 
-def test_forward_address_passes_messages_on_in_order_once_it_is_bound() -> None:
+def test_late_bound_actor_address_passes_messages_on_in_order_once_it_is_bound() -> None:
     forward: Forward[str] = Forward()
     probe: Probe[str] = Probe()
     forward.bind(probe)
@@ -15,12 +15,12 @@ def test_forward_address_passes_messages_on_in_order_once_it_is_bound() -> None:
     assert probe.told == ["a", "b"]
 
 
-def test_forward_address_refuses_messages_before_it_is_bound() -> None:
+def test_late_bound_actor_address_refuses_messages_before_it_is_bound() -> None:
     with pytest.raises(AssertionError, match="message sent before the address was bound"):
         Forward[str]().tell("a")
 
 
-def test_forward_address_can_be_bound_only_once() -> None:
+def test_late_bound_actor_address_can_be_bound_only_once() -> None:
     forward: Forward[str] = Forward()
     forward.bind(Probe())
     with pytest.raises(AssertionError, match="already bound"):

@@ -86,7 +86,7 @@ def messages(some: list[str]) -> tuple[Outbound, ...]:
 
 @given(st.lists(repeated, min_size=1, max_size=3), st.integers(1, 10**15))
 @settings(deadline=None)
-def test_framed_message_decodes_unchanged_with_its_stamp(some, clock) -> None:
+def test_framed_peer_message_decodes_unchanged_with_its_logical_timestamp(some, clock) -> None:
     for message in messages(some):
         frame = framed(message, clock)
         assert stamp_of(frame) == clock
@@ -101,7 +101,7 @@ def test_frame_without_long_strings_is_the_same_json_as_a_datagram(text) -> None
         assert framed(message, 7) == stamped(encode(message), 7)
 
 
-def test_binary_attachment_takes_little_more_space_than_its_bytes() -> None:
+def test_binary_attachment_of_a_peer_message_takes_little_more_space_than_its_bytes() -> None:
     content = Random(1).randbytes(100_000).decode("latin-1")
     entry = batch(content)
     frame = framed(append(entry), 7)
@@ -110,13 +110,13 @@ def test_binary_attachment_takes_little_more_space_than_its_bytes() -> None:
     assert len(encode(append(entry))) > 2 * len(content)
 
 
-def test_long_string_beyond_latin_1_stays_in_the_json() -> None:
+def test_long_string_beyond_latin_1_stays_in_the_json_of_a_peer_message() -> None:
     message = append(batch("€" * LONG, "b" * LONG))
     assert decode(framed(message, 7), STREAM) == message
 
 
 @pytest.mark.parametrize("damage", ["a byte of the text", "a byte of the size", "less", "more"])
-def test_damaged_frame_has_no_valid_stamp_and_raises_nothing(damage) -> None:
+def test_damaged_peer_frame_has_no_valid_timestamp_and_raises_nothing(damage) -> None:
     frame = bytearray(framed(append(batch("a" * LONG, "b" * LONG)), 7))
     if damage == "less":
         del frame[-LONG:-9]

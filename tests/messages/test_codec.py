@@ -124,7 +124,7 @@ def test_decoder_accepts_fields_in_any_order_and_ignores_unknown_ones(datagram: 
 
 
 @given(entry=entries)
-def test_entry_bytes_equals_the_size_that_an_entry_adds_to_a_datagram(entry: Entry) -> None:
+def test_computed_entry_size_equals_the_size_that_the_entry_adds_to_a_datagram(entry: Entry) -> None:
     grown = len(encode(append_of((entry, entry)))) - len(encode(append_of((entry,))))
     assert grown == entry_bytes(entry)
 

@@ -147,7 +147,7 @@ def mutated(count: int, random: Random) -> Iterator[bytes]:
         yield MUTATIONS[0](damaged, random) if damaged and random.random() < 0.1 else damaged
 
 
-def test_valid_sample_messages_cover_every_type_and_are_accepted() -> None:
+def test_sample_messages_for_decoder_fuzzing_cover_every_type_and_are_accepted() -> None:
     assert {type(message) for message in GOOD} == set(get_args(Decoded))
     assert [decode(written(message)) for message in GOOD] == list(GOOD)
 

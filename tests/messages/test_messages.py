@@ -39,7 +39,7 @@ class _WrittenAcknowledge(msgspec.Struct):
 
 
 @pytest.mark.parametrize("kind", ALL_TYPES)
-def test_every_message_is_a_dataclass_with_slots(kind: type) -> None:
+def test_every_actor_message_is_a_dataclass_with_slots(kind: type) -> None:
     assert is_dataclass(kind)
     assert kind.__dictoffset__ == 0
 
@@ -47,7 +47,7 @@ def test_every_message_is_a_dataclass_with_slots(kind: type) -> None:
 @pytest.mark.parametrize("kind", ALL_TYPES)
 @given(data=st.data())
 @settings(max_examples=3, deadline=None)
-def test_messages_support_replace_fields_asdict_and_pickle(kind: type, data: st.DataObject) -> None:
+def test_actor_messages_support_replace_fields_asdict_and_pickle(kind: type, data: st.DataObject) -> None:
     message = data.draw(entries if kind is Entry else st.from_type(kind))
     assert replace(message) == message
     assert [field.name for field in fields(message)] == list(signature(kind).parameters)
@@ -56,14 +56,14 @@ def test_messages_support_replace_fields_asdict_and_pickle(kind: type, data: st.
 
 
 @pytest.mark.parametrize("kind", ALL_TYPES)
-def test_message_fields_are_keyword_only(kind: type) -> None:
+def test_actor_message_fields_are_keyword_only(kind: type) -> None:
     assert all(field.kw_only for field in fields(kind))
 
 
 @pytest.mark.parametrize("kind", ALL_TYPES)
 @given(data=st.data())
 @settings(max_examples=3, deadline=None)
-def test_messages_are_immutable(kind: type, data: st.DataObject) -> None:
+def test_actor_messages_are_immutable(kind: type, data: st.DataObject) -> None:
     message = data.draw(entries if kind is Entry else st.from_type(kind))
     hash(message)  # lists and dicts would refuse
     for field in fields(kind):
@@ -74,7 +74,7 @@ def test_messages_are_immutable(kind: type, data: st.DataObject) -> None:
 @pytest.mark.parametrize("kind", [kind for kind in ALL_TYPES if kind not in CARRIERS])
 @given(data=st.data())
 @settings(max_examples=sized(15), deadline=None, suppress_health_check=[HealthCheck.too_slow])
-def test_every_message_survives_a_round_trip_through_json(kind: type, data: st.DataObject) -> None:
+def test_every_actor_message_survives_a_round_trip_through_json(kind: type, data: st.DataObject) -> None:
     message = data.draw(st.from_type(kind))
     assert msgspec.json.decode(msgspec.json.encode(message), type=kind) == message
 
@@ -95,7 +95,7 @@ def test_acknowledge_message_is_read_back_from_json_by_its_type_tag(message: log
     assert decode(bytes(written.reply)) == message.reply
 
 
-def test_only_the_listed_message_fields_have_defaults() -> None:
+def test_only_the_listed_actor_message_fields_have_defaults() -> None:
     defaulted = {
         each.name
         for kind in ALL_TYPES
@@ -113,7 +113,7 @@ def test_a_no_op_is_an_entry_of_its_term_without_a_write() -> None:
     assert no_op(Term(7)) == Entry(term=Term(7), write=None)
 
 
-def test_a_message_that_is_longer_than_a_line_can_be_printed_by_pprint():
+def test_actor_message_that_is_longer_than_a_line_can_be_printed_by_pprint():
     assert "v" * 80 in pformat(Write(client="0010", MID="m", key="k", value="v" * 80))
 
 
@@ -124,7 +124,7 @@ class Note(Message, frozen=True, kw_only=True):
     number: int
 
 
-def test_a_message_declared_without_a_decorator_is_a_frozen_dataclass():
+def test_actor_message_declared_without_a_decorator_is_a_frozen_dataclass():
     note = Note(number=1)
     assert replace(note, text="a") == Note(text="a", number=1) != note
     assert hash(note) == hash(Note(number=1))
@@ -138,14 +138,14 @@ def test_a_message_declared_without_a_decorator_is_a_frozen_dataclass():
         Note("a", 1)
 
 
-def test_a_message_can_be_extended_without_a_decorator():
+def test_actor_message_can_be_extended_without_a_decorator():
     class Named(Rang, kw_only=True):
         name: str
 
     assert asdict(Named(epoch=1, at=2.0, name="a")) == {"epoch": 1, "at": 2.0, "name": "a"}
 
 
-def test_a_message_declared_without_decorator_or_options_is_frozen_too():
+def test_actor_message_declared_without_decorator_or_options_is_frozen_too():
     class Bare(Message):
         text: str
 

@@ -136,7 +136,7 @@ def test_datagram_that_is_not_an_object_with_a_known_type_is_rejected(
         (PRE_VOTE | {"last_log_term": 2.0}, "$.last_log_term"),
     ],
 )
-def test_missing_or_mistyped_field_is_rejected_as_malformed_with_its_path(fields: Fields, where: str) -> None:
+def test_decoder_rejects_a_missing_or_mistyped_field_as_malformed_with_its_path(fields: Fields, where: str) -> None:
     rejection = rejected(json.dumps(fields).encode())
     assert (rejection.reason, rejection.where) == ("malformed", where)
 
@@ -158,7 +158,7 @@ def test_missing_or_mistyped_field_is_rejected_as_malformed_with_its_path(fields
         (REJECTED | {"conflict_index": 0}, "$.conflict_index"),
     ],
 )
-def test_message_that_no_correct_replica_sends_is_rejected_as_impossible(fields: Fields, where: str) -> None:
+def test_decoder_rejects_message_that_no_correct_replica_sends_as_impossible(fields: Fields, where: str) -> None:
     rejection = rejected(json.dumps(fields).encode())
     assert (rejection.reason, rejection.where) == ("impossible", where)
 
@@ -166,11 +166,11 @@ def test_message_that_no_correct_replica_sends_is_rejected_as_impossible(fields:
 @pytest.mark.parametrize(
     "fields", [GET, APPEND, PRE_VOTE, REJECTED, APPEND | {"entries": [{"term": 2, "write": WRITE}]}]
 )
-def test_undamaged_originals_of_the_rejected_messages_are_accepted(fields: Fields) -> None:
+def test_decoder_accepts_the_undamaged_originals_of_the_rejected_sample_messages(fields: Fields) -> None:
     assert not isinstance(decode(json.dumps(fields).encode()), Rejection)
 
 
-def test_entry_that_no_leader_could_forward_is_rejected_as_impossible() -> None:
+def test_decoder_rejects_entry_that_no_leader_could_forward_as_impossible() -> None:
     rejection = rejected(encode(append_of((large_entry(ENTRY_BYTES_MAX + 1),))))
     assert (rejection.reason, rejection.where) == ("impossible", "$.entries[0]")
 
@@ -181,7 +181,7 @@ def test_datagram_with_two_type_fields_is_rejected(types: str) -> None:
     assert (rejection.reason, rejection.where) == ("untyped", "$.type")
 
 
-def test_last_value_of_a_duplicated_field_other_than_type_is_used() -> None:
+def test_decoder_uses_the_last_value_of_a_duplicated_field_other_than_type() -> None:
     outcome = decode(json.dumps(GET).encode().replace(b'"key": "k"', b'"key": "first", "key": "last"'))
     assert isinstance(outcome, Get)
     assert outcome.key == "last"

@@ -88,7 +88,7 @@ def datagram_bytes(*records: Record) -> int:
 
 
 @pytest.mark.parametrize("fields", [INSTALL, REPLY])
-def test_undamaged_originals_of_the_rejected_snapshot_messages_are_accepted(fields: Fields) -> None:
+def test_decoder_accepts_the_undamaged_originals_of_the_rejected_snapshot_messages(fields: Fields) -> None:
     assert not isinstance(decode(json.dumps(fields).encode()), Rejection)
 
 
@@ -104,7 +104,7 @@ def test_undamaged_originals_of_the_rejected_snapshot_messages_are_accepted(fiel
     ],
     ids=["nothing included", "nothing at all", "no term", "a term beyond its leader's", "nobody leads", "no name"],
 )
-def test_snapshot_chunk_that_no_leader_could_send_is_rejected_as_impossible(fields: Fields, where: str) -> None:
+def test_decoder_rejects_snapshot_chunk_that_no_leader_could_send_as_impossible(fields: Fields, where: str) -> None:
     rejection = rejected(json.dumps(fields).encode())
     assert (rejection.reason, rejection.where) == ("impossible", where)
 
@@ -138,14 +138,14 @@ def test_missing_or_mistyped_snapshot_field_is_rejected_as_malformed_with_its_pa
 
 
 @given(RECORDS, st.tuples(st.text(min_size=1), st.text()))
-def test_record_bytes_equals_the_size_that_a_record_adds_to_a_datagram(
+def test_computed_snapshot_record_size_equals_the_size_that_the_record_adds_to_a_datagram(
     records: tuple[Record, ...], record: Record
 ) -> None:
     grown = len(encode(part_of((*records, record)))) - len(encode(part_of(records)))
     assert grown == record_bytes(record) - (not records)
 
 
-def test_reserved_envelope_size_covers_every_field_of_a_snapshot_chunk_and_its_stamp() -> None:
+def test_reserved_envelope_size_covers_every_field_of_a_snapshot_chunk_and_its_logical_timestamp() -> None:
     assert datagram_bytes() <= ENVELOPE_BYTES
 
 
@@ -187,7 +187,7 @@ def test_record_of_applied_writes_fits_into_a_datagram_for_any_message_ids(chara
 
 
 @given(st.text(max_size=40))
-def test_no_message_id_takes_more_space_than_one_of_control_characters(mid: str) -> None:
+def test_deduplication_record_is_largest_for_a_message_id_of_control_characters(mid: str) -> None:
     assert record_bytes(longest(mid)) <= record_bytes(longest("\0" * 32))
 
 
@@ -220,7 +220,7 @@ def test_snapshot_checksum_depends_on_the_earlier_chunks() -> None:
 
 
 @pytest.mark.parametrize("since", [None, 0, 7])
-def test_since_index_of_a_request_is_optional(since: int | None) -> None:
+def test_deduplication_since_index_of_a_client_request_is_optional(since: int | None) -> None:
     fields: Fields = {"src": "0015", "dst": "0001", "leader": "FFFF", "MID": "m", "key": "k"}
     with_it = fields if since is None else fields | {"since": since}
     for request, kind in ((with_it | {"type": "get"}, Get), (with_it | {"type": "put", "value": "v"}, Put)):
@@ -231,12 +231,12 @@ def test_since_index_of_a_request_is_optional(since: int | None) -> None:
 
 
 @pytest.mark.parametrize("since", [-1, 1.5, "1", True, 2**53])
-def test_request_with_an_invalid_since_index_is_malformed(since: object) -> None:
+def test_client_request_with_an_invalid_deduplication_since_index_is_malformed(since: object) -> None:
     request = {"src": "0015", "dst": "0001", "leader": "FFFF", "type": "get", "MID": "m", "key": "k", "since": since}
     assert rejected(json.dumps(request).encode()).where == "$.since"
 
 
-def test_reply_has_an_index_field_only_when_it_has_an_index() -> None:
+def test_client_reply_has_an_index_field_only_when_it_has_a_log_index() -> None:
     """Third-party clients get exactly the fields of the simulator protocol."""
     replica, client, mid = NodeId("0001"), ClientId("0015"), RequestId("m")
     put_ok = PutOk(src=replica, dst=client, leader=replica, MID=mid)

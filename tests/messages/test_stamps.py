@@ -30,14 +30,16 @@ messages: st.SearchStrategy[Inbound | Outbound] = st.one_of([POSSIBLE[kind] for 
 
 
 @given(messages, stamps)
-def test_datagram_stamp_is_readable_and_does_not_change_the_message(message: Inbound | Outbound, stamp: int) -> None:
+def test_datagram_logical_timestamp_is_readable_and_does_not_change_the_message(
+    message: Inbound | Outbound, stamp: int
+) -> None:
     datagram = written(message)
     assert stamp_of(stamped(datagram, stamp)) == stamp
     assert decode(stamped(datagram, stamp)) == message
 
 
 @given(messages, stamps)
-def test_datagram_stamp_is_one_additional_json_member_in_first_position(
+def test_logical_timestamp_of_a_datagram_is_one_additional_json_member_in_first_position(
     message: Inbound | Outbound, stamp: int
 ) -> None:
     plain = json.loads(written(message))
@@ -47,7 +49,7 @@ def test_datagram_stamp_is_one_additional_json_member_in_first_position(
 
 
 @given(messages, st.integers(1, LARGEST), st.randoms(use_true_random=False))
-def test_bit_flips_that_change_a_message_invalidate_its_stamp(
+def test_bit_flips_that_change_a_message_invalidate_its_logical_timestamp(
     message: Inbound | Outbound, stamp: int, random: Random
 ) -> None:
     """The exception is the name of an optional member whose value equals its default."""
@@ -58,7 +60,7 @@ def test_bit_flips_that_change_a_message_invalidate_its_stamp(
     assert stamp_of(bytes(datagram)) in ({0, stamp} if says_the_same else {0})
 
 
-def test_damaged_field_name_that_changes_the_message_invalidates_its_stamp() -> None:
+def test_damaged_field_name_that_changes_the_message_invalidates_its_logical_timestamp() -> None:
     """Readers ignore unknown members, so a damaged name may leave a different valid message."""
     for since, read in ((LogIndex(5), 0), (None, 7)):
         put = Put(src=ClientId("0100"), dst=NOBODY, leader=NOBODY, MID=RequestId("m"), key="k", value="v", since=since)
@@ -66,7 +68,7 @@ def test_damaged_field_name_that_changes_the_message_invalidates_its_stamp() -> 
 
 
 @given(messages, st.integers(1, LARGEST), st.booleans(), st.booleans())
-def test_stamp_stays_valid_when_the_network_reencodes_the_json(
+def test_logical_timestamp_stays_valid_when_the_network_reencodes_the_json(
     message: Inbound | Outbound, stamp: int, in_order: bool, in_ascii: bool
 ) -> None:
     said = json.loads(stamped(written(message), stamp))
@@ -76,13 +78,13 @@ def test_stamp_stays_valid_when_the_network_reencodes_the_json(
 
 
 @given(messages, st.integers(1, LARGEST))
-def test_truncated_datagram_has_no_valid_stamp(message: Inbound | Outbound, stamp: int) -> None:
+def test_truncated_datagram_has_no_valid_logical_timestamp(message: Inbound | Outbound, stamp: int) -> None:
     datagram = stamped(written(message), stamp)
     assert all(stamp_of(datagram[:length]) == 0 for length in range(len(datagram)))
 
 
 @given(messages)
-def test_unstamped_datagram_has_the_logical_time_zero(message: Inbound | Outbound) -> None:
+def test_datagram_without_a_timestamp_has_the_logical_time_zero(message: Inbound | Outbound) -> None:
     assert stamp_of(written(message)) == 0
 
 
@@ -112,12 +114,12 @@ def test_unstamped_datagram_has_the_logical_time_zero(message: Inbound | Outboun
         b'[{"clock":5,"src":"0001"}]',
     ],
 )
-def test_malformed_stamp_is_read_as_zero(datagram: bytes) -> None:
+def test_malformed_logical_timestamp_is_read_as_zero(datagram: bytes) -> None:
     assert stamp_of(datagram) == 0
 
 
 @given(st.one_of(st.binary(), st.binary().map(lambda tail: b'{"clock":' + tail)))
-def test_stamp_of_any_datagram_is_a_number_within_bounds(datagram: bytes) -> None:
+def test_logical_timestamp_of_any_datagram_is_a_number_within_bounds(datagram: bytes) -> None:
     assert 0 <= stamp_of(datagram) <= LARGEST
 
 
@@ -129,12 +131,12 @@ def test_invalid_clock_field_does_not_make_a_message_undecodable(clock: bytes) -
     assert not isinstance(decode(strange), Rejection)
 
 
-def test_the_largest_entry_fits_into_a_datagram_with_the_largest_numbers_and_the_largest_stamp() -> None:
+def test_largest_entry_fits_into_a_datagram_with_the_largest_numbers_and_the_largest_timestamp() -> None:
     entry = large_entry(ENTRY_BYTES_MAX)
     assert len(stamped(encode(append_of((entry,))), LARGEST)) <= DATAGRAM_BYTES_MAX
 
 
-def test_reserved_envelope_size_includes_the_stamp() -> None:
+def test_reserved_envelope_size_includes_the_logical_timestamp() -> None:
     assert len(stamped(encode(append_of(())), LARGEST)) <= ENVELOPE_BYTES
 
 

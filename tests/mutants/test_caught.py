@@ -37,7 +37,7 @@ def trial(name: str) -> Trial:
 
 @pytest.mark.processes
 @pytest.mark.parametrize(("name", "checker"), CAUGHT_BY.items())
-def test_a_classic_bug_is_caught_within_a_few_seeds(name: str, checker: str) -> None:
+def test_simulator_catches_a_classic_raft_bug_within_a_few_seeds(name: str, checker: str) -> None:
     caught = trial(name)
     assert caught.seed is not None, f"{name} survived {SEEDS} seeds"
     assert caught.checker == checker, caught.sentence
@@ -62,7 +62,7 @@ def test_unmutated_code_passes_the_seeds_that_caught_the_mutants() -> None:
 
 
 @pytest.mark.parametrize(("hint", "seed", "searches"), [(700, 700, [700]), (9, 700, [9, 0]), (None, 700, [0])])
-def test_remembered_seed_runs_first_and_a_full_search_follows_if_it_catches_nothing(
+def test_mutant_search_tries_the_remembered_seed_first_and_all_seeds_if_it_catches_nothing(
     hint, seed, searches, monkeypatch
 ) -> None:
     begun = []

@@ -43,7 +43,7 @@ def is_a_sentence(text: str) -> bool:
     return text.endswith(".") and re.search(r"[.!?]\s|\n", text) is None
 
 
-def test_every_mutant_of_the_table_is_in_exactly_one_family() -> None:
+def test_every_mutant_of_the_table_is_in_exactly_one_group() -> None:
     counts = Counter(ALL)
     assert [mutant.name for mutant in MUTANTS if counts[mutant] != 1] == []
 

@@ -151,7 +151,7 @@ def test_backup_of_an_earlier_release_restores_all_data(archive, tmp_path) -> No
 
 
 @pytest.mark.parametrize("is_restored", [False, True], ids=["directory", "restored backup"])
-def test_streams_field_ttls_and_functions_give_the_recorded_replies(is_restored, tmp_path) -> None:
+def test_stored_streams_field_ttls_and_functions_of_a_release_give_the_recorded_replies(is_restored, tmp_path) -> None:
     values = unpacked(Path(__file__).parent / "cluster_12.tar.xz", tmp_path)
     if is_restored:
         backup, new = tmp_path / "monday.backup", tmp_path / "new"
@@ -168,7 +168,7 @@ def test_streams_field_ttls_and_functions_give_the_recorded_replies(is_restored,
         assert reply_to(batch, db, arguments) == reply, arguments
 
 
-def test_client_sessions_give_the_recorded_outcomes(tmp_path) -> None:
+def test_stored_client_sessions_of_a_release_give_the_recorded_outcomes(tmp_path) -> None:
     unpack(Path(__file__).parent / "cluster_13.tar.xz", tmp_path)
     records, recorded = records_of(tmp_path / "node"), json.loads((tmp_path / "sessions.json").read_bytes())
     usable = Usable(version=SESSIONS)
@@ -208,7 +208,7 @@ def holds(records: AppliedState, values: list[list[object]], scripts: list[str])
 
 @pytest.mark.parametrize("archive", RUNS, ids=lambda archive: archive.name)
 @pytest.mark.parametrize("is_seen", [False, True], ids=["replicas' trails", "what the network saw"])
-def test_trails_of_an_earlier_release_are_summarized_and_verified(archive, is_seen, tmp_path, capsys) -> None:
+def test_audit_trails_of_an_earlier_release_are_summarized_and_verified(archive, is_seen, tmp_path, capsys) -> None:
     unpack(archive, tmp_path)
     run = tmp_path / "run"
     for trail in run.glob("0*.jsonl") if is_seen else ():
@@ -219,7 +219,7 @@ def test_trails_of_an_earlier_release_are_summarized_and_verified(archive, is_se
     assert main(["verify", str(run)]) == (2 if is_seen else 0)
 
 
-def test_recover_keeps_the_data_version_of_an_old_directory(tmp_path) -> None:
+def test_recover_command_keeps_the_data_version_of_an_old_directory(tmp_path) -> None:
     unpack(Path(__file__).parent / "cluster_10.tar.xz", tmp_path)
     assert recover([str(tmp_path / "node"), "--yes"]) == 0
     identity = IdentityFile(tmp_path / "node").identity()
@@ -239,7 +239,7 @@ def test_credentials_of_an_earlier_release_keep_the_node_identity(archive, tmp_p
     tls_from(known.folder, owner_of)
 
 
-def test_every_kind_of_released_archive_is_present() -> None:
+def test_test_data_of_earlier_releases_includes_every_kind_of_archive() -> None:
     assert KEYS
     assert CLUSTERS
     assert REPLICAS

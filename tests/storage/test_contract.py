@@ -80,7 +80,7 @@ def test_unsynced_writes_are_lost_in_a_crash(
 
 
 @pytest.mark.parametrize("write", WRITES.values(), ids=WRITES.keys())
-def test_every_kind_of_write_needs_one_sync(storage: Storage, write: Callable[[Storage], None]) -> None:
+def test_every_kind_of_storage_write_needs_one_sync(storage: Storage, write: Callable[[Storage], None]) -> None:
     assert not storage.needs_sync()
     write(storage)
     assert storage.needs_sync()
@@ -92,7 +92,7 @@ def test_every_kind_of_write_needs_one_sync(storage: Storage, write: Callable[[S
     ("first", "count_max", "expected"),
     [(1, 2, (1, 2)), (5, 3, (5, 6, 7)), (6, 1, (6,)), (7, 9, (7, 8)), (1, 9, (1, 2, 3, 4, 5, 6, 7, 8)), (9, 1, ())],
 )
-def test_read_sees_both_synced_and_unsynced_entries(
+def test_storage_read_sees_both_synced_and_unsynced_entries(
     storage: Storage, first: int, count_max: int, expected: tuple[int, ...]
 ) -> None:
     storage.append(puts(4, 2, first=7))
@@ -100,7 +100,7 @@ def test_read_sees_both_synced_and_unsynced_entries(
     assert tuple(int(entry.write.MID) for entry in read if entry.write is not None) == expected
 
 
-def test_a_truncation_is_seen_at_once_and_durable_when_synced(factory: Factory, storage: Storage) -> None:
+def test_log_truncation_is_seen_at_once_and_durable_when_synced(factory: Factory, storage: Storage) -> None:
     storage.truncate(index(3))
     storage.append((put(5, "new"),))
     after = (*LOG[:3], put(5, "new"))
@@ -160,7 +160,7 @@ def test_disk_ids_of_peers_survive_a_restart(factory: Factory, storage: Storage)
 RECORDS = (("t/1", "1"), ("v/a", "1"), ("v/b", "2"), ("v/c", ""), ("v/c\0d", "\0 '"), ("v/é", "ü"), ("w/1", "[]"))
 
 
-def test_snapshot_replaces_the_entries_before_its_margin(factory: Factory, storage: Storage) -> None:
+def test_snapshot_replaces_the_log_entries_before_its_retention_margin(factory: Factory, storage: Storage) -> None:
     storage.save_snapshot(index(5), RECORDS, index(4))
     for each in before_and_after(storage, factory):
         assert (each.first_index(), each.last_index(), each.snapshot_index()) == (4, 6, 5)

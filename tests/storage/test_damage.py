@@ -118,7 +118,7 @@ def refusal(directory: Path) -> str:
         ("DELETE FROM records", "the snapshot has 0 records, and had 3 when it was written"),
     ],
 )
-def test_every_damaged_database_row_is_named_in_the_refusal(place: Path, change: str, fault: str) -> None:
+def test_storage_refuses_to_open_and_names_every_damaged_database_row(place: Path, change: str, fault: str) -> None:
     altered(kept(place), change)
     said = refusal(place)
     assert said.startswith(f"{place / ME} is damaged: {fault}")
@@ -205,7 +205,7 @@ def test_surplus_snapshot_record_is_detected(place: Path) -> None:
         ),
     ],
 )
-def test_inconsistent_state_with_a_valid_checksum_is_refused(
+def test_storage_refuses_inconsistent_state_with_a_valid_checksum(
     place: Path, forged: Callable[[State], State], fault: str
 ) -> None:
     forge(kept(place), forged)
@@ -351,7 +351,7 @@ def test_database_replaced_by_an_older_copy_is_refused(place: Path) -> None:
 
 
 @pytest.mark.parametrize("content", [None, b"", b"1 transaction\n", b"00000000000000000009 00000000\n"])
-def test_missing_or_torn_acknowledgement_file_is_refused(place: Path, content: bytes | None) -> None:
+def test_missing_or_torn_last_commit_marker_file_is_refused(place: Path, content: bytes | None) -> None:
     """The file exists from the start. Without it, a log that lost its end would look complete."""
     path = kept(place) / ACKNOWLEDGED
     if content is None:
@@ -361,7 +361,7 @@ def test_missing_or_torn_acknowledgement_file_is_refused(place: Path, content: b
     assert "ACKNOWLEDGED is missing or corrupt" in refusal(place)
 
 
-def test_directory_with_only_an_initial_acknowledgement_file_opens_as_new(place: Path) -> None:
+def test_directory_with_only_an_initial_last_commit_marker_file_opens_as_new(place: Path) -> None:
     replica = kept(place)
     for path in replica.iterdir():
         path.unlink()

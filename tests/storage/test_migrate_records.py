@@ -49,7 +49,7 @@ def tables(replica: Path) -> dict[str, str]:
         return dict(connection.execute("SELECT name, sql FROM sqlite_master WHERE type = 'table'"))
 
 
-def test_record_migration_gives_names_their_own_tree_and_keeps_all_records(place: Path) -> None:
+def test_migration_of_the_snapshot_records_table_adds_row_ids_and_keeps_all_records(place: Path) -> None:
     replica = former(place)
     assert "WITHOUT ROWID" in tables(replica)["records"]
     with closing(opened(place)) as storage:
@@ -63,7 +63,7 @@ def test_record_migration_gives_names_their_own_tree_and_keeps_all_records(place
 
 @pytest.mark.parametrize("error_code", [sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR])
 @pytest.mark.parametrize("statement", ["BEGIN", "DROP TABLE records", "ALTER", "UPDATE state", "COMMIT"])
-def test_failed_record_migration_changes_nothing(place: Path, statement: str, error_code: int) -> None:
+def test_failed_migration_of_snapshot_records_changes_nothing(place: Path, statement: str, error_code: int) -> None:
     """A full disk does not keep a replica from starting, but a failing disk does."""
     former(place)
     if error_code == sqlite3.SQLITE_FULL:
@@ -77,7 +77,7 @@ def test_failed_record_migration_changes_nothing(place: Path, statement: str, er
     assert "WITHOUT ROWID" not in tables(place / ME)["records"]
 
 
-def test_crash_during_the_record_migration_loses_nothing(place: Path) -> None:
+def test_crash_during_the_migration_of_snapshot_records_loses_nothing(place: Path) -> None:
     replica = former(place)
     crashes = []
 

@@ -27,7 +27,7 @@ def version_in(replica: Path) -> int:
         return int(version)
 
 
-def test_migration_from_version_1_keeps_all_data_and_creates_no_snapshot(place: Path) -> None:
+def test_migration_from_storage_version_1_keeps_all_data_and_creates_no_snapshot(place: Path) -> None:
     replica = made_by_1(place)
     with closing(opened(place)) as storage:
         parts = tuple(storage.restored())
@@ -59,7 +59,7 @@ def test_directory_migrated_from_version_1_works_like_a_new_one(place: Path) -> 
     assert found.records == (("v/colour", "blue"),)
 
 
-def test_migration_from_version_1_counts_as_an_acknowledged_transaction(place: Path) -> None:
+def test_migration_from_storage_version_1_counts_as_an_acknowledged_transaction(place: Path) -> None:
     """So a copy of the file from before the migration is detected as outdated."""
     replica = made_by_1(place)
     older = (replica / DATABASE).read_bytes()
@@ -90,7 +90,9 @@ def test_damaged_version_1_directory_is_refused_and_left_unchanged(place: Path, 
 
 @pytest.mark.parametrize("error_code", [sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR])
 @pytest.mark.parametrize("statement", ["BEGIN", "DROP", "CREATE", "INSERT", "PRAGMA user_version", "COMMIT"])
-def test_failed_migration_from_version_1_leaves_the_old_tables(place: Path, statement: str, error_code: int) -> None:
+def test_failed_migration_from_storage_version_1_leaves_the_old_tables(
+    place: Path, statement: str, error_code: int
+) -> None:
     replica = made_by_1(place)
     with pytest.raises(StorageError, match=r"raft.sqlite cannot be opened: a failure for the test\."):
         opened(place, Connected(statement, error_code))
@@ -98,7 +100,7 @@ def test_failed_migration_from_version_1_leaves_the_old_tables(place: Path, stat
     assert found_in(place) == KEPT_BY_1
 
 
-def test_crash_during_the_migration_from_version_1_leaves_the_old_tables_or_the_new(place: Path) -> None:
+def test_crash_during_the_migration_from_storage_version_1_leaves_the_old_tables_or_the_new(place: Path) -> None:
     replica = made_by_1(place)
     before = copied(replica, place / "before")
     storage = opened(place)

@@ -17,7 +17,7 @@ needs_advice = pytest.mark.skipif(not hasattr(os, "posix_fadvise"), reason="this
 
 @needs_advice
 @pytest.mark.parametrize("size", [0, 1, 300_000])
-def test_prefetch_requests_the_whole_file_in_pieces_within_the_read_ahead_limit(tmp_path, monkeypatch, size):
+def test_database_prefetch_requests_the_whole_file_in_pieces_within_the_read_ahead_limit(tmp_path, monkeypatch, size):
     path = tmp_path / "file"
     path.write_bytes(b"x" * size)
     asked = []
@@ -31,12 +31,12 @@ def test_prefetch_requests_the_whole_file_in_pieces_within_the_read_ahead_limit(
     assert covered >= size
 
 
-def test_prefetch_of_a_missing_file_raises_no_error(tmp_path):
+def test_database_prefetch_of_a_missing_file_raises_no_error(tmp_path):
     prefetch(tmp_path / "file", threading.Event())
 
 
 @needs_advice
-def test_prefetch_ignores_an_error_of_posix_fadvise(tmp_path, monkeypatch):
+def test_database_prefetch_ignores_an_error_of_posix_fadvise(tmp_path, monkeypatch):
     def refuse(*_):
         raise OSError
 

@@ -227,7 +227,7 @@ def test_pages_of_dropped_staged_records_are_reused(place: Path) -> None:
 
 
 @pytest.mark.parametrize(("free", "expected"), [(RESERVE_BYTES, True), (RESERVE_BYTES - 1, False)])
-def test_free_space_is_that_of_the_file_system(
+def test_free_space_reported_by_the_storage_is_that_of_the_file_system(
     free: int, *, expected: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("shutil.disk_usage", {tmp_path: SimpleNamespace(free=free)}.__getitem__)

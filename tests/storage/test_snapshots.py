@@ -295,7 +295,7 @@ def size_of(directory: Path) -> int:
 
 
 @pytest.mark.sweep
-def test_directory_stops_growing_while_the_same_keys_are_overwritten(place: Path) -> None:
+def test_data_directory_stops_growing_while_the_same_keys_are_overwritten(place: Path) -> None:
     """1,000 keys and the margin's entries are 0.4 MB; the rest is the write-ahead log, and pages that will be used."""
     sizes = []
     with closing(opened(place, quickly)) as storage:
@@ -329,7 +329,7 @@ def test_free_database_pages_are_released_in_small_steps(place: Path) -> None:
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-def test_space_is_reclaimed_without_further_writes(place: Path, restarts: bool) -> None:
+def test_database_space_is_reclaimed_without_further_writes(place: Path, restarts: bool) -> None:
     storage = opened(place, quickly)
     filled(storage, 100, value_bytes=LARGE, keys=2, margin=100, interval=100)
     filled(storage, 2, value_bytes=10, keys=2, margin=1, interval=2)
@@ -371,7 +371,7 @@ def test_free_pages_that_the_next_entries_will_use_are_kept(place: Path) -> None
         assert pages[-1] <= pages[0] + 3
 
 
-def test_snapshot_writes_count_towards_the_next_checkpoint(place: Path) -> None:
+def test_snapshot_writes_count_towards_the_next_wal_checkpoint(place: Path) -> None:
     """Each changed record may be on a page of its own."""
     records: tuple[Change, ...] = tuple((f"v/{number}", "v" * 3000) for number in range(300))
     with closing(opened(place, quickly)) as storage:
@@ -394,7 +394,7 @@ def with_80_000_entries(place: Path) -> SqliteStorage:
 
 
 @pytest.mark.sweep
-def test_compacted_entries_count_towards_the_next_checkpoint(place: Path) -> None:
+def test_compacted_entries_count_towards_the_next_wal_checkpoint(place: Path) -> None:
     """The pages that they free are written too."""
     with closing(with_80_000_entries(place)) as storage:
         for term in range(2, 50):

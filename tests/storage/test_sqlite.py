@@ -29,7 +29,7 @@ from tests.storage.places import KEPT, altered, copied, kept, opened
 # --- commits -----------------------------------------------------------------------------------------------------
 
 
-def test_all_pending_writes_commit_in_one_transaction(storage: SqliteStorage) -> None:
+def test_all_pending_storage_writes_commit_in_one_sqlite_transaction(storage: SqliteStorage) -> None:
     for number in range(1, 6):
         storage.append(puts(1, 2, first=2 * number - 1))
     storage.save_hard_state(Term(1), PEER)
@@ -38,7 +38,7 @@ def test_all_pending_writes_commit_in_one_transaction(storage: SqliteStorage) ->
     assert (storage.commits, storage.entries_committed) == (1, 10)
 
 
-def test_new_directory_is_empty_and_has_a_unique_disk_id(storage: SqliteStorage, place: Path) -> None:
+def test_new_data_directory_is_empty_and_has_a_unique_disk_id(storage: SqliteStorage, place: Path) -> None:
     assert joined(storage.restored()) == NOTHING
     with closing(opened(place / "another")) as another:
         assert named(another) != named(storage)
@@ -53,7 +53,7 @@ def named(storage: SqliteStorage) -> set[DiskId | None]:
     ("chunk", "records", "entries"),
     [(1, [1, 1, 1], [1, 1, 1, 1]), (2, [2, 1], [2, 2]), (3, [3], [3, 1]), (4, [3], [4]), (1000, [3], [4])],
 )
-def test_durable_state_is_restored_in_several_messages(
+def test_storage_restores_its_durable_state_in_several_messages(
     place: Path, chunk: int, records: list[int], entries: list[int]
 ) -> None:
     kept(place)
@@ -69,7 +69,7 @@ def sizes(parts: Parts) -> tuple[list[int], list[int]]:
     return chunks, [len(part.entries) for part in parts if isinstance(part, Restored)]
 
 
-def test_restore_messages_are_bounded_in_bytes(storage: SqliteStorage) -> None:
+def test_messages_that_restore_the_stored_state_are_bounded_in_bytes(storage: SqliteStorage) -> None:
     """The exception is a single large record or entry."""
     large = "v" * (PART_BYTES_MAX // 2 + 1)
     storage.append(tuple(put(1, str(number), value=large) for number in range(5)))
@@ -196,7 +196,7 @@ def test_writes_waiting_for_disk_space_are_lost_in_a_crash(
         assert joined(restarted.restored()) == NOTHING
 
 
-def test_full_disk_postpones_the_checkpoint(storage: SqliteStorage, connected: Connected) -> None:
+def test_full_disk_postpones_the_wal_checkpoint(storage: SqliteStorage, connected: Connected) -> None:
     connected.last.fail("PRAGMA wal_checkpoint", sqlite3.SQLITE_FULL)
     for number in range(1, 3):
         storage.append((put(1, str(number), value="v" * CHECKPOINT_BYTES),))
@@ -223,7 +223,7 @@ def test_sqlite_error_other_than_a_full_disk_is_fatal(
     storage.close()
 
 
-def test_failed_rollback_is_fatal(
+def test_failed_sqlite_rollback_is_fatal(
     storage: SqliteStorage, connected: Connected, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fails(_: Faulty) -> None:
@@ -237,7 +237,7 @@ def test_failed_rollback_is_fatal(
             storage.sync()
 
 
-def test_failed_checkpoint_is_fatal(storage: SqliteStorage, connected: Connected) -> None:
+def test_failed_wal_checkpoint_is_fatal(storage: SqliteStorage, connected: Connected) -> None:
     connected.last.fail("PRAGMA wal_checkpoint", sqlite3.SQLITE_IOERR)
     storage.append((put(1, "1", value="v" * CHECKPOINT_BYTES),))
     for _ in range(2):
@@ -256,7 +256,7 @@ def test_failed_read_raises_a_storage_error_that_names_the_file(storage: SqliteS
 # --- who may open ------------------------------------------------------------------------------------------------
 
 
-def test_directory_in_use_is_refused_and_the_error_names_its_process(storage: SqliteStorage, place: Path) -> None:
+def test_data_directory_in_use_is_refused_and_the_error_names_its_process(storage: SqliteStorage, place: Path) -> None:
     with pytest.raises(StorageError, match=rf"{ME} is in use by process \d+, replica {ME}; stop it first"):
         opened(place)
     storage.close()
@@ -283,7 +283,7 @@ def test_data_directory_of_another_cluster_is_refused(place: Path) -> None:
 
 
 @pytest.mark.parametrize("version", [0, NEWEST + 1])
-def test_directory_of_an_unknown_format_version_is_refused(place: Path, version: int) -> None:
+def test_data_directory_of_an_unknown_format_version_is_refused(place: Path, version: int) -> None:
     altered(kept(place), f"PRAGMA user_version = {version}")
     with pytest.raises(
         StorageError, match=rf"tables of version {version}, and .* knows only versions 1 to {NEWEST}: use "
@@ -291,7 +291,7 @@ def test_directory_of_an_unknown_format_version_is_refused(place: Path, version:
         opened(place)
 
 
-def test_the_database_of_another_program_is_refused(place: Path) -> None:
+def test_storage_refuses_the_database_of_another_program(place: Path) -> None:
     altered(kept(place), "PRAGMA application_id = 7")
     with pytest.raises(StorageError, match=r"raft.sqlite is the database of another program; "):
         opened(place)
@@ -348,7 +348,7 @@ def test_leftovers_of_an_interrupted_database_creation_are_removed(place: Path) 
     assert not list((place / ME).glob("*.new*"))
 
 
-def test_refused_directory_is_left_unchanged(place: Path) -> None:
+def test_refused_data_directory_is_left_unchanged(place: Path) -> None:
     replica = kept(place)
     altered(replica, "UPDATE entries SET term = 2 WHERE log_index = 3")
     before = {path.name: path.read_bytes() for path in replica.iterdir()}

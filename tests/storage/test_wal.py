@@ -231,7 +231,7 @@ def test_transaction_torn_by_a_power_failure_does_not_prevent_startup(life: Cras
 
 
 @pytest.mark.parametrize("acknowledged", [1, 2])
-def test_outdated_acknowledgement_file_still_detects_earlier_losses(
+def test_outdated_last_commit_marker_file_still_detects_earlier_losses(
     life: CrashedReplica, place: Path, acknowledged: int
 ) -> None:
     """A loss before the transaction that it records is detected, and a later one is not."""
@@ -281,5 +281,5 @@ def test_damaged_frame_keeps_sqlite_from_reading_the_write_ahead_log_to_its_end(
         assert not is_seen(place / ME), f"frame {frame}"
 
 
-def test_missing_write_ahead_log_is_no_fault(place: Path) -> None:
+def test_missing_write_ahead_log_is_not_reported_as_damage(place: Path) -> None:
     assert fault_in(place / WAL) is None

@@ -31,7 +31,7 @@ def _alone(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("_alone")
-def test_exclusive_mode_creates_no_shared_memory_file(storage: SqliteStorage, place: Path) -> None:
+def test_sqlite_exclusive_mode_creates_no_shared_memory_file(storage: SqliteStorage, place: Path) -> None:
     storage.append(puts(1, 3))
     storage.sync()
     assert (place / ME / WAL).exists()
@@ -56,7 +56,7 @@ def test_writes_of_a_running_replica_in_exclusive_mode_are_readable_in_a_copy(
 
 
 @pytest.mark.usefixtures("_alone")
-def test_exclusive_mode_keeps_all_synced_writes_after_a_crash(storage: SqliteStorage, place: Path) -> None:
+def test_sqlite_exclusive_mode_keeps_all_synced_writes_after_a_crash(storage: SqliteStorage, place: Path) -> None:
     storage.append(puts(1, 3))
     storage.sync()
     copied(place / ME, place / "killed")
@@ -124,7 +124,7 @@ def test_write_error_with_free_disk_space_is_fatal(storage: SqliteStorage, conne
             storage.sync()
 
 
-def test_exhausted_quota_postpones_the_checkpoint(
+def test_exhausted_quota_postpones_the_wal_checkpoint(
     storage: SqliteStorage, connected: Connected, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("storage.disk_space.is_out_of_space", lambda _: True)

@@ -32,7 +32,7 @@ for package in ('actors', 'messages', 'storage', 'simulator', 'audit'):
 
 
 @pytest.mark.processes
-def test_loader_strips_assertions_from_the_replica_but_not_from_the_checkers(tmp_path: Path) -> None:
+def test_import_hook_strips_assertions_from_the_replica_code_but_not_from_the_checkers(tmp_path: Path) -> None:
     """In one process, as in virtual time."""
     for package in ("actors", "messages", "storage", "simulator", "audit"):
         (tmp_path / package).mkdir()
@@ -58,17 +58,17 @@ def loaded(module: str, *, path: str, directory: Path) -> subprocess.CompletedPr
 
 
 @pytest.mark.processes
-def test_a_bug_is_caught_without_the_assertions_of_the_replica() -> None:
+def test_simulator_catches_a_bug_without_the_assertions_of_the_replica() -> None:
     """`python -m tests.without_assertions --mutants 20` tries more."""
     (mutant,) = (each for each in MUTANTS if each.name == "flush-without-a-sync")
     trial = trial_of(mutant, seeds=1, assertions=False)
     assert (trial.seed, trial.checker) == (0, "Raft's rules")
 
 
-def test_every_seed_is_in_exactly_one_batch() -> None:
+def test_run_without_assertions_puts_every_seed_in_exactly_one_batch() -> None:
     assert [seed for first, count in lots(250) for seed in range(first, first + count)] == list(range(250))
 
 
-def test_mutants_are_chosen_from_the_whole_table() -> None:
+def test_run_without_assertions_chooses_mutants_from_the_whole_table() -> None:
     assert chosen(len(MUTANTS) + 1) == list(MUTANTS)
     assert [MUTANTS.index(mutant) for mutant in chosen(3)] == [0, len(MUTANTS) // 3, 2 * len(MUTANTS) // 3]
