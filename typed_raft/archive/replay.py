@@ -79,7 +79,8 @@ def recover_state(directory: Path, target: Target | None, warn: Callable[[str], 
     wanted = target or _newest(catalog, ranges)
     within = next((each for each in ranges if each.bases_for(wanted)), None)
     if within is None:
-        raise _refusal(catalog, f"{directory} does not have the state at {wanted}.{_nearest(ranges, wanted)}")
+        advice = _nearest(ranges, wanted) + _unix_time_hint(wanted)
+        raise _refusal(catalog, f"{directory} does not have the state at {wanted}.{advice}")
     for problem in catalog.problems:
         warn(problem.text)
     state = _load(within.bases_for(wanted), warn)
@@ -129,6 +130,13 @@ def _nearest(ranges: list[Range], target: Target) -> str:
     if nearest:
         return f" The {'latest' if after is None else 'earliest'} possible is {nearest[0]}."
     return f" The latest possible is --until {ranges[-1].last_index}." if ranges else " It has no complete base backup."
+
+
+def _unix_time_hint(target: Target) -> str:
+    """Return a sentence for an index that has as many digits as a Unix time in seconds or milliseconds."""
+    if isinstance(target, AtIndex) and len(str(target.index)) in {10, 13}:
+        return f" If you meant a Unix time, use --until @{target.index}."
+    return ""
 
 
 def _load(bases: list[Base], warn: Callable[[str], object]) -> RecoveredState:

@@ -10,6 +10,7 @@ from server.backup.format import BackupError
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _MILLISECOND: Final = timedelta(milliseconds=1)
 _EXAMPLE: Final = "2026-12-26T09:41:00Z"
+_UNIX_EXAMPLE: Final = "@1798278060"
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +44,10 @@ def time_text(unix_ms: int) -> str:
 def parse_target(text: str) -> Target:
     """Parse the value of `--until`. Raises BackupError."""
     text = text.strip()
+    if unix := re.fullmatch(r"@([0-9]{1,10})(?:\.([0-9]+))?", text):
+        return AtTime(int(unix[1] + (unix[2] or "").ljust(3, "0")[:3]))
+    if re.fullmatch(r"@[0-9]{13}", text):  # milliseconds, as in stream IDs
+        return AtTime(int(text[1:]))
     return AtIndex(int(text)) if re.fullmatch(r"[0-9]{1,18}", text) else AtTime(parse_time(text))
 
 
@@ -54,4 +59,4 @@ def parse_time(text: str) -> int:
             raise BackupError(f"{text!r} has no time zone: add Z for UTC, as in {_EXAMPLE}, or an offset like +01:00.")
         return (time.astimezone(UTC) - _EPOCH) // _MILLISECOND
     except (ValueError, OverflowError):
-        raise BackupError(f"{text!r} is neither a log index nor a time like {_EXAMPLE}.") from None
+        raise BackupError(f"{text!r} is neither a log index nor a time like {_EXAMPLE} or {_UNIX_EXAMPLE}.") from None

@@ -40,6 +40,7 @@ From an archive, restore the first node with a time, and the others with the ent
   typed-raft restore /backups/store data1 --until 2026-12-26T09:41:00Z
 
 Keys keep their expiry times, so those that have passed by now expire as soon as the cluster starts.
+Users are restored, but the password from --password-file is not: give that option to 'typed-raft start' again.
 """
 
 
@@ -105,8 +106,8 @@ def add_until(parser: argparse.ArgumentParser) -> None:
         "--until",
         metavar="WHEN",
         type=target,
-        help="for an archive, a time with a zone (2026-12-26T09:41:00Z) or the index of the last log entry to include; "
-        "'typed-raft catalog' lists the possible ones (default: the newest state)",
+        help="for an archive, a time with a zone (2026-12-26T09:41:00Z), a Unix time (@1798278060) or the index of the "
+        "last log entry to include; 'typed-raft catalog' lists the possible ones (default: the newest state)",
     )
 
 

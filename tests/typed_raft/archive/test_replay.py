@@ -110,6 +110,20 @@ def test_time_outside_the_archive_is_refused(rig) -> None:
         rig.state(AtTime(0))
 
 
+@pytest.mark.parametrize("unit_ms", [1, 1000])
+def test_unix_time_given_as_an_index_is_refused_with_its_spelling(rig, unit_ms) -> None:
+    index = rig.node.run("SET", "a", "1")
+    rig.tick(5)
+    number = rig.node.now_ms // unit_ms
+    with pytest.raises(BackupError, match=f"If you meant a Unix time, use --until @{number}"):
+        rig.state(parse_target(str(number)))
+    assert rig.state(parse_target(f"@{number}")) == rig.node.states[index]
+
+
+def test_fraction_of_a_unix_time_is_read_as_milliseconds() -> None:
+    assert parse_target("@1798278060.25") == AtTime(1_798_278_060_250)
+
+
 def test_newest_state_is_refused_until_a_gap_has_its_base_backup(rig) -> None:
     rig.node.run("SET", "a", "1")
     rig.node.compact()
@@ -152,6 +166,9 @@ def test_data_of_a_newer_release_is_refused(rig, monkeypatch) -> None:
         "2026-12-26 10:41:00 +0100",
         "2026-12-26T04:41:00,000999-05:00",
         "20261226T094100Z",
+        "@1798278060",
+        "@1798278060.000999",
+        "@1798278060000",
     ],
 )
 def test_time_is_read_in_its_usual_spellings(text) -> None:
@@ -166,7 +183,7 @@ def test_time_is_read_in_its_usual_spellings(text) -> None:
         ("2026-12-26+01:00", "no time zone"),
         *(
             (text, "neither a log index nor a time")
-            for text in ("", "-5", "1.5", "yesterday", "0001-01-01T00:00+05:00")
+            for text in ("", "-5", "1.5", "yesterday", "@", "@99999999999999999", "0001-01-01T00:00+05:00")
         ),
     ],
 )
