@@ -55,11 +55,11 @@ def test_imports_point_one_way() -> None:
         ("elsewhere/bad.py", "import messages"),
     ],
 )
-def test_import_against_the_package_order_is_reported(path: str, text: str) -> None:
+def test_layout_lint_reports_import_against_the_package_order(path: str, text: str) -> None:
     assert len(layout.imports_against_the_direction(Source(path=path, text=text))) == 1
 
 
-def test_imports_along_the_package_order_are_allowed() -> None:
+def test_layout_lint_allows_imports_along_the_package_order() -> None:
     text = "import ast\nfrom messages.wire import Put\nfrom actors import ports\nfrom . import sibling"
     assert layout.imports_against_the_direction(actor(text)) == []
 
@@ -70,7 +70,7 @@ def test_imports_between_the_folders_of_a_package_point_one_way() -> None:
 
 
 @pytest.mark.parametrize("text", ["from kvstore.store.actor import Store", "from kvstore import wiring"])
-def test_import_of_a_higher_layer_is_reported(text: str) -> None:
+def test_layout_lint_reports_import_of_a_higher_layer(text: str) -> None:
     assert len(layout.imports_of_higher_layers(Source(path="kvstore/resp/bad.py", text=text))) == 1
 
 
@@ -78,7 +78,7 @@ def test_product_has_no_import_cycle() -> None:
     assert layout.circle_of_imports(PRODUCT) == []
 
 
-def test_import_cycle_is_reported() -> None:
+def test_layout_lint_reports_import_cycle() -> None:
     here = Source(path="audit/here.py", text="def late():\n    from audit import there")
     there = Source(path="audit/there.py", text="from audit.here import late")
     assert set(layout.circle_of_imports((here, there))) == {"audit.here", "audit.there"}
@@ -92,7 +92,7 @@ def test_no_folder_of_the_large_packages_has_more_than_twenty_modules() -> None:
     assert len(folders) > 20
 
 
-def test_every_package_has_an_entry_in_the_import_table() -> None:
+def test_every_package_has_an_entry_in_the_table_of_allowed_imports() -> None:
     assert {source.package for source in SOURCES} == set(layout.MAY_IMPORT)
 
 
@@ -100,7 +100,7 @@ def test_every_product_module_has_a_docstring() -> None:
     assert complaints(layout.modules_without_docstring, PRODUCT) == []
 
 
-def test_module_without_a_docstring_is_reported() -> None:
+def test_layout_lint_reports_module_without_a_docstring() -> None:
     assert layout.modules_without_docstring(actor("# why\nimport ast\n")) == ["actors/bad.py: has no docstring"]
 
 
@@ -108,7 +108,7 @@ def test_no_product_file_exceeds_700_lines() -> None:
     assert complaints(layout.files_too_long, PRODUCT) == []
 
 
-def test_file_over_700_lines_is_reported() -> None:
+def test_layout_lint_reports_file_over_700_lines() -> None:
     assert layout.files_too_long(actor("x = 1\n" * 700)) == []
     assert layout.files_too_long(actor("x = 1\n" * 701)) == ["actors/bad.py: 701 lines, more than 700"]
 
@@ -122,7 +122,7 @@ def test_actors_depend_on_nothing_but_their_messages_and_ports() -> None:
     ] == []
 
 
-def test_every_io_exception_for_runtime_and_ports_is_needed() -> None:
+def test_every_exemption_from_the_no_io_rule_for_actor_modules_is_needed() -> None:
     needed = {
         source.path: frozenset(what for what, _ in layout.touches_of_the_world(source))
         for source in ACTORS
@@ -148,15 +148,15 @@ def test_every_io_exception_for_runtime_and_ports_is_needed() -> None:
         ("pykka.ActorRegistry.stop_all()", "ActorRegistry"),
     ],
 )
-def test_actor_that_does_io_is_reported(text: str, what: str) -> None:
+def test_layout_lint_reports_actor_that_does_io(text: str, what: str) -> None:
     assert touched(text) == [what]
 
 
-def test_seeded_generator_and_dict_lookup_count_as_pure() -> None:
+def test_layout_lint_counts_a_seeded_generator_and_a_dict_lookup_as_free_of_side_effects() -> None:
     assert touched("from random import Random\ngenerator = Random(1)\nvalue = values.get(key, '')") == []
 
 
-def test_messages_are_frozen_slotted_and_keyword_only() -> None:
+def test_actor_messages_are_frozen_slotted_and_keyword_only() -> None:
     assert complaints(layout.messages_that_are_not_plain_data, MESSAGES) == []
     assert any("(Message):" in source.text for source in MESSAGES)
 
@@ -176,12 +176,12 @@ def test_messages_are_frozen_slotted_and_keyword_only() -> None:
         ("class Call(msgspec.Struct, kw_only=True): ...\n", "1: Call lacks frozen"),
     ],
 )
-def test_message_that_is_not_plain_data_is_reported(text: str, complaint: str) -> None:
+def test_layout_lint_reports_message_that_is_not_plain_data(text: str, complaint: str) -> None:
     source = Source(path="messages/bad.py", text=text)
     assert layout.messages_that_are_not_plain_data(source) == [f"messages/bad.py:{complaint}"]
 
 
-def test_every_actor_receives_by_one_exhaustive_match() -> None:
+def test_every_actor_dispatches_its_messages_by_one_exhaustive_match_statement() -> None:
     assert complaints(layout.handlers_that_do_more_than_match, ACTORS) == []
     assert sum(len(layout.handlers(source)) for source in ACTORS) >= 6
 
@@ -197,11 +197,11 @@ def test_every_actor_receives_by_one_exhaustive_match() -> None:
         "match message:\n    case _:\n        assert_never(message)\nself._count += 1",
     ],
 )
-def test_handler_that_is_not_one_exhaustive_match_is_reported(body: str) -> None:
+def test_layout_lint_reports_handler_that_is_not_one_exhaustive_match(body: str) -> None:
     assert len(layout.handlers_that_do_more_than_match(handler(body))) == 1
 
 
-def test_handler_with_a_docstring_and_one_exhaustive_match_is_allowed() -> None:
+def test_layout_lint_allows_handler_with_a_docstring_and_one_exhaustive_match() -> None:
     body = '"""Note."""\nmatch message:\n    case Note():\n        pass\n    case _:\n        assert_never(message)'
     assert layout.handlers_that_do_more_than_match(handler(body)) == []
 

@@ -239,7 +239,7 @@ def test_client_fails_over_from_a_frozen_node_while_its_request_is_blocked(stage
     assert stage.cluster.now - started < 1.5
 
 
-def test_frozen_node_is_not_tried_again_while_the_others_elect_a_leader(stage, app) -> None:
+def test_client_does_not_retry_a_frozen_node_while_the_others_elect_a_leader(stage, app) -> None:
     frozen, others = app.node, [node for node in stage.cluster.nodes.values() if node is not app.node]
     frozen.paused_until = stage.cluster.now + 100
     for node in others:

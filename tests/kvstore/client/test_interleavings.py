@@ -24,7 +24,7 @@ def test_pipeline_of_another_user_than_default_executes_in_that_users_session(st
     assert app.call("INCR n", "INCR n") == [3, 4]
 
 
-def test_session_is_not_used_again_after_the_reply_to_its_closing_was_lost(stage) -> None:
+def test_client_does_not_reuse_a_session_after_the_reply_to_its_closing_was_lost(stage) -> None:
     app = stage.application()
     app.call(["RPUSH", "q", "x" * 5000], "LPOP q")  # the idle connection closes its session to free this reply
     app.drops_replies = True
@@ -57,7 +57,7 @@ def test_subscriber_gets_no_resume_position_after_a_snapshot_made_its_node_skip_
     assert [reply for reply in replies if reply[1:2].isdigit() and reply[:1] == b"+"] == []
 
 
-def test_reply_that_looks_like_a_message_completes_its_request_in_resp3(stage) -> None:
+def test_client_does_not_mistake_a_resp3_reply_that_looks_like_a_pubsub_message_for_a_push(stage) -> None:
     app = stage.application()
     app.call("HELLO 3", "RPUSH list message news text", "SUBSCRIBE news")
     assert app.call("LRANGE list 0 -1", "LLEN list") == [["message", "news", "text"], 3]
@@ -93,7 +93,7 @@ ATTACHED = b"+OK\r\n$0\r\n\r\n"
 
 
 @pytest.mark.parametrize("end", [notices.MOVE, "-UNKNOWN leader lost\r\n"])
-def test_time_spent_on_a_slow_first_request_does_not_count_as_an_outage(end) -> None:
+def test_client_does_not_count_the_time_of_a_slow_first_request_towards_its_outage_timeout(end) -> None:
     node = ScriptedTransport()
     node.core.submit([["INCR", "n"]], 0.0)
     node.core.received(ATTACHED, 0.0)
@@ -107,7 +107,7 @@ def test_time_spent_on_a_slow_first_request_does_not_count_as_an_outage(end) -> 
     assert (node.delivered, b"RESULT" in node.sent[-1]) == ([b":1\r\n"], True)
 
 
-def test_refused_connections_do_not_lengthen_the_wait_for_a_frozen_node() -> None:
+def test_refused_connections_do_not_lengthen_the_clients_wait_for_a_frozen_node() -> None:
     node = ScriptedTransport()
     node.core.submit([["GET", "n"]], 0.0)
     for second in range(1, 5):

@@ -26,7 +26,7 @@ def app(stage, spare):
     return app
 
 
-def test_time_limit_ends_a_request_and_leaves_the_silent_node(stage, app) -> None:
+def test_client_time_limit_ends_a_request_and_moves_the_client_off_the_silent_node(stage, app) -> None:
     first, started = app.nodes.current, stage.cluster.now
     app.holds_requests = True
     app.submit("INCR n", "SELECT 1", limit_s=0.2)
@@ -35,14 +35,16 @@ def test_time_limit_ends_a_request_and_leaves_the_silent_node(stage, app) -> Non
     assert app.nodes.current != first
 
 
-def test_time_limit_excludes_the_blocking_time_and_ends_with_its_request(stage, app) -> None:
+def test_client_time_limit_excludes_the_blocking_time_and_ends_with_its_request(stage, app) -> None:
     app.submit("BLPOP q 3", limit_s=0.2)
     assert app.take(1) == [None]
     stage.cluster.run(1.0)
     assert app.call("INCR n") == 1
 
 
-def test_next_connection_continues_an_abandoned_session_and_fences_its_request(stage, app, spare) -> None:
+def test_next_pooled_connection_reuses_an_abandoned_session_and_its_late_request_does_not_execute(
+    stage, app, spare
+) -> None:
     app.holds_requests = True
     app.submit("INCR n")
     app.core.abandon()
@@ -53,7 +55,7 @@ def test_next_connection_continues_an_abandoned_session_and_fences_its_request(s
     assert (second.call("GET n"), len(stage.keyspace.sessions.records)) == ("10", 1)
 
 
-def test_abandoned_wait_takes_no_element_from_the_next_connection(stage, app, spare) -> None:
+def test_abandoned_blocking_pop_takes_no_element_from_the_next_pooled_connection(stage, app, spare) -> None:
     app.submit("BLPOP q 0")
     stage.cluster.run(0.5)
     app.held.append((app.node.name, app.connection, b""))  # the node does not notice the disconnect
@@ -65,7 +67,7 @@ def test_abandoned_wait_takes_no_element_from_the_next_connection(stage, app, sp
     assert second.take(1) == [["q", "a"]]
 
 
-def test_one_connection_frees_the_sessions_of_all(stage, app, spare) -> None:
+def test_one_pooled_connection_can_close_the_sessions_of_all_connections_of_its_pool(stage, app, spare) -> None:
     others = [stage.application(spare_sessions=spare) for _ in range(3)]
     for other in others:
         other.call("INCR n")
@@ -75,7 +77,7 @@ def test_one_connection_frees_the_sessions_of_all(stage, app, spare) -> None:
     assert (app.call(FREE_SESSIONS), len(stage.keyspace.sessions.records), spare) == ("OK", 0, [])
 
 
-def test_exception_from_a_signal_handler_closes_the_connection_instead_of_stalling_it(app) -> None:
+def test_exception_from_a_signal_handler_closes_the_client_connection_instead_of_stalling_it(app) -> None:
     def interrupt(_):
         raise KeyboardInterrupt
 
@@ -92,7 +94,7 @@ def test_lost_write_without_a_session_ends_a_pooled_connection_at_once(spare) ->
     assert (app.core.is_done, app.core.failure.in_doubt) == (True, 1)
 
 
-def test_connection_gives_up_once_every_certificate_was_rejected(stage) -> None:
+def test_client_gives_up_once_the_tls_certificate_of_every_node_was_rejected(stage) -> None:
     app = stage.application()
     app.submit("GET n")
     for _ in app.nodes.addresses:

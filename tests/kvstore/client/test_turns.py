@@ -11,7 +11,7 @@ def applications(stage, count, **options):
     return found
 
 
-def test_connections_attach_one_after_another_and_all_are_served() -> None:
+def test_proxy_connections_connect_to_the_cluster_in_turns_and_all_are_served() -> None:
     apps = applications(SessionStage(), 4)
     for app in apps:
         app.submit("INCR n")
@@ -20,7 +20,7 @@ def test_connections_attach_one_after_another_and_all_are_served() -> None:
     assert sorted(apps[each].take(1)[0] for each in (0, 2, 3)) == [1, 2, 3]
 
 
-def test_wait_for_a_turn_counts_towards_the_timeout() -> None:
+def test_time_that_a_proxy_connection_waits_in_line_to_connect_counts_towards_its_timeout() -> None:
     stage = SessionStage()
     apps = applications(stage, 3, timeout_s=2.0)
     for name in stage.cluster.nodes:
@@ -32,7 +32,7 @@ def test_wait_for_a_turn_counts_towards_the_timeout() -> None:
     assert stage.cluster.now - begun < 2.5
 
 
-def test_application_that_does_not_read_gives_up_its_turn() -> None:
+def test_proxy_client_that_does_not_read_does_not_keep_others_from_connecting_to_the_cluster() -> None:
     stage = SessionStage()
     stuck, other = applications(stage, 2)
     stuck.drops_replies = True

@@ -25,7 +25,7 @@ COMMANDS = """
 
 @pytest.mark.parametrize("rig", [{"base_every_s": 8}], indirect=True)
 @pytest.mark.parametrize("variant", range(3))
-def test_restore_to_every_index_and_time_equals_the_state_there(rig, variant, monkeypatch) -> None:
+def test_archive_restore_to_every_index_and_time_equals_the_state_at_that_point(rig, variant, monkeypatch) -> None:
     monkeypatch.setattr(log_sender, "REPLY_BYTES", 1)
     monkeypatch.setattr("storage.stored_log.ROWS_MAX", 3)
     random, node, times = Random(variant), rig.node, {}
@@ -51,7 +51,7 @@ def test_restore_to_every_index_and_time_equals_the_state_there(rig, variant, mo
     assert rig.warnings == []
 
 
-def test_restore_to_a_time_at_which_the_archiver_was_down(rig) -> None:
+def test_archive_restores_to_a_time_at_which_the_archiver_was_down(rig) -> None:
     kept = rig.node.run("SET", "kept", "1")
     rig.node.now_ms += 5000
     rig.node.run("FLUSHALL")
@@ -61,7 +61,7 @@ def test_restore_to_a_time_at_which_the_archiver_was_down(rig) -> None:
     assert rig.state(AtTime(flushed_ms - 1000)) == rig.node.states[kept] != rig.state()
 
 
-def test_restored_snapshot_has_the_terms_of_its_entries(rig) -> None:
+def test_snapshot_restored_from_an_archive_has_the_terms_of_its_entries(rig) -> None:
     rig.node.run("SET", "a", "1")
     rig.node.elect()
     rig.tick()
@@ -70,7 +70,7 @@ def test_restored_snapshot_has_the_terms_of_its_entries(rig) -> None:
     assert (state.last.index, state.last.term) == (3, 2)
 
 
-def test_archive_has_no_sessions_and_no_messages(rig) -> None:
+def test_archive_has_no_client_sessions_and_no_published_messages(rig) -> None:
     changes = (("k/0.0/a", "s2::b"), ("s/id", "1 1 a secret"), ("p/0/news", "secret"))
     rig.node.commit(Entry(term=1, batch=Batch(changes=changes, answers=(), unix_ms=rig.node.now_ms + 1)))
     rig.tick()
@@ -80,7 +80,7 @@ def test_archive_has_no_sessions_and_no_messages(rig) -> None:
     assert rig.state() == {"k/0.0/a": "s2::b"}
 
 
-def test_time_in_a_gap_is_refused_with_the_nearest_possible_ones(rig) -> None:
+def test_restore_refuses_a_time_in_an_archive_gap_and_names_the_nearest_possible_ones(rig) -> None:
     node = rig.node
     before = node.run("SET", "a", "1")
     rig.tick()
@@ -103,7 +103,7 @@ def test_time_in_a_gap_is_refused_with_the_nearest_possible_ones(rig) -> None:
     assert main(["verify", str(rig.archive)]) == 0
 
 
-def test_time_outside_the_archive_is_refused(rig) -> None:
+def test_restore_refuses_time_outside_the_archive(rig) -> None:
     with pytest.raises(BackupError, match=f"latest possible is --until {time_text(rig.node.now_ms)}"):
         rig.state(AtTime(rig.node.now_ms + 1))
     with pytest.raises(BackupError, match=r"earliest possible is --until 2027-01-01T00:00:01\.000Z"):
@@ -124,7 +124,7 @@ def test_fraction_of_a_unix_time_is_read_as_milliseconds() -> None:
     assert parse_target("@1798278060.25") == AtTime(1_798_278_060_250)
 
 
-def test_newest_state_is_refused_until_a_gap_has_its_base_backup(rig) -> None:
+def test_restore_refuses_the_newest_state_until_an_archive_gap_has_its_base_backup(rig) -> None:
     rig.node.run("SET", "a", "1")
     rig.node.compact()
     rig.tick(with_bases=False)
@@ -132,7 +132,7 @@ def test_newest_state_is_refused_until_a_gap_has_its_base_backup(rig) -> None:
         rig.state()
 
 
-def test_time_near_an_entry_without_a_time_is_refused(rig, capsys) -> None:
+def test_restore_refuses_a_time_near_a_log_entry_without_a_timestamp(rig, capsys) -> None:
     node = rig.node
     before = node.run("SET", "a", "1")
     known_ms = node.now_ms
@@ -149,7 +149,7 @@ def test_time_near_an_entry_without_a_time_is_refused(rig, capsys) -> None:
     assert f"before {time_text(known_ms + 5105)}  {flush} " in capsys.readouterr().out
 
 
-def test_data_of_a_newer_release_is_refused(rig, monkeypatch) -> None:
+def test_restore_refuses_archived_data_of_a_newer_release(rig, monkeypatch) -> None:
     raised = Configuration(members=(Member(node="0001"),), next=2, version=NEWEST + 1)
     rig.node.commit(Entry(term=1, configuration=raised))
     rig.tick(with_bases=False)
@@ -171,7 +171,7 @@ def test_data_of_a_newer_release_is_refused(rig, monkeypatch) -> None:
         "@1798278060000",
     ],
 )
-def test_time_is_read_in_its_usual_spellings(text) -> None:
+def test_restore_time_is_parsed_in_its_usual_formats(text) -> None:
     assert str(parse_target(text)) == "2026-12-26T09:41:00.000Z"
 
 
@@ -187,12 +187,14 @@ def test_time_is_read_in_its_usual_spellings(text) -> None:
         ),
     ],
 )
-def test_invalid_time_is_refused(text, error) -> None:
+def test_invalid_restore_time_is_refused(text, error) -> None:
     with pytest.raises(BackupError, match=error):
         parse_target(text)
 
 
-def test_catalog_leads_from_a_flush_to_a_restore_and_an_export(rig, tmp_path, capsys, monkeypatch) -> None:
+def test_archive_catalog_finds_a_flushall_so_that_restore_and_export_can_stop_before_it(
+    rig, tmp_path, capsys, monkeypatch
+) -> None:
     monkeypatch.setenv("TYPED_RAFT_ADDRESS", "127.0.0.1:1")
     rig.node.run("MSET", "user:1", "Ann", "user:2", "Bob", "other", "x")
     rig.node.run("SET", "short", "x", "PX", "900", db=3)
@@ -220,7 +222,7 @@ def test_catalog_leads_from_a_flush_to_a_restore_and_an_export(rig, tmp_path, ca
     assert [json.loads(line)["value"] for line in capsys.readouterr().out.splitlines()] == ["Ann", "Bob"]
 
 
-def test_base_backup_is_an_ordinary_backup(rig, tmp_path, capsys) -> None:
+def test_base_backup_of_an_archive_is_an_ordinary_backup(rig, tmp_path, capsys) -> None:
     rig.node.run("SET", "a", "1")
     rig.tick(3600)
     base = str(rig.files("base-*")[-1])

@@ -117,20 +117,20 @@ def wait_until_blocked(plain, count=1):
     ],
     ids=["command", "pipeline", "transaction", "script"],
 )
-def test_request_whose_reply_is_lost_executes_once(stage, store, link, plain, word, send, expected):
+def test_python_client_executes_a_request_once_if_its_reply_is_lost(stage, store, link, plain, word, send, expected):
     link.loses_reply_to = word
     assert stage(send(store)) == expected
     assert (plain.get("n"), link.loses_reply_to) == (b"1", None)
 
 
-def test_blocked_request_leaves_a_frozen_node_for_a_discovered_one(stage, store, link, plain):
+def test_python_client_moves_a_blocked_request_from_a_frozen_node_to_a_discovered_one(stage, store, link, plain):
     link.freezes_after = b"BLPOP"
     threading.Thread(target=lambda: link.frozen.wait(60) and plain.rpush("jobs", "a", "b")).start()
     assert list(stage(store.blpop(["jobs"], 0))) == [b"jobs", b"a"]
     assert plain.lrange("jobs", 0, -1) == [b"b"]
 
 
-def test_subscriber_leaves_a_frozen_node_and_gets_each_message_once(stage, store, link, plain):
+def test_python_subscriber_fails_over_from_a_frozen_node_and_gets_each_message_once(stage, store, link, plain):
     subscriber = store.pubsub()
     stage(subscriber.subscribe("other"))
     stage(subscriber.subscribe("news"))
@@ -146,7 +146,7 @@ def test_subscriber_leaves_a_frozen_node_and_gets_each_message_once(stage, store
     close(stage, subscriber)
 
 
-def test_time_limit_ends_a_request_and_the_next_one_uses_another_node(stage, store, link):
+def test_python_client_ends_a_request_at_its_time_limit_and_uses_another_node_for_the_next(stage, store, link):
     link.frozen.set()
     with pytest.raises(NoReplyError, match=r"no reply within 0\.1 s"), time_limit(0.1):
         stage(store.incr("n"))
@@ -156,7 +156,9 @@ def test_time_limit_ends_a_request_and_the_next_one_uses_another_node(stage, sto
     assert stage(store.incr("n")) == 11
 
 
-def test_outage_gives_unavailable_for_a_transaction_and_unknown_for_a_pipeline_executed_in_part(stage, store, link):
+def test_outage_raises_unavailable_for_a_transaction_and_an_unknown_outcome_for_a_partly_run_pipeline(
+    stage, store, link
+):
     link.freezes_after = b"MULTI"
     with pytest.raises(UnavailableError), time_limit(0.1):
         stage(store.pipeline().incr("n").execute())
@@ -168,7 +170,7 @@ def test_outage_gives_unavailable_for_a_transaction_and_unknown_for_a_pipeline_e
         stage(second.pipeline(transaction=False).incr("n").select(0).echo("x").execute())
 
 
-def test_value_above_the_limit_is_refused_and_a_large_one_arrives_whole(stage, store):
+def test_python_client_gets_an_error_for_an_oversized_value_and_transfers_a_large_one_whole(stage, store):
     value = bytes(range(256)) * 2**14
     with pytest.raises(redis.ResponseError, match="invalid bulk length"):
         stage(store.set("large", value * 3))
@@ -177,7 +179,7 @@ def test_value_above_the_limit_is_refused_and_a_large_one_arrives_whole(stage, s
     assert stage(store.incr("n")) == 1
 
 
-def test_close_frees_the_sessions_of_all_connections(stage, store, link, plain, monkeypatch):
+def test_closing_the_python_client_frees_the_sessions_of_all_its_connections(stage, store, link, plain, monkeypatch):
     monkeypatch.setattr(f"{type(store).__module__}.FREEING_TIMEOUT_S", 60)
     singles = [store.client() for _ in range(3)]
     for single in singles:
@@ -191,13 +193,15 @@ def test_close_frees_the_sessions_of_all_connections(stage, store, link, plain, 
         close(stage, single)
 
 
-def test_close_leaves_the_sessions_to_expire_instead_of_waiting_for_a_failover(stage, store, link, plain):
+def test_closing_the_python_client_lets_its_sessions_expire_instead_of_waiting_for_a_failover(
+    stage, store, link, plain
+):
     link.frozen.set()
     close(stage, store)
     assert open_sessions(link, plain) == 1
 
 
-def test_reconnecting_does_not_open_more_sessions(stage, store, link):
+def test_python_client_reuses_its_session_when_it_reconnects(stage, store, link):
     single = store.client()
     for _ in range(3):
         stage(single.incr("n"))
@@ -220,7 +224,7 @@ def test_cancelled_blpop_takes_no_later_element_even_if_its_node_does_not_notice
     asyncio.run(main())
 
 
-def test_another_thread_subscribes_and_closes_while_one_waits_for_messages(link, plain):
+def test_another_thread_can_subscribe_and_close_a_pubsub_client_while_one_waits_for_messages(link, plain):
     with typed_raft.connect(link.address) as store:
         subscriber, received, arrived = store.pubsub(), [], threading.Semaphore(0)
         subscriber.subscribe("first")
@@ -300,7 +304,7 @@ store.incr("n")
 
 
 @pytest.mark.parametrize("name", PROGRAMS)
-def test_parent_and_child_each_use_one_session_and_free_it_at_exit(link, plain, name):
+def test_parent_and_forked_child_each_use_one_client_session_and_free_it_at_exit(link, plain, name):
     program = (
         "import asyncio, multiprocessing, os, sys, threading, typed_raft.client.failover\n"
         f"typed_raft.client.failover.FREEING_TIMEOUT_S = 60\nimport typed_raft.asyncio\n{PROGRAMS[name]}"

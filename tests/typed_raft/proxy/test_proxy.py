@@ -115,7 +115,7 @@ def test_proxy_stores_and_pops_the_largest_value_as_the_first_request(proxy) -> 
         assert store.brpop(["big"]) == (b"big", value)
 
 
-def test_client_that_sends_too_large_a_value_reads_the_reason(proxy) -> None:
+def test_proxy_client_that_sends_too_large_a_value_can_read_the_error_reply(proxy) -> None:
     with client_of(proxy) as store, pytest.raises(redis.ResponseError, match="Protocol error"):
         store.set("huge", b"x" * 20_000_000)
 
@@ -163,7 +163,7 @@ def test_proxy_finishes_an_open_transaction_on_sigterm_and_removes_its_unix_sock
         replies.close()
 
 
-def test_sighup_drains_like_sigterm(single) -> None:
+def test_proxy_shuts_down_gracefully_on_sighup_as_on_sigterm(single) -> None:
     with LocalProxy(single.addresses) as proxy:
         os.kill(proxy.pid, signal.SIGHUP)
         wait_until(lambda: "Stopping: finishing the requests" in proxy.log)
@@ -224,7 +224,7 @@ def test_proxy_exits_with_2_and_the_cause_for_invalid_options(arguments, cause, 
     assert (proxy_command.main(arguments.split()), cause in capfd.readouterr().err) == (2, True)
 
 
-def test_toml_octal_is_not_misread_as_a_mode_that_opens_the_socket_to_all(tmp_path, capfd) -> None:
+def test_proxy_refuses_a_toml_octal_socket_mode_instead_of_misreading_it(tmp_path, capfd) -> None:
     (tmp_path / "proxy.toml").write_text('nodes = ["127.0.0.1:7001"]\nsocket = "/missing/s"\nsocket-mode = 0o660\n')
     code = proxy_command.main(["--config", str(tmp_path / "proxy.toml")])
     assert (code, "write it as 660" in capfd.readouterr().err) == (2, True)

@@ -100,7 +100,9 @@ def run(scenario):
 
 @pytest.mark.parametrize("timeouts", [1, 2])
 @pytest.mark.parametrize(("result", "reply", "runs"), [(EXECUTED, b"-UNKNOWN ", 1), (NOT_EXECUTED, b":7\r\n", 2)])
-def test_resend_executes_only_if_the_first_attempt_did_not(timeouts, result, reply, runs) -> None:
+def test_proxy_executes_a_write_resent_by_a_client_only_if_the_first_attempt_did_not_execute(
+    timeouts, result, reply, runs
+) -> None:
     async def scenario(setup):
         for _ in range(timeouts):
             await setup.leave(b"INCR n\r\n")
@@ -115,7 +117,7 @@ def test_resend_executes_only_if_the_first_attempt_did_not(timeouts, result, rep
     run(scenario)
 
 
-def test_late_resend_is_refused_once() -> None:
+def test_proxy_replies_unknown_once_to_a_write_that_a_client_resends_too_late() -> None:
     async def scenario(setup):
         await setup.leave(b"INCR n\r\n")
         setup.fail_over(EXECUTED)
@@ -125,7 +127,7 @@ def test_late_resend_is_refused_once() -> None:
     assert run(scenario) == [b"-UNKNOWN", b":7"]
 
 
-def test_another_request_does_not_wait_for_an_abandoned_write() -> None:
+def test_proxy_does_not_make_a_different_request_wait_for_the_write_of_a_disconnected_client() -> None:
     async def scenario(setup):
         await setup.leave(b"INCR n\r\n")
         reader, _ = await setup.send(b"INCR other\r\n")
@@ -134,7 +136,7 @@ def test_another_request_does_not_wait_for_an_abandoned_write() -> None:
     assert run(scenario) == b":7\r\n"
 
 
-def test_write_of_a_client_that_sends_and_leaves_at_once_survives_a_failover() -> None:
+def test_proxy_completes_a_write_across_a_failover_although_its_client_disconnected_at_once() -> None:
     async def scenario(setup):
         await setup.leave(b"INCR n\r\n", ticks=0)
         setup.fail_over(NOT_EXECUTED)
@@ -144,7 +146,7 @@ def test_write_of_a_client_that_sends_and_leaves_at_once_survives_a_failover() -
     assert run(scenario) == ([["INCR", "n"]] * 2, [])
 
 
-def test_abandoned_write_is_kept_until_shortly_after_its_outcome_is_known() -> None:
+def test_proxy_remembers_the_write_of_a_disconnected_client_until_shortly_after_its_outcome_is_known() -> None:
     writes = AbandonedWrites()
     assert writes.add([["GET", "n"]]) is None
     write = writes.add([["INCR", "n"]])

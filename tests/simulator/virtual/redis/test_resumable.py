@@ -16,7 +16,7 @@ from simulator.virtual.redis.resumable.application_socket import NO_ERROR
 CONFIG = SCENARIOS["exactly-once"].config
 
 
-def test_built_in_scenario_makes_clients_move_and_fetch_lost_replies(monkeypatch) -> None:
+def test_built_in_session_scenario_makes_clients_fail_over_and_fetch_lost_replies(monkeypatch) -> None:
     seen, received = Counter(), ResumableConnection.received
 
     def count(core, data, now) -> None:
@@ -30,19 +30,19 @@ def test_built_in_scenario_makes_clients_move_and_fetch_lost_replies(monkeypatch
     assert set(+seen) == {b"MOVE", b"ALIVE", b"REPLAY", "recovered"}
 
 
-def test_client_that_gives_up_before_its_timeout_is_a_finding(monkeypatch) -> None:
+def test_simulator_flags_a_session_client_that_gives_up_before_its_timeout(monkeypatch) -> None:
     init = ResumableConnection.__init__
     monkeypatch.setattr(ResumableConnection, "__init__", lambda *arguments, **_: init(*arguments, timeout_s=0.2))
     assert simulate(CONFIG, 1).findings[0].rule == NO_ERROR
 
 
 @pytest.mark.sweep
-def test_trail_with_sessions_in_its_snapshots_is_verified(tmp_path) -> None:
+def test_audit_trail_with_client_sessions_in_its_snapshots_passes_verification(tmp_path) -> None:
     config = replace(CONFIG, lifetime=3, requests=20, extra_events=CONFIG.extra_events[:1])
     assert simulate(config, 1, trails=tmp_path).findings == ()
     assert verify(read(tmp_path)).code == HELD
 
 
-def test_resumable_clients_require_disks() -> None:
+def test_scenario_with_session_clients_requires_durable_replicas() -> None:
     with pytest.raises(ConfigError, match=r"`redis\.resumable` requires `durable`"):
         parse(b'{"lifetime": 5, "replicas": 3, "requests": 20, "redis": {"resumable": 50}}', "x.json")
