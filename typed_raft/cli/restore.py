@@ -149,7 +149,10 @@ def _restore(parsed: argparse.Namespace) -> str:
         not directory.is_dir() or any(path.name not in _IGNORED for path in directory.iterdir())
     ):
         raise ClusterError(f"{directory} is not empty; use a new directory.")
-    keys, start = KeyCounter(), f"Start the node with: typed-raft start {quoted(directory)}"
+    keys = KeyCounter()
+    start = (
+        f"A password from --password-file is not restored. Start the node with: typed-raft start {quoted(directory)}"
+    )
     if parsed.file is None:
         with open_newest_image(parsed.old, incomplete=parsed.incomplete) as image:
             restore_into(directory, image.last, keys.among(image.rows), image.version)
