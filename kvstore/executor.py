@@ -28,6 +28,7 @@ from kvstore.keyspace.memory_limit import MAXMEMORY, hard_limit, limit_of
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, STRING, database_of
 from kvstore.lua.engine import ACL_CHECK
 from kvstore.lua.runner import SIMULATED, ScriptRunner
+from kvstore.objects import NO_OBJECTS, MethodHost
 from kvstore.resp import replies
 from kvstore.resp.replies import OK, Protocol, TooLargeError
 from kvstore.work import BYTES_PER_UNIT, WORK
@@ -169,6 +170,7 @@ class BatchExecutor:
         uncertainty_ms: int = 0,
         subscribers: SubscriberCounts = NO_SUBSCRIBERS,
         scripts: ScriptRunner = SIMULATED,
+        objects: MethodHost = NO_OBJECTS,
         replicas: int = 0,
         missing_keys: MissingKeys | None = None,
     ) -> None:
@@ -180,6 +182,7 @@ class BatchExecutor:
         self._context.subscribers = subscribers
         self._context.replicas = replicas
         self._context.script_runner = scripts
+        self._context.objects = objects
         self._users = keyspace.users
         self._are_users_changed = False
         """True if the last call may have changed the ACL users."""

@@ -7,6 +7,7 @@ from actors.runtime.threads import Runtime
 from actors.wiring import Addresses, Replica
 from kvstore.gateway.actor import Gateway
 from kvstore.gateway.ports import Connections
+from kvstore.objects import MethodHost
 from kvstore.session.auth import PasswordHash
 from kvstore.session.node_port import NodePort
 from kvstore.store.actor import Store
@@ -41,6 +42,7 @@ class ServingActors:
         password: bytes | PasswordHash | None = None,
         memory_max: int | None = None,
         script_time_limit_ms: int | None = None,
+        objects: MethodHost | None = None,
         stopwatch: Callable[[], float] | None = None,
     ) -> None:
         self._stopwatch: Final = stopwatch
@@ -50,6 +52,7 @@ class ServingActors:
         self._password: Final = password
         self._memory_max: Final = memory_max
         self.script_time_limit_ms: Final = script_time_limit_ms
+        self._objects: Final = objects
 
     def __call__(self, runtime: Runtime, replica: Replica, to: Addresses) -> None:
         """Spawn the store and the gateway, and bind their addresses in `to`."""
@@ -74,6 +77,7 @@ class ServingActors:
                 timer=runtime.timer(timer),
                 memory_max=self._memory_max,
                 script_time_limit_ms=self.script_time_limit_ms,
+                objects=self._objects,
                 initial_voters=len(replica.peers) + 1,
             )
             return self.store

@@ -9,7 +9,7 @@ import sys
 import threading
 import time
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, Never, assert_never
@@ -22,6 +22,7 @@ from actors.runtime.logical_clock import LogicalClock
 from actors.settings import CLUSTER, Settings
 from actors.wiring import Replica, wire
 from kvstore.lua.runner import TIME_LIMIT_MS
+from kvstore.objects import MethodHost, RecordingHost
 from kvstore.session.auth import hash_of
 from kvstore.wiring import DETACHABLE, ServingActors
 from messages.address import Address
@@ -130,6 +131,9 @@ class NodeOptions:
     metrics: MetricsEndpoint | None = None
     settings: Settings = SETTINGS
     script_time_limit_ms: int = TIME_LIMIT_MS
+    objects: MethodHost | None = None
+    classes: Callable[[], Mapping[str, str]] = dict
+    """A function that returns the digest of each replicated class's code, by class name."""
     hosts: InviteServiceFactory = lambda _join, _identity: NoInviteService()
     """Factory of the invitation service; the default refuses all invitations."""
 
@@ -371,6 +375,10 @@ class NodeProcess:
     def _wire(self, runtime: MonitoredRuntime, network: Network) -> None:
         """Build and connect the actors; with `--trail full`, wrap them so that every message is recorded."""
         requests, commits = RequestProbe(network.connections), CommitProbe(self._on_leadership)
+        recorder, objects = None, self._options.objects
+        if self._trail is not None and self._options.trail == "full":
+            recorder = Recorder(self._trail, node=self._identity.node, clock=now, logical_clock=self._clock)
+            objects = objects and RecordingHost(objects, recorder.did)
         self._info.serving = serving = ServingActors(
             process=self._process,
             connections=requests,
@@ -378,6 +386,7 @@ class NodeProcess:
             password=self._options.password,
             memory_max=self._options.memory_max,
             script_time_limit_ms=self._options.script_time_limit_ms,
+            objects=objects,
             stopwatch=now,
         )
         application = commits.around(serving)
@@ -397,8 +406,7 @@ class NodeProcess:
             framing=TCP,
             superior=self,
         )
-        if self._trail is not None and self._options.trail == "full":
-            recorder = Recorder(self._trail, node=self._identity.node, clock=now, logical_clock=self._clock)
+        if recorder is not None:
             self._consensus = wire_recorded(
                 runtime, replica, network, recorder, started_at=now(), application=application
             )
@@ -480,6 +488,7 @@ class NodeProcess:
             self._log.say,
         )
         admin.health = health.cluster
+        health.classes = self._options.classes
         health.archived_at = lambda: backups.archived_at
         self._info.monitor = Monitor(sources, health, core_query, build, lambda: runtime.stuck)
 

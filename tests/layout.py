@@ -41,6 +41,7 @@ LAYERS: Mapping[str, tuple[str, ...]] = {
         "rdb",
         "keyspace",
         "lua",
+        "objects",
         "execution",
         "commands",
         "executor",

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from util.installation import ROOT as _ROOT
+from util.installation import load_module as _load_module
 from util.lazy_imports import lazy_attributes as _lazy_attributes
 from util.version import VERSION
 
@@ -27,13 +28,21 @@ __all__ = [
     "LockCancelledError",
     "LockLostError",
     "LockTimeoutError",
+    "Map",
     "NoReplyError",
+    "Node",
+    "NodeError",
+    "ObjectError",
+    "RemoteError",
+    "Replicated",
     "UnavailableError",
     "UnknownOutcomeError",
     "Update",
     "Waiter",
+    "command",
     "connect",
     "ephemeral",
+    "query",
     "watch",
 ]
 
@@ -55,6 +64,10 @@ if TYPE_CHECKING:
     from typed_raft.client.mirror import Change, Item, Update
     from typed_raft.client.sync import Election, EphemeralKey, Lease, Lock, ephemeral, watch
     from typed_raft.client.sync_connection import connect
+    from typed_raft.embedded import Node, NodeError
+    from typed_raft.objects.errors import ObjectError, RemoteError
+    from typed_raft.objects.map import Map
+    from typed_raft.objects.replicated import Replicated, command, query
 else:  # a type checker that sees `__getattr__` accepts every misspelled name
     _client_attribute = _lazy_attributes(
         __name__,
@@ -73,10 +86,16 @@ else:  # a type checker that sees `__getattr__` accepts every misspelled name
             "typed_raft.client.mirror": ("Change", "Item", "Update"),
             "typed_raft.client.sync": ("Election", "EphemeralKey", "Lease", "Lock", "ephemeral", "watch"),
             "typed_raft.client.sync_connection": ("connect",),
+            "typed_raft.embedded": ("Node", "NodeError"),
+            "typed_raft.objects.errors": ("ObjectError", "RemoteError"),
+            "typed_raft.objects.map": ("Map",),
+            "typed_raft.objects.replicated": ("Replicated", "query"),
         },
     )
 
     def __getattr__(name: str) -> object:
+        if name == "command":  # both the decorator and the module of the command line
+            return _load_module("typed_raft.command")
         if name != "HOUSE":
             return _client_attribute(name)
         message = "typed_raft.HOUSE is deprecated: import from typed_raft, and start a replica with 'typed-raft node'"

@@ -12,6 +12,7 @@ import msgspec
 from audit.decoding.messages import UndecodableError, decoded
 from audit.reading.network.carried import network_content
 from audit.reading.records import Did, Record, Took
+from kvstore.objects import MethodRan
 from messages.codec import Rejection, decode, stamp_of
 from messages.entry import Entry
 from messages.framing import UNBOUNDED
@@ -153,10 +154,13 @@ _CALLS: Final[dict[tuple[str, str], Callable[[msgspec.Raw], object]]] = {
     ("storage", "install_snapshot"): msgspec.json.Decoder(InstalledSnapshot).decode,
     ("storage", "sync"): msgspec.json.Decoder(Synced).decode,
     ("storage", "sync_failed"): msgspec.json.Decoder(SyncFailed).decode,
+    ("objects", "call"): msgspec.json.Decoder(MethodRan).decode,
     ("timer", "set"): msgspec.json.Decoder(TimerSet).decode,
 }
 CALLS: Final = frozenset({("datagrams", "send"), *_CALLS})
-"""The (port, method) pairs that a trail records. A port is an actor's interface to the network, storage or a timer."""
+"""The (port, method) pairs that a trail records. A port is an actor's interface to the network, storage, a timer or
+the methods of replicated objects.
+"""
 
 
 def content_of(record: Record) -> object:

@@ -24,7 +24,15 @@ from audit.replaying.divergence import (
 )
 from audit.replaying.failure import Failure, failure_in, find_delivery
 from audit.replaying.local_replies import differ_only_in_local_replies
-from audit.replaying.replay import PortCall, Replay, ReplayError, SentMessage, is_admin_request, sync_failures
+from audit.replaying.replay import (
+    PortCall,
+    Replay,
+    ReplayError,
+    SentMessage,
+    is_admin_request,
+    method_results,
+    sync_failures,
+)
 
 D = TypeVar("D", SentMessage, PortCall)
 
@@ -100,7 +108,9 @@ def check_replay(trail: NodeTrail) -> ReplayResult:
     if trail.level != "full":
         return _not_run(trail, f"its trail is of level {trail.level!r}, which records no messages")
     try:
-        return _Comparison(trail, Replay(trail.opened, sync_failures(trail.records))).result()
+        return _Comparison(
+            trail, Replay(trail.opened, sync_failures(trail.records), method_results(trail.records))
+        ).result()
     except ReplayError as error:
         return _not_run(trail, str(error))
 

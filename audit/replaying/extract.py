@@ -17,8 +17,9 @@ from audit.reading.selection import add_directory, directory_of, read_replica_tr
 from audit.reading.trails import NodeTrail
 from audit.replaying.local_replies import differ_only_in_local_replies
 from audit.replaying.points import find_trail
-from audit.replaying.replay import Replay, is_admin_request
+from audit.replaying.replay import Replay, is_admin_request, method_results
 from audit.replaying.stage import Doings, group_by_receiver
+from kvstore.objects import MethodRan
 from util.program_name import quoted
 from util.text_files import STANDARD_STREAM
 
@@ -34,7 +35,7 @@ Exit code: 0 on success; 2 if the deliveries are missing or damaged, the output 
 
 _GATEWAY: Final = "gateway"
 _LOG_STORE: Final = "log_store"
-_PORTS: Final = frozenset({"datagrams", "storage", "timer"})
+_PORTS: Final = frozenset({"datagrams", "objects", "storage", "timer"})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -51,6 +52,8 @@ class DeliveryRange:
     restored: tuple[Took, ...]
     before: tuple[Took, ...]
     deliveries: tuple[tuple[Took, Doings], ...]
+    methods: Sequence[MethodRan] = ()
+    """The results of the store's calls of replicated objects."""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -109,7 +112,13 @@ def extract_range(trail: NodeTrail, actor: str, first: int, last: int | None) ->
     _check_numbers(trail.name, actor, [took.n for took in taken], first, end)
     _check_damage(trail, actor)
     restored = _restored(trail) if actor == _LOG_STORE else ()
-    replayed = _replayed(trail.opened, restored, taken[:end])
+    own = (
+        each
+        for each in trail.records
+        if isinstance(each.record, Did) and each.record.actor == actor and each.record.n <= end
+    )
+    methods = method_results(own)
+    replayed = _replayed(trail.opened, restored, taken[:end], methods)
     done = _completed(_recorded(trail, actor), replayed, len(taken), gaps=trail.has_gaps)
     if actor == _GATEWAY:
         _adopt_local_replies(done, replayed)
@@ -121,6 +130,7 @@ def extract_range(trail: NodeTrail, actor: str, first: int, last: int | None) ->
         restored=restored,
         before=tuple(taken[: first - 1]),
         deliveries=tuple((took, done[took.n]) for took in taken[first - 1 : end]),
+        methods=methods,
     )
 
 
@@ -178,11 +188,13 @@ def _recorded(trail: NodeTrail, actor: str) -> dict[int, Doings]:
     return found
 
 
-def _replayed(opened: Opened, restored: Sequence[Took], taken: Sequence[Took]) -> dict[int, Doings]:
+def _replayed(
+    opened: Opened, restored: Sequence[Took], taken: Sequence[Took], methods: Sequence[MethodRan]
+) -> dict[int, Doings]:
     """Replay the deliveries with the current code and return their output. An exception ends the replay early."""
     found: dict[int, Doings] = {took.n: {} for took in taken}
     with contextlib.suppress(Exception):  # the generated test will show the exception
-        replay = Replay(opened)
+        replay = Replay(opened, methods=methods)
         for took in restored:
             replay.restore(took.type, took.message)
         for took in taken:
@@ -241,6 +253,12 @@ def _source(stretch: DeliveryRange) -> Iterator[str]:
         yield ")"
         yield '"""Storage contents at start-up, as the messages that Consensus received."""'
         yield ""
+    if stretch.methods:
+        yield "METHODS: tuple[str, ...] = ("
+        yield from (f"    {msgspec.json.encode(each).decode()!a}," for each in stretch.methods)
+        yield ")"
+        yield '"""The results of the calls of replicated objects."""'
+        yield ""
     yield "BEFORE: tuple[tuple[str, str], ...] = ("
     yield from (f"    ({took.type!a}, {_json(took)})," for took in stretch.before)
     yield ")"
@@ -255,7 +273,8 @@ def _source(stretch: DeliveryRange) -> Iterator[str]:
     yield ""
     yield f"def test_{_identifier(stretch)}() -> None:"
     yield '    """The actor produces the recorded output."""'
-    yield f"    actor = ActorStage({stretch.actor!a}, OPENED, BEFORE{', RESTORED' if stretch.restored else ''})"
+    inputs = f"{', RESTORED' if stretch.restored else ''}{', methods=METHODS' if stretch.methods else ''}"
+    yield f"    actor = ActorStage({stretch.actor!a}, OPENED, BEFORE{inputs})"
     yield f"    for number, (kind, message, done) in enumerate(DELIVERIES, start={stretch.first}):"
     yield "        does = actor.take(kind, message)"
     yield '        assert does == done, f"delivery {number}"'

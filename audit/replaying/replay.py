@@ -14,6 +14,7 @@ from actors.wiring import Application, Replica, wire
 from audit.decoding.contents import SyncFailed, content_of
 from audit.decoding.messages import decoded
 from audit.reading.records import DISK, MEMORY, SYNCED_MEMORY, Did, Located, Opened, Took
+from kvstore.objects import MethodHost, MethodRan, ReplayedHost
 from messages.address import Address
 from messages.consensus import Restored, RestoredChunk
 from messages.entry import Entry
@@ -73,9 +74,12 @@ class Replay:
 
     `deliver` passes a recorded message to an actor and returns the actor's sends and port calls instead of performing
     them. `failures` maps log store delivery numbers to the disk errors to reproduce (see `sync_failures`).
+    `methods` has the results of the calls of replicated objects (see `method_results`).
     """
 
-    def __init__(self, opened: Opened, failures: Mapping[int, SyncFailed] | None = None) -> None:
+    def __init__(
+        self, opened: Opened, failures: Mapping[int, SyncFailed] | None = None, methods: Iterable[MethodRan] = ()
+    ) -> None:
         if opened.storage not in {MEMORY, SYNCED_MEMORY, DISK}:
             raise ReplayError(f"Storage {opened.storage!r} cannot be replayed by this version.")
         self.actors: Final[dict[str, object]] = {}
@@ -95,7 +99,8 @@ class Replay:
             storage=self.storage,
             framing=UDP if opened.process is msgspec.UNSET else UNBOUNDED,
         )
-        wire(self, replica, started_at=Instant(opened.at), application=_application(opened))
+        application = _application(opened, ReplayedHost(opened.node, methods, self._acted))
+        wire(self, replica, started_at=Instant(opened.at), application=application)
 
     def deliver(self, took: Took) -> tuple[SentMessage | PortCall, ...]:
         """Decode a recorded message and deliver it. Raises UndecodableError, or whatever the actor raises."""
@@ -164,7 +169,7 @@ class Replay:
         self._done.append(PortCall(port=port, call=call, value=_encoder.encode(value)))
 
 
-def _application(opened: Opened) -> Application | None:
+def _application(opened: Opened, objects: MethodHost) -> Application | None:
     """Return the store and gateway actors for a Redis server's trail, or None for a simulator-protocol replica."""
     if opened.process is msgspec.UNSET:
         return None
@@ -176,6 +181,7 @@ def _application(opened: Opened) -> Application | None:
         process=opened.process,
         connections=_Connections(),
         node=StubNode(),
+        objects=objects,
         password=None if opened.password_hash is msgspec.UNSET else PasswordHash(opened.password_hash),
         memory_max=None if opened.memory_max is msgspec.UNSET else opened.memory_max,
         script_time_limit_ms=None if opened.script_time_limit_ms is msgspec.UNSET else opened.script_time_limit_ms,
@@ -303,6 +309,12 @@ def sync_failures(records: Iterable[Located]) -> dict[int, SyncFailed]:
             if isinstance(content, SyncFailed):
                 failed[record.n] = content
     return failed
+
+
+def method_results(records: Iterable[Located]) -> list[MethodRan]:
+    """Return the recorded calls of replicated objects in order, skipping records that cannot be decoded."""
+    calls = (each.record for each in records if isinstance(each.record, Did) and each.record.port == "objects")
+    return [content for content in map(content_of, calls) if isinstance(content, MethodRan)]
 
 
 def _settings(recorded: Mapping[str, int]) -> Settings:

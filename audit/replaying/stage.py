@@ -8,6 +8,7 @@ import msgspec
 from audit.decoding.messages import decoded
 from audit.reading.records import Opened
 from audit.replaying.replay import PortCall, Replay, SentMessage
+from kvstore.objects import MethodRan
 
 Doings: TypeAlias = dict[str, list[tuple[str, str]]]
 """The output of one delivery, keyed by receiving actor (`log_store`) or port (`datagrams`, `storage`, `timer`).
@@ -32,7 +33,7 @@ class ActorStage:
 
     Messages to other actors and port calls are captured instead of performed. `before` lists `(class name, JSON)`
     messages that are delivered first. For a log store, `restored` gives the storage contents at start-up in the same
-    form.
+    form. For a store, `methods` has the JSON of the recorded calls of replicated objects.
     """
 
     def __init__(
@@ -41,9 +42,11 @@ class ActorStage:
         opened: str,
         before: Sequence[tuple[str, str]] = (),
         restored: Sequence[tuple[str, str]] = (),
+        methods: Sequence[str] = (),
     ) -> None:
         self._actor: Final = actor
-        self._replay: Final = Replay(msgspec.json.decode(opened, type=Opened))
+        results = [msgspec.json.decode(each, type=MethodRan) for each in methods]
+        self._replay: Final = Replay(msgspec.json.decode(opened, type=Opened), methods=results)
         for type_name, message in restored:
             self._replay.restore(type_name, msgspec.Raw(message.encode()))
         for type_name, message in before:

@@ -10,7 +10,7 @@ from audit.reading.records import Event, Took
 from audit.reading.trails import NodeTrail
 from audit.replaying.inspection import Plain, state_of
 from audit.replaying.points import Cut
-from audit.replaying.replay import Replay, ReplayError, StorageExtent, sync_failures
+from audit.replaying.replay import Replay, ReplayError, StorageExtent, method_results, sync_failures
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,7 +35,7 @@ def replay_to(trail: NodeTrail, cut: Cut) -> ReplicaState:
     if trail.level != "full":
         return _unknown(trail, f"its trail, of level {trail.level!r}, records no messages")
     try:
-        replay = Replay(trail.opened, sync_failures(trail.records))
+        replay = Replay(trail.opened, sync_failures(trail.records), method_results(trail.records))
     except ReplayError as error:
         return _unknown(trail, str(error).removesuffix("."))
     counts: Counter[str] = Counter()

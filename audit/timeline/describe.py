@@ -19,6 +19,7 @@ from audit.reading.network.carried import Carried, PrintedText
 from audit.reading.records import Did, Event, Opened, Record, Took
 from audit.timeline.describe_messages import describe_actor_message, describe_entries, describe_received, describe_sent
 from audit.timeline.describe_third_party import describe_observed
+from kvstore.objects import MethodRan
 from messages.codec import Rejection
 from messages.consensus import Inbound
 from messages.state_machine import Read
@@ -93,7 +94,7 @@ def _field(value: object) -> str:
     return text if len(text) <= _TEXT_SHOWN else f"{text[: _TEXT_SHOWN - 1]}…"
 
 
-def _content_words(content: object, relevant: Relevant) -> str:  # noqa: C901, PLR0911  # a case for each content
+def _content_words(content: object, relevant: Relevant) -> str:  # noqa: C901, PLR0911, PLR0912  # one case each
     match content:
         case Arrivals():
             return _batch(content.datagrams, _arrived_words, lambda each: relevant(each.message))
@@ -113,6 +114,8 @@ def _content_words(content: object, relevant: Relevant) -> str:  # noqa: C901, P
             return f"after {content.after}"
         case SyncFailed():
             return content.reason
+        case MethodRan():
+            return f"{content.method!a} {'fails' if content.result.is_error else 'returns'}"
         case TimerSet():
             return f"epoch {content.epoch}"
         case Undecodable():

@@ -20,10 +20,10 @@ _NAMES: Final[dict[Kind, str]] = {
         asking bitcount bitfield_ro bitpos cluster command dbsize dump echo exists expiretime geodist geohash geopos
         georadius_ro georadiusbymember_ro geosearch get getbit getrange hexists hexpiretime hget hgetall hkeys hlen
         hmget hpexpiretime hpttl hrandfield hscan hstrlen httl hvals info keys lcs lindex llen lpos lrange memory mget
-        object pexpiretime pfcount ping pttl pubsub raft randomkey role scan scard sdiff sentinel sinter sintercard
-        sismember slowlog smembers smismember sort_ro srandmember sscan strlen substr sunion time touch ttl type xinfo
-        xlen xpending xrange xrevrange zcard zcount zdiff zinter zintercard zlexcount zmscore zrandmember zrange
-        zrangebylex zrangebyscore zrank zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion
+        object ocall_ro pexpiretime pfcount ping pttl pubsub raft randomkey role scan scard sdiff sentinel sinter
+        sintercard sismember slowlog smembers smismember sort_ro srandmember sscan strlen substr sunion time touch ttl
+        type xinfo xlen xpending xrange xrevrange zcard zcount zdiff zinter zintercard zlexcount zmscore zrandmember
+        zrange zrangebylex zrangebyscore zrank zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion
     """,
     "blocking": "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin changes wait waitaof xread xreadgroup",
     "state": "auth discard hello monitor multi readonly readwrite reset select unwatch watch",

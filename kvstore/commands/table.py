@@ -20,6 +20,7 @@ from kvstore.commands.hyperloglog import HYPERLOGLOG
 from kvstore.commands.keys import DATABASE_COMMANDS, KEYS
 from kvstore.commands.lists import LISTS
 from kvstore.commands.scripting.functions import FUNCTIONS
+from kvstore.commands.scripting.objects import OBJECT_CALLS
 from kvstore.commands.scripting.scripts import SCRIPTS
 from kvstore.commands.sessions.lifecycle import SESSION_COMMAND
 from kvstore.commands.sets import SETS
@@ -52,7 +53,7 @@ GROUPS: Final = {
     "connection": (*CONNECTION, SESSION_COMMAND, *WAIT_COMMANDS),
     "transactions": TRANSACTIONS,
     "pubsub": PUBSUB,
-    "scripting": (*SCRIPTS, *FUNCTIONS),
+    "scripting": (*SCRIPTS, *FUNCTIONS, *OBJECT_CALLS),
 }
 COMMANDS: Final = {command.name: command for commands in GROUPS.values() for command in commands}
 
@@ -63,6 +64,7 @@ _READING: Final = frozenset(
     for spelling, command in _SPELLINGS.items()
     if not (command.may_write or command.subcommands or "write" in command.flags)
 )
+_LUA: Final = (*SCRIPTS, *FUNCTIONS)
 _QUOTED_MAX: Final = 128
 
 
@@ -97,7 +99,7 @@ def uses_lua(call: Call) -> bool:
     """Return True if a call may compile or run a script."""
     if call.transaction is not None:
         return any(uses_lua(each) for each in call.transaction.calls if type(each) is Call)
-    return COMMANDS.get(ascii_lower(call.arguments[0])) in GROUPS["scripting"]
+    return COMMANDS.get(ascii_lower(call.arguments[0])) in _LUA
 
 
 def _subcommand(command: Command, name: str) -> Command:

@@ -28,6 +28,7 @@ from kvstore.keyspace.records import (
 from kvstore.keyspace.sorted_index import count_up_to, sort_key_of
 from kvstore.lua.engine import CommandCallback
 from kvstore.lua.runner import RequestScripts, ScriptRunner
+from kvstore.objects import MethodHost
 from kvstore.resp.replies import Protocol as Version
 from kvstore.work import BYTES_PER_UNIT, WORK
 from messages.leadership import Usable
@@ -67,6 +68,9 @@ class ExecutionContext:
         self._index: Final = str(index)
         self.calls: ScriptCallsFactory
         self.script_runner: ScriptRunner
+        self.objects: MethodHost
+        self.methods_us = 0
+        """The time that the methods of replicated objects have taken in the current request."""
         self.usable: Usable
         self.is_retry = False
         """True if an earlier leader may have begun the current request."""
@@ -99,7 +103,7 @@ class ExecutionContext:
         self.overlay.begin()
         self.expired.clear()
         self.blocked = self._request_scripts = None
-        self.may_read_all_keys = True
+        self.may_read_all_keys, self.methods_us = True, 0
 
     def request_scripts(self, version: str) -> RequestScripts:
         """Return the runner of the current request's scripts, which report the Redis `version`."""

@@ -14,6 +14,7 @@ from actors.snapshots.log_compaction import is_snapshot_due
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.keyspace.records import MESSAGE
 from kvstore.lua.runner import ScriptRunner
+from kvstore.objects import MethodHost, NoObjects
 from kvstore.store.change_buffer import expand, published
 from kvstore.store.change_feed import ChangeFeed
 from kvstore.store.key_expiry import EXPIRY_BACKLOG_INTERVAL_S, EXPIRY_INTERVAL_S
@@ -100,6 +101,7 @@ class Store(Actor):
         timer: Timer,
         memory_max: int | None = None,
         script_time_limit_ms: int | None = None,
+        objects: MethodHost | None = None,
         initial_voters: int = 1,
     ) -> None:
         """Create the store. `process` is unique among all runs of node `me`; `memory_max` limits the records, in bytes.
@@ -126,6 +128,7 @@ class Store(Actor):
         self._is_freeing_due = False
         self._memory_max: Final = memory_max
         self._scripts: Final = ScriptRunner(script_time_limit_ms)
+        self._objects: Final = objects or NoObjects(me)
         self._initial_voters: Final = initial_voters
         self._records = AppliedState(self._initial_voters)
         self._staged = AppliedState(self._initial_voters)
@@ -268,6 +271,7 @@ class Store(Actor):
                 index=self._records.last_applied + 1,
                 now_ms=now_ms,
                 seed=message.at,
+                objects=self._objects,
                 usable=self._usable,
             )
             answers = _execute_reads(message.calls, batch)
@@ -311,6 +315,7 @@ class Store(Actor):
                 memory_max=self._memory_max,
                 wake_by=self._alarm.ring_by,
                 scripts=self._scripts,
+                objects=self._objects,
                 usable=self._usable,
                 batch_wait_s=self._settings.batch_wait_ms / 1000,
             )

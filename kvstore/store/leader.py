@@ -14,6 +14,7 @@ from kvstore.execution.missing_keys import MissingKeys
 from kvstore.execution.subscriber_counts import SubscriberCounts
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.lua.runner import SIMULATED, ScriptRunner
+from kvstore.objects import NO_OBJECTS, MethodHost
 from kvstore.resp.replies import error
 from kvstore.store.batch_wait import BatchWait
 from kvstore.store.blocked_requests import BlockedRequests
@@ -73,6 +74,7 @@ class LeaderState:
         wake_by: Callable[[Instant], None],
         usable: Usable = Usable(),  # noqa: B008 # immutable
         scripts: ScriptRunner = SIMULATED,
+        objects: MethodHost = NO_OBJECTS,
         batch_wait_s: float = 0.0,
     ) -> None:
         """Create the state; `wake_by` requests a call of `resume` at the given time or earlier."""
@@ -84,6 +86,7 @@ class LeaderState:
         self._sender: Final = ReplySender(me, term, datagrams, gateway)
         self._memory_max: Final = memory_max
         self._scripts: Final = scripts
+        self._objects: Final = objects
         self.usable = usable
         """The data format version that all nodes support, which determines the commands that may run."""
         self._gateways: Final[dict[str, RequestDeduplicator]] = {}
@@ -198,6 +201,7 @@ class LeaderState:
             usable=self.usable,
             subscribers=self._subscribers,
             scripts=self._scripts,
+            objects=self._objects,
             replicas=self._records.replicas,
             missing_keys=self._missing_keys,
         )

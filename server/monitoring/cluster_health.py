@@ -37,7 +37,7 @@ ARCHIVE_AGE_MAX_S: Final = 60
 
 
 class Shortage(StrEnum):
-    """A problem with the archive or a member's resources that does not keep the member from voting."""
+    """A problem with the archive, or with a member's resources or code, that does not keep the member from voting."""
 
     DISK_LOW = "disk_low"
     MEMORY_LOW = "memory_low"
@@ -45,6 +45,7 @@ class Shortage(StrEnum):
     CERTIFICATE_EXPIRING = "certificate_expiring"
     CERTIFICATE_EXPIRED = "certificate_expired"
     ARCHIVE_BEHIND = "archive_behind"
+    CLASSES_DIFFER = "classes_differ"
 
 
 class Problem(msgspec.Struct, frozen=True, kw_only=True):
@@ -168,7 +169,7 @@ def assess(view: ClusterView) -> ClusterHealth:
         summary=_summary(voters, healthy, spare, is_available=not reason),
         archive_age_s=view.archive_age_s,
         members=members,
-        problems=tuple(_problems(view, members, has_leader=leader is not None)),
+        problems=(*_problems(view, members, has_leader=leader is not None), *_class_differences(reachable, leader)),
     )
 
 
@@ -253,6 +254,28 @@ def _problems(view: ClusterView, members: Sequence[MemberHealth], *, has_leader:
     if view.archive_age_s is not None and view.archive_age_s > ARCHIVE_AGE_MAX_S:
         text = f"The archive is {duration_text(view.archive_age_s)} behind: check 'typed-raft archive' and its disk."
         yield Problem(kind=Shortage.ARCHIVE_BEHIND, node=view.node, text=text)
+
+
+def _class_differences(reachable: Mapping[NodeId, Observed], leader: NodeId | None) -> Iterator[Problem]:
+    """Compare the members' replicated classes with the leader's. A release that sends no reports has none."""
+    known = {node: each.report for node, each in reachable.items() if each.report or not each.sends_reports}
+    classes = {node: report.classes if report else {} for node, report in known.items()}
+    if leader not in classes:
+        return
+    for node, own in classes.items():
+        differences = [
+            f"{'has other code for' if name in classes[leader] else 'also has'} {name}"
+            if name in own
+            else f"lacks {name}"
+            for name in sorted({*own, *classes[leader]})
+            if own.get(name) != classes[leader].get(name)
+        ]
+        if differences:
+            text = (
+                f"Compared with the leader, node {node} {', '.join(differences)}. "
+                "Restart every node with the same --objects and code."
+            )
+            yield Problem(kind=Shortage.CLASSES_DIFFER, node=node, text=text)
 
 
 def _describe_unreachable(member: Observed) -> str:

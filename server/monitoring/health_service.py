@@ -65,6 +65,8 @@ class HealthService:
         self.journal: Final = Journal(log)
         self.history: Final = History(self._started_at)
         self.console_url = ""
+        self.classes: Callable[[], Mapping[str, str]] = dict
+        """Returns the digests of this node's replicated classes."""
         self.archived_at: Callable[[], Instant | None] = lambda: None
         """Returns the instant up to which an archiver has told this node that it has all writes."""
         self._heard_archived_at: float | None = None
@@ -201,6 +203,7 @@ class HealthService:
             lag=health.lag,
             lags=dict(sample.raft.lags),
             archive_age_s=None if archived_at is None else max(0, math.ceil(sample.at - archived_at)),
+            classes=dict(self.classes()),
             usage=Usage(
                 keys=sum(keyspace.database(db).count for db in range(DATABASES)),
                 clients=counts.clients,

@@ -28,6 +28,7 @@ _RESOLVED: Final[Mapping[str, str]] = {
     Shortage.MEMORY_LOW: "The data is well below the memory limit again.",
     Shortage.MEMORY_FULL: "The data is below the memory limit again.",
     Shortage.ARCHIVE_BEHIND: "The archive is up to date again.",
+    Shortage.CLASSES_DIFFER: "Node {} has the same replicated classes as the leader.",
     Shortage.CERTIFICATE_EXPIRING: "The certificate of node {} was renewed.",
     Shortage.CERTIFICATE_EXPIRED: "The certificate of node {} was renewed.",
 }

@@ -71,6 +71,8 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     """On the leader, the number of its entries that each peer has not acknowledged."""
     archive_age_s: Count | None = None
     """The archive's age in seconds, from an archiver's own reports to this node; None if there was none."""
+    classes: dict[str, str] = {}
+    """The digest of the code of each class in `--objects`, by class name."""
     usage: Usage = Usage()
     traffic: Traffic = Traffic()
 

@@ -10,7 +10,7 @@ from argparse import Namespace
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import Never
+from typing import TYPE_CHECKING, Never
 
 from actors.runtime.logical_clock import LogicalClock
 from messages.ids import NodeId
@@ -40,6 +40,9 @@ from util.program_name import quoted
 from util.systems import raise_file_limit
 from util.text_files import unmarked
 from util.version import VERSION
+
+if TYPE_CHECKING:
+    from typed_raft.objects.host import WorkerHost
 
 
 def main(arguments: list[str]) -> int:
@@ -81,6 +84,7 @@ def _start(parsed: Namespace, log: Log) -> Never:
     raise_file_limit()
     metrics_listener = None if plan.metrics is None else listen(plan.metrics, option="--metrics")
     listener = listen(plan.address, plan.listens_at)
+    objects = _load_objects(parsed, log) if parsed.objects else None
     log.say(_starting(plan))
     plan.protection.begin()
     metrics = None if metrics_listener is None else MetricsEndpoint(metrics_listener, plan.protection)
@@ -91,13 +95,29 @@ def _start(parsed: Namespace, log: Log) -> Never:
     _make_private(plan.directory, who.node, log)
     adopt_restored(plan.directory, who.node, who.members)
     signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)  # before any thread of the node starts
-    process = NodeProcess(who, _options(parsed, plan, metrics), log)
+    options = _options(parsed, plan, metrics)
+    if objects is not None:
+        objects.node = who.node
+        options = replace(options, objects=objects, classes=lambda: objects.classes)
+        log.say(LogMessage("info", "objects.loaded", f"Serving the classes {', '.join(objects.classes)}."))
+    process = NodeProcess(who, options, log)
     for remark in option_warnings(plan):
         log.say(LogMessage("warning", "start.notice", remark))
     for message in _ready_messages(who, plan, is_secure=parsed.secure):
         log.say(message)
     plan.protection.start_renewal(log.say)
     _serve(process, who, plan, listener, log)
+
+
+def _load_objects(parsed: Namespace, log: Log) -> "WorkerHost":
+    """Start the process that runs the methods of replicated objects. Raises ClusterError."""
+    from typed_raft.objects.errors import ObjectError  # noqa: PLC0415  # other nodes need none of this
+    from typed_raft.objects.host import WorkerHost  # noqa: PLC0415  # the same
+
+    try:
+        return WorkerHost(parsed.objects, parsed.script_time_limit, log.say)
+    except ObjectError as error:
+        raise ClusterError(str(error)) from None
 
 
 def _starting(plan: StartPlan) -> LogMessage:
@@ -231,10 +251,13 @@ def _ready_messages(who: Identity, plan: StartPlan, *, is_secure: bool) -> Itera
     of = "a cluster of one" if count == 1 else f"a cluster of {count}"
     client = _client_command(plan.address, plan.protection.folder, plan.protection.password_file)
     text = f"Node {who.node} of {of} serves {plan.address}. Connect with: {client}"
-    yield LogMessage("info", "node.listening", text, address=str(plan.address), cluster=who.cluster, members=count)
+    files = {"tls": plan.protection.folder, "password_file": plan.protection.password_file}
+    access = {name: str(path.absolute()) for name, path in files.items() if path is not None}
+    addresses = {**who.members, who.node: plan.address}.values()
+    fields = {"cluster": who.cluster, "members": count, "addresses": list(map(str, addresses)), **access}
+    yield LogMessage("info", "node.listening", text, address=str(plan.address), **fields)
     if count > 1:
         is_protected = plan.protection.folder is not None or plan.protection.password_file is not None
-        addresses = {**who.members, who.node: plan.address}.values()
         yield LogMessage("info", "start.notice", failover_hint(addresses, is_protected=is_protected))
     if plan.metrics is not None:
         url = f"{'http' if plan.protection.tls is None else 'https'}://{plan.metrics}/"

@@ -85,7 +85,13 @@ def parser() -> argparse.ArgumentParser:
         metavar="TIME",
         type=script_time_limit,
         default=TIME_LIMIT_MS,
-        help="CPU time after which a Lua script is aborted and changes nothing, from 100ms to 30s (default: 5s)",
+        help="CPU time after which a Lua script is aborted and changes nothing, from 100ms to 30s (default: 5s); "
+        "for a method of an object, elapsed time",
+    )
+    parser.add_argument(
+        "--objects",
+        metavar="MODULE,...",
+        help="serve the Replicated classes of these Python modules or .py files; MODULE:CLASS serves one class",
     )
     parser.add_argument(
         "--metrics",

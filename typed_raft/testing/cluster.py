@@ -14,6 +14,8 @@ from typing import Final, Self, TypeVar
 from server.net.address import Address
 from server.net.errors import ClusterError
 from typed_raft.cli.client import Access, NodeClient
+from typed_raft.objects.loading import option_for
+from typed_raft.objects.replicated import Replicated
 from typed_raft.testing.links import CLIENTS, Relay
 from typed_raft.testing.ports import HOST, reserved_ports
 from typed_raft.testing.process import NodeProcess
@@ -143,8 +145,9 @@ class LocalNode:
 class LocalCluster:
     """A context manager that runs `size` real nodes on free loopback ports. On entry, every node serves requests.
 
-    `options` are further options of `typed-raft start`, and `password` is that of the default user. Data and logs are
-    in `directory`, or else in a temporary directory that is removed on exit. `timeout_s` limits every wait.
+    `options` are further options of `typed-raft start`, `objects` are the replicated classes that the nodes serve, and
+    `password` is that of the default user. Data and logs are in `directory`, or else in a temporary directory that is
+    removed on exit. `timeout_s` limits every wait.
 
     The processes end with the block, or with this process, even if it is killed. An exception that leaves the block
     gets the nodes' logs as a note. If a node has crashed, the next wait or the exit raises LocalClusterError.
@@ -155,6 +158,7 @@ class LocalCluster:
         size: int = 3,
         *,
         options: Sequence[str] = (),
+        objects: Sequence[type[Replicated]] = (),
         password: str | None = None,
         directory: Path | str | None = None,
         timeout_s: float = 60.0,
@@ -169,7 +173,7 @@ class LocalCluster:
         self.nodes: tuple[LocalNode, ...] = ()
         """All nodes, whether they are running or not."""
         self._size: Final = size
-        self._options: Final = tuple(options)
+        self._options: Final = (*options, *(("--objects", option_for(objects)) if objects else ()))
         self._directory = None if directory is None else Path(directory).absolute()
         self._timeout_s: Final = timeout_s
         self._resources: Final = ExitStack()

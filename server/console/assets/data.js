@@ -149,6 +149,11 @@ export const streamsPage = searchPage("streams", "Streams", "stream", ({ rows },
     return lines.map((cells, place) => (place ? [null, null, ...cells] : [keyLink(key, db), count(length), ...cells]));
   })));
 
+export const objectsPage = searchPage("objects", "Objects", "object", ({ rows }, db) => table(
+  ["Class", ["Name", "wide"], "Contents", ["Entries", "number"], ["Key", "wide"]],
+  rows.map((row) => [stored(row.class_name), stored(row.name), row.field ? stored(row.field) : h("span.muted", "plain fields"),
+    count(row.size), keyLink(row.key, db)])));
+
 export function valuePage(page, parameters, signal) {
   const db = parameters.get("db") ?? "", key = parameters.get("key") ?? "", name = stored(readable(key));
   async function load(cursor) {

@@ -1,6 +1,6 @@
 // The console's frame: navigation, the theme, and the health that it polls once a second.
 
-import { keysPage, locksPage, slowPage, streamsPage, valuePage } from "./data.js";
+import { keysPage, locksPage, objectsPage, slowPage, streamsPage, valuePage } from "./data.js";
 import { api, h, link, repeat, update } from "./dom.js";
 import { headline, verdict } from "./health.js";
 import { overviewPage } from "./overview.js";
@@ -15,6 +15,7 @@ const PAGES = new Map([
   ["value", { tab: "keys", open: valuePage }],
   ["locks", { title: "Locks", open: locksPage }],
   ["streams", { title: "Streams", open: streamsPage }],
+  ["objects", { title: "Objects", open: objectsPage }],
   ["slow", { title: "Slow commands", open: slowPage }],
 ]);
 

@@ -1,0 +1,108 @@
+"""`OCALL` and `OCALL_RO`: calls of the methods of replicated objects. Like a script, a call is all-or-nothing."""
+
+import re
+from functools import partial
+from itertools import chain
+from typing import Final
+
+from kvstore.commands.hashes import hdel, hset
+from kvstore.commands.keys import delete
+from kvstore.execution import collections, field_expiry
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, wrong_arity
+from kvstore.execution.key_specs import READ, READ_UPDATE
+from kvstore.execution.notifications import events, messages
+from kvstore.execution.overlay import Savepoint
+from kvstore.execution.spec import UNCHANGED, Command, Handler, Outcome
+from kvstore.keyspace.records import HASH
+from kvstore.objects import KEY_PREFIX, MAP_SEPARATOR, SMALL_VALUE_MAX, Found, MethodCall, Read, Write
+from kvstore.resp import replies
+from kvstore.resp.text import ascii_lower
+from kvstore.work import WORK
+
+_NAME_BYTES_MAX: Final = 200
+"""Maximum length of the name of a class or method."""
+_KEY: Final = re.compile(f"{KEY_PREFIX}([^:{MAP_SEPARATOR}]{{1,{_NAME_BYTES_MAX}}}):[^{MAP_SEPARATOR}]+")
+_PAGE_ENTRIES: Final = 200
+
+
+def ocall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
+    """OCALL key method [arguments], and OCALL_RO. The ACL rules for `key` cover all hashes of the object."""
+    name, key, method, *given = arguments
+    if len(given) > 1:
+        raise wrong_arity(ascii_lower(name))
+    if (parts := _KEY.fullmatch(key)) is None:
+        raise CommandError(f"ERR the key of an object is {KEY_PREFIX}CLASS:NAME, with no '{MAP_SEPARATOR}' in the name")
+    if len(method) > _NAME_BYTES_MAX:
+        raise CommandError(f"ERR method name is too long (maximum {_NAME_BYTES_MAX} bytes)")
+    call = MethodCall(parts[1], method, given[0] if given else "[]", is_read_only=ascii_lower(name) == "ocall_ro")
+    result = context.objects.call(call, partial(_read, context, key), context.methods_us)
+    context.methods_us += result.elapsed_us
+    WORK.units += result.elapsed_us
+    if result.is_error:
+        raise CommandError(result.reply)
+    if result.writes:
+        _write_all(context, key, result.writes)
+    return replies.bulk(result.reply), UNCHANGED
+
+
+def _key_of(key: str, field: str) -> str:
+    return f"{key}{MAP_SEPARATOR}{field}" if field else key
+
+
+def _read(context: ExecutionContext, key: str, read: Read) -> Found:
+    try:
+        fields = read.names or None  # a page and the size must not include expired fields
+        members = collections.for_read(context, _key_of(key, read.field), HASH, fields)
+    except CommandError:
+        return Found(None, {})
+    if read.cursor is None:
+        return Found(members.count, {name: members.get(name) for name in read.names})
+    names, cursor = members.scan(read.cursor, _PAGE_ENTRIES)
+    values = (value if value and len(value) <= SMALL_VALUE_MAX else None for value in map(members.get, names))
+    return Found(members.count, dict(zip(names, values, strict=True)), cursor)
+
+
+def _write_all(context: ExecutionContext, key: str, writes: tuple[Write, ...]) -> None:
+    before, expired_before = context.overlay.savepoint(), len(context.expired)
+    try:
+        for write in writes:
+            _write(context, _key_of(key, write.field), write)
+        _check_memory(context, before, writes)
+    except CommandError:
+        context.overlay.rollback_to(before)
+        field_expiry.expire_again(context, expired_before)
+        raise
+
+
+def _write(context: ExecutionContext, key: str, write: Write) -> None:
+    if write.is_cleared:
+        _execute(context, delete, ("del", key))
+    if stored := [(name, value) for name, value in write.entries.items() if value is not None]:
+        context.check_length(max(len(value) for _, value in stored))
+        _execute(context, hset, ("hset", key, *chain.from_iterable(stored)))
+    if len(stored) < len(write.entries):
+        _execute(context, hdel, ("hdel", key, *(name for name, value in write.entries.items() if value is None)))
+
+
+def _execute(context: ExecutionContext, handler: Handler, arguments: tuple[str, ...]) -> None:
+    """Execute a command without an ACL check, so that a user can be allowed methods but no direct writes."""
+    if changes := handler(context, arguments)[1]:
+        context.overlay.change(changes)
+        if context.overlay.events:
+            context.publish(messages(events(arguments, changes), context.overlay.events))
+
+
+def _check_memory(context: ExecutionContext, before: Savepoint, writes: tuple[Write, ...]) -> None:
+    """Refuse growth above the memory limit. Like a script, a call that also deletes may use the headroom."""
+    if context.headroom is not None and (growth := context.overlay.growth_since(before)) > 0:
+        deletes = any(write.is_cleared or None in write.entries.values() for write in writes)
+        if not deletes or growth > context.headroom:
+            raise CommandError(OUT_OF_MEMORY)
+        context.headroom -= growth
+
+
+OBJECT_CALLS: Final = (
+    Command("ocall", -3, "write noscript", "7.2.0", "Call a method of an object", ocall, READ_UPDATE, "write"),
+    Command("ocall_ro", -3, "readonly noscript", "7.2.0", "Call a query of an object", ocall, READ, "read"),
+)

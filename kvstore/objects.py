@@ -1,0 +1,148 @@
+"""The port through which the store calls a method of a replicated object (docs/objects.md).
+
+The store never runs the user's code. A `MethodHost` reads the object's hashes through a callback, and returns the reply
+with the writes. All text is Latin-1, one character per byte, like the arguments of commands.
+"""
+
+from collections import deque
+from collections.abc import Callable, Iterable
+from typing import Final, Protocol, TypeAlias
+
+import msgspec
+
+KEY_PREFIX: Final = "object:"
+"""The plain fields of an object are in the hash `object:CLASS:NAME`, and each `Map` is in `object:CLASS:NAME/FIELD`."""
+
+MAP_SEPARATOR: Final = "/"
+PLAIN_FIELDS: Final = ""
+"""The `field` of a read or write that refers to the hash of the plain fields."""
+
+RAISED: Final = "RAISED"
+NO_METHOD: Final = "NOMETHOD"
+ABORTED: Final = "ABORTED"
+"""The first words of the error replies: an exception, a class or method that the node lacks, and a stopped method."""
+
+SMALL_VALUE_MAX: Final = 2048
+"""Maximum length in bytes of a value that is passed to a method before the method asks for it."""
+
+
+class MethodCall(msgspec.Struct, frozen=True, array_like=True):
+    """A call of a method. `arguments` is a JSON array or object."""
+
+    class_name: str
+    method: str
+    arguments: str
+    is_read_only: bool
+
+
+class Read(msgspec.Struct, frozen=True, array_like=True):
+    """A read of the hash of `field`: of the entries `names`, or of the page at `cursor`, as in `HSCAN`."""
+
+    field: str
+    names: tuple[str, ...] = ()
+    cursor: int | None = None
+
+
+class Found(msgspec.Struct, frozen=True, array_like=True):
+    """The result of a `Read`. `count` is the size of the hash, or None if the key has another type.
+
+    The value of an entry is None if it does not exist, or on a page if it exceeds `SMALL_VALUE_MAX`.
+    """
+
+    count: int | None
+    entries: dict[str, str | None]
+    cursor: int = 0
+
+
+class Write(msgspec.Struct, frozen=True, array_like=True):
+    """The changes to the hash of `field`. None deletes an entry, and `is_cleared` first deletes all."""
+
+    field: str
+    entries: dict[str, str | None]
+    is_cleared: bool = False
+
+
+class MethodResult(msgspec.Struct, kw_only=True, omit_defaults=True):
+    """The result of a call: the JSON of the returned value, or the text of an error reply."""
+
+    reply: str
+    is_error: bool = False
+    writes: tuple[Write, ...] = ()
+    elapsed_us: int = 0
+
+
+Reader: TypeAlias = Callable[[Read], Found]
+
+
+class MethodHost(Protocol):
+    """The runner of a node's methods."""
+
+    def call(self, call: MethodCall, read: Reader, used_us: int, /) -> MethodResult:
+        """Run a method. Earlier methods of the same request have used `used_us` of its time limit."""
+
+
+class NoObjects:
+    """The host of a node that was started without `--objects`."""
+
+    def __init__(self, node: str) -> None:
+        self._node: Final = node
+
+    def call(self, call: MethodCall, _read: Reader, _used_us: int, /) -> MethodResult:
+        """Refuse the call. Trails record the text, so a change breaks their replay."""
+        text = f"node {self._node} has no class {call.class_name}: start every node with --objects MODULE"
+        return MethodResult(reply=f"{NO_METHOD} {text}", is_error=True)
+
+
+NO_OBJECTS: Final = NoObjects("0000")
+"""The host for tests and tools that have no node."""
+
+
+class MethodRan(msgspec.Struct, frozen=True, kw_only=True):
+    """The trail's record of a call. It has the reads too, because they count as work and delete expired keys."""
+
+    method: str
+    reads: tuple[Read, ...]
+    result: MethodResult
+
+
+class RecordingHost:
+    """A host that passes each call's `MethodRan` to `record`, as a port, a method and a value."""
+
+    def __init__(self, host: MethodHost, record: Callable[[str, str, object], None]) -> None:
+        self._host: Final = host
+        self._record: Final = record
+
+    def call(self, call: MethodCall, read: Reader, used_us: int, /) -> MethodResult:
+        """Run and record a call."""
+        reads: list[Read] = []
+
+        def noting(wanted: Read) -> Found:
+            reads.append(wanted)
+            return read(wanted)
+
+        result = self._host.call(call, noting, used_us)
+        ran = MethodRan(method=f"{call.class_name}.{call.method}", reads=tuple(reads), result=result)
+        self._record("objects", "call", ran)
+        return result
+
+
+class ReplayedHost:
+    """A host that returns the recorded results in order, so replay needs neither the user's code nor its determinism.
+
+    Without a further result, the node had no `--objects`, or its trail ends during the call.
+    """
+
+    def __init__(self, node: str, recorded: Iterable[MethodRan], record: Callable[[str, str, object], None]) -> None:
+        self._recorded: Final = deque(recorded)
+        self._record: Final = record
+        self._no_objects: Final = NoObjects(node)
+
+    def call(self, call: MethodCall, read: Reader, used_us: int, /) -> MethodResult:
+        """Repeat the reads of the next recorded call, and return its result."""
+        if not self._recorded:
+            return self._no_objects.call(call, read, used_us)
+        ran = self._recorded.popleft()
+        for wanted in ran.reads:
+            read(wanted)
+        self._record("objects", "call", msgspec.structs.replace(ran, method=f"{call.class_name}.{call.method}"))
+        return ran.result

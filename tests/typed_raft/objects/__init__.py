@@ -1,0 +1,1 @@
+"""Tests of replicated objects and of the embedded node."""

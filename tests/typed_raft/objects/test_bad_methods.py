@@ -1,0 +1,75 @@
+"""A method that hangs or crashes ends only the worker process. Its node keeps serving, and stays the leader."""
+
+import os
+import signal
+
+import pytest
+import redis
+
+import typed_raft
+from tests.typed_raft.objects.classes import Lab
+from tests.typed_raft.objects.waiting import has_ended, wait_until
+from typed_raft import ObjectError
+from typed_raft.testing import LocalCluster
+
+pytestmark = pytest.mark.processes
+
+TIME_LIMIT = "exceeded the time limit of 1 s"
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with LocalCluster(1, objects=[Lab], options=["--script-time-limit", "1s"]) as running:
+        yield running
+
+
+@pytest.mark.parametrize(
+    ("code", "text"),
+    [
+        ("while True:\n  try:\n    while True: pass\n  except BaseException: pass", TIME_LIMIT),
+        ("while True: self.texts.get(str(random.random()))", TIME_LIMIT),
+        ("time.sleep(1000)", TIME_LIMIT),
+        ("re.match('(a+)+$', 'a' * 60 + 'b')", TIME_LIMIT),
+        ("ctypes.string_at(0)", r"crashed its process \(Segmentation fault"),
+        ("os._exit(7)", r"crashed its process \(exit code 7\)"),
+    ],
+)
+def test_bad_method_is_aborted_and_changes_nothing(cluster, store, code, text):
+    lab, pid = Lab.open(store, "main"), cluster.nodes[0].pid
+    with pytest.raises(ObjectError, match=f"Lab.do on node 0001 changed nothing: it {text}"):
+        lab.do(f"self.count = 1\n{code}")
+    assert (lab.count, cluster.nodes[0].pid) == (0, pid)
+
+
+def test_methods_of_a_transaction_share_the_time_limit(store):
+    with store.pipeline() as pipeline:
+        for _ in range(100):
+            pipeline.execute_command("OCALL", "object:Lab:main", "do", '["time.sleep(0.6)"]')
+        replies = pipeline.execute(raise_on_error=False)
+    assert all(isinstance(reply, redis.ResponseError) and TIME_LIMIT in str(reply) for reply in replies[1:])
+
+
+def test_forked_method_replies_once(store):
+    lab = Lab.open(store, "main")
+    lab.do("self.count += 1\nif pid := os.fork(): os.waitpid(pid, 0)")
+    assert [lab.look(f"result = self.count + {number}") for number in range(3)] == [1, 2, 3]
+
+
+def test_worker_that_was_killed_while_idle_fails_no_call(store):
+    lab = Lab.open(store, "main")
+    os.kill(worker := lab.look("result = os.getpid()"), signal.SIGKILL)
+    wait_until(lambda: has_ended(worker))
+    assert lab.look("result = os.getpid()") != worker
+
+
+def test_output_of_a_method_is_logged(cluster, store):
+    Lab.open(store, "main").do("print('from the method')")
+    wait_until(lambda: "INFO    from the method" in cluster.nodes[0].log)
+
+
+def test_endless_method_does_not_outlive_its_node(cluster):
+    with typed_raft.connect(cluster.addresses) as store:
+        worker = Lab.open(store, "main").look("result = os.getpid()")
+    with redis.Redis(port=cluster.nodes[0].port, retry=None) as plain, pytest.raises(redis.ConnectionError):
+        plain.execute_command("OCALL", "object:Lab:main", "do", '["os.kill(os.getppid(), 9)\\nwhile True: pass"]')
+    wait_until(lambda: has_ended(worker))

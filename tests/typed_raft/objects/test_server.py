@@ -1,0 +1,173 @@
+"""Objects on a real node: their hashes, `OCALL`, ACL rules, the memory limit, and fields of newer code."""
+
+import asyncio
+import json
+
+import pytest
+import redis
+
+import typed_raft
+import typed_raft.asyncio
+from tests.typed_raft.objects.classes import Bank, Lab, OverdrawnError, Row
+from typed_raft import ObjectError, Replicated, command
+
+pytestmark = pytest.mark.processes
+
+
+def test_state_is_in_ordinary_hashes_of_json(store):
+    bank = Bank.open(store, "a:b")
+    bank.deposit("änn", 5)
+    bank.transfer("änn", "bob", 2)
+    assert {key: store.hgetall(key) for key in store.keys()} == {  # noqa: SIM118  # the command KEYS
+        "object:Bank:a:b": {"transfers": "1"},
+        "object:Bank:a:b/balances": {"änn": "3", "bob": "2"},
+    }
+    assert Bank.open(store, "a").balances == {}
+
+
+def test_other_languages_call_methods_with_json(store):
+    assert store.execute_command("OCALL", "object:Bank:main", "deposit", '["ann", 5]') == "null"
+    assert store.execute_command("ocall_ro", "object:Bank:main", "balance", '{"account": "ann"}') == "5"
+    assert store.execute_command("OCALL_RO", "object:Bank:main", "transfers") == "0"
+    with pytest.raises(redis.ResponseError) as raised:
+        store.execute_command("OCALL", "object:Bank:main", "transfer", '["ann", "bob", 6]')
+    assert json.loads(str(raised.value).removeprefix("RAISED "))["type"] == "OverdrawnError"
+
+
+@pytest.mark.parametrize(
+    ("words", "text"),
+    [
+        (("OCALL", "Bank:main", "deposit"), "the key of an object is"),
+        (("OCALL", "object:Bank:main/balances", "deposit"), "the key of an object is"),
+        (("OCALL", "object:Bank:main", "deposit", "ann", "5"), "wrong number of arguments"),
+        (("OCALL", "object:Bank:main", "deposit", "ann"), "must be a JSON array or object"),
+        (("OCALL", "object:Bank:main", "deposit", b'["\xff"]'), "RAISED.*TypeError"),
+        (("OCALL", "object:Bank:main", "deposit", '["ann", "5"]'), "Expected `int`, got `str`"),
+        (("OCALL", "object:Lab:main", "put", '[1, {"width": 2}]'), "code lacks: Row.width"),
+        (("OCALL", "object:Lab:main", "_run", '["1"]'), "NOMETHOD the class Lab of node 0001 has no .* '_run'"),
+        (("OCALL", b"object:\xff:main", b"\xff"), "NOMETHOD node 0001 has no class"),
+        (("OCALL_RO", "object:Bank:main", "deposit", '["ann", 5]'), "is a command"),
+        (("EVAL", "return redis.call('OCALL', 'object:Bank:main', 'draw')", 0), "not allowed from script"),
+    ],
+)
+def test_bad_call_is_refused_and_changes_nothing(store, words, text):
+    with pytest.raises(redis.ResponseError, match=text):
+        store.execute_command(*words)
+    assert store.dbsize() == 0
+
+
+def test_missing_class_names_the_node_and_the_remedy(store):
+    class Other(Replicated):
+        @command
+        def nothing(self) -> None: ...
+
+    with pytest.raises(ObjectError, match="node 0001 has no class Other, only Bank, Lab: add it to --objects"):
+        Other.open(store, "main").nothing()
+
+
+def test_key_of_another_type_is_left_alone(store):
+    store.set("object:Bank:main/balances", "text")
+    with pytest.raises(ObjectError, match="holds no hash"):
+        Bank.open(store, "main").deposit("ann")
+    assert store.get("object:Bank:main/balances") == "text"
+
+
+def test_asyncio_client_awaits_calls_and_refuses_to_block(cluster, store):
+    async def run():
+        async with typed_raft.asyncio.connect(cluster.addresses) as client:
+            bank = Bank.open(client, "main")
+            await bank.deposit.aio("ann", 2)
+            with pytest.raises(OverdrawnError):
+                await bank.transfer.aio("ann", "bob", 3)
+            with pytest.raises(TypeError, match="would block"):
+                bank.deposit("ann", 2)
+            return await bank.balance.aio("ann")
+
+    assert asyncio.run(run()) == 2
+
+
+def test_acl_rules_for_the_key_cover_the_object(cluster, store):
+    store.execute_command("ACL SETUSER teller on >secret +ocall +ocall_ro ~object:Bank:main %R~object:Bank:audit")
+    with typed_raft.connect(cluster.addresses, username="teller", password="secret") as teller:
+        Bank.open(teller, "main").deposit("ann", 5)
+        assert Bank.open(teller, "audit").balance("ann") == 0
+        for refused in (
+            lambda: Bank.open(teller, "audit").deposit("ann"),
+            lambda: Bank.open(teller, "other").balance("ann"),
+            lambda: teller.hset("object:Bank:main", "transfers", 9),
+        ):
+            with pytest.raises(redis.exceptions.NoPermissionError):
+                refused()
+    assert Bank.open(store, "main").balances == {"ann": 5}
+
+
+def test_changes_reach_transactions_and_notifications(cluster, store):
+    store.config_set("notify-keyspace-events", "Kh")
+    with redis.Redis(port=cluster.nodes[0].port) as plain, plain.pubsub() as events, plain.pipeline() as pipeline:
+        events.subscribe("__keyspace@0__:object:Bank:main/balances")
+        assert events.get_message(timeout=30)["type"] == "subscribe"
+        pipeline.watch("object:Bank:main/balances")
+        Bank.open(store, "main").deposit("ann")
+        assert events.get_message(timeout=30)["data"] == b"hset"
+        pipeline.multi()
+        with pytest.raises(redis.WatchError):
+            pipeline.execute_command("OCALL", "object:Bank:main", "close", '["ann"]').execute()
+    store.config_set("notify-keyspace-events", "")
+
+
+def test_at_the_memory_limit_only_calls_that_add_data_are_refused(store):
+    bank, before = Bank.open(store, "main"), store.config_get("maxmemory")["maxmemory"]
+    bank.deposit("ann", 5)
+    bank.deposit("bob", 5)
+    store.set("filler", "x" * 2_000_000)
+    store.config_set("maxmemory", 1_000_000)
+    try:
+        with pytest.raises(redis.exceptions.OutOfMemoryError):
+            bank.deposit("eve", 1)
+        assert bank.close("bob") == 5
+        assert bank.balances == {"ann": 5}
+    finally:
+        store.config_set("maxmemory", before)
+
+
+def test_large_value_is_stored_and_a_larger_one_changes_nothing(store):
+    lab = Lab.open(store, "main")
+    lab.do("self.texts['a'] = 'é' * 3_000_000")
+    with pytest.raises(redis.ResponseError, match="exceeds maximum"):
+        lab.do("self.count = 1; self.texts['b'] = 'x' * 9_000_000")
+    with pytest.raises(ObjectError, match="exceed 48000000 bytes"):
+        lab.do("self.count = 1; result = 'x' * 50_000_000")
+    assert (lab.texts, lab.count) == ({"a": "é" * 3_000_000}, 0)
+
+
+NEWER = {"taken": ["ann"], "price": None, "view": {"sea": True}}
+
+
+@pytest.fixture
+def newer(store):
+    store.hset("object:Lab:main/rows", "1", json.dumps(NEWER))
+    store.hset("object:Lab:main", mapping={"queue": json.dumps([{}, NEWER]), "added": "7"})
+    return Lab.open(store, "main")
+
+
+def test_fields_of_newer_code_follow_their_value(store, newer):
+    newer.do("self.rows[1].price = 2.5; self.rows[2] = self.rows.pop(1); self.queue.pop(0); self.queue.append(Row())")
+    assert json.loads(store.hget("object:Lab:main/rows", "2")) == {**NEWER, "price": 2.5}
+    assert json.loads(store.hget("object:Lab:main", "queue")) == [NEWER, {"taken": [], "price": None}]
+    assert store.hget("object:Lab:main", "added") == "7"
+    newer.do("del self.rows[2]; self.queue.pop(0)")
+    assert (newer.rows, newer.queue) == ({}, [Row()])
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "self.rows[1] = Row()",
+        "self.rows[2] = Row(self.rows.pop(1).taken)",
+        "self.queue = [Row(each.taken) for each in self.queue]",
+    ],
+)
+def test_call_that_would_lose_a_field_of_newer_code_is_refused(store, newer, code):
+    with pytest.raises(ObjectError, match=r"could lose Row\.view"):
+        newer.do(code)
+    assert json.loads(store.hget("object:Lab:main/rows", "1")) == NEWER

@@ -1,0 +1,230 @@
+"""The node's side of its worker process. A method that hangs or crashes costs that process, and never the node."""
+
+import signal
+import socket
+import struct
+import subprocess
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Callable
+from contextlib import suppress
+from typing import IO, Final
+
+import msgspec
+
+from kvstore.objects import ABORTED, PLAIN_FIELDS, SMALL_VALUE_MAX, Found, MethodCall, MethodResult, Read, Reader
+from typed_raft.objects.channel import Entries, Finished, Loaded, Message, Reading, Receiver, Run, frame_of
+from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.worker import LOAD_S
+from util.installation import child_environment, python_command
+from util.log_message import LogMessage
+
+_POLL_US: Final = 10_000
+"""Maximum length of one wait for the worker: the watchdog regards an actor that sleeps for long as stuck."""
+
+_STEP_MAX_S: Final = 0.5
+"""Maximum seconds that one wait counts towards a time limit. In a longer one, the node itself was paused."""
+
+_RELOAD_PAUSE_S: Final = 5.0
+"""Seconds between attempts to import modules that have stopped working since the node started."""
+
+_LINE_BYTES_MAX: Final = 4000
+
+
+class _Process:
+    """A worker, and the time that the node has spent on its current task."""
+
+    def __init__(self, option: str, limit_s: float, say: Callable[[str], None]) -> None:
+        self._stream, theirs = socket.socketpair()
+        with theirs:
+            descriptor = theirs.fileno()
+            self._process: Final = subprocess.Popen(  # noqa: S603  # the operator's modules
+                [*python_command("typed_raft.objects.worker"), str(descriptor), str(int(limit_s) + 2), option],
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+                pass_fds=(descriptor,),
+                env={**child_environment(), "PYTHONUNBUFFERED": "1"},
+            )
+        for timeout in socket.SO_RCVTIMEO, socket.SO_SNDTIMEO:  # unlike `settimeout`, these cost no system call
+            self._stream.setsockopt(socket.SOL_SOCKET, timeout, struct.pack("ll", 0, _POLL_US))
+        self._receiver: Final = Receiver(self._stream)
+        self.is_loaded = False
+        self.begin(LOAD_S)
+        mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())  # only the main thread takes signals
+        threading.Thread(target=_log_output, args=(self._process.stdout, say), name="objects", daemon=True).start()
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+
+    def begin(self, limit_s: float) -> None:
+        """Start a task: `send` and `receive` raise TimeoutError after `limit_s`."""
+        self._limit_s, self.elapsed_s, self._checked_at = limit_s, 0.0, time.monotonic()
+
+    def _check_time(self) -> None:
+        before, self._checked_at = self._checked_at, time.monotonic()
+        self.elapsed_s += min(self._checked_at - before, _STEP_MAX_S)
+        if self.elapsed_s > self._limit_s:
+            raise TimeoutError
+
+    def send(self, message: Message) -> None:
+        left = memoryview(frame_of(message))
+        while left:
+            try:
+                left = left[self._stream.send(left) :]
+            except BlockingIOError:
+                self._check_time()
+
+    def receive(self) -> Message:
+        while True:
+            try:
+                message = self._receiver.receive_some()
+            except BlockingIOError:
+                message = None
+            self._check_time()
+            if message is not None:
+                return message
+
+    def close(self) -> str:
+        """End the process, and describe how it had ended by itself."""
+        self._process.kill()
+        self._stream.close()
+        with suppress(subprocess.TimeoutExpired):
+            self._process.wait(1)
+        code = self._process.returncode or 0
+        return f"exit code {code}" if code >= 0 else signal.strsignal(-code) or f"signal {-code}"
+
+
+def _log_output(output: IO[bytes], say: Callable[[str], None]) -> None:
+    with output:
+        while line := output.readline(_LINE_BYTES_MAX):
+            if text := line.decode("utf-8", "replace").rstrip():
+                say(LogMessage("info", "objects.output", text))
+
+
+class _ReadAhead:
+    """The entries that a method has read before: plain fields, and a Map's entries whose keys were arguments.
+
+    Sending them with the next call saves a round trip for each.
+    """
+
+    def __init__(self) -> None:
+        self._fields: Final[dict[str, None]] = {}
+        self._parameters: Final[defaultdict[str, dict[object, None]]] = defaultdict(dict)
+
+    def learn(self, call: MethodCall, read: Read) -> None:
+        if read.field == PLAIN_FIELDS:
+            self._fields.update(dict.fromkeys(read.names))
+        elif parameters := [parameter for parameter, name in _keys_in(call).items() if name in read.names]:
+            self._parameters[read.field].update(dict.fromkeys(parameters))
+
+    def read(self, call: MethodCall, read: Reader) -> dict[str, Found]:
+        reads = [Read(PLAIN_FIELDS, tuple(self._fields))] if self._fields else []
+        keys = _keys_in(call) if self._parameters else {}
+        for field, parameters in self._parameters.items():
+            if names := tuple([keys[each] for each in parameters if each in keys]):
+                reads.append(Read(field, names))
+        ahead = {each.field: read(each) for each in reads}
+        for found in ahead.values():
+            for name in [name for name, value in found.entries.items() if value and len(value) > SMALL_VALUE_MAX]:
+                del found.entries[name]
+        return ahead
+
+
+def _keys_in(call: MethodCall) -> dict[object, str]:
+    """Return the hash fields that a call's string and integer arguments would be as keys, by parameter."""
+    try:
+        given = msgspec.json.decode(call.arguments) if len(call.arguments) <= SMALL_VALUE_MAX else ()
+    except (msgspec.DecodeError, RecursionError):
+        return {}
+    pairs = given.items() if isinstance(given, dict) else enumerate(given if isinstance(given, list) else ())
+    return {parameter: str(value) for parameter, value in pairs if isinstance(value, str | int)}
+
+
+class WorkerHost:
+    """The `MethodHost` of a node with `--objects`. Raises ObjectError if the classes cannot be loaded."""
+
+    def __init__(self, option: str, time_limit_ms: int, say: Callable[[str], None]) -> None:
+        self.node = ""
+        """The node's ID, which is known only after its bootstrap."""
+        self.classes: dict[str, str] = {}
+        """The digest of each class's code, by class name."""
+        self._option: Final = option
+        self._limit_s: Final = time_limit_ms / 1000
+        self._say: Final = say
+        self._worker: _Process | None = None
+        self._failure = 0.0, ""
+        """The time until which no worker is started, and the reason."""
+        self._ahead: Final[defaultdict[tuple[str, str], _ReadAhead]] = defaultdict(_ReadAhead)
+        self._loaded_worker()
+
+    def _loaded_worker(self) -> _Process:
+        """Return a worker that has loaded the classes. Raises ObjectError."""
+        if self._worker is not None and self._worker.is_loaded:
+            return self._worker
+        if time.monotonic() < self._failure[0]:
+            raise ObjectError(self._failure[1])
+        try:
+            worker = self._worker = self._worker or _Process(self._option, self._limit_s, self._say)
+            worker.begin(LOAD_S)
+            loaded = worker.receive()
+        except TimeoutError:
+            loaded = Loaded({}, f"the import took over {LOAD_S} s")
+        except (OSError, msgspec.DecodeError) as error:
+            loaded = Loaded({}, f"the import crashed ({self._close()})" if self._worker else str(error))
+        assert isinstance(loaded, Loaded)
+        self.classes = loaded.classes
+        if loaded.error:
+            self._close()
+            self._failure = time.monotonic() + _RELOAD_PAUSE_S, f"Cannot load --objects {self._option}: {loaded.error}."
+            raise ObjectError(self._failure[1])
+        worker.is_loaded = True
+        return worker
+
+    def _close(self) -> str:
+        worker, self._worker = self._worker, None
+        return "" if worker is None else worker.close()
+
+    def call(self, call: MethodCall, read: Reader, used_us: int, /) -> MethodResult:
+        """Run a method in the worker. After a crash or at the time limit, replace the worker and report an error."""
+        began, left_s = time.monotonic(), self._limit_s - used_us / 1e6
+        limit = f"exceeded the time limit of {self._limit_s:g} s per request (see --script-time-limit)"
+        try:
+            if left_s > 0:
+                return self._run(call, read, left_s)
+            problem = limit
+        except ObjectError as error:
+            problem = f"cannot run. {str(error).rstrip('.')}"
+        except (OSError, msgspec.DecodeError) as error:
+            ending = self._close()
+            problem = limit if isinstance(error, TimeoutError) else f"crashed its process ({ending})"
+            with suppress(OSError):  # the next call tries again
+                self._worker = _Process(self._option, self._limit_s, self._say)
+        except BaseException:  # a failed read leaves the worker in the middle of a call
+            self._close()
+            raise
+        method = f"{call.class_name}.{call.method}".encode("latin-1").decode("utf-8", "replace")
+        text = f"{method} on node {self.node} changed nothing: it {problem}"
+        self._say(LogMessage("warning", "objects.aborted", f"{text}.", method=method))
+        reply = f"{ABORTED} {text}".encode("utf-8", "replace").decode("latin-1")
+        return MethodResult(reply=reply, is_error=True, elapsed_us=int((time.monotonic() - began) * 1e6))
+
+    def _run(self, call: MethodCall, read: Reader, left_s: float) -> MethodResult:
+        method = call.class_name, call.method
+        run = Run(self.node, call, self._ahead[method].read(call, read) if method in self._ahead else {})
+        try:
+            worker = self._send(run, left_s)
+        except BrokenPipeError:  # the worker was killed while it was idle, so it has not begun this call
+            self._close()
+            worker = self._send(run, left_s)
+        while isinstance(message := worker.receive(), Reading):
+            self._ahead[method].learn(call, message.read)
+            worker.send(Entries(read(message.read)))
+        assert isinstance(message, Finished)
+        message.result.elapsed_us = int(worker.elapsed_s * 1e6)
+        return message.result
+
+    def _send(self, run: Run, left_s: float) -> _Process:
+        worker = self._loaded_worker()
+        worker.begin(left_s)
+        worker.send(run)
+        return worker

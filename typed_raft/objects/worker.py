@@ -1,0 +1,105 @@
+"""The worker: the child process of a node that imports the user's classes and runs their methods, one at a time."""
+
+import faulthandler
+import os
+import signal
+import socket
+import sys
+import threading
+import traceback
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, Never
+
+from kvstore.objects import ABORTED, Found, MethodResult, Read
+from messages.sizes import PART_BYTES_MAX
+from typed_raft.objects.channel import Entries, Finished, Loaded, Message, Reading, Receiver, Run, frame_of
+from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.loading import digest_of, load_classes
+from typed_raft.objects.replicated import Replicated, execute, refusal
+
+IS_WORKER: Final = "_TYPED_RAFT_WORKER"
+"""An environment variable that is set in the worker, where the user's module must not start another node."""
+
+LOAD_S: Final = 40
+"""Maximum seconds for importing the classes. A store that waits for a minute counts as stuck."""
+
+_TOO_LARGE: Final = f"{ABORTED} the result and the changes of a call exceed {PART_BYTES_MAX} bytes; nothing was changed"
+
+
+class _Worker:
+    def __init__(self, stream: socket.socket) -> None:
+        self._stream: Final = stream
+        self._receiver: Final = Receiver(stream)
+        self._pid: Final = os.getpid()
+        self._lock: Final = threading.Lock()
+        """Keeps the messages in order if a method uses threads."""
+
+    def exchange(self, frame: bytes) -> Message:
+        """Send a message and return the node's next one. Exit if the node has ended, or in a process from `fork`."""
+        if os.getpid() == self._pid:
+            with self._lock, suppress(OSError):
+                self._stream.sendall(frame)
+                while (message := self._receiver.receive_some()) is None:
+                    pass
+                return message
+        os._exit(0)
+
+    def _read(self, read: Read) -> Found:
+        reply = self.exchange(frame_of(Reading(read)))
+        assert isinstance(reply, Entries)
+        return reply.found
+
+    def serve(self, classes: dict[str, type[Replicated]], limit_s: int) -> Never:
+        frame = frame_of(Loaded({name: digest_of(cls) for name, cls in classes.items()}))
+        while True:
+            signal.alarm(0)
+            run = self.exchange(frame)
+            assert isinstance(run, Run)
+            signal.alarm(limit_s)  # ends a method that outlives its node
+            name = run.call.class_name.encode("latin-1").decode("utf-8", "replace")
+            if name in classes:
+                result = execute(classes[name], f"node {run.node}", run.call, self._read, run.ahead)
+            else:
+                known = ", ".join(sorted(classes))
+                result = refusal(
+                    f"node {run.node} has no class {name}, only {known}: add it to --objects on every node"
+                )
+            if len(frame := frame_of(Finished(result))) > PART_BYTES_MAX:
+                frame = frame_of(Finished(MethodResult(reply=_TOO_LARGE, is_error=True)))
+
+
+def _describe(error: BaseException) -> str:
+    """Describe a failed import, with the innermost line of the user's code."""
+    own = (str(Path(__file__).parents[1]), "<")
+    frames = [each for each in traceback.extract_tb(error.__traceback__) if not each.filename.startswith(own)]
+    places = [f" ({each.filename}, line {each.lineno})" for each in frames if each.name == "<module>"]
+    text = str(error) if isinstance(error, ObjectError) else f"{type(error).__name__}: {error}"
+    return text.rstrip(".") + "".join(places[-1:])
+
+
+def main(descriptor: str, limit_s: str, option: str) -> None:
+    """Load the classes of `option`, and serve the node at the socket `descriptor` until it closes that."""
+    os.set_inheritable(int(descriptor), False)
+    worker = _Worker(socket.socket(fileno=int(descriptor)))
+    for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:  # a stopping node still finishes its calls
+        signal.signal(number, lambda *_: None)
+    signal.signal(signal.SIGALRM, signal.SIG_DFL)
+    signal.pthread_sigmask(signal.SIG_SETMASK, ())
+    signal.alarm(LOAD_S)
+    faulthandler.enable()
+    with suppress(OSError):  # if memory runs out, Linux kills this process before the node
+        Path("/proc/self/oom_score_adj").write_text("1000", "ascii")
+    os.environ[IS_WORKER] = "1"
+    sys.path.append(str(Path.cwd()))
+    del sys.argv[1:]
+    try:
+        classes = load_classes(option)
+    except BaseException as error:  # noqa: BLE001  # the user's module may raise anything
+        worker.exchange(frame_of(Loaded({}, _describe(error).encode("utf-8", "replace").decode())))
+    else:
+        worker.serve(classes, int(limit_s))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
