@@ -32,6 +32,7 @@ SERVER: Final = {
     "listeners": Benchmark("2 min", "CPU time of writes and PUBLISH beside subscribers, patterns and idle watchers"),
     "members": Benchmark("5 min", "cost of adding to and deleting collections of 1,000,000 members"),
     "migration": Benchmark("3 min", "rate and memory of importing 1,000,000 keys, compared with pipelined SET"),
+    "objects": Benchmark("4 min", "calls of a replicated object, compared with Lua and PySyncObj, and on a large Map"),
     "rolling-restart": Benchmark(
         "1 min", "write delays in a rolling restart that waits for /readyz, with 200 MB missed"
     ),
@@ -56,6 +57,7 @@ FAULT_TESTS: Final = {
         "4 min", "jobs of RQ and BullMQ that are lost in ten kills, here or on Redis with Sentinel"
     ),
     "libraries": Benchmark("2 min", "redis-cli, redis-benchmark and redis-py versions against the installed package"),
+    "object-faults": Benchmark("2 min", "exactly-once transfers in a replicated object during 30 faults"),
     "point-in-time": Benchmark("2 min", "restores from an archive after nodes and the archiver were killed"),
     "locks": Benchmark("2 min", "Lock with 200 waiters, 10,000 names, a client of 0.2.0, and under gunicorn"),
     "watchers": Benchmark("10 min", "exactly-once change feed during 200 kills (far longer on a slow machine)"),

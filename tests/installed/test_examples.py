@@ -40,6 +40,12 @@ Reset(epoch=1, since=LogIndex(1))  # wrong
 LocalCluster().leader().reboot()  # wrong
 History().record(["GET"])  # wrong
 done: Doings = {"timer": VERSION}  # wrong
+
+from seat_reservation import Theatre
+seats: list[str] = Theatre.local().reserve("ann", ["A1"])
+Theatre.local().reserve("ann", [1])  # wrong
+Theatre.local().guest_in("A1").upper()  # wrong
+Theatre.local().book("ann")  # wrong
 """
 
 

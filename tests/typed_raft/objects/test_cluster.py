@@ -2,6 +2,7 @@
 
 import importlib.util
 import json
+import shutil
 import subprocess
 import sys
 import threading
@@ -117,8 +118,11 @@ def test_full_trail_replays_without_the_module(tmp_path):
         for node in cluster.nodes:
             node.stop()
     source.unlink()
-    verified = run("audit", "verify", tmp_path / "nodes")
+    for file in (tmp_path / "nodes").glob("*/trail/*"):
+        shutil.copy(file, tmp_path)
+    verified = run("audit", "verify", tmp_path)
     assert verified.returncode == 0, verified.stdout + verified.stderr
+    print(verified.stdout)
     assert "not replayed" not in verified.stdout
     trails = [path for path in (tmp_path / "nodes").rglob("*.jsonl") if '"Bank.draw"' in path.read_text()]
     name, test = json.loads(trails[0].read_text().partition("\n")[0])["node"], tmp_path / "test_store.py"

@@ -1,0 +1,42 @@
+"""The bank that the benchmarks of replicated objects call, and its transfer as a Lua script."""
+
+from typing import Final
+
+from typed_raft import Map, Replicated, command, query
+
+LUA_TRANSFER: Final = """
+redis.call('HINCRBY', KEYS[1], ARGV[2], ARGV[3])
+if redis.call('HINCRBY', KEYS[1], ARGV[1], -ARGV[3]) < 0 then return redis.error_reply('overdrawn') end
+return redis.call('HINCRBY', KEYS[2], 'transfers', 1)
+"""
+
+
+class OverdrawnError(Exception):
+    """A transfer exceeds the balance of its source."""
+
+
+class Bank(Replicated):
+    """The class of the tutorial."""
+
+    balances: Map[str, int]
+    transfers: int = 0
+
+    @command
+    def deposit(self, account: str, amount: int) -> None:
+        """Add to a balance."""
+        self.balances[account] = self.balances.get(account, 0) + amount
+
+    @command
+    def transfer(self, source: str, target: str, amount: int) -> int:
+        """Move money, and return the number of transfers so far."""
+        self.deposit(target, amount)
+        self.deposit(source, -amount)
+        if self.balances[source] < 0:
+            raise OverdrawnError(source)
+        self.transfers += 1
+        return self.transfers
+
+    @query
+    def total(self) -> int:
+        """Return the sum of all balances."""
+        return sum(self.balances.values())

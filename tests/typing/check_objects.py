@@ -1,0 +1,39 @@
+"""Uses of replicated objects that mypy must accept, and errors that it must find. Never run: only mypy reads it."""
+
+from typing import assert_type
+
+import typed_raft
+import typed_raft.asyncio
+from typed_raft import Map, Replicated, command, query
+
+
+class Bank(Replicated):
+    balances: Map[str, int]
+    transfers: int = 0
+
+    @command
+    def deposit(self, account: str, amount: int = 1) -> None:
+        self.balances[account] = self.balance(account) + amount
+        self.balances[amount] = 1  # type: ignore[index]  # the keys are strings
+
+    @query
+    def balance(self, account: str) -> int:
+        return self.balances.get(account, 0)
+
+
+def with_threads() -> None:
+    with typed_raft.Node("data", cluster=["a:1"], objects=[Bank], secure=True, memory=500) as node:
+        bank = Bank.open(node.connect(), "main")
+    assert_type(bank.balance(account="ann"), int)
+    assert_type(Bank.local().balances["ann"], int)
+    bank.deposit("ann", "5")  # type: ignore[arg-type]  # a wrong argument
+    bank.balance("ann").upper()  # type: ignore[attr-defined]  # a wrong use of a result
+    bank.withdraw("ann")  # type: ignore[attr-defined]  # an unknown method
+    bank.balanse = 1  # type: ignore[attr-defined]  # an unknown field
+    Bank.open("127.0.0.1:7001", "main")  # type: ignore[arg-type]  # no client
+
+
+async def with_asyncio() -> None:
+    bank = Bank.open(typed_raft.asyncio.connect("127.0.0.1:7001"), "main")
+    assert_type(await bank.balance.aio("ann"), int)
+    await bank.balance.aio(5)  # type: ignore[arg-type]  # a wrong argument
