@@ -177,8 +177,9 @@ class WorkerHost:
             self._close()
             self._failure = time.monotonic() + _RELOAD_PAUSE_S, f"Cannot load --objects {self._option}: {loaded.error}."
             raise ObjectError(self._failure[1])
-        worker.is_loaded = True
-        return worker
+        assert self._worker is not None
+        self._worker.is_loaded = True
+        return self._worker
 
     def _close(self) -> str:
         worker, self._worker = self._worker, None

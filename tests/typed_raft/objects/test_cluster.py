@@ -122,8 +122,7 @@ def test_full_trail_replays_without_the_module(tmp_path):
         shutil.copy(file, tmp_path)
     verified = run("audit", "verify", tmp_path)
     assert verified.returncode == 0, verified.stdout + verified.stderr
-    print(verified.stdout)
-    assert "not replayed" not in verified.stdout
+    assert verified.stdout.count("replayed, all match the trail") == 3
     trails = [path for path in (tmp_path / "nodes").rglob("*.jsonl") if '"Bank.draw"' in path.read_text()]
     name, test = json.loads(trails[0].read_text().partition("\n")[0])["node"], tmp_path / "test_store.py"
     extracted = run("audit", "extract", trails[0].parent, "--node", name, "--actor", "store", "-o", test)
