@@ -7,7 +7,7 @@ import typed_raft
 from typed_raft.testing import LocalCluster
 
 
-def test_a_party_gets_all_seats_or_none() -> None:
+def test_seat_reservation_books_all_requested_seats_or_none() -> None:
     """The exception undoes the reservation of A1."""
     theatre = Theatre.local()
     theatre.reserve("ann", ["A2"])
@@ -17,7 +17,7 @@ def test_a_party_gets_all_seats_or_none() -> None:
 
 
 @pytest.mark.raft_cluster(objects=[Theatre])
-def test_a_reservation_survives_the_leader(raft_cluster: LocalCluster) -> None:
+def test_seat_reservation_survives_a_leader_kill(raft_cluster: LocalCluster) -> None:
     """The next leader knows the seat that the killed one has sold."""
     with typed_raft.connect(raft_cluster.addresses) as store:
         theatre = Theatre.open(store, "tonight")

@@ -38,7 +38,7 @@ def handler(body: str) -> Source:
     return actor(f"class Clerk:\n    def on_receive(self, message: Note) -> None:\n{indented}\n")
 
 
-def test_imports_point_one_way() -> None:
+def test_packages_import_each_other_only_in_the_allowed_direction() -> None:
     assert complaints(layout.imports_against_the_direction, SOURCES) == []
 
 

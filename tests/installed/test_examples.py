@@ -57,12 +57,14 @@ def examples(installed: Environment) -> Path:
 
 
 @pytest.mark.parametrize("example", EXAMPLES, ids=lambda path: path.name)
-def test_each_example_is_under_60_lines(example: Path) -> None:
+def test_each_example_program_is_under_60_lines(example: Path) -> None:
     assert len(example.read_text("utf-8").splitlines()) < 60
 
 
 @pytest.mark.processes
-def test_the_examples_pass_with_the_plugin_of_the_wheel(installed: Environment, examples: Path) -> None:
+def test_example_tests_pass_with_the_pytest_plugin_of_the_installed_wheel(
+    installed: Environment, examples: Path
+) -> None:
     section = (ROOT / "docs" / "python.md").read_text("utf-8").partition("## Test clusters")[2]
     (installed.away / "test_manual.py").write_text(section.split("```")[1].removeprefix("python"))
     tested = installed.run("python", "-m", "pytest", "-W", "error", str(examples), "test_manual.py", timeout_s=600)

@@ -111,7 +111,7 @@ def test_restore_refuses_time_outside_the_archive(rig) -> None:
 
 
 @pytest.mark.parametrize("unit_ms", [1, 1000])
-def test_unix_time_given_as_an_index_is_refused_with_its_spelling(rig, unit_ms) -> None:
+def test_restore_refuses_a_unix_time_given_as_an_index_and_shows_how_to_write_it(rig, unit_ms) -> None:
     index = rig.node.run("SET", "a", "1")
     rig.tick(5)
     number = rig.node.now_ms // unit_ms
@@ -120,7 +120,7 @@ def test_unix_time_given_as_an_index_is_refused_with_its_spelling(rig, unit_ms) 
     assert rig.state(parse_target(f"@{number}")) == rig.node.states[index]
 
 
-def test_fraction_of_a_unix_time_is_read_as_milliseconds() -> None:
+def test_restore_reads_the_fraction_of_a_unix_time_as_milliseconds() -> None:
     assert parse_target("@1798278060.25") == AtTime(1_798_278_060_250)
 
 

@@ -34,14 +34,14 @@ def cluster():
         ("os._exit(7)", r"crashed its process \(exit code 7\)"),
     ],
 )
-def test_bad_method_is_aborted_and_changes_nothing(cluster, store, code, text):
+def test_misbehaving_method_of_a_replicated_object_is_aborted_and_changes_nothing(cluster, store, code, text):
     lab, pid = Lab.open(store, "main"), cluster.nodes[0].pid
     with pytest.raises(ObjectError, match=f"Lab.do on node 0001 changed nothing: it {text}"):
         lab.do(f"self.count = 1\n{code}")
     assert (lab.count, cluster.nodes[0].pid) == (0, pid)
 
 
-def test_methods_of_a_transaction_share_the_time_limit(store):
+def test_replicated_object_calls_in_one_transaction_share_the_time_limit(store):
     with store.pipeline() as pipeline:
         for _ in range(100):
             pipeline.execute_command("OCALL", "object:Lab:main", "do", '["time.sleep(0.6)"]')
@@ -49,25 +49,25 @@ def test_methods_of_a_transaction_share_the_time_limit(store):
     assert all(isinstance(reply, redis.ResponseError) and TIME_LIMIT in str(reply) for reply in replies[1:])
 
 
-def test_forked_method_replies_once(store):
+def test_replicated_object_method_that_forks_replies_once(store):
     lab = Lab.open(store, "main")
     lab.do("self.count += 1\nif pid := os.fork(): os.waitpid(pid, 0)")
     assert [lab.look(f"result = self.count + {number}") for number in range(3)] == [1, 2, 3]
 
 
-def test_worker_that_was_killed_while_idle_fails_no_call(store):
+def test_replicated_object_call_succeeds_after_the_idle_worker_process_was_killed(store):
     lab = Lab.open(store, "main")
     os.kill(worker := lab.look("result = os.getpid()"), signal.SIGKILL)
     wait_until(lambda: has_ended(worker))
     assert lab.look("result = os.getpid()") != worker
 
 
-def test_output_of_a_method_is_logged(cluster, store):
+def test_output_printed_by_a_replicated_object_method_goes_to_the_node_log(cluster, store):
     Lab.open(store, "main").do("print('from the method')")
     wait_until(lambda: "INFO    from the method" in cluster.nodes[0].log)
 
 
-def test_endless_method_does_not_outlive_its_node(cluster):
+def test_endless_replicated_object_method_does_not_outlive_its_node(cluster):
     with typed_raft.connect(cluster.addresses) as store:
         worker = Lab.open(store, "main").look("result = os.getpid()")
     with redis.Redis(port=cluster.nodes[0].port, retry=None) as plain, pytest.raises(redis.ConnectionError):

@@ -55,7 +55,7 @@ def run(*words, cwd=None):
     return subprocess.run(command, env=child_environment(), cwd=cwd, capture_output=True, text=True, check=False)
 
 
-def test_rolling_restarts_under_load_add_a_field_and_a_method_and_lose_nothing_going_back(tmp_path, monkeypatch):
+def test_rolling_upgrade_and_downgrade_of_a_replicated_object_class_under_load_lose_no_data(tmp_path, monkeypatch):
     (source := tmp_path / "shop.py").write_text(NEW)
     spec = importlib.util.spec_from_file_location("shop", source)
     monkeypatch.setitem(sys.modules, "shop", module := importlib.util.module_from_spec(spec))
@@ -100,7 +100,7 @@ def test_rolling_restarts_under_load_add_a_field_and_a_method_and_lose_nothing_g
         assert store.hgetall("object:Shop:main") == {b"changes": b"1"}
 
 
-def test_full_trail_replays_without_the_module(tmp_path):
+def test_audit_trail_with_replicated_object_calls_replays_without_the_users_module(tmp_path):
     (source := tmp_path / "served.py").write_text("from tests.typed_raft.objects.classes import Bank, Lab")
     options = ["--trail", "full", "--objects", str(source)]
     with LocalCluster(options=options, directory=tmp_path / "nodes") as cluster:
@@ -132,7 +132,7 @@ def test_full_trail_replays_without_the_module(tmp_path):
     next(function for name, function in names.items() if name.startswith("test_"))()
 
 
-def test_node_without_objects_refuses_calls_and_has_no_worker():
+def test_node_without_the_objects_option_refuses_object_calls_and_starts_no_worker_process():
     with LocalCluster(1) as cluster, typed_raft.connect(cluster.addresses) as store:
         with pytest.raises(ObjectError, match="node 0001 has no class Bank: start every node with --objects"):
             Bank.open(store, "main").deposit("ann")
@@ -149,7 +149,7 @@ def test_node_without_objects_refuses_calls_and_has_no_worker():
         ("import os; os.abort()", "the import crashed (Aborted"),
     ],
 )
-def test_module_that_cannot_be_served_stops_the_start(tmp_path, code, text):
+def test_node_refuses_to_start_if_its_replicated_objects_module_cannot_be_loaded(tmp_path, code, text):
     if code is not None:
         (tmp_path / "shop.py").write_text(code)
     with reserved_ports(1) as (port,):

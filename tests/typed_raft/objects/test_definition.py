@@ -33,7 +33,7 @@ from typed_raft.testing import LocalCluster
         ("@query\n@staticmethod\ndef f() -> None: ...", "apply to ordinary methods"),
     ],
 )
-def test_mistake_is_reported_at_definition(body, text):
+def test_mistake_in_a_replicated_class_is_reported_when_the_class_is_defined(body, text):
     with pytest.raises(TypeError, match=text):
         exec(f"class Wrong(Replicated):\n{textwrap.indent(body, '    ')}", dict(globals()))
 
@@ -70,13 +70,13 @@ class Later:
     inner: "Later | None" = None
 
 
-def test_forward_references_recursive_types_and_inheritance_work():
+def test_replicated_class_supports_forward_references_recursive_types_and_inheritance():
     derived = Derived.local()
     assert (Early.local().add(Later()), derived.add(Later(Later()))) == (2, 33)
     assert (derived.later["a"], derived.size()) == (Later(Later()), 1)
 
 
-def test_unresolved_annotation_is_reported_at_first_use():
+def test_unresolved_annotation_of_a_replicated_class_is_reported_at_first_use():
     class Wrong(Replicated):
         rows: "Map[str, Nowhere]"  # noqa: F821  # the test's subject
 
@@ -84,7 +84,7 @@ def test_unresolved_annotation_is_reported_at_first_use():
         Wrong.local()
 
 
-def test_wrong_ways_to_get_an_object_name_the_right_one():
+def test_opening_a_replicated_object_the_wrong_way_raises_an_error_that_names_the_right_way():
     class Inner(Replicated):
         rows: Map[str, int]
 

@@ -23,13 +23,13 @@ def python(*words, cwd=ROOT / "examples"):
     )
 
 
-def test_seat_is_not_sold_twice():
+def test_seat_reservation_example_does_not_sell_a_seat_twice():
     with LocalCluster(1, options=["--objects", f"{ROOT}/examples/seat_reservation.py"]) as cluster:
         assert python("seat_reservation.py", *cluster.addresses, "ann", "A1", "A2").stdout == "ann has A1 A2\n"
         assert python("seat_reservation.py", *cluster.addresses, "bob", "A3", "A2").stderr == "Sorry, A2 is taken.\n"
 
 
-def test_three_schedulers_run_each_job_once_and_survive_a_kill(tmp_path):
+def test_three_copies_of_the_scheduler_example_run_each_job_once_and_survive_a_kill(tmp_path):
     def runs():
         return [int(line.split()[-1]) for line in output.read_text().splitlines()]
 
@@ -51,7 +51,7 @@ def test_three_schedulers_run_each_job_once_and_survive_a_kill(tmp_path):
     assert len(set(runs())) == len(runs())
 
 
-def test_code_of_the_tutorial_runs(tmp_path):
+def test_code_of_the_replicated_objects_tutorial_runs(tmp_path):
     page = (ROOT / "docs/tutorial-objects.md").read_text("utf-8")
     files = re.findall(r"^```python\n# (\S+)\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
     assert [name for name, _ in files] == ["bank.py", "test_bank.py", "pay.py", "app.py"]

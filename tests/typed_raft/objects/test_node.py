@@ -23,7 +23,7 @@ def address():
         yield f"127.0.0.1:{port}"
 
 
-def test_secure_node_serves_logs_and_is_restarted_after_a_crash(tmp_path, address, caplog):
+def test_secure_embedded_node_serves_logs_and_is_restarted_after_a_crash(tmp_path, address, caplog):
     caplog.set_level(logging.INFO, "typed_raft.node")
     with Node(tmp_path, address=address, objects=[Bank], secure=True, memory=50) as node:
         bank = Bank.open(node.connect(failover_timeout_s=90), "main")
@@ -43,7 +43,7 @@ def test_secure_node_serves_logs_and_is_restarted_after_a_crash(tmp_path, addres
 @pytest.mark.parametrize(
     ("options", "text"), [({"memroy": 5}, "unrecognized arguments: --memroy"), ({"learner": True}, "require --join")]
 )
-def test_wrong_option_raises(tmp_path, address, options, text):
+def test_embedded_node_raises_for_a_wrong_option(tmp_path, address, options, text):
     with pytest.raises(NodeError, match=text), Node(tmp_path, address=address, **options):
         pass
 
@@ -95,7 +95,9 @@ def run_program(tmp_path, address, *arguments, ending='if __name__ == "__main__"
 
 
 @pytest.mark.parametrize("arguments", [["app.py"], ["-m", "app"]])
-def test_node_of_a_main_module_survives_forks_and_signals_but_not_its_parent(tmp_path, address, arguments):
+def test_node_embedded_in_a_main_module_survives_forks_and_signals_but_exits_with_its_parent(
+    tmp_path, address, arguments
+):
     ran = run_program(tmp_path, address, *arguments)
     assert (ran.returncode, ran.stderr) == (-signal.SIGKILL, "")
     count, pid = map(int, ran.stdout.split())
@@ -103,6 +105,6 @@ def test_node_of_a_main_module_survives_forks_and_signals_but_not_its_parent(tmp
     wait_until(lambda: has_ended(pid))
 
 
-def test_main_module_that_cannot_be_imported_is_refused_with_the_remedy(tmp_path, address):
+def test_embedded_node_refuses_a_main_module_that_cannot_be_imported_and_names_the_remedy(tmp_path, address):
     assert "put the start under 'if __name__" in run_program(tmp_path, address, "app.py", ending="main()").stderr
     assert "at the top level of a .py file" in run_program(tmp_path, address, "-c", PROGRAM + "main()").stderr

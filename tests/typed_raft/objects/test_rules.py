@@ -18,7 +18,7 @@ def make(request):
     return lambda cls: cls.open(store, "main")
 
 
-def test_commands_change_what_queries_and_fields_return(make):
+def test_commands_of_a_replicated_object_change_what_its_queries_and_fields_return(make):
     bank = make(Bank)
     assert (bank.transfers, len(bank.balances)) == (0, 0)
     bank.deposit("änn", amount=10)
@@ -30,7 +30,7 @@ def test_commands_change_what_queries_and_fields_return(make):
     assert "eve" not in bank.balances
 
 
-def test_exception_rolls_back_and_keeps_its_class_attributes_and_traceback(make):
+def test_exception_in_a_replicated_object_rolls_back_and_keeps_its_class_attributes_and_traceback(make):
     bank = make(Bank)
     with pytest.raises(OverdrawnError, match="änn lacks 5") as raised:
         bank.transfer("änn", "bob", 5)
@@ -52,14 +52,14 @@ def test_exception_rolls_back_and_keeps_its_class_attributes_and_traceback(make)
         ("def f(): f()\nf()", RecursionError, "recursion"),
     ],
 )
-def test_other_exceptions_reach_the_caller(make, code, kind, text):
+def test_other_exceptions_of_a_replicated_object_method_reach_the_caller_and_roll_back(make, code, kind, text):
     lab = make(Lab)
     with pytest.raises(kind, match=text):
         lab.do(f"self.count = 1\n{code}")
     assert lab.count == 0
 
 
-def test_changes_in_place_are_saved(make):
+def test_in_place_changes_to_the_fields_of_a_replicated_object_are_saved(make):
     lab = make(Lab)
     lab.do("self.rows.setdefault(3, Row()).taken.append('ann'); self.queue.append(Row())")
     lab.do("self.rows[3].taken.append('bob'); self.queue[0].price = 2; self.größe += 1")
@@ -85,7 +85,7 @@ def test_changes_in_place_are_saved(make):
         ("result = self.rows", TypeError, "The result of Lab.do"),
     ],
 )
-def test_change_that_cannot_be_saved_is_refused(make, code, kind, text):
+def test_replicated_object_refuses_a_change_that_cannot_be_saved(make, code, kind, text):
     lab = make(Lab)
     lab.put(1, Row())
     with pytest.raises(kind, match=text):
@@ -97,7 +97,7 @@ def test_change_that_cannot_be_saved_is_refused(make, code, kind, text):
     "code",
     ["self.count = 1", "self.rows[1].taken.append('x')", "del self.rows[1]", "self.put(2, Row())", "self.rows.clear()"],
 )
-def test_query_cannot_change_state(make, code):
+def test_query_method_of_a_replicated_object_cannot_change_its_state(make, code):
     lab = make(Lab)
     lab.put(1, Row())
     with pytest.raises(ObjectError, match="A query must not change"):
@@ -106,14 +106,14 @@ def test_query_cannot_change_state(make, code):
 
 
 @pytest.mark.parametrize("code", ["lab.count = 1", "lab.texts['a'] = 'b'", "del lab.rows[1]", "lab.rows.clear()"])
-def test_change_outside_a_command_raises(make, code):
+def test_changing_a_replicated_object_outside_a_command_method_raises(make, code):
     lab = make(Lab)
     lab.put(1, Row())
     with pytest.raises(ObjectError, match="only be changed inside a method with @command"):
         exec(code, {"lab": lab})
 
 
-def test_state_that_outlives_its_call_raises(make):
+def test_using_the_state_of_a_replicated_object_after_its_call_has_ended_raises(make):
     lab = make(Lab)
     lab.do("Row.leaked = self.texts")
     with pytest.raises(ObjectError, match="after its call had ended"):
@@ -132,19 +132,19 @@ def test_state_that_outlives_its_call_raises(make):
         (("ann",), {"amuont": 1}, "no parameter 'amuont'"),
     ],
 )
-def test_wrong_arguments_are_refused(make, arguments, keywords, text):
+def test_replicated_object_method_refuses_wrong_arguments(make, arguments, keywords, text):
     with pytest.raises(TypeError, match=text):
         make(Bank).deposit(*arguments, **keywords)
 
 
-def test_wrong_result_rolls_back(make):
+def test_replicated_object_call_with_a_result_of_the_wrong_type_rolls_back(make):
     lab = make(Lab)
     with pytest.raises(TypeError, match=r"The result of Lab\.wrong_result"):
         lab.wrong_result()
     assert lab.count == 0
 
 
-def test_map_agrees_with_a_dict_across_pages(make):
+def test_map_field_of_a_replicated_object_behaves_like_a_dict_across_pages(make):
     lab, model = make(Lab), {}
     steps = [
         "m.update((str(n), 'x' * (n % 500 == 0) * 5000) for n in range(1500))",
@@ -161,13 +161,13 @@ def test_map_agrees_with_a_dict_across_pages(make):
         assert lab.texts == model
 
 
-def test_keys_of_other_types_read_back(make):
+def test_map_field_of_a_replicated_object_reads_back_keys_that_are_not_strings(make):
     lab = make(Lab)
     lab.do("self.days[date(2030, 1, 2), Colour.RED] = b'\\xff'; self.colours[Colour.RED] = {1, 2}")
     assert (lab.days, lab.colours) == ({(date(2030, 1, 2), Colour.RED): b"\xff"}, {Colour.RED: {1, 2}})
 
 
-def test_calls_from_threads_and_tasks_are_atomic(make):
+def test_replicated_object_calls_from_threads_and_asyncio_tasks_are_atomic(make):
     bank = make(Bank)
 
     async def deposit_twice():

@@ -14,7 +14,7 @@ from typed_raft import ObjectError, Replicated, command
 pytestmark = pytest.mark.processes
 
 
-def test_state_is_in_ordinary_hashes_of_json(store):
+def test_replicated_object_state_is_stored_in_ordinary_hashes_of_json(store):
     bank = Bank.open(store, "a:b")
     bank.deposit("änn", 5)
     bank.transfer("änn", "bob", 2)
@@ -25,7 +25,7 @@ def test_state_is_in_ordinary_hashes_of_json(store):
     assert Bank.open(store, "a").balances == {}
 
 
-def test_other_languages_call_methods_with_json(store):
+def test_plain_redis_client_can_call_replicated_object_methods_with_json(store):
     assert store.execute_command("OCALL", "object:Bank:main", "deposit", '["ann", 5]') == "null"
     assert store.execute_command("ocall_ro", "object:Bank:main", "balance", '{"account": "ann"}') == "5"
     assert store.execute_command("OCALL_RO", "object:Bank:main", "transfers") == "0"
@@ -50,13 +50,13 @@ def test_other_languages_call_methods_with_json(store):
         (("EVAL", "return redis.call('OCALL', 'object:Bank:main', 'draw')", 0), "not allowed from script"),
     ],
 )
-def test_bad_call_is_refused_and_changes_nothing(store, words, text):
+def test_bad_replicated_object_call_is_refused_and_changes_nothing(store, words, text):
     with pytest.raises(redis.ResponseError, match=text):
         store.execute_command(*words)
     assert store.dbsize() == 0
 
 
-def test_missing_class_names_the_node_and_the_remedy(store):
+def test_error_for_an_unknown_replicated_class_names_the_node_and_the_remedy(store):
     class Other(Replicated):
         @command
         def nothing(self) -> None: ...
@@ -65,14 +65,14 @@ def test_missing_class_names_the_node_and_the_remedy(store):
         Other.open(store, "main").nothing()
 
 
-def test_key_of_another_type_is_left_alone(store):
+def test_replicated_object_call_fails_without_changing_a_key_of_another_type(store):
     store.set("object:Bank:main/balances", "text")
     with pytest.raises(ObjectError, match="holds no hash"):
         Bank.open(store, "main").deposit("ann")
     assert store.get("object:Bank:main/balances") == "text"
 
 
-def test_asyncio_client_awaits_calls_and_refuses_to_block(cluster, store):
+def test_asyncio_client_awaits_replicated_object_calls_and_refuses_blocking_ones(cluster, store):
     async def run():
         async with typed_raft.asyncio.connect(cluster.addresses) as client:
             bank = Bank.open(client, "main")
@@ -86,7 +86,7 @@ def test_asyncio_client_awaits_calls_and_refuses_to_block(cluster, store):
     assert asyncio.run(run()) == 2
 
 
-def test_acl_rules_for_the_key_cover_the_object(cluster, store):
+def test_acl_rules_for_the_key_of_a_replicated_object_cover_all_its_fields(cluster, store):
     store.execute_command("ACL SETUSER teller on >secret +ocall +ocall_ro ~object:Bank:main %R~object:Bank:audit")
     with typed_raft.connect(cluster.addresses, username="teller", password="secret") as teller:
         Bank.open(teller, "main").deposit("ann", 5)
@@ -101,7 +101,7 @@ def test_acl_rules_for_the_key_cover_the_object(cluster, store):
     assert Bank.open(store, "main").balances == {"ann": 5}
 
 
-def test_changes_reach_transactions_and_notifications(cluster, store):
+def test_replicated_object_changes_abort_watching_transactions_and_send_keyspace_notifications(cluster, store):
     store.config_set("notify-keyspace-events", "Kh")
     with redis.Redis(port=cluster.nodes[0].port) as plain, plain.pubsub() as events, plain.pipeline() as pipeline:
         events.subscribe("__keyspace@0__:object:Bank:main/balances")
@@ -115,7 +115,7 @@ def test_changes_reach_transactions_and_notifications(cluster, store):
     store.config_set("notify-keyspace-events", "")
 
 
-def test_at_the_memory_limit_only_calls_that_add_data_are_refused(store):
+def test_at_the_memory_limit_only_replicated_object_calls_that_add_data_are_refused(store):
     bank, before = Bank.open(store, "main"), store.config_get("maxmemory")["maxmemory"]
     bank.deposit("ann", 5)
     bank.deposit("bob", 5)
@@ -130,7 +130,7 @@ def test_at_the_memory_limit_only_calls_that_add_data_are_refused(store):
         store.config_set("maxmemory", before)
 
 
-def test_large_value_is_stored_and_a_larger_one_changes_nothing(store):
+def test_replicated_object_stores_a_large_value_and_an_oversized_one_changes_nothing(store):
     lab = Lab.open(store, "main")
     lab.do("self.texts['a'] = 'é' * 3_000_000")
     with pytest.raises(redis.ResponseError, match="exceeds maximum"):
@@ -150,7 +150,7 @@ def newer(store):
     return Lab.open(store, "main")
 
 
-def test_fields_of_newer_code_follow_their_value(store, newer):
+def test_replicated_object_keeps_fields_written_by_newer_code_when_their_value_moves(store, newer):
     newer.do("self.rows[1].price = 2.5; self.rows[2] = self.rows.pop(1); self.queue.pop(0); self.queue.append(Row())")
     assert json.loads(store.hget("object:Lab:main/rows", "2")) == {**NEWER, "price": 2.5}
     assert json.loads(store.hget("object:Lab:main", "queue")) == [NEWER, {"taken": [], "price": None}]
@@ -167,7 +167,7 @@ def test_fields_of_newer_code_follow_their_value(store, newer):
         "self.queue = [Row(each.taken) for each in self.queue]",
     ],
 )
-def test_call_that_would_lose_a_field_of_newer_code_is_refused(store, newer, code):
+def test_replicated_object_refuses_a_call_that_would_lose_a_field_written_by_newer_code(store, newer, code):
     with pytest.raises(ObjectError, match=r"could lose Row\.view"):
         newer.do(code)
     assert json.loads(store.hget("object:Lab:main/rows", "1")) == NEWER
