@@ -33,6 +33,8 @@ nodes, and that another user asks for its last reply.
 """
 _ELEMENT_SIZES: Final = (10, 10, 5000, 70_000)
 """Lengths of list elements. The replies with the longer ones exceed what an entry logs for its gateways."""
+_WAITS: Final = 0.3
+"""Probability that the step after an increment waits for an element that another connection pushes."""
 _OK: Final = b"OK"
 _MUTED: Final = object()
 
@@ -54,6 +56,7 @@ class Counter:
         self._counts: Final[dict[str, tuple[int, int]]] = {}
         """By key, the numbers of increments that were acknowledged, and that were sent."""
         self._expected: list[tuple[Command, object]] = []
+        self._last_reply: object = None
         self._socket: ApplicationSocket
         self._reader = hiredis.Reader()
         self._pipelines: Iterator[_Pipeline] = iter(())
@@ -99,6 +102,7 @@ class Counter:
             if is_error and str(reply).startswith(("UNKNOWN", "UNAVAILABLE")):  # the socket has checked its cause
                 self._reconnect()
                 return
+            self._last_reply = reply
             command, expected = self._expected.pop(0) if self._expected else (("nothing",), _MUTED)
             if is_error or expected not in (..., reply):
                 sentence = f"{self._key} sent {' '.join(command)!r:.60} and got {reply!r:.80}, not {expected!r:.40}"
@@ -137,7 +141,10 @@ class Counter:
                 return
             if pool.rng.random() < _CLOSES:
                 return
-            yield from self._other_step(key, protocol, f"{key}.{value}")
+            if pool.rng.random() < _WAITS:
+                yield from self._wait_for_element(f"{key}.{value} queue")
+            else:
+                yield from self._other_step(key, protocol, f"{key}.{value}")
             if pool.rng.random() < _POISONS and self._socket.ticket is not None:
                 yield [(("INCR", POISON), ...)]
 
@@ -173,6 +180,25 @@ class Counter:
             [[(("BRPOP", queue, "1.5"), None)]],
         )
         return rng.choices(steps, (4, 10, 4, 1))[0]
+
+    def _wait_for_element(self, queue: str) -> Iterator[_Pipeline]:
+        """Block until the element arrives. If a copy of the request at an earlier node takes it, it never does."""
+        pool, received = self._pool, bytearray()
+
+        def on_data(piece: bytes | None) -> None:
+            received.extend(piece or b"")
+            if piece is None or received.count(b"\r\n") == 2:
+                producer.reset()
+
+        producer = pool.open(f"producer of {queue}", on_data)
+        push = encoded(("SELECT", str(_DATABASE))) + encoded(("RPUSH", queue, "job"))
+        pool.clients.later(_LONGEST_PAUSE_S * pool.rng.random(), lambda: producer.send(push))
+        while not producer.is_reset:
+            yield [(("BRPOP", queue, "1"), ...)]
+            if self._last_reply is not None:
+                return
+        if received == b"+OK\r\n:1\r\n":
+            yield [(("BRPOP", queue, "1"), [queue.encode(), b"job"])]
 
     def _intrude(self) -> None:
         """Ask for the reply to the last request as the default user, on a plain connection."""
