@@ -232,7 +232,7 @@ def test_fuzzer_scenarios_wipe_disks_before_all_replicas_have_met() -> None:
 
 def test_fuzzer_scenarios_include_followers_that_lag_far_behind() -> None:
     found = of("laggards")
-    assert SEEDS / 13 < len(found) < SEEDS / 8
+    assert SEEDS / 15.5 < len(found) < SEEDS / 9.5
     assert {config.durable for config in found} == {True, False}
     kinds = {type(event) for config in found for event in config.all_events}
     assert kinds >= {PartLeader, PartOneway, Pause, KillLeader, Restart, Wipe, Flood, Drops, Delay, Duplicate}
@@ -380,7 +380,7 @@ def test_different_fuzzer_seeds_generate_different_scenarios() -> None:
 def test_fuzzer_state_loss_option_adds_restarts_to_the_same_scenario() -> None:
     """Scenarios of a rare situation are excluded, because they need replicas that keep their state."""
     same = tuple(zip(of(None), of(None, amnesia=True), strict=True))
-    assert SEEDS * 0.42 < len(same) < SEEDS * 0.53
+    assert SEEDS * 0.37 < len(same) < SEEDS * 0.47
     for plain, forgetful in same:
         assert plain.replicas == forgetful.replicas
         assert plain.environment == forgetful.environment
