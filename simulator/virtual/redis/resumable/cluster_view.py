@@ -46,13 +46,15 @@ class ClusterView:
         with_majority = [
             name for name in members if len(voters & reached.get(RunId(name), frozenset())) >= majority(len(voters))
         ]
+        replicas = world.monitor.replicas
+        leaders = [(name, replicas[name].leadership.term) for name in with_majority if replicas[name].is_leading]
         for node in world.machines.living.values():
-            if node.name in with_majority:
+            # A real node would reach the leader through a third one. Virtual nodes do not relay, so this one is down.
+            is_cut_off = len(leaders) == 1 and RunId(node.name) not in reached[RunId(leaders[0][0])]
+            if node.name in with_majority and not is_cut_off:
                 self._had_majority_at[node] = world.now
             if not node.is_paused:
                 self._tell(node, members, majority(len(voters)))
-        replicas = world.monitor.replicas
-        leaders = [(name, replicas[name].leadership.term) for name in with_majority if replicas[name].is_leading]
         state = (leaders, reached, members) if len(leaders) == 1 and self._is_undisturbed() else None
         if state is None or state != self._state:
             self.available_since = math.inf if state is None else world.now
