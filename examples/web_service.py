@@ -6,13 +6,13 @@ gunicorn web_service:app -k uvicorn_worker.UvicornWorker -w 4 --preload
 curl -X POST localhost:8000/orders/7/payment; curl localhost:8000/scheduler
 """
 
-import asyncio
 import os
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from typing import Annotated
 
 from fastapi import Depends, FastAPI, HTTPException
+from web_scheduler import campaigning
 
 from typed_raft import LockTimeoutError, UnavailableError
 from typed_raft.asyncio import Election, Lease, Lock, connect
@@ -21,39 +21,11 @@ store = connect(os.environ["STORE"])  # each worker opens its own connections
 election = Election(store, "lock:scheduler", ttl_s=5)
 
 
-async def schedule(token: int) -> None:
-    """Do the work that must not run twice. Pass the token to the resource, so that it can reject a former leader."""
-    while True:
-        print(f"worker {os.getpid()} schedules with token {token}", flush=True)
-        await asyncio.sleep(1)
-
-
-async def schedule_when_elected() -> None:
-    """Run `schedule` while this worker leads, and campaign again after a loss."""
-    while True:
-        try:
-            async with await election.campaign(str(os.getpid())) as lease:
-                work = asyncio.create_task(schedule(lease.token))
-                lease.on_lost(work.cancel)
-                try:
-                    await asyncio.wait([work])
-                finally:  # on shutdown, the work ends before the successor starts
-                    work.cancel()
-                    with suppress(asyncio.CancelledError):
-                        await work
-        except Exception as error:  # noqa: BLE001  # a lost lease or failed work must not end the campaign
-            print(f"worker {os.getpid()} has stopped scheduling: {error!r}", flush=True)
-            await asyncio.sleep(1)
-
-
 @asynccontextmanager
 async def lifespan(_: FastAPI) -> AsyncIterator[None]:
     """Campaign for as long as the worker runs. A lease belongs to one process, so this starts after the fork."""
-    async with store:
-        task = asyncio.create_task(schedule_when_elected())
+    async with store, campaigning(election):
         yield
-        task.cancel()
-        await asyncio.wait([task])
 
 
 app = FastAPI(lifespan=lifespan)

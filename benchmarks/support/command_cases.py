@@ -79,7 +79,7 @@ def _cases(lines: str, size: int = 0, keys: int = 0, excuse: str = "") -> list[C
 _CONSTANT: Final = """
     DECR number; DECRBY number 2; INCR number; INCRBY number 2; INCRBYFLOAT number 1; STRLEN string; SETNX string v
     GETRANGE string 5 9; SUBSTR string 5 9; MSETNX string v; SET string v NX; SET string v; SET hash v
-    SETEX string 900 v; PSETEX string 900000 v; MSET string v
+    SETEX string 900 v; PSETEX string 900000 v; MSET string v; SESSION OPEN; SESSION CLOSE none
     HDEL hash {middle}; HEXISTS hash {middle}; HGET hash {middle}; HINCRBY hash new 1; HINCRBYFLOAT hash new 1
     HLEN hash; HMGET hash {middle}; HMSET hash new v; HRANDFIELD hash; HSCAN hash 0; HSET hash new v
     HSETNX hash new v; HSTRLEN hash {middle}

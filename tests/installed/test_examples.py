@@ -75,7 +75,8 @@ def test_example_tests_pass_with_the_pytest_plugin_of_the_installed_wheel(
 @pytest.mark.processes
 def test_mypy_accepts_the_examples_and_rejects_each_mistake(installed: Environment, examples: Path) -> None:
     (installed.away / "mistakes.py").write_text(MISTAKES)
-    checked = installed.run("python", "-m", "mypy", "--strict", str(examples), "mistakes.py", timeout_s=600)
+    options = "--strict", "--exclude", "web_service"  # that example needs FastAPI
+    checked = installed.run("python", "-m", "mypy", *options, str(examples), "mistakes.py", timeout_s=600)
     wrong = {f"mistakes.py:{number}" for number, line in enumerate(MISTAKES.split("\n"), 1) if "# wrong" in line}
     found = set(re.findall(r"^(\S+): error:", checked.stdout, re.MULTILINE))
     assert found == {*wrong, "examples/wrong_message.py:9"}, checked.stdout + checked.stderr

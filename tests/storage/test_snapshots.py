@@ -150,7 +150,7 @@ def test_snapshot_on_a_full_disk_is_saved_once_space_is_free(
         connected.last.execute(f"PRAGMA max_page_count = {pages}")
         write(storage)
         for _ in range(3):
-            with pytest.raises(DiskFullError, match="what was written waits until there is"):
+            with pytest.raises(DiskFullError, match="writes wait until space is freed"):
                 storage.sync()
             assert storage.needs_sync()
             assert joined(storage.restored()) == COMPACTED

@@ -110,7 +110,7 @@ def test_exhausted_quota_counts_as_a_full_disk(
     storage.save_hard_state(Term(1), PEER)
     connected.last.fail("COMMIT", code, failures=3)
     for _ in range(3):
-        with pytest.raises(DiskFullError, match="what was written waits"):
+        with pytest.raises(DiskFullError, match="writes wait until space is freed"):
             storage.sync()
     storage.sync()
     assert not storage.needs_sync()

@@ -99,7 +99,7 @@ def test_leader_removed_from_a_two_node_cluster_transfers_leadership_even_after_
 
 
 def test_simulator_reports_missing_leader_although_clients_keep_retrying(monkeypatch) -> None:
-    monkeypatch.setattr(Configurations, "is_taking_vote_of", lambda _, node: False)
+    monkeypatch.setattr(Configurations, "is_removing_voter", lambda _, node: False)
     (finding,) = simulate(config(*REMOVED_ALONE, founders=2, replicas=3), 1).findings
     assert (finding.rule, finding.sentence.endswith("no replica leads")) == (SETTLES, True)
 

@@ -71,7 +71,7 @@ def test_simulator_reports_and_shrinks_a_store_that_blocks_the_consensus_thread(
 
 
 def test_simulator_reports_a_gateway_that_times_out_on_a_busy_leader(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kvstore.gateway.actor.EXTENSION_MAX_S", 0.0)
+    monkeypatch.setattr("kvstore.gateway.deadlines.EXTENSION_MAX_S", 0.0)
     assert rules(BUSY) == {SERVED}
 
 

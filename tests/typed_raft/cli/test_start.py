@@ -207,7 +207,7 @@ def test_metrics_port_in_use_is_reported_with_its_option(tmp_path, capfd) -> Non
 
 def test_locked_data_directory_is_reported_as_already_running(tmp_path) -> None:
     check_stopped(tmp_path / "0001", NodeId("0001"))
-    held = Lock(tmp_path, NodeId("0001"))
+    held = Lock(tmp_path, "replica 0001")
     with pytest.raises(ClusterError, match=r"is in use by process \d+, replica 0001: the node is already running\.$"):
         check_stopped(tmp_path, NodeId("0001"))
     held.release()

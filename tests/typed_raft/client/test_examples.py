@@ -110,7 +110,9 @@ def test_web_service_example_locks_orders_and_moves_its_singleton_task_to_anothe
 
     with typed_raft.connect(cluster.addresses) as store:
         election, environment = typed_raft.Election(store, "lock:scheduler"), {"STORE": cluster.addresses[0]}
-        with gunicorn(sys.executable, "--workers", "2", "examples.web_service:app", environment=environment) as port:
+        with gunicorn(
+            sys.executable, "--workers=2", "--pythonpath=examples", "web_service:app", environment=environment
+        ) as port:
             assert request("/orders/7/payment", b"")["token"] < request("/orders/7/payment", b"")["token"]
             before = first(lambda: request("/scheduler"), lambda found: found["leader"] and found["standby"])
             os.kill(int(before["leader"]), signal.SIGTERM)
