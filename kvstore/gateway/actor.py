@@ -269,10 +269,10 @@ class Gateway(Actor):
         ]
         if requests and (waits_ms := requests[-1].call.waits_ms) is not UNSET:
             if ascii_lower(requests[-1].call.arguments[0]) in {"changes", "session"}:
-                self._alarm.ring_by(self._subscribers.begin(requests.pop(), now))
+                self._alarm.fire_by(self._subscribers.begin(requests.pop(), now))
             else:
                 session.blocks_from = now + late_s
-                self._alarm.ring_by(requests[-1].wait(waits_ms, late_s, self.time.reply_timeout_s))
+                self._alarm.fire_by(requests[-1].wait(waits_ms, late_s, self.time.reply_timeout_s))
         is_readonly = bool(requests) and requests[0].call.may_be_old is not UNSET
         if is_readonly and not session.has_unanswered_before(requests[0].number):
             self._read_locally(requests, due)
@@ -434,7 +434,7 @@ class Gateway(Actor):
             or self._pending.parked
             or self._subscribers.has_pending
         ):
-            self._alarm.ring_by(Instant(self.time.now + TICK_S))
+            self._alarm.fire_by(Instant(self.time.now + TICK_S))
 
     def _report_subscriptions(self) -> None:
         """Send the subscriber counts that are due to the leader, one report per message.
@@ -444,7 +444,7 @@ class Gateway(Actor):
         for report in self._reports.take(self.time.now, has_leader=self._forwarder.leader is not None):
             self._pending.unsent.appendleft(report)
             self._forwarder.send(*self._pending.send(1))
-        self._alarm.ring_by(
+        self._alarm.fire_by(
             Instant(self.time.now + (TICK_S if self._subscriptions.unconfirmed else REPORT_INTERVAL_S / 2))
         )
 
@@ -539,7 +539,7 @@ class Gateway(Actor):
 
     def _on_timer(self, message: Rang) -> None:
         """Time out overdue requests, end authentication delays, and retry requests that the leader has not answered."""
-        if not self._alarm.has_rung(message):
+        if not self._alarm.has_fired(message):
             return
         self._note_time(message.at)
         touched: dict[int, None] = {}
@@ -566,5 +566,5 @@ class Gateway(Actor):
         over_at = self._pending.end_waiting(self.time.now, self.time.due)
         for due in (over_at, self._subscribers.look(self.time.now, self.time.extension_s)):
             if due is not None:
-                self._alarm.ring_by(due)
+                self._alarm.fire_by(due)
         self._forwarder.report_blocked()

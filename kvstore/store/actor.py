@@ -213,7 +213,7 @@ class Store(Actor):
         records, frees = self._records, False
         if records.keyspace.garbage.bytes >= GARBAGE_BYTES:
             frees = self._is_freeing_due or last.batch is UNSET or not last.batch.changes
-            self._alarm.ring_by(self._frees_at)
+            self._alarm.fire_by(self._frees_at)
         if (
             frees
             or is_snapshot_due(records.changed_entries, records.changed_bytes, self._settings)
@@ -225,7 +225,7 @@ class Store(Actor):
             garbage_records = GARBAGE_STEP_RECORDS if frees else GARBAGE_RECORDS_MIN
             size, changes = records.changed_bytes + records.edited_bytes, records.take_changes(garbage_records)
             self._snapshot_writer.add(SaveSnapshot(last_included_index=records.last_applied, changes=changes), size)
-            self._alarm.ring_by(self._snapshot_writer.next_at)
+            self._alarm.fire_by(self._snapshot_writer.next_at)
 
     def _settle(self, term: Term, answers: tuple[Answered, ...]) -> None:
         """Report to the gateway which of its requests an entry has executed; a leader replies directly instead."""
@@ -313,7 +313,7 @@ class Store(Actor):
                 consensus=self._consensus,
                 gateway=self._gateway,
                 memory_max=self._memory_max,
-                wake_by=self._alarm.ring_by,
+                wake_by=self._alarm.fire_by,
                 scripts=self._scripts,
                 objects=self._objects,
                 usable=self._usable,
@@ -321,7 +321,7 @@ class Store(Actor):
             )
             self._report_wait = ReportWait(self._settings.heartbeat_ms / 1000) if term > 1 else None
             self._expires_at = self._time.at
-            self._alarm.ring_by(self._expires_at)
+            self._alarm.fire_by(self._expires_at)
         if self._announced_term < term:
             self._announced_term, self._announced_leader = term, leader
             self._gateway.tell(Serving(term=term, leader=leader, is_certain=self._is_certain))
@@ -355,7 +355,7 @@ class Store(Actor):
 
     def _on_timer(self, message: Rang) -> None:
         """Continue queued requests, key expiry and snapshot writing, which run in steps so as not to delay clients."""
-        if not self._alarm.has_rung(message):
+        if not self._alarm.has_fired(message):
             return
         if self._leading is not None:
             if self._leading.is_paused:
@@ -367,7 +367,7 @@ class Store(Actor):
         if self._leading is None or not self._leading.has_retries:
             self._scripts.release()
         if self._snapshot_writer.send_due(message.at):
-            self._alarm.ring_by(self._snapshot_writer.next_at)
+            self._alarm.fire_by(self._snapshot_writer.next_at)
 
     def _pace_freeing(self, at: Instant) -> None:
         """Make the next entry trigger a snapshot that deletes garbage. An idle leader proposes an entry for that."""
@@ -375,7 +375,7 @@ class Store(Actor):
             self._frees_at, self._is_freeing_due = Instant(at + STEP_S), True
             if self._leading is not None:
                 self._leading.propose_empty()
-        self._alarm.ring_by(self._frees_at)
+        self._alarm.fire_by(self._frees_at)
 
     def _end_report_wait(self, at: Instant) -> None:
         """Execute the requests that have waited for the nodes' subscription reports, if that wait is over."""
@@ -389,7 +389,7 @@ class Store(Actor):
         if at >= self._expires_at:
             has_more = leading.expire(*self._leader_time(at))
             self._expires_at = Instant(at + (EXPIRY_BACKLOG_INTERVAL_S if has_more else EXPIRY_INTERVAL_S))
-        self._alarm.ring_by(self._expires_at)
+        self._alarm.fire_by(self._expires_at)
 
     # --- cluster time ------------------------------------------------------------------------------------------
 
