@@ -221,7 +221,6 @@ class Client(asyncio.Protocol):
         assert self._claimed is not None
         is_repeated, held, self._claimed, self._held = self._claimed.may_have_executed, self._held, None, []
         self._is_ended |= is_repeated
-        self._active_at = self._clients.ticks
         self._driver.submit([refusal(MAY_REPEAT)] * len(held) if is_repeated else held)
         if self._is_ended:
             self._driver.end()
