@@ -5,6 +5,7 @@ import re
 import shutil
 import signal
 import subprocess
+import time
 import zipfile
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
@@ -16,6 +17,7 @@ import pytest
 
 from actors.snapshots.records import configuration_record
 from benchmarks.support.checked_clients import CheckedClients
+from benchmarks.support.counting import command_of, counter
 from benchmarks.support.nodes import Node, Nodes, until
 from messages.codec import framed
 from messages.entry import Entry
@@ -24,16 +26,20 @@ from messages.members import Configuration, Member
 from messages.versions import NEWEST
 from tests.installed.environment import ROOT, Environment, made_in
 from tests.messages.test_attachments import append
-from tests.sizes import sampled
+from tests.sizes import SOAK, sampled
 from tests.storage.places import IN_MEMORY
+from typed_raft.testing import LocalProxy
 
 pytestmark = pytest.mark.processes
 
 OLDEST = "ddb52b6a650afa3991dfac05bf08eed342b5dd8b"
 """The first release that can run beside this one, as docs/operations.md says."""
 
-DATA_VERSIONS = {OLDEST: 9, "7ebd8698560eaf8416369f8af3abdb773f9473f8": 10}
-"""The newest data version of each release to upgrade from. Only a soak run tries the second, which is 0.1.0."""
+BEFORE_SESSIONS = "d36b5705ca9f0bff552cd34d5aef1e667e5f06d4"
+"""Release 0.2.0."""
+
+DATA_VERSIONS = {OLDEST: 9, "7ebd8698560eaf8416369f8af3abdb773f9473f8": 10, BEFORE_SESSIONS: 12}
+"""The newest data version of each release to upgrade from. Only a soak run tries the later ones, 0.1.0 and 0.2.0."""
 
 GAP_MAX_S = 1.5
 ROOM_BYTES = 500_000_000
@@ -106,7 +112,7 @@ def change(nodes: Nodes, some: Iterable[Node], release: Environment, clients: Ch
         assert clients.gaps.longest_s[clients.gaps.during] <= GAP_MAX_S + busy_s
 
 
-@pytest.mark.parametrize("commit", sampled(DATA_VERSIONS, every=2))
+@pytest.mark.parametrize("commit", sampled(DATA_VERSIONS, every=len(DATA_VERSIONS)))
 def test_rolling_upgrade_and_downgrade_work_until_a_new_feature_is_used(
     commit: str, newer: Environment, place: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
@@ -132,6 +138,44 @@ def test_rolling_upgrade_and_downgrade_work_until_a_new_feature_is_used(
         begin(second, older)
         assert second.wait() == 2
         assert f"has tables of version {NEWEST}, and this program knows only versions 1 to {version}" in second.output
+
+
+@pytest.mark.skipif(not SOAK, reason="only in a soak run")
+def test_proxy_repeats_nothing_during_a_rolling_upgrade_and_then_hides_kills(
+    newer: Environment, place: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    older, nodes = release_of(BEFORE_SESSIONS, tmp_path_factory.getbasetemp()), Nodes(place)
+    for node in nodes.all:
+        node.program = (str(older.folder / "bin" / "typed-raft"),)
+    command = command_of("redis-py", place, place)
+    with nodes, LocalProxy(node.name for node in nodes.all) as proxy:
+        variables = {"PORT": str(proxy.port), "USERNAME": "", "PASSWORD": "", "AUTHORITY": "", "TIMEOUT": "60"}
+        with counter("redis-py", command, variables, place) as counts:
+
+            def go_on() -> None:
+                since = time.monotonic()
+                until(lambda: counts.has_counted(since, 30), "the client of the proxy is stuck")
+
+            def has_session() -> bool:
+                with nodes.leader().endpoint.connect() as client:
+                    return client.info("clients")["client_sessions"] == 1
+
+            go_on()
+            assert "The cluster has no client sessions" in proxy.log
+            with CheckedClients(nodes.all, each=2, seed=1) as clients:
+                change(nodes, nodes.all, newer, clients)
+                until(has_session, "the proxy has not opened a session")
+            assert list(clients.violations()) == []
+            go_on()
+            errors = list(counts.errors)
+            for node in nodes.all:
+                node.kill()
+                go_on()
+                node.start()
+                node.wait_until_serving()
+    assert (counts.wrong, counts.errors) == ([], errors)
+    assert len(errors) <= len(nodes.all), "one write was in flight at each restart"
+    assert all("UNKNOWN" in error for error in errors), errors
 
 
 def test_oldest_release_rejects_data_that_carries_a_version(tmp_path_factory: pytest.TempPathFactory) -> None:
