@@ -47,7 +47,7 @@ ROOM_BYTES = 500_000_000
 READS = """
 import sys, typed_raft
 sys.path.insert(0, str(typed_raft.HOUSE))
-from actors.snapshots.records import configuration_in
+from actors.snapshot import configuration_in
 from messages.codec import Rejection, decode
 from messages.framing import Framing
 assert isinstance(decode(bytes.fromhex(sys.argv[1]), Framing(frame_bytes_max=10**6)), Rejection)
