@@ -157,7 +157,8 @@ class ApplicationSocket:
         """Leave the node, and check that it was not taken for frozen while it was healthy."""
         link, self.link, now = self.link, None, self._clients.now
         assert link is not None
-        is_healthy = link.node is not None and not (link.node.is_dead or link.node.is_paused)
+        node = link.node
+        is_healthy = node is not None and not (node.is_dead or node.is_paused) and node.resumed_at < self._active_at
         if link.failed_at is not None:
             self._failed_at = max(self._failed_at, link.failed_at)
         elif is_healthy and self._is_ticking and self._shared.view.available_since < self._active_at < now - _SILENT_S:
