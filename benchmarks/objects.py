@@ -19,7 +19,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
-from benchmarks.support.bank import LUA_TRANSFER
+from benchmarks.support.bank import LUA_INCREMENTS, LUA_TRANSFER
 from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Nodes
 from kvstore.client.frames import encode
@@ -98,10 +98,12 @@ def main() -> int:
 
         fill("object:Bank:main/balances", ACCOUNTS)
         fill("balances", ACCOUNTS)
-        digest = str(store.script_load(LUA_TRANSFER))
-        scripts = [encode(["EVALSHA", digest, "2", "balances", "bank", *pair, "1"]) for pair in pairs(ACCOUNTS)]
+        kinds = {"Bank.transfer": calls("main", ACCOUNTS)}
+        for name, script in ("Lua, the same steps", LUA_TRANSFER), ("Lua, three HINCRBY", LUA_INCREMENTS):
+            head = "EVALSHA", str(store.script_load(script)), "2", "balances", "bank"
+            kinds[name] = [encode([*head, *pair, "1"]) for pair in pairs(ACCOUNTS)]
         for count in 1, 64:
-            loads = {"Lua": load(scripts, count), "Bank.transfer": load(calls("main", ACCOUNTS), count)}
+            loads = {name: load(requests, count) for name, requests in kinds.items()}
             compare(f"{count} at a time", loads, options.rounds)
         if options.entries:
             sizes = {"small": 10, "large": options.entries}

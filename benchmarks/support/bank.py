@@ -1,14 +1,26 @@
-"""The bank that the benchmarks of replicated objects call, and its transfer as a Lua script."""
+"""The bank that the benchmarks of replicated objects call, and its transfer as Lua scripts."""
 
 from typing import Final
 
 from typed_raft import Map, Replicated, command, query
 
 LUA_TRANSFER: Final = """
+local function deposit(account, amount)
+  redis.call('HSET', KEYS[1], account, (redis.call('HGET', KEYS[1], account) or 0) + amount)
+end
+deposit(ARGV[2], ARGV[3])
+deposit(ARGV[1], -ARGV[3])
+if tonumber(redis.call('HGET', KEYS[1], ARGV[1])) < 0 then return redis.error_reply('overdrawn') end
+return redis.call('HINCRBY', KEYS[2], 'transfers', 1)
+"""
+"""The steps of `Bank.transfer`."""
+
+LUA_INCREMENTS: Final = """
 redis.call('HINCRBY', KEYS[1], ARGV[2], ARGV[3])
 if redis.call('HINCRBY', KEYS[1], ARGV[1], -ARGV[3]) < 0 then return redis.error_reply('overdrawn') end
 return redis.call('HINCRBY', KEYS[2], 'transfers', 1)
 """
+"""The same effect with the fewest commands."""
 
 
 class OverdrawnError(Exception):

@@ -26,7 +26,7 @@ def hset(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     new = dict(zip(interruptible(words[::2]), words[1::2], strict=True))
     collection = collections.for_update(context, key, HASH, new)
     added = sum(collection.members.get(field) is None for field in new)
-    return OK if ascii_lower(name) == "hmset" else replies.integer(added), _overwrite(collection, new)
+    return OK if ascii_lower(name) == "hmset" else replies.integer(added), overwrite(collection, new)
 
 
 def hsetnx(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -76,7 +76,7 @@ def hdel(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     _, key, *fields = arguments
     collection = collections.for_update(context, key, HASH, fields)
     removed = {field: None for field in fields if collection.members.get(field) is not None}
-    return replies.integer(len(removed)), _overwrite(collection, removed) if removed else UNCHANGED
+    return replies.integer(len(removed)), overwrite(collection, removed) if removed else UNCHANGED
 
 
 def hexists(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -122,7 +122,7 @@ def _get(context: ExecutionContext, key: str, field: str) -> str | None:
     return collections.for_update(context, key, HASH, (field,)).members.get(field)
 
 
-def _overwrite(collection: CollectionHandle, fields: Mapping[str, str | None]) -> list[Change]:
+def overwrite(collection: CollectionHandle, fields: Mapping[str, str | None]) -> list[Change]:
     """Return the changes that set or remove (None) these fields, and remove their TTLs."""
     context, changes = collection.context, collection.change(fields)
     if context.overlay.has_field_ttls:

@@ -62,12 +62,15 @@ class Codec:
             raise TypeError(f"{self.label} cannot be stored as JSON: {error}") from None
 
     def encode_checked(self, value: object) -> bytes:
-        """Encode a value. Raises TypeError if it does not match the annotation, or would read back differently."""
-        encoded = self.encode(value)
+        """Encode and `check` a value."""
+        self.check(value, encoded := self.encode(value))
+        return encoded
+
+    def check(self, value: object, encoded: bytes) -> None:
+        """Raise TypeError if a value does not match the annotation, or its JSON would read back differently."""
         copy = self.decode(encoded)
         if (self.records or value != copy) and (loss := next(_losses(value, copy), None)):
             raise TypeError(f"{self.label} cannot be stored as it is: {loss}")
-        return encoded
 
 
 class KeyCodec(Codec):

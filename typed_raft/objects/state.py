@@ -85,12 +85,13 @@ class State:
 
     def get(self, name: str) -> object:
         """Return the value of a field."""
+        if name in self._maps:
+            return self._maps[name]
         self.check_running()
         field = self._fields[name]
         if field.keys is None:
             return self._hash(PLAIN_FIELDS).entry(_name_of(name), field.values, field.default).value
-        if name not in self._maps:
-            self._maps[name] = _CallMap(self, self._hash(_name_of(name)), field.keys, field.values)
+        self._maps[name] = _CallMap(self, self._hash(_name_of(name)), field.keys, field.values)
         return self._maps[name]
 
     def set(self, name: str, value: object) -> None:
@@ -111,8 +112,8 @@ class State:
 
     def check_writable(self) -> None:
         """Raise ObjectError unless a command is running."""
-        self.check_running()
-        if self._is_query:
+        if self._is_query or not self.is_running:
+            self.check_running()
             raise ObjectError(f"A query must not change the state of {self.label}: mark the method with @command.")
 
     def note_loaded(self, value: object, known: bytes, stored: bytes) -> None:
@@ -145,9 +146,10 @@ class State:
 
     def _encode_if_changed(self, entry: _Entry) -> bytes | None:
         codec = entry.codec
-        if not codec.records and codec.encode(entry.value) == entry.unchanged:
+        known = codec.encode(entry.value)
+        if known == entry.unchanged and not codec.records:  # a record's undeclared attribute does not show in JSON
             return None
-        known = codec.encode_checked(entry.value)  # an undeclared attribute of a record does not change its JSON
+        codec.check(entry.value, known)
         whole = known
         if self._unknown:
             whole = msgspec.json.encode(self._unknown.restore(entry.value, msgspec.json.decode(known)))
@@ -175,6 +177,9 @@ class _CallMap(Map[object, object]):
         if (value := self._entry(key).value) is _ABSENT:
             raise KeyError(key)
         return value
+
+    def __contains__(self, key: object) -> bool:
+        return self._entry(key).value is not _ABSENT
 
     def __setitem__(self, key: object, value: object) -> None:
         self._state.check_writable()

@@ -2,18 +2,15 @@
 
 import re
 from functools import partial
-from itertools import chain
 from typing import Final
 
-from kvstore.commands.hashes import hdel, hset
-from kvstore.commands.keys import delete
+from kvstore.commands.hashes import overwrite
 from kvstore.execution import collections, field_expiry
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, wrong_arity
 from kvstore.execution.key_specs import READ, READ_UPDATE
-from kvstore.execution.notifications import events, messages
 from kvstore.execution.overlay import Savepoint
-from kvstore.execution.spec import UNCHANGED, Command, Handler, Outcome
+from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.records import HASH
 from kvstore.objects import KEY_PREFIX, MAP_SEPARATOR, SMALL_VALUE_MAX, Found, MethodCall, Read, Write
 from kvstore.resp import replies
@@ -24,6 +21,8 @@ _NAME_BYTES_MAX: Final = 200
 """Maximum length of the name of a class or method."""
 _KEY: Final = re.compile(f"{KEY_PREFIX}([^:{MAP_SEPARATOR}]{{1,{_NAME_BYTES_MAX}}}):[^{MAP_SEPARATOR}]+")
 _PAGE_ENTRIES: Final = 200
+_US_PER_UNIT: Final = 4
+"""Microseconds of a method that count as one unit of work. They include the waits of both processes for a CPU."""
 
 
 def ocall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -38,7 +37,7 @@ def ocall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     call = MethodCall(parts[1], method, given[0] if given else "[]", is_read_only=ascii_lower(name) == "ocall_ro")
     result = context.objects.call(call, partial(_read, context, key), context.methods_us)
     context.methods_us += result.elapsed_us
-    WORK.units += result.elapsed_us
+    WORK.units += result.elapsed_us // _US_PER_UNIT
     if result.is_error:
         raise CommandError(result.reply)
     if result.writes:
@@ -76,21 +75,20 @@ def _write_all(context: ExecutionContext, key: str, writes: tuple[Write, ...]) -
 
 
 def _write(context: ExecutionContext, key: str, write: Write) -> None:
-    if write.is_cleared:
-        _execute(context, delete, ("del", key))
-    if stored := [(name, value) for name, value in write.entries.items() if value is not None]:
-        context.check_length(max(len(value) for _, value in stored))
-        _execute(context, hset, ("hset", key, *chain.from_iterable(stored)))
-    if len(stored) < len(write.entries):
-        _execute(context, hdel, ("hdel", key, *(name for name, value in write.entries.items() if value is None)))
-
-
-def _execute(context: ExecutionContext, handler: Handler, arguments: tuple[str, ...]) -> None:
-    """Execute a command without an ACL check, so that a user can be allowed methods but no direct writes."""
-    if changes := handler(context, arguments)[1]:
-        context.overlay.change(changes)
-        if context.overlay.events:
-            context.publish(messages(events(arguments, changes), context.overlay.events))
+    """Change a hash without an ACL check, so that a user can be allowed methods but no direct writes."""
+    if write.is_cleared and context.has(key):
+        context.overlay.change([context.remove(key)])
+        context.notify(key, ("g", "del"))
+    if not (entries := write.entries):
+        return
+    for value in filter(None, entries.values()):
+        context.check_length(len(value))
+    context.overlay.change(overwrite(collections.for_update(context, key, HASH, entries), entries))
+    if context.overlay.events:
+        for event in dict.fromkeys("hdel" if value is None else "hset" for value in entries.values()):
+            context.notify(key, ("h", event))
+        if not context.has(key):
+            context.notify(key, ("g", "del"))
 
 
 def _check_memory(context: ExecutionContext, before: Savepoint, writes: tuple[Write, ...]) -> None:

@@ -102,13 +102,16 @@ def test_acl_rules_for_the_key_of_a_replicated_object_cover_all_its_fields(clust
 
 
 def test_replicated_object_changes_abort_watching_transactions_and_send_keyspace_notifications(cluster, store):
-    store.config_set("notify-keyspace-events", "Kh")
+    store.config_set("notify-keyspace-events", "Kgh")
     with redis.Redis(port=cluster.nodes[0].port) as plain, plain.pubsub() as events, plain.pipeline() as pipeline:
         events.subscribe("__keyspace@0__:object:Bank:main/balances")
         assert events.get_message(timeout=30)["type"] == "subscribe"
         pipeline.watch("object:Bank:main/balances")
         Bank.open(store, "main").deposit("ann")
         assert events.get_message(timeout=30)["data"] == b"hset"
+        Bank.open(store, "main").close("ann")
+        assert [events.get_message(timeout=30)["data"] for _ in range(2)] == [b"hdel", b"del"]
+        Bank.open(store, "main").deposit("ann")
         pipeline.multi()
         with pytest.raises(redis.WatchError):
             pipeline.execute_command("OCALL", "object:Bank:main", "close", '["ann"]').execute()
