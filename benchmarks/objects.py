@@ -109,8 +109,10 @@ def main() -> int:
             sizes = {"small": 10, "large": options.entries}
             for name, size in sizes.items():
                 fill(f"object:Bank:{name}/balances", size)
+            kinds = {f"{size:,} entries": calls(name, size) for name, size in sizes.items()}
+            kinds[f"10 of {options.entries:,} entries"] = calls("large", 10)  # a batch logs each entry only once
             for count in 1, 64:
-                loads = {f"{size:,} entries": load(calls(name, size), count) for name, size in sizes.items()}
+                loads = {name: load(requests, count) for name, requests in kinds.items()}
                 compare(f"{count} at a time", loads, options.rounds)
     if options.pysyncobj:
         program = Path(__file__).parent / "support" / "pysyncobj_bank.py"

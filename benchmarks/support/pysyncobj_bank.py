@@ -6,6 +6,7 @@ Three processes have a journal file each. The leader's process makes the calls, 
 # mypy: ignore-errors
 # ruff: noqa: ANN001, ANN201, ANN202  # PySyncObj has no types
 
+import logging
 import multiprocessing
 import queue
 import socket
@@ -58,6 +59,7 @@ def _load(bank, in_flight):
 
 
 def _node(address, addresses, name, directory, is_measuring, is_finished):
+    logging.disable()  # followers that fall behind would flood the output
     conf = SyncObjConf(
         journalFile=f"{directory}/{address}", fullDumpFile=f"{directory}/{address}.dump", **SETTINGS[name]
     )

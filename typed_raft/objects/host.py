@@ -197,7 +197,8 @@ class WorkerHost:
             problem = f"cannot run. {str(error).rstrip('.')}"
         except (OSError, msgspec.DecodeError) as error:
             ending = self._close()
-            problem = limit if isinstance(error, TimeoutError) else f"crashed its process ({ending})"
+            is_late = isinstance(error, TimeoutError) or ending == signal.strsignal(signal.SIGALRM)
+            problem = limit if is_late else f"crashed its process ({ending})"
             with suppress(OSError):  # the next call tries again
                 self._worker = _Process(self._option, self._limit_s, self._say)
         except BaseException:  # a failed read leaves the worker in the middle of a call

@@ -132,7 +132,7 @@ class State:
                 if entry.value is _ABSENT:
                     if entry.is_stored:
                         changed[name] = None
-                elif (encoded := self._encode_if_changed(entry)) is not None:
+                elif (encoded := self._encode_if_changed(entry, each.stored.get(name))) is not None:
                     changed[name] = encoded.decode("latin-1")
             if changed or each.is_cleared:
                 self.check_writable()
@@ -144,16 +144,18 @@ class State:
             )
         return tuple(writes)
 
-    def _encode_if_changed(self, entry: _Entry) -> bytes | None:
+    def _encode_if_changed(self, entry: _Entry, stored: str | None) -> bytes | None:
         codec = entry.codec
         known = codec.encode(entry.value)
         if known == entry.unchanged and not codec.records:  # a record's undeclared attribute does not show in JSON
             return None
         codec.check(entry.value, known)
-        whole = known
         if self._unknown:
-            whole = msgspec.json.encode(self._unknown.restore(entry.value, msgspec.json.decode(known)))
-        return None if known == entry.unchanged else whole
+            whole = self._unknown.restore(entry.value, msgspec.json.decode(known))
+            if whole != msgspec.json.decode(known):  # two values may differ only in their unknown fields
+                is_same = stored is not None and whole == msgspec.json.decode(stored.encode("latin-1"))
+                return None if is_same else msgspec.json.encode(whole)
+        return None if known == entry.unchanged else known
 
 
 def _name_of(field: str) -> str:

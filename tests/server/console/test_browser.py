@@ -178,7 +178,7 @@ def test_every_web_console_page_fits_a_narrow_window_in_both_themes(nodes, page)
     page.chrome.call("Emulation.setDeviceMetricsOverride", width=360, height=800, deviceScaleFactor=1, mobile=False)
     page.open(nodes.all[0])
     places = {"overview": "Failed requests", "keys": "wide", "streams": "wide", f"value?key={'wide' * 100}": "1 entry"}
-    for place, text in (places | {"locks": "No locks", "slow": "Newest first"}).items():
+    for place, text in (places | {"locks": "No locks", "objects": "No objects", "slow": "Newest first"}).items():
         page.evaluate(f"location.hash = {json.dumps(place)}; new Promise((done) => setTimeout(done))")
         page.shows(text, "#page")
         assert page.evaluate("document.documentElement.scrollWidth <= document.documentElement.clientWidth"), place

@@ -22,7 +22,7 @@ USERS = {
     "lister": "+info +scan ~*",
     "guest": "+@all ~* nopass",
 }
-DATA_PATHS = ("keys", "value?key=secret", "locks", "streams", "slow")
+DATA_PATHS = ("keys", "value?key=secret", "locks", "streams", "objects", "slow")
 
 
 class Console:
@@ -209,6 +209,14 @@ def test_web_console_shows_the_backlog_of_the_consumer_groups_of_a_stream(consol
     (row,) = console.rows("streams")
     (group,) = row["groups"]
     assert (row["length"], group["name"], group["consumers"], group["lag"], group["pending"]) == (5, "workers", 1, 3, 2)
+
+
+def test_web_console_lists_the_hashes_of_replicated_objects(console) -> None:
+    console.store.hset("object:Bank:a:b", "transfers", 1)
+    console.store.hset("object:Bank:a:b/balances", mapping={"ann": 1, "bob": 2})
+    rows = [(row["class_name"], row["name"], row["field"], row["size"]) for row in console.rows("objects")]
+    assert rows == [("Bank", "a:b", "", 1), ("Bank", "a:b", "balances", 2)]
+    assert console.rows("objects", "app") == []
 
 
 def test_web_console_shows_the_holder_and_the_waiters_of_a_lock(console) -> None:

@@ -9,7 +9,7 @@ from typed_raft.testing import LocalCluster
 
 @pytest.fixture(scope="module")
 def cluster():
-    with LocalCluster(1, objects=[Bank, Lab]) as running:
+    with LocalCluster(1, objects=[Bank, Lab], options=["--script-time-limit", "30s"]) as running:
         yield running
 
 

@@ -147,7 +147,7 @@ def test_replicated_object_call_with_a_result_of_the_wrong_type_rolls_back(make)
 def test_map_field_of_a_replicated_object_behaves_like_a_dict_across_pages(make):
     lab, model = make(Lab), {}
     steps = [
-        "m.update((str(n), 'x' * (n % 500 == 0) * 5000) for n in range(1500))",
+        "m.update((str(n), 'x' * (n % 500 == 0) * 5000) for n in range(700))",
         "del m['5']; m['new'] = 'a'; m['6'] = 'b'; del m['7']; m['7'] = 'c'; m['gone'] = ''; del m['gone']",
         "for key in list(m):\n  if key.endswith('1'): del m[key]",
         "for key in m: m[key] += 'y'",

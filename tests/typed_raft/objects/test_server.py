@@ -162,6 +162,12 @@ def test_replicated_object_keeps_fields_written_by_newer_code_when_their_value_m
     assert (newer.rows, newer.queue) == ({}, [Row()])
 
 
+def test_fields_of_newer_code_move_onto_a_value_that_looks_the_same(store, newer):
+    newer.put(2, Row(["ann"]))
+    newer.do("self.rows[2] = self.rows.pop(1)")
+    assert json.loads(store.hget("object:Lab:main/rows", "2")) == NEWER
+
+
 @pytest.mark.parametrize(
     "code",
     [
