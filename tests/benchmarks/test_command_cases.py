@@ -12,7 +12,6 @@ ALL.remove(find(("FUNCTION", "KILL")))  # its only reply is an error
 ALL.remove(find(("SYNC",)))  # it starts a backup, which has its own benchmark
 OWN_BENCHMARKS = {"session|run", "session|result", "ocall", "ocall_ro"}  # they need a session or a class
 ALL = [each for each in ALL if each.name not in OWN_BENCHMARKS]
-ALL = [each for each in ALL if not each.name.startswith("ocall")]  # they need a class; see the benchmark `objects`
 CHANGE_THE_CLUSTER = {f"raft|{name}" for name in ("invite", "promote", "remove", "transfer", "upgrade")}
 
 
