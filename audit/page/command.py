@@ -23,7 +23,7 @@ from audit.timeline.command import check_span
 from audit.timeline.text import Painter
 from util.text_files import STANDARD_STREAM
 
-SUMMARY_WIDTH: Final = 52
+SUMMARY_WIDTH: Final = 58
 """Width of the summary text in characters, chosen to fit the page's side panel."""
 
 _DESCRIPTION: Final = """\
@@ -77,8 +77,16 @@ def run(parsed: argparse.Namespace) -> int:
     return 1 if trails.is_damaged else 0
 
 
-def page_of(trails: Trails, out: Path, *, title: str, begin: float | None = None, end: float | None = None) -> str:
-    """Write the page for a run, or for the seconds `begin` to `end`, to `out`.
+def page_of(
+    trails: Trails,
+    out: Path,
+    *,
+    title: str,
+    begin: float | None = None,
+    end: float | None = None,
+    view: tuple[float, float] | None = None,
+) -> str:
+    """Write the page for a run, or for the seconds `begin` to `end`, to `out`. It opens on `view`, if given.
 
     Returns a warning if records were left out to keep the page small enough for a browser, else an empty string. Raises
     OSError, or ReadError if even the named events are too large.
@@ -90,7 +98,7 @@ def page_of(trails: Trails, out: Path, *, title: str, begin: float | None = None
     share = (min(last, to_s) - max(first, from_s)) / (last - first) if last > first else 1.0
     check_memory("page", trails, part=min(max(share, 0.0), RECORDS_BYTES_MAX / size_of(trails)))
     located, remark = _shown(trails, begin, end)
-    part = None if begin is None and end is None else (from_s, to_s)
+    part = view or (None if begin is None and end is None else (from_s, to_s))
     facts = summary_of(trails, now_s=time.time())
     seen = None if trails.network is None else summarize_network(trails.network)
     summary = text_of(facts, width=SUMMARY_WIDTH, painter=Painter(coloured=False), folds=True, seen=seen)

@@ -51,9 +51,8 @@ def page(
 ) -> str:
     """Return the HTML page for the records `located`, which must be in causal order.
 
-    `summary` is plain text for the side panel. `part` is the time range in seconds to show first, if the page holds
-    only part of the run. `known` is the data from the network trail. The same records give the same page, byte for
-    byte.
+    `summary` is plain text for the side panel. `part` is the time range in seconds to show first. `known` is the
+    data from the network trail. The same records give the same page, byte for byte.
     """
     return Template(_asset("template.html")).substitute(
         title=escape(title),

@@ -53,7 +53,7 @@ class Picture(msgspec.Struct, kw_only=True, frozen=True):
     moved: int
     moved_us_max: int
     part: tuple[float, float] | None
-    """The initial time range of the view in seconds, if the page holds only part of the run."""
+    """The initial time range of the view in seconds; None for the whole run."""
     has_messages: bool
     lanes: list[str]
     kinds: list[str]

@@ -9,12 +9,14 @@ from typing import Final
 from audit.summary.network import NetworkSummary
 from audit.summary.table import latency_line, table
 from audit.timeline.text import Painter, one_line
+from trail.network.events import HINT_PREFIX
 
 _TRACEBACKS_SHOWN: Final = 3
 _WRONG_SHOWN: Final = 10
 _RETRIED_SHOWN: Final = 5
 _RED: Final = 31
 _FATES: Final = ("delivered", "dropped", "cut off", "to nobody", "before hello")
+_FATE_LABELS: Final = {"to nobody": "receiver down"}
 
 Sections = Iterator[tuple[str, Sequence[str]]]
 """Report sections, each a title with its lines."""
@@ -27,7 +29,7 @@ def first_sections(seen: NetworkSummary, painter: Painter) -> Sections:
     if seen.broken:
         yield "Failed checks", list(_broken(seen, painter))
     if seen.wrong:
-        yield "Wrong answers", list(_wrong(seen))
+        yield "Wrong replies", list(_wrong(seen))
 
 
 def network_only_sections(seen: NetworkSummary) -> Sections:
@@ -40,7 +42,7 @@ def network_only_sections(seen: NetworkSummary) -> Sections:
 def last_sections(seen: NetworkSummary) -> Sections:
     """Yield the sections that supplement the replicas' own trails: network losses and printed output."""
     lost = sum(seen.messages.values(), Counter[str]())
-    reasons = [f"{lost[fate]} {fate}" for fate in _FATES[1:] if lost[fate]]
+    reasons = [f"{lost[fate]} {_FATE_LABELS.get(fate, fate)}" for fate in _FATES[1:] if lost[fate]]
     yield "Lost by the network", [", ".join(reasons) or "nothing"]
     if seen.printed:
         yield "Printed lines", list(_printed(seen))
@@ -57,7 +59,8 @@ def _tracebacks(seen: NetworkSummary) -> Iterator[str]:
 def _broken(seen: NetworkSummary, painter: Painter) -> Iterator[str]:
     for check in seen.broken:
         yield painter.painted(f"WRONG  {one_line(check.name)}: {one_line(check.detail)}", _RED)
-        yield from (f"         {one_line(line)}" for line in check.explanation)
+        for line in map(one_line, check.explanation):
+            yield f"Hint:  {line.removeprefix(HINT_PREFIX)}" if line.startswith(HINT_PREFIX) else line
 
 
 def _wrong(seen: NetworkSummary) -> Iterator[str]:
@@ -72,7 +75,7 @@ def _requests(seen: NetworkSummary) -> Iterator[str]:
     if not seen.requests:
         yield "none"
         return
-    rows = [["replica", "requests", "ok", "redirect", "fail", "wrong", "never answered"]]
+    rows = [["replica", "requests", "ok", "redirect", "fail", "wrong", "no reply"]]
     for name, asked in seen.requests.items():
         answers = (asked.answers[kind] for kind in ("ok", "redirect", "fail"))
         rows.append([name, *map(str, (asked.requests, *answers, asked.wrong, asked.open))])
@@ -94,7 +97,7 @@ def _messages(seen: NetworkSummary) -> Iterator[str]:
     rows = [*((one_line(kind), each) for kind, each in seen.messages.items()), ("all", everything)]
     yield from table(
         [
-            ["type", "sent", *fates],
+            ["type", "sent", *(_FATE_LABELS.get(fate, fate) for fate in fates)],
             *([name, str(each.total()), *(str(each[fate]) for fate in fates)] for name, each in rows),
         ]
     )

@@ -1,8 +1,9 @@
 """Rendering of a run's summary as text: errors first, then one section for each topic."""
 
+import re
 import textwrap
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from audit.summary.anomalies import anomalies_of
@@ -12,15 +13,18 @@ from audit.summary.membership import lines_of
 from audit.summary.network import NetworkSummary
 from audit.summary.network_text import first_sections, last_sections, network_only_sections
 from audit.summary.roles import Campaign
-from audit.summary.table import latency_line, table
+from audit.summary.table import Row, latency_line, table
 from audit.timeline.text import Painter, one_line
 
 _CAMPAIGNS_SHOWN: Final = 30
 _ENDINGS: Final = {"cut off": "its trail ends", "running": "still running?"}
+_THIRD_PARTY_ENDINGS: Final = {**_ENDINGS, "stopped": "run ended"}
 _RED: Final = 31
 _BOLD: Final = 1
-_SENTENCES: Final = frozenset({"Anomalies", "Leaders", "Members", "Elections", "Failed checks", "Wrong answers"})
-_HANGING: Final = " " * 9
+_HANGING: Final = 9
+"""Minimum indentation of a continuation line."""
+_MARGIN: Final = re.compile(r" *(-?\d+\.\d{3}( s)?  )?")
+"""The indentation and timestamp of a line, which its continuation lines leave blank."""
 
 
 def text_of(
@@ -43,12 +47,13 @@ def _lines(
     head = f"{summary.directory}: {summary.duration_s:.1f} s, {trails}, {records:,} record{'' if records == 1 else 's'}"
     if seen is not None and seen.is_alone and seen.program:
         head += one_line(f"; {seen.scenario}, seed {seen.seed}, of {seen.program}")
-    yield from _folded([head], width) if folds else [head]
+    yield from _folded(head, width) if folds else [head]
     for title, lines in _sections(summary, seen, width, painter):
         yield ""
         yield painter.painted(title, _BOLD)
-        indented = (f"  {line}".rstrip() for line in lines)
-        yield from _folded(indented, width) if folds and title in _SENTENCES else indented
+        for line in lines:
+            indented = f"  {line}".rstrip()
+            yield from _folded(indented, width) if folds and not isinstance(line, Row) else [indented]
 
 
 def _sections(
@@ -58,7 +63,7 @@ def _sections(
         yield from first_sections(seen, painter)
     yield "Anomalies", _anomalies(summary, painter)
     yield "Roles and terms", lanes_of(summary, width - 2)
-    yield "Leaders", _leaders(summary)
+    yield "Leaders", _leaders(summary, _ENDINGS if seen is None or not seen.is_alone else _THIRD_PARTY_ENDINGS)
     if summary.memberships:
         yield "Members", lines_of(summary.memberships)
     if seen is not None and seen.is_alone:
@@ -77,9 +82,11 @@ def _sections(
         yield from last_sections(seen)
 
 
-def _folded(lines: Iterable[str], width: int) -> Iterator[str]:
-    for line in lines:
-        yield from textwrap.wrap(line, width, subsequent_indent=_HANGING)
+def _folded(line: str, width: int) -> list[str]:
+    margin = _MARGIN.match(line)
+    assert margin is not None
+    indent = min(max(margin.end(), _HANGING), width // 2)
+    return textwrap.wrap(line, width, subsequent_indent=" " * indent, break_on_hyphens=False) or [""]
 
 
 def _anomalies(summary: Summary, painter: Painter) -> Iterator[str]:
@@ -91,16 +98,29 @@ def _anomalies(summary: Summary, painter: Painter) -> Iterator[str]:
         yield painter.painted(f"WRONG  {sentence}", _RED) if anomaly.is_wrong else f"-      {sentence}"
 
 
-def _leaders(summary: Summary) -> Iterator[str]:
+def _leaders(summary: Summary, endings: Mapping[str, str]) -> Iterator[str]:
     if not summary.leaderships:
         yield "none"
     for each in summary.leaderships:
         life = next(life for life in summary.lives if life.name == each.node)
         if each.ended_at is None:
-            ends, why = life.ended_at, _ENDINGS.get(life.ending, life.ending)
+            ends, why = life.ended_at, endings.get(life.ending, life.ending)
         else:
-            ends, why = each.ended_at, each.ending
+            ends, why = each.ended_at, _step_down(each.ending)
         yield f"term {each.term:<4} {each.node:<6} from {each.began_at:9.3f} s to {ends:9.3f} s: {why}"
+
+
+def _step_down(reason: str) -> str:
+    """Word the end of a leadership. For a third-party replica, `reason` quotes the `leader` field of its messages."""
+    match reason.split():
+        case ["it", "names", "nobody"]:
+            return "stepped down"
+        case ["it", "names", "itself"]:
+            return "elected again"
+        case ["it", "names", successor]:
+            return f"stepped down for {one_line(successor)}"
+        case _:
+            return reason
 
 
 def _elections(summary: Summary) -> Iterator[str]:

@@ -14,7 +14,7 @@ from simulator.report.explanation import Explanation
 from simulator.report.report import Report
 from simulator.report.verdict import Check
 from trail.network.display import unicode
-from trail.network.events import FILE, Judgement, RunJudged
+from trail.network.events import FILE, HINT_PREFIX, Judgement, RunJudged
 
 
 def conclude(report: Report, directory: Path) -> Report:
@@ -26,7 +26,7 @@ def conclude(report: Report, directory: Path) -> Report:
 
 def append_verdict(checks: Sequence[Check], explanations: Sequence[Explanation], directory: Path) -> None:
     """Append the results of a run's checks to the network trail in `directory`."""
-    lines = {each.check: tuple(map(unicode, each.lines)) for each in explanations}
+    lines = {each.check: _stored_lines(each) for each in explanations}
     judged = RunJudged(
         passed=all(each.held for each in checks),
         checks=tuple(
@@ -37,3 +37,8 @@ def append_verdict(checks: Sequence[Check], explanations: Sequence[Explanation],
     file = RunFile(directory / FILE)
     file.write(msgspec.json.encode(judged) + b"\n")
     file.close()
+
+
+def _stored_lines(explanation: Explanation) -> tuple[str, ...]:
+    hint = [HINT_PREFIX + explanation.guess] if explanation.guess else []
+    return tuple(map(unicode, [*explanation.events, *hint]))

@@ -45,12 +45,9 @@ def deaths(trace: Trace) -> Diagnosis | None:
         return None
     first = died[0]
     error_lines = _error_output(trace, first)
-    received = _last_received(trace, first, error_lines)
-    steps = []
-    if received is not None:
-        steps.append(
-            Step(received.at, f"{received.words}: {truncated(bytes(received.message).decode(errors='replace'))}")
-        )
+    inbox = [each for each in trace.received() if each.replica == first.replica and each.at <= first.at]
+    received = _named_in_error(inbox, error_lines)
+    steps = _suspects(trace, inbox) if received is None else [_delivery(received)]
     steps.append(Step(first.at, f"{first.replica} exits on its own with exit code {first.code}"))
     steps += [Step(None, f"| {truncated(line)}") for line in summarize_error(error_lines)]
     if len(died) > 1:
@@ -66,15 +63,42 @@ def _error_output(trace: Trace, death: events.ReplicaEnded) -> list[str]:
     return whole if words and words[-1].strip() in {line.strip() for line in whole} else last_error(words)
 
 
-def _last_received(trace: Trace, death: events.ReplicaEnded, error_lines: Sequence[str]) -> Received | None:
-    """Return the datagram most likely to have crashed a replica, or None if it received none.
+def _named_in_error(inbox: Sequence[Received], error_lines: Sequence[str]) -> Received | None:
+    """Return the last datagram whose type appears in the error message, or None."""
+    named = (each for each in reversed(inbox) if error_lines and each.type and f"'{each.type}'" in error_lines[-1])
+    return next(named, None)
 
-    This is the last one whose type appears in the error message. Otherwise it is the last one delivered, which the
-    replica may never have read.
+
+def _suspects(trace: Trace, inbox: Sequence[Received]) -> list[Step]:
+    """List the datagrams most likely to have crashed a replica: an unanswered client request, and the last one.
+
+    Datagrams keep arriving while a process exits, so the replica may never have read the last one.
     """
-    received = [each for each in trace.received() if each.replica == death.replica and each.at <= death.at]
-    named = (each for each in reversed(received) if error_lines and each.type and f"'{each.type}'" in error_lines[-1])
-    return next(named, received[-1] if received else None)
+    if not inbox:
+        return []
+    last, request = inbox[-1], _unanswered_request(trace, inbox)
+    if request is None:
+        return [_delivery(last)]
+    steps = [_delivery(request, " and never replies")]
+    if last is not request:
+        steps.append(Step(last.at, f"{last.words}, its last datagram, which it may not have read"))
+    return steps
+
+
+def _unanswered_request(trace: Trace, inbox: Sequence[Received]) -> Received | None:
+    """Return the first client request after the replica's last reply, or else the last one that it did not reply to."""
+    replica = inbox[-1].replica
+    replies = {
+        (mid, each.at) for mid, attempt in trace.attempts.items() for each in attempt.answers if each.replica == replica
+    }
+    answered = {mid for mid, _ in replies}
+    replied_at = max((at for _, at in replies), default=trace.began)
+    pending = [each for each in inbox if each.mid and each.mid not in answered]
+    return next((each for each in pending if each.at >= replied_at), pending[-1] if pending else None)
+
+
+def _delivery(received: Received, remark: str = "") -> Step:
+    return Step(received.at, f"{received.words}{remark}: {truncated(bytes(received.message).decode(errors='replace'))}")
 
 
 def _guess(error_lines: Sequence[str], death: events.ReplicaEnded, received: Received | None) -> str:

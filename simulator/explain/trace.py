@@ -69,6 +69,8 @@ class Received(NamedTuple):
     src: str
     type: str
     message: msgspec.Raw
+    mid: str = ""
+    """The MID of a client request; empty for other datagrams."""
 
     @property
     def words(self) -> str:
@@ -161,7 +163,7 @@ class Trace:
                     yield Received(event.at, sent.dst, sent.src, sent.type, sent.message)
                 case RequestSent():
                     request = _request(event.message)
-                    yield Received(event.at, event.replica, request.src, request.type, event.message)
+                    yield Received(event.at, event.replica, request.src, request.type, event.message, request.mid)
                 case DatagramForged():
                     yield Received(event.at, event.dst, "", "", event.message)
                 case _:

@@ -75,6 +75,7 @@ class Attempts:
             if not self._rule.is_basic:
                 leader = await self._settle(leader)
             self._run.story.clear()
+            self._run.story_keys.clear()
             self._has_begun = True
             await situation(director, leader)
         except NotReachedError as error:
@@ -100,11 +101,13 @@ class Attempts:
         return leader
 
     def _failed(self, failure: FailureError) -> Outcome:
-        events = [*self._run.story, *self._run.history.events(failure.key)]
+        keys = dict.fromkeys([*self._run.story_keys, failure.key])
+        events = [*self._run.story, *(each for key in keys for each in self._run.history.events(key))]
         return Outcome(
             verdict="failed",
             reason=str(failure),
             evidence=failure.evidence,
+            failed_at=self._run.now,
             events=tuple(sorted(events, key=lambda each: each.at)),
             reached=self._reached.total(),
             attempts=self._count,

@@ -273,7 +273,13 @@ class Director:
 
         Unless voters are sticky, the other followers hear the leader until then, so that they do not campaign too.
         """
-        return await self._await_campaigns(leader, count, [] if self.is_sticky else self.others(leader)[count:])
+        loyal = [] if self.is_sticky else self.others(leader)[count:]
+        isolated = set(self.run.cluster.living()) - {leader, *loyal}
+        self.run.narrate(f"{leader}, the leader, is cut off from {listed(isolated)}")
+        candidates = await self._await_campaigns(leader, count, loyal)
+        if loyal:
+            self.run.narrate(f"{leader} is cut off from {listed(loyal)} too")
+        return candidates
 
     async def _await_campaigns(self, leader: NodeId, count: int, loyal: Sequence[NodeId]) -> list[NodeId]:
         """A follower that writes to another follower is taken to campaign."""

@@ -29,6 +29,9 @@ from simulator.scenarios.loading import ConfigError
 _PAGE: Final = "page.html"
 _EVENTS_MAX: Final = 24
 """Maximum number of events in a report; Figure 8 needs nearly as many."""
+_PAUSE_S: Final = 0.5
+"""A longer pause between two events separates the failure from the steps that prepared it."""
+_VIEW_MIN_S: Final = 0.001
 _CHECKS: Final[Mapping[Evidence | None, str]] = {
     "crash": "no replica died by itself",
     "protocol error": "no incorrect response",
@@ -44,7 +47,7 @@ def grade_rule(job: Job) -> Result:
     try:
         run = play(job, directory)
         assert run.outcome is not None
-        result = _conclude(rule, run.outcome, directory)
+        result = conclude(rule, run.outcome, directory)
         is_kept = is_kept or result.verdict != "passed"
         return replace(result, duration_s=run.now, trail=str(directory) if is_kept else "")
     finally:
@@ -69,7 +72,7 @@ def play(job: Job, directory: Path) -> DirectedRun:
     return run
 
 
-def _conclude(rule: Rule, outcome: Outcome, directory: Path) -> Result:
+def conclude(rule: Rule, outcome: Outcome, directory: Path) -> Result:
     """Build the result. Unless the test passed, also end the trail with the verdict and draw the page."""
     result = replace(
         Result.of(rule, outcome.verdict, outcome.reason),
@@ -79,15 +82,30 @@ def _conclude(rule: Rule, outcome: Outcome, directory: Path) -> Result:
     )
     if outcome.verdict == "passed":
         return result
+    view = None
     if outcome.verdict == "failed":
+        view = _failure_view(outcome)
         told = _explain(rule, outcome, directory)
         append_verdict([Check(name=rule.title, held=False, detail=outcome.reason)], [told], directory)
         result = replace(result, events=told.events, advice=told.guess)
     try:
-        trails.show(directory, directory / _PAGE, f"{rule.name}: {outcome.verdict}")
+        trails.show(directory, directory / _PAGE, f"{rule.name}: {outcome.verdict}", view)
     except ConfigError:  # the verdict stands without a page
         return result
     return replace(result, page=str(directory / _PAGE))
+
+
+def _failure_view(outcome: Outcome) -> tuple[float, float]:
+    """Return the time range that the page opens on: the last events before the failure, with margins."""
+    begin = end = outcome.failed_at
+    for event in reversed(outcome.events):
+        if begin - event.at > _PAUSE_S:
+            break
+        begin = min(begin, event.at)
+    if outcome.evidence != "wrong reply" or end - begin < _VIEW_MIN_S:  # the cause is not among these events
+        begin = min(begin, end - _PAUSE_S)
+    margin = (end - begin) / 5
+    return begin - margin, end + margin
 
 
 def _explain(rule: Rule, outcome: Outcome, directory: Path) -> Explanation:

@@ -33,6 +33,8 @@ class Outcome:
     reason: str = ""
     """The evidence of a failure, or why the situation was not reached."""
     evidence: Evidence | None = None
+    failed_at: float = 0.0
+    """Seconds from the start of the test to the detection of a failure."""
     events: tuple[Entry, ...] = ()
     """The events that led to a failure."""
     reached: int = 0

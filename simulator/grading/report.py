@@ -98,7 +98,7 @@ def _details(result: Result) -> Iterator[str]:
     yield from _wrapped(f"{(result.evidence or 'obstacle').capitalize()}: {result.reason}")
     yield from result.events
     if result.advice:
-        yield from _wrapped(f"Check: {result.advice}")
+        yield from _wrapped(f"Hint: {result.advice}")
     if result.page:
         yield f"Page: {result.page}"
     if result.repeat:

@@ -51,6 +51,8 @@ class DirectedRun(Run):
         """Size of the largest message so far."""
         self.story: Final[list[Entry]] = []
         """The steps of the current attempt, for the report."""
+        self.story_keys: Final[list[str]] = []
+        """Keys of the current attempt whose requests are reported even if another key got the wrong reply."""
         self.outcome: Outcome | None = None
         self._failure: FailureError | None = None
         self._test: Final = test(self)

@@ -17,5 +17,5 @@ class Explanation:
 
     @property
     def lines(self) -> tuple[str, ...]:
-        """Display lines: the events, followed by the likely cause, labelled as a guess."""
-        return (*self.events, f"A guess: {self.guess}") if self.guess else self.events
+        """Display lines: the events, followed by the likely cause, labelled as a hint."""
+        return (*self.events, f"Hint: {self.guess}") if self.guess else self.events

@@ -28,14 +28,14 @@ def check(directory: Path) -> Check:
     return Check(name=CHECK_NAME, held=verdict.code == HELD, detail=f"{counts}; {finding}")
 
 
-def show(directory: Path, out: Path, title: str) -> None:
-    """Write the run's HTML page to `out`, or raise `ConfigError`."""
+def show(directory: Path, out: Path, title: str, view: tuple[float, float] | None = None) -> None:
+    """Write the run's HTML page to `out`, or raise `ConfigError`. It opens on the seconds `view`, if given."""
     from audit.page.command import page_of  # noqa: PLC0415  # as above
     from audit.reading.directory import read  # noqa: PLC0415  # as above
     from audit.reading.files import ReadError  # noqa: PLC0415  # as above
 
     try:
-        page_of(read(directory), out, title=title)
+        page_of(read(directory), out, title=title, view=view)
     except ReadError as error:
         raise ConfigError(f"Cannot create the page: {error}") from error
     except OSError as error:

@@ -33,7 +33,7 @@ def test_audit_summary_shows_crash_output_first_and_then_failed_simulator_checks
         "Failed checks",
         "WRONG  no duplicate answers: 1, allowed 0",
         EXPLANATION,
-        "Wrong answers",
+        "Wrong replies",
         f"1.004 s  0000  {SECOND}: duplicate",
         "Anomalies",
         "WRONG  0001 failed: KeyError: 'k', at 3.000 s.",

@@ -11,6 +11,9 @@ FILE: Final = "network.jsonl"
 PRINTED: Final = ".printed.txt"
 """Suffix of the file with a replica's stdout and stderr; the file name begins with the replica's ID."""
 
+HINT_PREFIX: Final = "A guess: "
+"""Marks the line of a stored explanation that names the likely cause."""
+
 Fate: TypeAlias = Literal["delivered", "under way", "dropped", "cut off", "to nobody", "before hello"]
 """The outcome of sending a datagram. For a delayed one (`under way`), `datagram.arrived` records the arrival."""
 

@@ -92,7 +92,7 @@ function drawInner({ pen, app, view, targets }, i, room) {
   pen.font = "10.5px system-ui, sans-serif";
   if (label === PRINTS) {
     pen.fillStyle = palette.ink;
-    if (room) writeNote(pen, printedText(app.model, i), x + 7, y + 3.5, room - 8);
+    if (room) writeTruncated(pen, printedText(app.model, i), x + 7, y + 3.5, room - 8);
   } else if (pen.measureText(label).width + 12 < room) {
     pen.fillStyle = palette.ink;
     pen.fillText(label, x + 7, y - 3);
@@ -105,4 +105,11 @@ function innerStyle(form, kind) {
   if (form === FORM.took) return { shape: "square", colour: palette.actor };
   if (kind.startsWith("storage.") || kind.startsWith("timer.")) return { shape: "diamond", colour: palette.port };
   return { shape: "triangle", colour: MESSAGE_COLOURS[kind] ? messageColour(kind) : answerColour(kind) };
+}
+
+/** Draw `text`, truncated to `room` pixels. */
+function writeTruncated(pen, text, x, y, room) {
+  pen.font = "10.5px system-ui, sans-serif";
+  const letters = Math.floor(room / 5.5);
+  if (letters >= 6) pen.fillText(text.length > letters ? `${text.slice(0, letters - 1)}…` : text, x, y);
 }

@@ -1,6 +1,7 @@
 // Drawing of the lanes: time axis, role and term bands, client requests and event marks.
 
 const MARKS_MAX = 2500;
+const NOTE = { letters: 90, rows: [9, 20, 31, 42, 53] };
 const STEPS = [1, 2, 5];
 const STANDS_OUT = new Set(["open", "fail", "duplicate", "wrong"]);
 
@@ -81,7 +82,8 @@ function drawEnding({ pen, view, app }, { lane, last, how }) {
   pen.fillStyle = how === "failed" || how === "killed" ? palette.trouble : palette.soft;
   pen.fillRect(x, y, 2, LANE.bandHeight + 12);
   pen.font = "10.5px system-ui, sans-serif";
-  pen.fillText({ stopped: "stopped", failed: "failed", killed: "killed", cut: "trail ends" }[how], x + 6, y + 15);
+  const stopped = how === "stopped" && recordAt(app.model, last).how === "ended" ? "run ended" : "stopped";
+  pen.fillText({ stopped, failed: "failed", killed: "killed", cut: "trail ends" }[how], x + 6, y + 15);
 }
 
 /** Draw each client request as a bar from arrival to reply, coloured by the reply. */
@@ -131,7 +133,8 @@ function rank({ kinds, records }, { items: [i] }) {
   return ERROR_EVENTS.test(kinds[records.kind[i]]) ? 1 : 0;
 }
 
-function drawEvent({ pen, view, app, targets }, i, nextX) {
+function drawEvent(frame, i, nextX) {
+  const { pen, view, app, targets } = frame;
   const { records, kinds } = app.model;
   const kind = kinds[records.kind[i]];
   const isReplaced = kind === "state.replaced";
@@ -145,16 +148,24 @@ function drawEvent({ pen, view, app, targets }, i, nextX) {
     const label = isReplaced ? `≤ ${records.high[i]}` : rangeText(records.low[i], records.high[i]);
     if (pen.measureText(label).width + 16 < nextX - x) pen.fillText(label, x + 7, y + 3.5);
   }
-  if (kind === "run.noted") writeNote(pen, recordAt(app.model, i).text, x + 8, y + 3.5, nextX - x - 16);
+  if (kind === "run.noted") writeNote(frame, recordAt(app.model, i).text, x, y - LANE.events);
   pen.globalAlpha = 1;
   targets.points.push({ x, y, thing: { type: "record", id: i } });
 }
 
-/** Draw `text`, truncated to `room` pixels. */
-function writeNote(pen, text, x, y, room) {
+/** Write a note above its mark at `x`, in the first row with free space. It is moved left to stay within the canvas. */
+function writeNote({ pen, width, drawn }, note, x, top) {
+  if (x < 0 || x > width) return;
   pen.font = "10.5px system-ui, sans-serif";
-  const letters = Math.floor(room / 5.5);
-  if (letters >= 6) pen.fillText(text.length > letters ? `${text.slice(0, letters - 1)}…` : text, x, y);
+  const text = note.length > NOTE.letters ? `${note.slice(0, NOTE.letters - 1)}…` : note;
+  const length = pen.measureText(text).width;
+  const left = Math.max(Math.min(x + 4, width - length - 4), 0);
+  const row = NOTE.rows.find((y) => drawn.notes.every((each) => each.row !== y || each.right + 12 < left));
+  if (row === undefined) return;
+  drawn.notes.push({ text, row, left, right: left + length });
+  pen.fillText(text, left, top + row);
+  pen.globalAlpha *= 0.4;
+  pen.fillRect(x - 0.5, top + row + 2, 1, LANE.events - row - 4);
 }
 
 /** Label each lane whose replica has no trail. */

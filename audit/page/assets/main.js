@@ -27,7 +27,7 @@ function drawFrame(app) {
     Object.assign(app.view, { width, height });
     arrangeLanes(app);
   }
-  const drawn = { bands: 0, messages: 0, messagesInView: 0, crosses: 0, requests: 0, events: 0, eventsInView: 0, inner: 0, found: 0 };
+  const drawn = { bands: 0, messages: 0, messagesInView: 0, crosses: 0, requests: 0, events: 0, eventsInView: 0, inner: 0, found: 0, notes: [] };
   const frame = { app, view: app.view, pen, width, height, drawn, targets: newTargets(), ends: [], labelled: [] };
   pen.clearRect(0, 0, width, height);
   for (const draw of FRAME_PARTS) draw(frame);

@@ -164,7 +164,7 @@ async def _rivals(director: Director, leader: NodeId) -> tuple[list[NodeId], lis
     rivals = await director.await_candidates(leader, 2)
     voters = director.others(leader, *rivals)
     requests = await vote_requests(director, rivals, voters)
-    director.run.narrate(f"{leader}, the leader, is cut off; {listed(rivals)} campaign in the same term")
+    director.run.narrate(f"{listed(rivals)} campaign in the same term")
     return rivals, voters, requests
 
 
@@ -172,8 +172,12 @@ async def _elected(director: Director, candidates: Sequence[NodeId], since: floa
     """Give the candidates time to count their votes, and return those that then act as leader."""
     await director.run.until(lambda: all(director.leads(each, since) for each in candidates), director.reply_s)
     elected = [each for each in candidates if director.leads(each, since)]
-    if elected:
-        director.run.narrate(f"{listed(elected)} {'acts as leader' if len(elected) == 1 else 'both act as leader'}")
+    if len(elected) == 1:
+        director.run.narrate(f"{elected[0]} acts as leader")
+    elif elected:
+        term, *other_terms = {director.run.cluster.replicas[each].term for each in elected}
+        violation = "" if term is None or other_terms else f": term {term} has more than one leader"
+        director.run.narrate(f"{listed(elected)} both act as leader{violation}")
     return elected
 
 
@@ -185,6 +189,7 @@ async def _expose_rivals(director: Director, leaders: Sequence[NodeId], voters: 
     director.admit(*([leader, voter] for leader in leaders for voter in voters))
     run.narrate(f"both leaders reach {listed(voters)}, but not each other")
     puts = [director.put(leader) for leader in leaders]
+    run.story_keys.extend(put.key for put in puts)
     await run.until(lambda: all(each.reply for each in puts), 2 * director.timeout_s)
     gets = [run.request(other, "get", put.key) for put, other in zip(puts, leaders[::-1], strict=True) if put.is_ok]
     await run.until(lambda: all(each.reply for each in gets), 2 * director.timeout_s)

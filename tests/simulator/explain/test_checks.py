@@ -342,6 +342,16 @@ def test_simulator_diagnosis_of_a_crash_uses_the_output_or_the_exit_code(
     assert texts_of(told)[0].startswith("0001 gets 'append' from 0000: {")
 
 
+def test_simulator_diagnosis_of_a_crash_shows_the_first_client_request_after_the_last_reply() -> None:
+    scene = TrailBuilder().begin().asks(0.5, "0001", "held", "k").asks(1, "0001", "done", "k")
+    scene.answers(1.1, "0001", "done").asks(1.2, "0002", "elsewhere", "k").asks(1.3, "0001", "fatal", "k", "v")
+    scene.asks(1.4, "0001", "unread", "k").sends(1.5, "0000", "0001", "append")
+    request, last, *_ = texts_of(deaths(scene.ends(2, "0001", "died", "ZeroDivisionError").trace))
+    assert request.startswith("0001 gets 'put' from 0013 and never replies: {")
+    assert '"MID": "fatal"' in request
+    assert last == "0001 gets 'append' from 0000, its last datagram, which it may not have read"
+
+
 def test_simulator_diagnosis_shows_the_replicas_own_frame_of_a_long_traceback() -> None:
     frames = [f'  File "/usr/lib/python3.11/json/{number}.py", line 1, in f\n    call()' for number in range(5)]
     own = '  File "/home/me/replica.py", line 7, in run\n    json.loads(data)'
@@ -407,7 +417,7 @@ def test_simulator_diagnosis_says_when_a_long_audit_trail_was_truncated(
 
 def test_simulator_diagnosis_escapes_control_characters_and_newlines() -> None:
     told = explanation("check", Diagnosis([Step(1.5, "0000 says \x1b[2J\nand\r more")], "no\nguess"), 1.0)
-    assert told.lines == (r"   0.500  0000 says \x1b[2J\nand\r more", r"A guess: no\nguess")
+    assert told.lines == (r"   0.500  0000 says \x1b[2J\nand\r more", r"Hint: no\nguess")
 
 
 def test_long_simulator_diagnosis_is_shortened_in_the_middle_with_a_count() -> None:

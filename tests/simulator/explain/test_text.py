@@ -21,4 +21,4 @@ def test_simulator_diagnosis_is_printed_below_its_check_with_a_time_column() -> 
     assert len(shown) == 1 + 2 + 3
     assert all(line.startswith(" " * 20) and line[20] != " " for line in shown[1:])
     assert max(map(len, shown)) <= 120
-    assert shown[3].strip().startswith("A guess: it is wrong")
+    assert shown[3].strip().startswith("Hint: it is wrong")

@@ -6,10 +6,12 @@ from functools import partial
 from random import Random
 
 from simulator.grading.attempts import Attempts
+from simulator.grading.job import conclude
 from simulator.grading.rules import RULES
-from simulator.grading.run import DirectedRun
+from simulator.grading.run import CONFIG, DirectedRun
 from simulator.network.actions import Deliver, Exit, Pause, Resume, Start, Terminate
 from simulator.network.scheduler import Scheduler
+from simulator.recording.network_trail import NetworkTrail
 
 
 class VirtualCluster:
@@ -81,3 +83,14 @@ def play(design, switches, rule, seed, delay_s=0.002):
     run = DirectedRun(lambda run: Attempts(RULES[rule], run).play(), seed)
     VirtualCluster(run, design, switches, delay_s).run_to_end()
     return run
+
+
+def report(design, switches, rule, seed, directory):
+    """Test one rule with a trail and a page in `directory`; return its result."""
+    trail = NetworkTrail(directory, clock=lambda: cluster.now)
+    run = DirectedRun(lambda run: Attempts(RULES[rule], run).play(), seed, trail)
+    cluster = VirtualCluster(run, design, switches, 0.002)
+    trail.begin(CONFIG, scenario=rule, program="fixture", seed=seed)
+    cluster.run_to_end()
+    trail.close()
+    return conclude(RULES[rule], run.outcome, directory)
