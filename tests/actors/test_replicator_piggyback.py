@@ -67,7 +67,7 @@ def test_piggybacked_entry_that_is_lost_again_is_piggybacked_again(stage: Stage)
     assert shape(stage.read()) == [(5, 3)]
 
 
-def test_replicator_keeps_streaming_after_piggybacking(stage: Stage) -> None:
+def test_replicator_keeps_streaming_after_resending_lost_entries_with_new_ones(stage: Stage) -> None:
     """The peer has replied before, so the match index is known."""
     late(stage)
     stage.replicate()

@@ -80,7 +80,7 @@ def test_replay_storage_keeps_writes_and_timers_never_fire() -> None:
     assert (timeout.to, timeout.type) == ("consensus", "ElectionTimeout")
 
 
-def test_replay_of_a_syncing_storage_reports_saves_only_after_the_sync() -> None:
+def test_audit_replay_reports_log_writes_as_saved_only_after_the_disk_sync() -> None:
     """A write is reported as saved after the sync, and only then."""
     replay = Replay(opening(storage="synced-memory"))
     written = replay.take("log_store", SaveHardState(term=Term(4), voted_for=None))

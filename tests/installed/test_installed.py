@@ -179,7 +179,7 @@ def test_installed_simulator_prints_a_working_command_to_reproduce_a_failure(ins
     failed = installed.run(*shlex.split(again, comments=False)[:6])
     assert again.startswith("typed-raft simulate --virtual random-amnesia --seed 1 ")
     assert failed.returncode == 1
-    assert "a replica that forgot its votes does not vote" in failed.stdout
+    assert "A replica that lost its stored votes does not vote again" in failed.stdout
 
 
 def test_installed_replica_sends_hello_and_stops_on_sigterm(installed: Environment) -> None:

@@ -130,6 +130,7 @@ TOGETHER = st.one_of(
 """Transactions, and what happens between WATCH and EXEC."""
 HANDED = st.sampled_from(["", "0", "1", "a", "-1", "nx", "ex", "count", "match", "\xff", "'", "a b"])
 NOT_ANYHOW = {"changes", "spop", "quit", "time", "randomkey", "command", "readonly", "readwrite", "raft"}
+NOT_ANYHOW |= {"session", "ocall", "ocall_ro"}  # Redis lacks these too
 NOT_ANYHOW |= {"sentinel", "cluster", "role", "asking"}  # a standalone Redis lacks or disables these
 NOT_ANYHOW |= {command.name for command in HASH_EXPIRY}  # these need a newer Redis, and have their own test
 NOT_ANYHOW |= {"monitor", "save", "bgsave", "lastsave"}  # they change the server or the connection, or tell the time

@@ -4,9 +4,11 @@ import json
 import re
 import subprocess
 import time
+from contextlib import closing
 
 import pytest
 
+from benchmarks.support.archiver import ArchiverProcess
 from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT
 from benchmarks.support.prometheus import JOB, Prometheus, is_installed
 from tests.server.monitoring.conftest import metrics_of
@@ -28,7 +30,9 @@ def test_every_dashboard_panel_and_alert_finds_its_metrics(nodes, tmp_path) -> N
     targets = [metrics_of(node) for node in nodes.all]
     alarms = (ROOT / "deploy" / "alerts.yml").read_text(encoding="utf-8")
     missing = {**expressions(), **{name: name for name in re.findall(r"typed_raft_\w+", alarms)}}
-    with Prometheus(tmp_path / "prometheus", targets, every="100ms") as prometheus:
+    archiver = ArchiverProcess(tmp_path / "archive", nodes.all[0].name)  # without one, its age is no metric
+    with closing(archiver), Prometheus(tmp_path / "prometheus", targets, every="100ms") as prometheus:
+        archiver.start()
         until = time.monotonic() + READY_TIMEOUT_S
         while missing:
             assert time.monotonic() < until, missing

@@ -56,7 +56,9 @@ def test_demo_waits_until_the_restarted_node_replies_and_has_caught_up(tmp_path,
 
 
 @pytest.mark.parametrize(("value", "held"), [("7", True), ("6", False), ("8", False), (None, False)])
-def test_demo_retries_an_error_reply_before_judging_the_counter(value, held, tmp_path, monkeypatch) -> None:
+def test_demo_retries_a_failed_get_before_comparing_its_counter_with_the_increments(
+    value, held, tmp_path, monkeypatch
+) -> None:
     replies = [hiredis.ReplyError("UNAVAILABLE no leader"), value]
     monkeypatch.setattr(
         demo, "NodeClient", lambda *_: SimpleNamespace(ask=lambda *_: replies.pop(0), close=lambda: None)
