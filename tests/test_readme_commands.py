@@ -1,5 +1,6 @@
 """The README's commands do what it says."""
 
+import json
 import os
 import re
 import shlex
@@ -46,7 +47,7 @@ def test_first_readme_command_starts_three_nodes_that_serve_clients() -> None:
         try:
             port = next(found[1] for line in make.stdout if (found := re.search(r"redis-cli -p (\d+)", line)))
             with redis.Redis(port=int(port)) as store:
-                assert len(store.execute_command("SENTINEL", "SENTINELS", "typed-raft")) == 2
+                assert len(json.loads(store.execute_command("RAFT", "MEMBERS"))["members"]) == 3
                 assert store.ping()
         finally:
             os.killpg(make.pid, signal.SIGINT)
@@ -59,7 +60,7 @@ def test_readme_commands_run_real_replicas_under_the_simulator_and_replay_them(t
     assert simulated.returncode in {0, OVERLOADED}, simulated.stdout + simulated.stderr
     replayed = run(REPLAY, tmp_path)
     assert replayed.returncode == 0, replayed.stdout + replayed.stderr
-    assert "one leader per term" in replayed.stdout
+    assert "[election-safety]" in replayed.stdout
 
 
 def test_mypy_rejects_the_wrong_message_in_the_readme_example() -> None:

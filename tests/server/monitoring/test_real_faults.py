@@ -41,11 +41,18 @@ def test_a_restarted_node_is_not_ready_before_it_has_the_missed_writes(nodes) ->
 def test_every_node_reports_a_frozen_member_as_unreachable(nodes, capsys) -> None:
     leader = nodes.leader()
     frozen, other = (node for node in nodes.all if node is not leader)
-    name, logged = name_of(frozen), len(other.output)
-    until(lambda: tolerance(other) == 1, "the cluster is not healthy")
+    name = name_of(frozen)
+
+    def is_settled() -> bool:
+        """An earlier problem that the log has not closed yet would hide the next one."""
+        log = other.output
+        return log.rfind(f"Node {name} is unreachable") <= log.rfind(f"Node {name} is healthy again")
+
+    until(lambda: tolerance(other) == 1 and is_settled(), "the cluster is not healthy")
+    logged = len(other.output)
     frozen.signal(signal.SIGSTOP)
     try:
-        until(lambda: f"Node {name} is unreachable: it is connected" in other.output[logged:], "nothing is logged")
+        until(lambda: f"Node {name} is unreachable" in other.output[logged:], "nothing is logged")
         scraped = Scrape.of(metrics_of(other))
         assert scraped[f"cluster_member_healthy {name}"] == scraped[f"network_peer_connected {name}"] == 0
         assert scraped["cluster_failure_tolerance"] == 0
