@@ -6,13 +6,13 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Final, Never, cast
+from typing import Final, Never
 
 from kvstore.client.commands import ATTACH, refusal
 from kvstore.client.nodes import Address, NodeList
 from kvstore.client.turns import Turns
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, Request, RequestParser
-from typed_raft.proxy.driver import Driver
+from typed_raft.proxy.driver import Driver, with_small_reads
 from typed_raft.proxy.resends import MAY_REPEAT, AbandonedWrite, AbandonedWrites
 from util.log_message import LogMessage
 
@@ -168,7 +168,7 @@ class Client(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Accept the client, or reply with the reason why not."""
-        self._transport = cast("asyncio.Transport", transport)
+        self._transport = with_small_reads(transport)
         address = transport.get_extra_info("peername")
         self.peer = f"{address[0]}:{address[1]}" if isinstance(address, tuple) else "a client of the Unix socket"
         clients = self._clients

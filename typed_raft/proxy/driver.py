@@ -12,6 +12,8 @@ from kvstore.client.link import UNTRUSTED
 from kvstore.client.nodes import Address, NodeList
 from kvstore.resp.parser import Request
 
+READ_BYTES: Final = 64 * 1024
+
 
 class Application(Protocol):
     """The receiver of a connection's replies."""
@@ -169,7 +171,7 @@ class _NodeSocket(asyncio.Protocol):
             self._report(describe(error))
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast("asyncio.Transport", transport)
+        self._transport = with_small_reads(transport)
         if self._driver is None:
             self._transport.abort()
         else:
@@ -210,6 +212,15 @@ class _NodeSocket(asyncio.Protocol):
             self._transport.abort()
         elif self._connecting is not asyncio.current_task():
             self._connecting.cancel()
+
+
+def with_small_reads(transport: asyncio.BaseTransport) -> asyncio.Transport:
+    """Lower the read size of a socket's transport. By default, each read maps and unmaps 256 kB of memory, which takes
+    five times as long as the read.
+    """
+    if hasattr(transport, "max_size"):
+        transport.max_size = READ_BYTES
+    return cast("asyncio.Transport", transport)
 
 
 def describe(error: BaseException) -> str:
