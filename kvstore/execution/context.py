@@ -95,7 +95,7 @@ class ExecutionContext:
         self._seed: Final = seed
         self._random: Random | None = None
         self.expired: Final[list[tuple[int, str, Sequence[str]]]] = []
-        """What lookups of the current request found expired: database, key, and the fields unless it was the key."""
+        """The expired data that the current request found: database, key, and the fields unless it was the key."""
         self.use(0, 2)
 
     def begin(self) -> None:

@@ -99,7 +99,7 @@ class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Observed:
-    """What this node knows of one member, which may be itself."""
+    """This node's view of one member, which may be itself."""
 
     node: NodeId
     address: str

@@ -23,7 +23,7 @@ class Rule:
     """The section of the extended Raft paper."""
     title: str
     advice: str
-    """What to look for in the code after a failure."""
+    """The advice for finding the bug after a failure."""
     situations: tuple[Situation, ...]
     rounds: int = 2
     """Number of times that each situation is played if the replica's timeouts are short enough."""

@@ -23,7 +23,7 @@ CONFIG: Final = Config(lifetime=3600, replicas=5, requests=1, start_wait=0, max_
 """With five replicas, a voter that reaches only the candidate cannot win an election itself."""
 
 Route: TypeAlias = Literal["deliver", "drop", "hold", "copy"]
-"""What the network does with a message. `copy` delivers it and also holds it, for a second delivery."""
+"""The network's action on a message. `copy` delivers it and also holds it, for a second delivery."""
 Policy: TypeAlias = Callable[[Message], Route]
 Condition: TypeAlias = Callable[[], object]
 Test: TypeAlias = Callable[["DirectedRun"], Coroutine[Condition, None, Outcome]]
