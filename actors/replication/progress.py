@@ -142,9 +142,13 @@ class Progress:
         return prev_index <= self.match.index or sent_at < self._probing_since
 
     def go_back(self, to: Position, now: Instant) -> None:
-        """Move `prev` back to `to`, but not below the match index, and switch to probing."""
+        """Move `prev` back to `to`, but not below the match index, and switch to probing.
+
+        If this repeats the probe in flight, its rejection still counts: a round trip may take longer than the timeout.
+        """
         self.prev = max(to, self.match)
-        self._probe(now)
+        is_repeated = self.is_probing and self.has_in_flight and self._in_flight[0].prev == self.prev
+        self._probe(self._probing_since if is_repeated else now)
 
     def is_probably_lost(self, now: Instant) -> bool:
         """Return True if the only in-flight AppendEntries is later than the expected round trip, but not yet timed out.

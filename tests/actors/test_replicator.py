@@ -1,5 +1,7 @@
 """The replicator on a reliable network: probing, streaming, windows and batches."""
 
+from dataclasses import replace
+
 import pytest
 
 from actors.settings import Settings
@@ -89,6 +91,17 @@ def test_replicator_ignores_the_rejection_of_an_append_sent_before_backtracking(
     assert stage.reject(20, next_prev=2, sent_at=sent_at) == []
     assert stage.reads.told == []
     assert [event["prev_log_index"] for event in stage.audit.events("append.rejection_ignored")] == [20]
+
+
+@pytest.mark.parametrize("thrifty", [0, 1])
+def test_rejection_that_arrives_after_the_probe_was_repeated_still_moves_the_next_index_back(thrifty) -> None:
+    """With a round trip longer than the heartbeat interval, every rejection arrives after the timeout."""
+    stage = Stage(replace(SETTINGS, thrifty=thrifty))
+    stage.lead(last=20)
+    sent_at = stage.now
+    assert shape([*stage.wait(), *stage.heartbeat(), *stage.read()])[0] == (20, 1)
+    stage.reject(20, next_prev=12, sent_at=sent_at)
+    assert shape(stage.read()) == [(12, 4)]
 
 
 def test_replicator_ignores_an_append_rejection_below_the_match_index(stage: Stage) -> None:
