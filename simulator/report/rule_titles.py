@@ -65,6 +65,24 @@ change-feed  The change feed delivers every committed change once, in log order
     who follows the changes hears of each that was committed, once, in the order of the log
 pubsub-order  A subscriber receives each published message once, in log order
     who listens to a channel hears what was said there, in the order of the log, each once
+exactly-once  A request of a resumable connection executes once, and gets its own reply
+    each request of a resumable connection executes once, and gets its own reply
+sessionless-reads  A connection that only reads opens no session
+    a connection that only reads opens no session (docs/sessions.md)
+private-replies  Only the user of a session can read its replies
+    only the user of a session can read its replies (docs/sessions.md)
+session-freed  A closed connection frees its session
+    a closed connection frees its session (docs/connecting.md)
+documented-failure  A resumable connection fails only for a documented cause
+    a resumable connection fails only for a documented cause (docs/connecting.md)
+connection-resumes  A resumable connection continues soon after a majority is available again
+    a resumable connection continues soon after a majority is available again
+no-needless-failover  A resumable connection stays with a healthy node during a slow request
+    a resumable connection does not leave a healthy node because a request is slow
+crash-containment  A request that crashes nodes is sent to at most two
+    a request that crashes nodes is sent to at most two (docs/sessions.md)
+resumed-subscription  A resumable subscriber receives each message once, in order
+    a resumable subscriber gets each message once and in order, until its connection is closed
 replies  Replies to clients agree with the committed log
     clients get what they are owed
 liveness  The cluster converges and then stays stable
