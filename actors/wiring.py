@@ -100,6 +100,11 @@ def wire(
 def _spawn_log_store_and_timer(
     runtime: Runtime, replica: Replica, to: Addresses, replicators: ReplicatorRegistry
 ) -> None:
+    """Spawn the log store and the election timer.
+
+    A log store that waits for a disk has its own thread, so that a sync never delays a heartbeat. Running it or the
+    timers on the core thread makes a single write no faster.
+    """
     spawn = runtime.spawn if replica.storage_waits else runtime.spawn_beside
     log_store = spawn(
         "log_store",

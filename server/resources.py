@@ -3,7 +3,7 @@
 By default, Python's collector scans all objects many times an hour, and each scan pauses the node: 0.1 s with a million
 sorted-set members. Reference counting frees almost everything. Only reference cycles need the collector, such as an
 exception with its traceback, and those are short-lived. So objects that survive a collection are frozen, and rescanned
-only once an hour.
+only once an hour. The young generations keep Python's thresholds: collecting them more rarely makes writes no faster.
 """
 
 import gc
