@@ -18,6 +18,7 @@ SERVER: Final = {
     "archive": Benchmark("2 min", "effect of the archiver on the throughput of SET, and the archive's age"),
     "backup": Benchmark("3 min", "duration of a 1 GB backup, and its effect on latency"),
     "blocked": Benchmark("1 min", "effect of 1,000 clients blocked in BLPOP on other clients"),
+    "bulk": Benchmark("2 min", "CPU time of large commands, a restart after them, pipelined SET and a first start"),
     "churn": Benchmark("10 min", "peak memory and disk while data is overwritten and deleted, and nodes restart"),
     "cluster": Benchmark("3 min", "throughput, latency and CPU time of SET and GET, compared with etcd if installed"),
     "commands": Benchmark("1 min", "CPU time per command, and memory per key"),

@@ -158,7 +158,7 @@ def other_checkout(stack: ExitStack, directory: Path, checkout: Path) -> RedisEn
     directory.mkdir()
     nodes = Nodes(directory)
     for node in nodes.all:
-        node.program = ("env", f"PYTHONPATH={checkout.resolve()}", sys.executable, "-P", "-m", "typed_raft")
+        node.run_from(checkout)
     stack.enter_context(nodes)
     return RedisEndpoint(str(checkout), nodes.leader().endpoint.port, nodes.all)
 

@@ -92,13 +92,7 @@ def main() -> int:
             (directory / "other").mkdir()
             other = Nodes(directory / "other")
             for node in other.all:
-                node.program = (
-                    "env",
-                    f"PYTHONPATH={options.against.resolve()}",
-                    sys.executable,
-                    "-P",
-                    *node.program[1:],
-                )
+                node.run_from(options.against)
             port = stack.enter_context(other).leader().endpoint.port
             targets.append(Target(str(options.against), port, other.all, plain_requests))
         rounds = [

@@ -1,0 +1,132 @@
+"""CPU time of one node for large commands, a restart after them, pipelined SET and a first start.
+
+The large commands are SADD, HSET, ZADD, RPUSH, MSET, ZUNIONSTORE and COPY, with 50,000 members each. Their time runs
+until the node is idle again, so it includes the snapshots. The restart follows a SIGKILL. Both starts end when the node
+serves a read. SET is measured on a new node with `redis-benchmark`, on 64 connections with pipelines of 16.
+
+With `--against`, the runs of the checkouts are interleaved. The output has their medians, and the median of the ratios
+within a round. Linux only.
+"""
+
+import shutil
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from itertools import chain
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from benchmarks.support.command_line import benchmark_parser
+from benchmarks.support.nodes import ROOT, Endpoint, Node, free_ports
+
+SETS: Final = 100_000
+IDLE_SHARE: Final = 0.05
+"""The share of a core below which a node counts as idle."""
+
+
+class Costs(NamedTuple):
+    """The CPU times of one run."""
+
+    member_us: float
+    restart_s: float
+    set_us: float
+    start_s: float
+
+
+ROWS: Final = ("large commands, µs per member", "restart after them, s", "pipelined `SET`, µs", "first start, s")
+
+
+def large_commands(members: int) -> list[tuple[str, ...]]:
+    """Return the seven commands, each of which writes `members` records."""
+    names = [f"member:{number}" for number in range(members)]
+    pairs = tuple(chain.from_iterable((name, f"value:{name}") for name in names))
+    scored = tuple(chain.from_iterable((str(number * 7919 % members), name) for number, name in enumerate(names)))
+    return [
+        ("SADD", "set", *names),
+        ("HSET", "hash", *pairs),
+        ("ZADD", "zset", *scored),
+        ("RPUSH", "list", *names),
+        ("MSET", *pairs),
+        ("ZUNIONSTORE", "union", "1", "zset"),
+        ("COPY", "hash", "copy"),
+    ]
+
+
+@contextmanager
+def new_node(checkout: Path) -> Iterator[Node]:
+    """Start a single node with the code of a checkout, and wait until it serves."""
+    with tempfile.TemporaryDirectory() as directory:
+        node = Node(Path(directory) / "node", Endpoint(port=free_ports(1)[0]), None)
+        node.run_from(checkout)
+        try:
+            node.start()
+            node.wait_until_serving()
+            yield node
+        finally:
+            node.close()
+
+
+def wait_until_idle(node: Node) -> None:
+    """Wait until the node has hardly used or waited for a CPU during half a second."""
+    before = 0.0
+    while (busy_s := node.cpu_s + node.waited_s) - before > IDLE_SHARE / 2:
+        before = busy_s
+        time.sleep(0.5)
+
+
+def measure(checkout: Path, members: int) -> Costs:
+    """Measure all four costs once."""
+    commands = large_commands(members)
+    with new_node(checkout) as node:
+        start_s = node.total_cpu_s
+        with node.endpoint.connect(retries=True) as client:
+            for command in commands:
+                client.execute_command(*command)
+        wait_until_idle(node)
+        member_us = 1e6 * (node.total_cpu_s - start_s) / (members * len(commands))
+        node.kill()
+        node.start()
+        node.wait_until_serving()
+        restart_s = node.total_cpu_s
+        with node.endpoint.connect() as client:
+            if (found := client.hlen("copy")) != members:
+                sys.exit(f"After the restart, the copied hash has {found} of {members} fields.")
+    with new_node(checkout) as node:
+        before_s = node.total_cpu_s
+        load = ("-t", "set", "-c", "64", "-P", "16", "-r", "1000", "-d", "32", "-n", str(SETS))
+        client_command = ("redis-benchmark", "-p", str(node.endpoint.port), *load)
+        subprocess.run(client_command, check=True, capture_output=True)  # noqa: S603 # fixed arguments
+        set_us = 1e6 * (node.total_cpu_s - before_s) / SETS
+    return Costs(member_us, restart_s, set_us, start_s)
+
+
+def main() -> int:
+    """Run the benchmark and print the result table."""
+    parser = benchmark_parser("bulk", __doc__)
+    parser.add_argument("--rounds", type=int, default=3, metavar="N", help="runs of each checkout (default: 3)")
+    parser.add_argument("--members", type=int, default=50_000, metavar="N", help="members per command (default: 50000)")
+    parser.add_argument("--against", type=Path, metavar="DIR", help="also measure the checkout in this directory")
+    options = parser.parse_args()
+    if shutil.which("redis-benchmark") is None:
+        sys.exit("This benchmark needs redis-benchmark on the PATH.")
+    checkouts = [ROOT] if options.against is None else [ROOT, options.against]
+    for checkout in checkouts:
+        with new_node(checkout):
+            pass  # compiles the modules, which a first start of an installed package does not pay for
+    rounds = [[measure(checkout, options.members) for checkout in checkouts] for _ in range(options.rounds)]
+    headings = ["CPU time", "This checkout", *([] if options.against is None else [str(options.against), "Ratio"])]
+    print(f"| {' | '.join(headings)} |\n{'|---' * len(headings)}|")
+    for at, row in enumerate(ROWS):
+        cells = [statistics.median(run[at] for run in runs) for runs in zip(*rounds, strict=True)]
+        if options.against is not None:
+            cells.append(statistics.median(ours[at] / theirs[at] for ours, theirs in rounds))
+        print(f"| {row} | {' | '.join(f'{cell:.2f}' for cell in cells)} |")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
