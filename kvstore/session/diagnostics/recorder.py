@@ -6,6 +6,7 @@ from typing import Final, Protocol, cast
 from msgspec import UNSET
 
 from kvstore.execution.blocking import RESOLVED
+from kvstore.resp.text import ascii_lower
 from kvstore.session.batch_reply import ONE_REPLY, split_reply
 from kvstore.session.diagnostics.acl_log import AclLog
 from kvstore.session.diagnostics.command_stats import CommandStats, errors_in
@@ -71,7 +72,12 @@ class Diagnostics:
             self._log_if_slow(client, arguments, seconds)
 
     def rejected(self, arguments: Sequence[str], reply: str) -> None:
-        """Record a request that was refused before it could run."""
+        """Record a request that was refused before it could run.
+
+        `NOAUTH` for SESSION NODES is no error: `connect` and the proxy learn from it that a login is needed.
+        """
+        if reply.startswith("-NOAUTH") and list(map(ascii_lower, arguments[:2])) == ["session", "nodes"]:
+            return
         self.commands.of(arguments).rejected += 1
         self.commands.count_error(reply)
 

@@ -159,6 +159,15 @@ def test_command_statistics_count_commands_and_errors_sent_alone_in_pipelines_an
     assert (node.counts("set"), node.info("errorstats")) == ((1, 0, 0), {})
 
 
+def test_error_statistics_omit_the_request_by_which_a_failover_client_learns_that_it_must_log_in() -> None:
+    session = Session(id=1, node=StubNode(), password=b"secret")
+    session.receive(b"SESSION NODES\r\nsession nodes\r\nGET a\r\nAUTH secret\r\nINFO errorstats\r\n")
+    session.calls()
+    replies = session.outgoing()
+    assert replies.count(b"-NOAUTH") == 3
+    assert b"errorstat_NOAUTH:count=1\r\n" in replies
+
+
 def test_error_statistics_count_only_top_level_error_replies() -> None:
     replies = "$6\r\na\r\n-no\r\n*2\r\n-NESTED x\r\n$-1\r\n-ERR one\r\n%1\r\n+a\r\n:-1\r\n-OOM two\r\n"
     assert list(errors_in(replies)) == [(2, "-ERR one\r\n"), (4, "-OOM two\r\n")]
