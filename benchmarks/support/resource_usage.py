@@ -1,4 +1,4 @@
-"""The memory, threads, open files and disk space of nodes over time, and a check that they do not grow."""
+"""The memory, threads, open files and disk space of processes over time, and a check that they do not grow."""
 
 import statistics
 from collections.abc import Iterable, Iterator, Sequence
@@ -6,11 +6,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from benchmarks.support.nodes import Node
-
 
 class Usage(NamedTuple):
-    """The resources of one node. `data_mb` is its directory without the audit trail."""
+    """The resources of a process and its children. `data_mb` is its directory without the audit trail."""
 
     memory_mb: float
     threads: float
@@ -19,17 +17,18 @@ class Usage(NamedTuple):
     trail_mb: float
 
     @classmethod
-    def of(cls, node: Node) -> "Usage":
-        """Measure a running node. Linux only."""
-        process, trail = Path(f"/proc/{node.pid}"), node.directory / "trail"
-        status = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
-        return cls(
-            memory_mb=int(status["VmRSS"].split()[0]) * 1024 / 1e6,
-            threads=int(status["Threads"]),
-            open_files=len(list((process / "fd").iterdir())),
-            data_mb=_size_mb(path for path in node.directory.rglob("*") if trail not in path.parents),
-            trail_mb=_size_mb(trail.rglob("*")),
-        )
+    def of(cls, pid: int | None, directory: Path | None = None) -> "Usage":
+        """Measure a running process, and its directory if it has one. Linux only."""
+        measured = [_measure(Path(f"/proc/{pid}"))]
+        for children in Path(f"/proc/{pid}/task").glob("*/children"):
+            with suppress(OSError):  # the thread or the child has just ended
+                measured.extend(_measure(Path("/proc", child)) for child in children.read_text().split())
+        memory_mb, threads, open_files = map(sum, zip(*measured, strict=True))
+        if directory is None:
+            return cls(memory_mb, threads, open_files, data_mb=0, trail_mb=0)
+        trail = directory / "trail"
+        data_mb = _size_mb(path for path in directory.rglob("*") if trail not in path.parents)
+        return cls(memory_mb, threads, open_files, data_mb, trail_mb=_size_mb(trail.rglob("*")))
 
     @classmethod
     def median(cls, samples: Sequence["Usage"]) -> "Usage":
@@ -48,9 +47,16 @@ def growth(before: Usage, after: Usage) -> Iterator[str]:
             yield f"{name} grew from {first:.1f} to {last:.1f}"
 
 
+def _measure(process: Path) -> tuple[float, float, float]:
+    """Return the memory in MB, the threads and the open files of the process with this folder in /proc."""
+    status = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
+    memory_kb = int(status.get("VmRSS", "0").split()[0])  # a process that has exited has none
+    return memory_kb * 1024 / 1e6, int(status["Threads"]), len(list((process / "fd").iterdir()))
+
+
 def _size_mb(paths: Iterable[Path]) -> float:
     total = 0
     for path in paths:
-        with suppress(FileNotFoundError):  # the node has just removed it
+        with suppress(FileNotFoundError):  # the process has just removed it
             total += path.stat().st_size
     return total / 1e6
