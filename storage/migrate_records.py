@@ -22,8 +22,8 @@ def migrate_records_table(place: OpenDirectory, transactions: Transactions) -> N
     """Rebuild the `records` table with a separate name index if it has the old layout. Raises StorageError.
 
     In the old layout, a lookup by name reads all long values on its path. The copy is built in steps in the table
-    `staged`, which the next start drops after a crash; every release reads both layouts. Without space for a copy, the
-    migration waits for the next start.
+    `staged`, which the next start drops after a crash; every release reads both layouts. It takes some seconds per
+    gigabyte. Without space for a copy, the migration waits for the next start.
     """
     if place.connection.execute(_FORMER).fetchone() is None or not _has_space_for_copy(place):
         return

@@ -1,4 +1,11 @@
-"""Reading and migrating schema version 1, which had no snapshots."""
+"""Reading and migrating schema version 1, which had no snapshots.
+
+A directory is verified, and then migrated in one transaction, so a crash leaves it in either version. Its first
+snapshot needs as much free space as the old log. The file reuses free pages but does not shrink, because version 1 did
+not enable `auto_vacuum`. To compact it, stop the replica, run `typed-raft audit check DIR`, and then:
+
+    sqlite3 DIR/0001/raft.sqlite 'PRAGMA auto_vacuum = INCREMENTAL; VACUUM'
+"""
 
 import sqlite3
 from dataclasses import replace

@@ -33,7 +33,7 @@ from typed_raft.testing import LocalProxy
 pytestmark = pytest.mark.processes
 
 OLDEST = "ddb52b6a650afa3991dfac05bf08eed342b5dd8b"
-"""The first release that can run beside this one, as docs/operations.md says."""
+"""The oldest commit that can run beside this one: the first with data version 9."""
 
 BEFORE_SESSIONS = "d36b5705ca9f0bff552cd34d5aef1e667e5f06d4"
 """Release 0.2.0."""

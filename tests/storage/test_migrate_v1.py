@@ -128,7 +128,7 @@ def test_write_ahead_log_of_a_version_1_directory_is_migrated_too(place: Path) -
 
 
 def test_version_1_database_does_not_grow_but_shrinks_only_after_it_is_rebuilt(place: Path) -> None:
-    """docs/storage.md describes how to rebuild it."""
+    """The docstring of `storage.migrate_v1` describes how to rebuild it."""
     replica = made_by_1(place)
     records: tuple[Change, ...] = (("v/k", "v"),)
 
