@@ -48,9 +48,10 @@ def _default_signals() -> None:
     """Undo what the caller ignores or blocks, as `nohup` and background jobs do: child processes would inherit it."""
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
-        signal.signal(signal.SIGHUP, lambda *_: None)  # pytest still survives a hangup, but exec resets a handler
+    for number in signal.valid_signals() - {signal.SIGPIPE, signal.SIGXFSZ}:  # Python itself ignores these two
+        if signal.getsignal(number) == signal.SIG_IGN:
+            # With a handler, pytest still survives a hangup, and exec restores the default action.
+            signal.signal(number, (lambda *_: None) if number == signal.SIGHUP else signal.SIG_DFL)
 
 
 @pytest.hookimpl(optionalhook=True)
