@@ -16,7 +16,7 @@ import redis
 pytestmark = pytest.mark.processes
 
 ROOT: Final = Path(__file__).resolve().parent.parent
-SECTION: Final = (ROOT / "README.md").read_text(encoding="utf-8").partition("## Use the Raft replica")[2]
+SECTION: Final = (ROOT / "README.md").read_text(encoding="utf-8").partition("## A Raft replica to study and test")[2]
 SIMULATE, REPLAY, TYPE_CHECK, ACTOR_TEST, DRAW = re.findall(r"^[^#\n].*", SECTION.split("```")[1][3:], re.MULTILINE)
 OVERLOADED: Final = 3
 """The simulator's exit code if it found no fault, but the machine was too busy to evaluate the run."""
@@ -24,7 +24,7 @@ OVERLOADED: Final = 3
 
 def run(command: str, directory: Path) -> subprocess.CompletedProcess[str]:
     """Run a command as in an activated environment."""
-    program, *arguments = shlex.split(command)
+    program, *arguments = shlex.split(command, comments=True)
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     return subprocess.run(
         [sys.executable, "-m", program.replace("-", "_"), *arguments],
@@ -74,8 +74,8 @@ def test_readme_actor_test_passes() -> None:
     assert tested.returncode == 0, tested.stdout
 
 
-def test_readme_simulation_matches_the_caption_of_the_readme_picture(tmp_path: Path) -> None:
-    """If not, update the caption and run `python -m tools.readme_picture`."""
+def test_readme_simulation_matches_the_caption_of_the_tutorial_picture(tmp_path: Path) -> None:
+    """If not, update the caption and run `python -m tools.tutorial_picture`."""
     drawn = run(DRAW, tmp_path)
     assert drawn.returncode == 0, drawn.stdout + drawn.stderr
     assert (tmp_path / "run.html").exists()
@@ -83,5 +83,6 @@ def test_readme_simulation_matches_the_caption_of_the_readme_picture(tmp_path: P
     elected = re.search(r"([\d.]+)  (\d+) leads in term 2", drawn.stdout)
     assert killed
     assert elected
-    assert f"leader {killed[2]} is killed at {float(killed[1]):.1f} s" in SECTION
-    assert f"{elected[2]} is elected at {float(elected[1]):.1f} s" in SECTION
+    tutorial = (ROOT / "docs" / "tutorial-replica.md").read_text(encoding="utf-8")
+    assert f"leader {killed[2]} is killed at {float(killed[1]):.1f} s" in tutorial
+    assert f"{elected[2]} is elected at {float(elected[1]):.1f} s" in tutorial

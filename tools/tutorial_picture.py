@@ -1,6 +1,6 @@
-"""Regenerates `docs/kill-leader.png`, the README's diagram, from a seeded run in virtual time.
+"""Regenerates `docs/kill-leader.png`, the diagram in the replica's tutorial, from a seeded run in virtual time.
 
-Usage: `python -m tools.readme_picture`. Requires Chromium.
+Usage: `python -m tools.tutorial_picture`. Requires Chromium.
 """
 
 import subprocess
