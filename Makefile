@@ -1,9 +1,12 @@
 # Everything runs in .venv, which is built from requirements.lock when it is missing, incomplete, broken or outdated.
 # PYTHON names the Python to make it with; otherwise the first on PATH that is new enough is taken.
 PYTHON ?=
+TESTS :=
 IN_ENVIRONMENT := .venv/bin/python
 PYTEST := $(IN_ENVIRONMENT) -m pytest --numprocesses auto --dist loadfile --no-loadscope-reorder
 LOCK_MAKER := uv==0.13.9
+MKDOCS := NO_MKDOCS_2_WARNING=1 .docs/bin/mkdocs
+DOCS_TOOLS := .docs/.complete tools/site/node_modules/.package-lock.json
 
 # Sizes of `make soak`: the multiple of each test's full size, the random scenarios, the seeds to try per mutant,
 # and the faults of a real cluster.
@@ -15,7 +18,7 @@ SOAK_ROUNDS ?= 200
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 .PHONY: help run demo story check test soak types lint unit pythons explore mutants bench \
-	environment lock clean remake
+	docs docs-serve docs-types environment lock clean remake
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## /\1\t/p' Makefile | awk -F '\t' '{ printf "  make %-18s %s\n", $$1, $$2 }'
@@ -47,8 +50,8 @@ lint: environment ## ruff: rules, and format
 	$(IN_ENVIRONMENT) -m ruff check .
 	$(IN_ENVIRONMENT) -m ruff format --check .
 
-unit: environment ## pytest, on every core
-	$(PYTEST)
+unit: environment ## pytest, on every core; TESTS='...' selects, with pytest's arguments
+	$(PYTEST) $(TESTS)
 
 pythons: environment ## the interpreter-dependent tests, on every other installed Python from 3.11 to 3.14
 	@tools/try-pythons
@@ -65,19 +68,39 @@ bench: environment ## list the benchmarks; `make bench-NAME` or `python -m bench
 bench-%: environment
 	@$(IN_ENVIRONMENT) -m benchmarks $*
 
+docs: $(DOCS_TOOLS) ## build the manual as a searchable site in site/; a broken link or a page left out fails
+	@$(MKDOCS) build
+	@echo "Open $(CURDIR)/site/index.html"
+
+docs-serve: $(DOCS_TOOLS) ## serve that site at http://127.0.0.1:8000/, and rebuild it when a page changes
+	@$(MKDOCS) serve --no-strict --livereload
+
+docs-types: environment .docs/.complete ## mypy over the site's hooks, which import from the environment .docs
+	$(IN_ENVIRONMENT) -m mypy --config-file mypy.ini --python-executable .docs/bin/python --cache-dir .docs/mypy \
+		tools/site/hooks.py
+
+.docs/.complete: tools/site/requirements.lock tools/make-environment $(shell [ -e .docs/bin/python ] || echo remake)
+	@tools/make-environment '$(PYTHON)' .docs $<
+
+# Optional: without npm, the site is built without diagrams.
+tools/site/node_modules/.package-lock.json: tools/site/package-lock.json
+	@if command -v npm > /dev/null; then cd tools/site && npm ci --ignore-scripts --no-audit --no-fund; fi
+
 environment: .venv/.complete ## create .venv with the pinned dependencies
 
 .venv/.complete: requirements.lock tools/make-environment $(shell $(IN_ENVIRONMENT) -c 1 2>/dev/null || echo remake)
 	@tools/make-environment $(PYTHON)
 
-lock: ## regenerate requirements.lock with the newest versions that pyproject.toml allows
+lock: ## regenerate the lock files with the newest versions that pyproject.toml and package.json allow
 	@scratch=$$(mktemp -d) && trap 'rm -rf "$$scratch"' EXIT && \
 	$(or $(PYTHON),python3) -m venv "$$scratch" && \
 	"$$scratch/bin/python" -m pip install --quiet --disable-pip-version-check $(LOCK_MAKER) && \
-	"$$scratch/bin/uv" pip compile --quiet --no-config --universal --python-version 3.11 --extra dev --upgrade \
-		--generate-hashes --no-emit-index-url --no-emit-find-links --custom-compile-command 'make lock' \
-		--output-file requirements.lock pyproject.toml
+	compile() { "$$scratch/bin/uv" pip compile --quiet --no-config --universal --python-version 3.11 --upgrade \
+		--generate-hashes --no-emit-index-url --no-emit-find-links --custom-compile-command 'make lock' "$$@"; } && \
+	compile --extra dev --output-file requirements.lock pyproject.toml && \
+	compile --group docs --output-file tools/site/requirements.lock
+	@cd tools/site && npm update --package-lock-only --omit-lockfile-registry-resolved --no-audit --no-fund
 
-clean: ## remove the environment and all caches; recorded runs stay
-	rm -rf .venv .pythons .mypy_cache .pytest_cache .ruff_cache .hypothesis
+clean: ## remove the environments, the site and all caches; recorded runs stay
+	rm -rf .venv .pythons .docs .conda site tools/site/node_modules .mypy_cache .pytest_cache .ruff_cache .hypothesis
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +

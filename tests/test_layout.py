@@ -212,9 +212,16 @@ def test_changelog_version_matches_the_package_version() -> None:
     assert change[1] == VERSION
 
 
-def test_lock_file_pins_exact_versions_and_names_no_index() -> None:
-    lines = (ROOT / "requirements.lock").read_text("utf-8").splitlines()
+@pytest.mark.parametrize("name", ["requirements.lock", "tools/site/requirements.lock"])
+def test_lock_file_pins_exact_versions_and_names_no_index(name: str) -> None:
+    lines = (ROOT / name).read_text("utf-8").splitlines()
     named = [line for line in lines if line and line[0] not in " #"]
     assert named
     assert [line for line in named if not re.match(r"[a-z0-9-]+==[0-9][0-9a-z.]*( ; | \\)", line)] == []
     assert [line for line in lines if "://" in line or "index" in line or "find-links" in line] == []
+
+
+def test_npm_lock_file_has_hashes_and_names_no_registry() -> None:
+    text = (ROOT / "tools/site/package-lock.json").read_text("utf-8")
+    assert text.count('"integrity"') == text.count('"node_modules/') > 0
+    assert "://" not in text

@@ -27,9 +27,11 @@ def test_every_make_target_named_in_the_docs_exists(target: str) -> None:
     assert re.search(rf"^{target}:", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE)
 
 
-@pytest.mark.parametrize("name", sorted(set(re.findall(r"`((?:docs/)?[A-Za-z_]+\.(?:md|py))`", README))))
-def test_every_file_named_in_the_readme_exists(name: str) -> None:
-    assert (ROOT / name).exists()
+def test_readme_and_site_navigation_list_every_page_of_the_manual() -> None:
+    pages = {page.name for page in ROOT.glob("docs/*.md")}
+    navigation = (ROOT / "mkdocs.yml").read_text(encoding="utf-8")
+    assert pages - set(re.findall(r" ([\w-]+\.md)$", navigation, re.MULTILINE)) == set()
+    assert pages - set(re.findall(r"\(docs/([\w-]+\.md)\)", README.partition("## Documentation")[2])) == set()
 
 
 @pytest.mark.parametrize("page", ALL)

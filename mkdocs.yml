@@ -1,0 +1,117 @@
+# The manual as a site: `make docs` builds it, and `make docs-serve` serves it. See also tools/site/hooks.py.
+site_name: Typed Raft
+site_description: A replicated key-value store on Raft that speaks the Redis protocol
+use_directory_urls: false # so that the site also opens from the file system
+hooks: [tools/site/hooks.py]
+watch: [README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, typed_raft, tools/site/site.css]
+
+strict: true
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+nav:
+  - Home: index.md
+  - Tutorials:
+      - The store: tutorial-store.md
+      - The Raft replica: tutorial-replica.md
+      - Your own class: tutorial-objects.md
+  - Applications:
+      - connecting.md
+      - clients.md
+      - sentinel.md
+      - python.md
+      - objects.md
+      - migrating.md
+  - Operations:
+      - cluster.md
+      - deployment.md
+      - operations.md
+      - console.md
+      - backups.md
+  - Simulation:
+      - simulator.md
+      - grading.md
+      - exploring.md
+      - debugging.md
+  - Reference:
+      - commands.md
+      - errors.md
+      - settings.md
+      - storage.md
+      - performance.md
+      - sessions.md
+      - contract.md
+      - trail.md
+  - API reference: # a hook generates these pages from the docstrings
+      - typed_raft: api/typed_raft.md
+      - typed_raft.asyncio: api/typed_raft.asyncio.md
+      - typed_raft.testing: api/typed_raft.testing.md
+      - typed_raft.history: api/typed_raft.history.md
+      - typed_raft.actors: api/typed_raft.actors.md
+      - typed_raft.messages: api/typed_raft.messages.md
+      - typed_raft.replay: api/typed_raft.replay.md
+  - Design:
+      - guarantees.md
+      - architecture.md
+      - raft.md
+      - raft-rules.md
+  - Project:
+      - security.md
+      - contributing.md
+      - changelog.md
+
+theme:
+  name: material
+  font: false # the system's fonts
+  icon:
+    logo: material/lan
+  features:
+    - content.code.copy
+    - navigation.footer
+    - navigation.top
+    - search.highlight
+    - toc.follow
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      toggle: { icon: material/weather-night, name: Switch to dark mode }
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      toggle: { icon: material/weather-sunny, name: Switch to light mode }
+extra_css: [assets/site.css]
+
+markdown_extensions:
+  - toc:
+      permalink: true
+      slugify: !!python/object/apply:pymdownx.slugs.slugify { kwds: { case: lower } } # the anchors of GitHub
+  - pymdownx.highlight
+  - pymdownx.superfences:
+      custom_fences:
+        - { name: mermaid, class: mermaid, format: !!python/name:pymdownx.superfences.fence_code_format "" }
+
+plugins:
+  - search
+  - offline
+  - mkdocstrings:
+      handlers:
+        python:
+          paths: [.]
+          options:
+            preload_modules: [actors, audit, messages, util]
+            heading_level: 1
+            show_root_heading: true
+            show_root_members_full_path: false
+            show_source: false
+            show_if_no_docstring: true
+            show_symbol_type_heading: true
+            show_symbol_type_toc: true
+            filters: public
+            inherited_members: true
+            merge_init_into_class: true
+            separate_signature: true
+            show_signature_annotations: true
+            signature_crossrefs: true
+            line_length: 80
