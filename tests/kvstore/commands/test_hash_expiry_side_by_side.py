@@ -8,7 +8,7 @@ from tests.kvstore.commands.comparing import COMMANDS_IN_ALL, compare
 from tests.kvstore.commands.reference import Real, needs_redis
 from tests.kvstore.commands.strategies_hash_expiry import AROUND, FIELD_TTLS, FILLING
 
-pytestmark = [pytest.mark.processes, needs_redis(7, 4)]
+pytestmark = [pytest.mark.processes, pytest.mark.newer_redis, needs_redis(7, 4)]
 
 LENGTH = 25
 FILL = ("HSET", "a", "a", "1", "b", "2", "1", "3")

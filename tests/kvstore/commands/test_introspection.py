@@ -8,7 +8,7 @@ from tests.kvstore.commands.reference import VERSION, Ours, Real, Reply, needs_r
 pytestmark = pytest.mark.processes
 
 SINCE_7_2 = {"client|setinfo", "client|no-touch"}
-OURS = {"changes", "raft", "session", "sentinel", "cluster", "role"}
+OURS = {"changes", "raft", "session", "ocall", "ocall_ro", "sentinel", "cluster", "role"}
 """Commands that a Redis server does not have, and those for failover, which are in `@connection` here."""
 WITH_SCORE_SINCE_7_2 = {"zrank", "zrevrank"}
 IN_SCRIPTS_SINCE_7_2 = {"blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin"}
@@ -30,21 +30,27 @@ def in_any_order(reply: Reply) -> object:
     return (kind, sorted(map(repr, map(in_any_order, content)))) if kind == "*" else reply
 
 
-@pytest.mark.parametrize("name", sorted(COMMANDS.keys() - OURS))
+def without_flag(description: tuple[Reply, ...], name: bytes) -> tuple[Reply, ...]:
+    flags = tuple(flag for flag in description[2][1] if flag != ("+", name))
+    return (*description[:2], ("*", flags), *description[3:])
+
+
+def with_needed_release(name: str):
+    """A test parameter for a command, marked with the first release of Redis that describes it as we do."""
+    since = (8, 0) if name in BLOCKING_SINCE_8 else tuple(map(int, COMMANDS[name].since.split(".")[:2]))
+    return pytest.param(name, marks=[needs_redis(*since), pytest.mark.newer_redis] if since > (7, 2) else [])
+
+
+@pytest.mark.parametrize("name", [with_needed_release(name) for name in sorted(COMMANDS.keys() - OURS)])
 def test_command_info_matches_redis(real: Real, name: str) -> None:
     """Tips, which are for proxies, and subcommands, of which we have fewer, are not compared."""
-    if described(real, "INFO", name)[1][0][1] is None:
-        pytest.skip(f"needs Redis {COMMANDS[name].since} or newer in REDIS_SERVER")
     mine, theirs = (described(server, "INFO", name)[1][0][1] for server in (Ours(), real))
-    if name in BLOCKING_SINCE_8 and VERSION < (8,):
-        pytest.skip("needs Redis 8 or newer in REDIS_SERVER")
     if name in DENYOOM_UNTIL_8 and VERSION >= (8,):
-        pytest.skip("follows Redis 7.4")
+        mine = without_flag(mine, b"denyoom")
     if name in WITH_SCORE_SINCE_7_2:
         theirs = (theirs[0], (":", b"-3"), *theirs[2:])
     if name in IN_SCRIPTS_SINCE_7_2:
-        flags = tuple(flag for flag in theirs[2][1] if flag != ("+", b"noscript"))
-        theirs = (*theirs[:2], ("*", flags), *theirs[3:])
+        theirs = without_flag(theirs, b"noscript")
     assert [in_any_order(part) for part in mine[:7]] == [in_any_order(part) for part in theirs[:7]]
     if name not in WITH_NOTES:
         assert in_any_order(mine[8]) == in_any_order(theirs[8])

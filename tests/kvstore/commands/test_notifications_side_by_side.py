@@ -65,6 +65,7 @@ def test_keyspace_notifications_match_redis(real: Real, calls: list[tuple[str, .
     compare_events(real, calls, flags)
 
 
+@pytest.mark.newer_redis
 @needs_redis(7, 4)
 @settings(max_examples=sized(100), deadline=None, suppress_health_check=WITH_FIXTURES)
 @given(calls=st.lists(st.one_of(FILLING, FIELD_TTLS, FIELD_TTLS), min_size=1, max_size=25))

@@ -1,0 +1,43 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+    tags: ["v*"]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the upgrade tests build earlier releases from the history
+          persist-credentials: false
+      - uses: actions/setup-python@v6 # for `make pythons`; all tests run on the distribution's 3.12
+        with:
+          python-version: |
+            3.11
+            3.13
+            3.14
+      - uses: mamba-org/setup-micromamba@v2 # for the releases of Redis to compare with
+        with:
+          init-shell: none
+          micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
+      - name: Prepare the runner
+        run: |
+          echo "$RUNNER_TEMP/bin" >> "$GITHUB_PATH"
+          # The tests start their own Redis and Prometheus, so apt must not start them as services.
+          printf '#!/bin/sh\nexit 101\n' | sudo tee /usr/sbin/policy-rc.d
+          sudo chmod +x /usr/sbin/policy-rc.d
+          # The runner is not root, and needs user namespaces for the tests on several machines.
+          sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/run
