@@ -50,8 +50,9 @@ def use_environment() -> None:
 
 if __name__ == "__main__":
     use_environment()
-    from util.lazy_imports import import_structlog
+    from util.lazy_imports import import_structlog, pause_gc, resume_gc
 
+    pause_gc()
     import_structlog()
 
 import argparse
@@ -311,4 +312,5 @@ def main(argv: list[str]) -> Never:
 
 
 if __name__ == "__main__":
+    resume_gc()
     main(sys.argv[1:])

@@ -1,16 +1,23 @@
-"""Setup of the `--metrics` HTTP endpoint, including its TLS and access control."""
+"""Setup of the `--metrics` HTTP endpoint, including its TLS and access control.
+
+Only a node with that option imports this module, and with it the HTTP server, the console and `prometheus_client`.
+"""
 
 import ipaddress
 import signal
 import socket
-from collections.abc import Mapping
 from typing import Final
 
 from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.session.auth import Users
+from server.console.data_access import DataAccess
+from server.console.overview import overview_routes
 from server.monitoring.auth import BasicAuth
-from server.monitoring.http_server import MetricsServer, Route
+from server.monitoring.http_server import MetricsServer
+from server.monitoring.monitor import Monitor
+from server.monitoring.routes import MonitorRoutes
 from server.net.address import Address
+from server.peers.transport import Network
 from server.security.provider import CredentialProvider
 
 
@@ -51,10 +58,12 @@ class MetricsEndpoint:
         address = Address(host=advertised.host if ipaddress.ip_address(host).is_unspecified else host, port=port)
         return f"{'http' if self._protection.tls is None else 'https'}://{address}/"
 
-    def attach(self, routes: Mapping[str, Route], users: Users) -> None:
-        """Serve the routes of the running node."""
+    def attach(self, monitor: Monitor, network: Network, users: Users) -> None:
+        """Serve the monitoring routes and the console of the running node."""
+        data = DataAccess(network.listener, network.tls, users, lambda: network.registry.identity)
+        overview = overview_routes(monitor.health, monitor.core_query, users)
         self.update_tls()
-        self._server.use_routes(routes)
+        self._server.use_routes({**overview, **data.routes(), **MonitorRoutes(monitor).routes()})
         self._users = users
 
     def _admit(self, user: str, password: str) -> bool:

@@ -23,6 +23,7 @@ from messages.members import version_of
 from messages.versions import NEWEST
 from server.admin import MembershipAdmin
 from server.monitoring.monitor import Monitor
+from server.monitoring.report import RAFT
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.peers.identity import Identity
@@ -32,9 +33,6 @@ from server.security.invite_service import InviteService
 from util.version import VERSION
 
 T = TypeVar("T")
-
-RAFT: Final = "raft"
-"""The section of INFO that `typed-raft status` reads."""
 
 QUORUM_CACHE_S: Final = 0.1
 """Seconds for which the result of the quorum check is cached, so a loss of quorum shows up to this much later."""

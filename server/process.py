@@ -1,5 +1,6 @@
 """The node process: wires storage, network and actors together, runs them, and shuts them down."""
 
+import codecs
 import contextlib
 import os
 import queue
@@ -12,7 +13,7 @@ import traceback
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Final, Never, assert_never
+from typing import TYPE_CHECKING, Final, Never, assert_never
 
 from msgspec import UNSET
 from structlog.typing import EventDict, FilteringBoundLogger
@@ -36,11 +37,8 @@ from recording import Recorder, source_digest, wire_recorded
 from server import resources
 from server.admin import MembershipAdmin
 from server.backup_service import BackupService
-from server.console.data_access import DataAccess
-from server.console.overview import overview_routes
 from server.failover_service import FailoverService
 from server.log import Log
-from server.metrics_endpoint import MetricsEndpoint
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.disk_usage import DiskUsage
 from server.monitoring.health_service import HealthService
@@ -60,6 +58,9 @@ from trail.format import DISK
 from util.log_message import LogMessage
 from util.threads import stop_on_thread_failure
 from util.version import VERSION
+
+if TYPE_CHECKING:
+    from server.metrics_endpoint import MetricsEndpoint
 
 _IS_NOHUP: Final = signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
 STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT, *(() if _IS_NOHUP else (signal.SIGHUP,)))
@@ -128,7 +129,7 @@ class NodeOptions:
     """Audit trail level: `events` omits per-request events; `full` records everything."""
     password: bytes | None
     memory_max: int | None
-    metrics: MetricsEndpoint | None = None
+    metrics: "MetricsEndpoint | None" = None
     settings: Settings = SETTINGS
     script_time_limit_ms: int = TIME_LIMIT_MS
     objects: MethodHost | None = None
@@ -220,13 +221,15 @@ class NodeProcess:
             self._options.settings.wait_scale,
         )
         failover.start()
+        codecs.lookup("latin-1")  # or the first connection imports the codec, which needs a free file descriptor
         resources.tune_gc()
         sys.setswitchinterval(GIL_SWITCH_S)
         runtime.run()
         intake.start()
         self._info.monitor.health.start()
-        if self._options.metrics is not None:
-            self._serve_http(self._options.metrics, runtime)
+        if (endpoint := self._options.metrics) is not None:
+            self._info.monitor.health.console_url = endpoint.url(self._options.address)
+            endpoint.attach(self._info.monitor, intake, self._info.serving.gateway.users)
         threading.Thread(target=self._housekeeping, args=(runtime,), name="time of day", daemon=True).start()
         threading.Thread(target=self._reclaim_space, name="vacuum", daemon=True).start()
         ended = signal.sigwait(STOP_SIGNALS)  # not sigtimedwait: it reports a spurious signal after SIGSTOP and SIGCONT
@@ -240,14 +243,6 @@ class NodeProcess:
         self.audit.info("node.stopped", signal=name)
         with self._failing:  # a failure in progress exits first, with its own code
             self._exit(0)
-
-    def _serve_http(self, endpoint: MetricsEndpoint, runtime: MonitoredRuntime) -> None:
-        """Hand the routes of monitoring and of the console to the `--metrics` endpoint."""
-        monitor, network, users = self._info.monitor, self._network, self._info.serving.gateway.users
-        monitor.health.console_url = endpoint.url(self._options.address)
-        data = DataAccess(network.listener, network.tls, users, lambda: network.registry.identity)
-        overview = overview_routes(monitor.health, CoreQuery(runtime.on_core), users)
-        endpoint.attach({**overview, **data.routes(), **monitor.routes()}, users)
 
     def tell(self, message: ForSuperior, /) -> None:
         """Handle a notification from Consensus: the result of a leadership transfer or of a membership request, a new

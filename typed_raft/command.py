@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from util.exit_codes import exit_code_of
 from util.installation import load_module
-from util.lazy_imports import import_structlog
+from util.lazy_imports import import_structlog, pause_gc, resume_gc
 from util.program_name import COMMAND, command
 from util.signals import run_interruptibly
 from util.systems import NEEDS_POSIX, is_posix
@@ -80,22 +80,27 @@ def main(arguments: Sequence[str] | None = None) -> int:
         sys.stdout.write(f"{COMMAND} {VERSION}\n")
     else:
         # A signal may come while modules are still imported.
-        return run_interruptibly(lambda: exit_code_of(lambda: _run(name, rest)))
+        return run_interruptibly(lambda: exit_code_of(lambda: _run(name, rest, owns_process=arguments is None)))
     return 0
 
 
-def _run(name: str, arguments: list[str]) -> int:
+def _run(name: str, arguments: list[str], *, owns_process: bool) -> int:
     subcommand = next((each for each in SUBCOMMANDS if each.name == name), None)
     if subcommand is None:
         return _refuse(f"Unknown subcommand {name!a}; '{command()} --help' lists them.")
     if name in _POSIX_ONLY and not is_posix():
         return _refuse(f"{COMMAND} {name} {NEEDS_POSIX}.")
+    if owns_process:
+        pause_gc()
     try:
-        if name in _NODES:
+        if name in _NODES or subcommand.module.startswith("typed_raft.cli."):
             import_structlog()
         module = load_module(subcommand.module)
     except ModuleNotFoundError as error:
         return _refuse(f"{COMMAND} needs the package {error.name}, which {sys.executable} does not have: install it.")
+    finally:
+        if owns_process:
+            resume_gc()
     run: Callable[[list[str]], int] = getattr(module, subcommand.function)
     return run(arguments)
 

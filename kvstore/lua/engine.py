@@ -42,6 +42,9 @@ _LUA_FILES: Final = (
 )
 """The Lua files in this folder, in load order. Each adds to the table `internal`, which scripts cannot see."""
 
+_SOURCES: Final = tuple(Path(__file__).with_name(f"{name}.lua").read_bytes().decode("latin-1") for name in _LUA_FILES)
+"""Read on import: by its first script, a node may have no free file descriptor, or another release on its disk."""
+
 
 class CommandCallback(Protocol):
     """The callback that executes a Redis command for `redis.call` and `redis.pcall`."""
@@ -100,8 +103,8 @@ class Engine:
                 "text_max": TEXT_BYTES_MAX,
             }
         )
-        for part in _LUA_FILES:
-            self._runtime.execute(Path(__file__).with_name(f"{part}.lua").read_text("latin-1"), internal)
+        for source in _SOURCES:
+            self._runtime.execute(source, internal)
         self._compile: Final[Callable[[str, str], str | None]] = internal["compile"]
         self._run: Final = internal["run"]
         self._finish: Final = internal["finish"]

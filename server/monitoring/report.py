@@ -10,6 +10,9 @@ import msgspec
 
 from messages.ids import WireNodeId
 
+RAFT: Final = "raft"
+"""The section of INFO that `typed-raft status` reads."""
+
 REPORT_INTERVAL_S: Final = 0.25
 
 Count: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**62)]

@@ -3,8 +3,6 @@
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from cryptography import x509
-
 DUE_SHARE: Final = 0.25
 DUE_MAX_S: Final = 30 * 86_400
 """Renewal is overdue in the last `DUE_SHARE` of a certificate's lifetime, but at most this many seconds before its end.
@@ -25,8 +23,11 @@ def validity_of(certificate: Path, authority: Path) -> Validity | None:
 
     Other certificates in the files are ignored, and of several for the same issuer the one that expires last counts.
     """
+    from cryptography import x509  # noqa: PLC0415  # only a node with TLS needs it, and first calls this at its start
+
     try:
-        own, *others = (each for path in (certificate, authority) for each in _certificates(path))
+        files = (x509.load_pem_x509_certificates(path.read_bytes()) for path in (certificate, authority))
+        own, *others = (each for file in files for each in file)
         issuers = {each.subject: each for each in sorted(others, key=lambda each: each.not_valid_after_utc)}
         chain = [own]
         while (issuer := issuers.pop(chain[-1].issuer, None)) is not None:
@@ -38,7 +39,3 @@ def validity_of(certificate: Path, authority: Path) -> Validity | None:
         expires_at=min(end for _, end in periods),
         due_at=min(end - min(DUE_SHARE * (end - start), DUE_MAX_S) for start, end in periods),
     )
-
-
-def _certificates(path: Path) -> list[x509.Certificate]:
-    return x509.load_pem_x509_certificates(path.read_bytes())

@@ -18,7 +18,6 @@ from server.backup.restore import RESTORED, adopt_restored
 from server.bootstrap.initial_cluster import bootstrap_node
 from server.bootstrap.join import JoinByAddress
 from server.log import Log, process_log
-from server.metrics_endpoint import MetricsEndpoint
 from server.net.address import Address
 from server.net.bind import listen, loopback_warning
 from server.net.errors import ClusterError
@@ -42,6 +41,7 @@ from util.text_files import unmarked
 from util.version import VERSION
 
 if TYPE_CHECKING:
+    from server.metrics_endpoint import MetricsEndpoint
     from typed_raft.objects.host import WorkerHost
 
 
@@ -87,7 +87,7 @@ def _start(parsed: Namespace, log: Log) -> Never:
     objects = _load_objects(parsed, log) if parsed.objects else None
     log.say(_starting(plan))
     plan.protection.begin()
-    metrics = None if metrics_listener is None else MetricsEndpoint(metrics_listener, plan.protection)
+    metrics = None if metrics_listener is None else _start_metrics(metrics_listener, plan)
     who = _bootstrap(plan, listener, log)
     if metrics is not None:
         metrics.update_tls()
@@ -107,6 +107,12 @@ def _start(parsed: Namespace, log: Log) -> Never:
         log.say(message)
     plan.protection.start_renewal(log.say)
     _serve(process, who, plan, listener, log)
+
+
+def _start_metrics(listener: socket.socket, plan: StartPlan) -> "MetricsEndpoint":
+    from server.metrics_endpoint import MetricsEndpoint  # noqa: PLC0415  # other nodes need no HTTP server
+
+    return MetricsEndpoint(listener, plan.protection)
 
 
 def _load_objects(parsed: Namespace, log: Log) -> "WorkerHost":
@@ -161,7 +167,7 @@ def _bootstrap(plan: StartPlan, listener: socket.socket, log: Log) -> Identity:
     return who
 
 
-def _options(parsed: Namespace, plan: StartPlan, metrics: MetricsEndpoint | None) -> NodeOptions:
+def _options(parsed: Namespace, plan: StartPlan, metrics: "MetricsEndpoint | None") -> NodeOptions:
     protection = plan.protection
     return NodeOptions(
         directory=plan.directory,

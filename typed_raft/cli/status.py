@@ -14,11 +14,10 @@ import hiredis
 import msgspec
 
 from server.monitoring.cluster_health import ARCHIVE_AGE_MAX_S, ClusterHealth
-from server.monitoring.report import State
+from server.monitoring.report import RAFT, State
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.tls import PASSWORD_FILE, tls_files
-from server.node_info import RAFT
 from server.peers.clock_skew import describe_skew
 from typed_raft.cli.client import Access, NodeClient, UnconfirmedError
 from typed_raft.cli.configuration import parse_client_arguments

@@ -1,0 +1,63 @@
+"""The HTTP routes of `--metrics` for Prometheus, health checks and live state."""
+
+import time
+from collections.abc import Iterable, Mapping
+from http import HTTPStatus
+from typing import Final
+
+from server.monitoring.health import CheckResult, as_text, liveness
+from server.monitoring.http_server import Request, Response, Route, json_response
+from server.monitoring.live_state import live_state
+from server.monitoring.metrics import collect_metrics
+from server.monitoring.monitor import Monitor
+from server.monitoring.prometheus import Exposition
+
+
+class MonitorRoutes:
+    """The HTTP handlers that serve the metrics and health checks of `monitor`."""
+
+    def __init__(self, monitor: Monitor) -> None:
+        self._monitor: Final = monitor
+        self._health: Final = monitor.health
+        self._core_query: Final = monitor.core_query
+        self._exposition: Final = Exposition(
+            lambda: self._core_query.run(lambda: collect_metrics(monitor.sources, self._health.cluster())),
+            monitor.build,
+        )
+
+    def routes(self) -> Mapping[str, Route]:
+        """Return the HTTP handlers by path."""
+        return {
+            "/live": self._live,
+            "/metrics": self._metrics,
+            "/livez": self._livez,
+            "/readyz": self._readyz,
+        }
+
+    def _live(self, _request: Request) -> Response:
+        return json_response(self._core_query.run(lambda: live_state(self._monitor.sources, self._health.cluster())))
+
+    def _metrics(self, request: Request) -> Response:
+        body, kind = self._exposition.written(request.header("Accept"))
+        return Response(body=body, kind=kind)
+
+    def _livez(self, _request: Request) -> Response:
+        return _health_response(self._liveness())
+
+    def _liveness(self) -> tuple[CheckResult, ...]:
+        def ask() -> float:
+            begun = time.monotonic()
+            self._core_query.run(lambda: None)
+            return time.monotonic() - begun
+
+        return liveness(ask, self._monitor.stuck())
+
+    def _readyz(self, _request: Request) -> Response:
+        live = self._liveness()
+        return _health_response((*live, *self._core_query.run(self._health.node).checks) if live[0].holds else live)
+
+
+def _health_response(findings: Iterable[CheckResult]) -> Response:
+    findings = tuple(findings)
+    holds = all(each.holds for each in findings)
+    return Response(body=as_text(findings).encode(), status=HTTPStatus.OK if holds else HTTPStatus.SERVICE_UNAVAILABLE)
