@@ -23,7 +23,7 @@ from typing import Final
 
 from benchmarks.support.checked_clients import CheckedClients
 from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.fault_test import FaultTest, add_arguments
+from benchmarks.support.fault_test import FaultTest, add_arguments, proxy_for
 from benchmarks.support.namespaces import BRIDGE, PORT, Machines, create_certificates, machines, run_in_namespaces
 from benchmarks.support.nodes import READY_TIMEOUT_S, Endpoint, Node, Nodes, free_ports
 from benchmarks.support.packet_capture import PacketCapture
@@ -52,9 +52,9 @@ def main(arguments: list[str]) -> int:
 
 
 def _run(options: argparse.Namespace, directory: Path) -> bool:
-    with machines(directory) as links, Nodes(directory, links.endpoints) as nodes:
+    with machines(directory) as links, Nodes(directory, links.endpoints) as nodes, proxy_for(nodes) as proxy:
         nodes.elections.end()
-        trial = FaultTest(options, nodes, links)
+        trial = FaultTest(options, nodes, links, proxy)
         words = (*trial.clients.words, links.password)
         with PacketCapture(BRIDGE, (PORT,), words) as listener:
             held = trial.run()

@@ -14,7 +14,7 @@ from typing import Final, Literal, TypeAlias
 import redis
 
 import typed_raft
-from benchmarks.support.nodes import READY_TIMEOUT_S, Client, Node
+from benchmarks.support.nodes import READY_TIMEOUT_S, Client, Endpoint, Node
 from benchmarks.support.reply_gaps import ReplyGaps
 from linearizability import Operation, check
 
@@ -28,6 +28,17 @@ LARGE_EVERY: Final = 40
 
 PAUSE_S: Final = 0.02
 """Maximum pause between two requests of a client, in seconds."""
+
+SLOW_S: Final = 1.0
+"""Seconds from which a request is noted although it has succeeded."""
+
+PROXY_REPLY_TIMEOUT_S: Final = 60.0
+"""Socket timeout of the proxy's clients. It is above the proxy's `--timeout`, as the proxy requires."""
+
+Route: TypeAlias = Literal["pinned", "connect", "proxy"]
+"""The way in which a client reaches the cluster: at one node, with `typed_raft.connect`, or through the proxy."""
+
+ROUTES: Final[tuple[Route, ...]] = ("pinned", "connect", "proxy")
 
 Outcome: TypeAlias = Literal["done", "not done", "unknown", "lost"]
 """The outcome of a request. `lost` means that the connection was lost, so the outcome is unknown too."""
@@ -72,11 +83,11 @@ class _Attempt:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Caller:
-    """One client, with the tracker of its reply gaps and its key in that tracker."""
+    """One client. `source` is its key in the tracker of its route's reply gaps."""
 
     name: str
     store: redis.Redis
-    gaps: ReplyGaps
+    route: Route
     source: Node | str
 
 
@@ -87,18 +98,30 @@ class CheckedClients:
     they use redis-py's default policy, which sends a command up to 11 times; otherwise they never retry.
 
     These clients are pinned to their node. Another `failover` clients per node use `typed_raft.connect`, on the same
-    keys, with that node as their first address.
+    keys, with that node as their first address. Another `proxied` clients are plain ones at `proxy`, and never retry.
+
+    `note` is called with a description of each failed or slow request, and its duration.
     """
 
     def __init__(
-        self, nodes: Iterable[Node], *, each: int = 4, failover: int = 0, seed: int | str = 1, retries: bool = False
+        self,
+        nodes: Iterable[Node],
+        *,
+        each: int = 4,
+        failover: int = 0,
+        proxied: int = 0,
+        proxy: Endpoint | None = None,
+        seed: int | str = 1,
+        retries: bool = False,
+        note: Callable[[str, float], None] = lambda *_: None,
     ) -> None:
-        self.gaps: Final = ReplyGaps()
+        self.gaps_by_route: Final = {route: ReplyGaps() for route in ROUTES}
+        """The reply gaps of each single client, except for the pinned ones."""
+        self.gaps: Final = self.gaps_by_route["pinned"]
         """The reply gaps of each node, over all its pinned clients."""
-        self.failover_gaps: Final = ReplyGaps()
-        """The reply gaps of each single failover client."""
-        self.failover_outcomes: Final[Counter[Outcome]] = Counter()
-        """The part of `outcomes` that belongs to failover clients."""
+        self.outcomes_by_route: Final = {route: Counter[Outcome]() for route in ROUTES}
+        self.failures: Final[list[str]] = []
+        """The errors that no fault excuses: all those through `connect` or the proxy, and every timeout."""
         self.increments: Final[list[Increment]] = []
         self.history: Final[list[Operation]] = []
         self.outcomes: Final[Counter[Outcome]] = Counter()
@@ -113,13 +136,16 @@ class CheckedClients:
         self._progress: Final = threading.Condition()
         self._each: Final = each
         self._failover: Final = failover
+        self._proxied: Final = proxied
+        self._proxy: Final = proxy
+        self._note: Final = note
         self._generation = 0
         """Failover clients are recreated whenever this changes."""
         self._served: Final[set[str]] = set()
-        """The failover clients that have had a successful reply in this generation."""
+        """The clients of `connect` and of the proxy that have had a successful reply in this generation."""
         self._seed: Final = seed
         self._retries: Final = retries
-        self._threads: Final = ThreadPoolExecutor((each + failover) * len(self._nodes))
+        self._threads: Final = ThreadPoolExecutor((each + failover) * len(self._nodes) + proxied)
         self._futures: Final[list[Future[None]]] = []
 
     def __enter__(self) -> "CheckedClients":
@@ -131,6 +157,8 @@ class CheckedClients:
             for number in range(self._failover):
                 name, counts = f"{node.name}.failover{number}", number % 2 == 0
                 self._futures.append(self._threads.submit(self._run_failover_client, node, name, counts))
+        for number in range(self._proxied):
+            self._futures.append(self._threads.submit(self._run_proxy_client, f"proxy.{number}", number % 2 == 0))
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -153,13 +181,14 @@ class CheckedClients:
                 raise TimeoutError(f"Fewer than {count} requests succeeded within {READY_TIMEOUT_S:.0f} s.")
 
     def reset_failover_clients(self) -> None:
-        """Move each failover client back to its first node, and wait for its next successful reply; raises
-        TimeoutError. Otherwise they would all gather at one node, and most faults would miss them.
+        """Move each failover client back to its first node. Otherwise they would all gather at one node, and most
+        faults would miss them. Wait for a successful reply to each, and to each client of the proxy; raises
+        TimeoutError.
         """
         with self._progress:
             self._generation += 1
             self._served.clear()
-            wanted = self._failover * len(self._nodes)
+            wanted = self._failover * len(self._nodes) + self._proxied
             if not self._progress.wait_for(lambda: len(self._served) == wanted, READY_TIMEOUT_S):
                 raise TimeoutError(f"A failover client had no successful reply within {READY_TIMEOUT_S:.0f} s.")
 
@@ -168,27 +197,41 @@ class CheckedClients:
         random, numbers = Random(f"{self._seed}/{name}"), count(1)
         while not self._is_over.wait(random.uniform(0, self.pause_s)):
             with contextlib.suppress(redis.RedisError), node.endpoint.connect(retries=self._retries) as client:
-                caller = _Caller(name=name, store=client, gaps=self.gaps, source=node)
+                caller = _Caller(name=name, store=client, route="pinned", source=node)
                 outcome: Outcome = "done"
                 while outcome != "lost" and not self._is_over.wait(random.uniform(0, self.pause_s)):
                     outcome = self._request(caller, random, numbers, counts=counts)
 
     def _run_failover_client(self, first: Node, name: str, counts: bool) -> None:
-        """Send requests one at a time until stopped, with the default timeouts of `typed_raft.connect`."""
+        """Send requests one at a time until stopped. They wait for a node for as long as nodes may take to start."""
         random, numbers = Random(f"{self._seed}/{name}"), count(1)
         start = self._nodes.index(first)
         addresses = [(node.endpoint.host, node.endpoint.port) for node in self._nodes[start:] + self._nodes[:start]]
+        options = {"decode_responses": True, "failover_timeout_s": READY_TIMEOUT_S, **first.endpoint.access}
         while not self._is_over.is_set():
             generation = self._generation
-            with typed_raft.connect(addresses, decode_responses=True, **first.endpoint.access) as store:
-                caller = _Caller(name=name, store=store, gaps=self.failover_gaps, source=name)
+            with typed_raft.connect(addresses, **options) as store:
+                caller = _Caller(name=name, store=store, route="connect", source=name)
                 while generation == self._generation and not self._is_over.wait(random.uniform(0, self.pause_s)):
-                    outcome = self._request(caller, random, numbers, counts=counts)
-                    with self._progress:
-                        self.failover_outcomes[outcome] += 1
-                        if outcome == "done" and generation == self._generation:
-                            self._served.add(name)
-                            self._progress.notify_all()
+                    if self._request(caller, random, numbers, counts=counts) == "done":
+                        self._mark_served(name, generation)
+
+    def _run_proxy_client(self, name: str, counts: bool) -> None:
+        """Send requests one at a time until stopped, on one connection unless the proxy closes it."""
+        assert self._proxy is not None
+        random, numbers = Random(f"{self._seed}/{name}"), count(1)
+        with self._proxy.connect(timeout_s=PROXY_REPLY_TIMEOUT_S) as store:
+            caller = _Caller(name=name, store=store, route="proxy", source=name)
+            while not self._is_over.wait(random.uniform(0, self.pause_s)):
+                generation = self._generation
+                if self._request(caller, random, numbers, counts=counts) == "done":
+                    self._mark_served(name, generation)
+
+    def _mark_served(self, name: str, generation: int) -> None:
+        with self._progress:
+            if generation == self._generation:
+                self._served.add(name)
+                self._progress.notify_all()
 
     def _request(self, caller: _Caller, random: Random, numbers: Iterator[int], *, counts: bool) -> Outcome:
         if counts:
@@ -196,32 +239,45 @@ class CheckedClients:
         key, writes = f"register{self._seed}.{random.randrange(REGISTERS)}", random.random() < 0.5
         return self._access_register(caller, key, f"{caller.name}.{next(numbers)}", writes=writes)
 
-    def _send(self, caller: _Caller, ask: Callable[[], object]) -> _Attempt:
+    def _send(self, caller: _Caller, what: str, ask: Callable[[], object]) -> _Attempt:
         """Send one request, and record its outcome in the statistics.
 
         A failover client's request counts as one send, so the checks fail if it is executed twice.
         """
         pinned = caller.store if isinstance(caller.store, Client) else None
         asked_at, sent = time.monotonic(), pinned.sends if pinned else 0
-        answer = ""
+        answer, failure = "", None
         outcome: Outcome = "done"
         try:
             answer = str(ask() or "")
         except redis.RedisError as error:
             outcome = "not done" if pinned and pinned.sends == sent else outcome_of(error)
-            with self._progress:
-                self.errors[" ".join(str(error).split()[:6])] += 1
+            failure = error
         at, sends = time.monotonic(), pinned.sends - sent if pinned else 1
         if outcome == "done":
-            caller.gaps.answered(caller.source, at)
+            self.gaps_by_route[caller.route].answered(caller.source, at)
+        if failure is not None or at - asked_at >= SLOW_S:
+            self._report(caller, what, at - asked_at, failure)
         with self._progress:
             self.outcomes[outcome] += 1
+            self.outcomes_by_route[caller.route][outcome] += 1
             self.repeated += max(0, sends - 1)
             self._progress.notify_all()
         return _Attempt(outcome=outcome, answer=answer, asked_at=asked_at, at=at, sends=sends)
 
+    def _report(self, caller: _Caller, what: str, seconds: float, error: redis.RedisError | None) -> None:
+        """Record a request that has failed or was slow."""
+        result = "succeeded" if error is None else f"got {type(error).__name__}({str(error)!r})"
+        text = f"{what} of the {caller.route} client {caller.name} {result} after {seconds:.2f} s"
+        self._note(text, seconds)
+        if error is not None:
+            with self._progress:
+                self.errors[" ".join(str(error).split()[:6])] += 1
+                if caller.route != "pinned" or isinstance(error, redis.TimeoutError):
+                    self.failures.append(text)
+
     def _increment(self, caller: _Caller, counter: str) -> Outcome:
-        asked = self._send(caller, lambda: caller.store.incr(counter))
+        asked = self._send(caller, "INCR", lambda: caller.store.incr(counter))
         if asked.outcome != "not done":
             value = int(asked.answer) if asked.outcome == "done" else None
             self.increments.append(
@@ -237,7 +293,8 @@ class CheckedClients:
 
     def _access_register(self, caller: _Caller, key: str, mid: str, *, writes: bool) -> Outcome:
         value = mid + LARGE_SUFFIX if int(mid.rpartition(".")[2]) % LARGE_EVERY == 0 else mid
-        asked = self._send(caller, lambda: caller.store.set(key, value) if writes else caller.store.get(key))
+        what = f"SET with {len(value):,} bytes" if writes else "GET"
+        asked = self._send(caller, what, lambda: caller.store.set(key, value) if writes else caller.store.get(key))
         if asked.outcome == "done" or (writes and asked.outcome != "not done"):
             operation = Operation(
                 client=caller.name,
@@ -259,7 +316,7 @@ class CheckedClients:
         """
         for node in self._nodes:
             with node.endpoint.connect() as client:
-                caller = _Caller(name="last", store=client, gaps=self.gaps, source=node)
+                caller = _Caller(name="last", store=client, route="pinned", source=node)
                 for number in range(REGISTERS):
                     key = f"register{self._seed}.{number}"
                     self._access_register(caller, key, f"last.{node.name}.{number}", writes=False)

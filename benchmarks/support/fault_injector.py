@@ -2,7 +2,7 @@
 
 import signal
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from random import Random
 from typing import Final
 
@@ -30,9 +30,15 @@ QUIET_S: Final = (0.0, 1.0)
 
 
 class FaultInjector:
-    """Injector of one fault at a time, which also marks the periods in which a node's clients cannot expect replies."""
+    """Injector of one fault at a time, which also marks the periods in which a node's clients cannot expect replies.
 
-    def __init__(self, nodes: Nodes, links: Links, clients: CheckedClients, random: Random) -> None:
+    `note` is called with a description of each step.
+    """
+
+    def __init__(
+        self, nodes: Nodes, links: Links, clients: CheckedClients, random: Random, note: Callable[[str], None]
+    ) -> None:
+        self._note: Final = note
         self._nodes: Final = nodes
         self._links: Final = links
         self._clients: Final = clients
@@ -41,6 +47,7 @@ class FaultInjector:
     def run(self, kind: str) -> None:
         """Inject one fault of the named kind, and wait until the affected nodes serve again."""
         leader = self._nodes.leader()
+        self._note(f"the leader is {_names([leader])}")
         if kind.startswith("cut"):
             self._cut(kind, self._nodes.all.index(leader))
         else:
@@ -58,35 +65,44 @@ class FaultInjector:
             self._clients.gaps.suspend(chosen)
         away_s = self._random.uniform(*AWAY_S)
         if kind.startswith("stop"):
-            _stop(chosen, away_s)
+            self._signal(chosen, signal.SIGSTOP)
+            time.sleep(away_s)
+            self._signal(chosen, signal.SIGCONT)
         elif kind.startswith("power off"):
             self._power_off(chosen[0], away_s)
         else:
             self._restart(chosen, away_s, signal.SIGTERM if kind.startswith("end") else signal.SIGKILL)
         self._come_back(chosen)
 
-    def _restart(self, nodes: Sequence[Node], away_s: float, state: signal.Signals) -> None:
+    def _signal(self, nodes: Sequence[Node], number: signal.Signals) -> None:
+        self._note(f"{number.name} for {_names(nodes)}")
         for node in nodes:
-            node.signal(state)
+            node.signal(number)
+
+    def _start(self, nodes: Sequence[Node]) -> None:
+        self._note(f"starting {_names(nodes)}")
+        for node in nodes:
+            node.start()
+
+    def _restart(self, nodes: Sequence[Node], away_s: float, number: signal.Signals) -> None:
+        self._signal(nodes, number)
         for node in nodes:
             node.wait()
         self._clients.gaps.suspend(nodes)
         time.sleep(away_s)
-        for node in nodes:
-            node.start()
+        self._start(nodes)
 
     def _power_off(self, node: Node, away_s: float) -> None:
         """Simulate a power failure: stall the node's links before killing it, so that its peers see no connection
         close.
         """
         links = [link for link in self._links.all if self._nodes.all.index(node) in link]
-        for link in links:
-            self._links.set_state(link, "stalled")
-        node.kill()
+        self._set_links(links, "stalled")
+        self._signal([node], signal.SIGKILL)
+        node.wait()
         time.sleep(away_s)
-        for link in links:
-            self._links.set_state(link, "open")
-        node.start()
+        self._set_links(links, "open")
+        self._start([node])
 
     def _come_back(self, nodes: Sequence[Node]) -> None:
         """End a fault: wait until `nodes` run, resume measuring their clients' waits, and wait until they serve
@@ -97,6 +113,7 @@ class FaultInjector:
         self._clients.gaps.resume(nodes)
         for node in nodes:
             node.wait_until_serving()
+            self._note(f"{_names([node])} serves")
 
     # --- network faults ---
 
@@ -109,14 +126,17 @@ class FaultInjector:
             lonely = [node for number, node in enumerate(self._nodes.all) if number not in reaching]
             self._clients.gaps.suspend(lonely)
             state: LinkState = self._random.choice(("closed", "stalled"))
-            for link in cut:
-                self._links.set_state(link, state)
+            self._set_links(cut, state)
             time.sleep(self._random.uniform(*FLICKER_S) if again else max(0.0, until - time.monotonic()))
-            for link in cut:
-                self._links.set_state(link, "open")
+            self._set_links(cut, "open")
             self._come_back(lonely)
             if time.monotonic() >= until:
                 return
+
+    def _set_links(self, links: Sequence[Link], state: LinkState) -> None:
+        self._note(f"{state}: {', '.join(f'node{sender + 1} to node{to + 1}' for sender, to in links) or 'no link'}")
+        for link in links:
+            self._links.set_state(link, state)
 
     def _chosen(self, kind: str, leader: int) -> Iterator[Link]:
         """Yield the links to cut for this kind of fault."""
@@ -139,9 +159,5 @@ class FaultInjector:
                 yield link
 
 
-def _stop(nodes: Sequence[Node], away_s: float) -> None:
-    for node in nodes:
-        node.signal(signal.SIGSTOP)
-    time.sleep(away_s)
-    for node in nodes:
-        node.signal(signal.SIGCONT)
+def _names(nodes: Iterable[Node]) -> str:
+    return ", ".join(f"{node.directory.name} ({node.name})" for node in nodes)

@@ -63,7 +63,7 @@ class Endpoint:
         """The address at which the other nodes reach this node."""
         return self.address or f"{self.host}:{self.port}"
 
-    def connect(self, *, retries: bool = False) -> Client:
+    def connect(self, *, retries: bool = False, timeout_s: float = REPLY_TIMEOUT_S) -> Client:
         """Return a connected client that never retries, or with `retries` one with redis-py's defaults.
 
         Raises redis.ConnectionError.
@@ -71,7 +71,7 @@ class Endpoint:
         settings = {"host": self.host, "port": self.port, "decode_responses": True, **self.access}
         if not retries:
             once = Retry(NoBackoff(), 0)
-            settings |= {"single_connection_client": True, "retry": once, "socket_timeout": REPLY_TIMEOUT_S}
+            settings |= {"single_connection_client": True, "retry": once, "socket_timeout": timeout_s}
         return Client(**settings)
 
 
