@@ -50,7 +50,7 @@ def use_environment() -> None:
 
 if __name__ == "__main__":
     use_environment()
-    from util.lazy_imports import import_structlog, pause_gc, resume_gc
+    from util.lazy_imports import import_structlog, pause_gc
 
     pause_gc()
     import_structlog()
@@ -82,6 +82,7 @@ from recording import Recorder, source_digest, wire_recorded
 from storage import ClockBound, SqliteStorage, StorageError, WrongDirectoryError
 from trail import LEVELS, Level, Opening, Trail, TrailError, audit_log, level_from, rotation_from, run_directory
 from trail.format import DISK, MEMORY
+from util.lazy_imports import resume_gc
 from util.log_stream import DRAIN_S, LogStream, open_standard_streams
 from util.program_name import command
 from util.terminal import show_any_character
