@@ -1,5 +1,6 @@
 """What the README and the pages under `docs` name exists."""
 
+import ast
 import re
 from pathlib import Path
 
@@ -7,7 +8,9 @@ import pytest
 
 from actors.settings import known_variables
 from benchmarks.__main__ import NAMES as BENCHMARKS
+from messages.versions import NEWEST
 from tests.layout import sources
+from util.version import VERSION
 
 ROOT = Path(__file__).resolve().parent.parent
 README = (ROOT / "README.md").read_text(encoding="utf-8")
@@ -81,3 +84,26 @@ EVENTS = set(re.findall(r"`([a-z_]+\.[a-z_]+ed|vote\.[a-z]+)`", PAGES)) - {"snap
 def test_every_event_named_in_the_docs_is_emitted_by_the_source(event: str) -> None:
     sources = [ROOT / "node.py", *(path for top in WRITERS for path in (ROOT / top).rglob("*.py"))]
     assert any(f'"{event}"' in source.read_text(encoding="utf-8") for source in sources)
+
+
+def test_manual_has_fewer_than_40000_words() -> None:
+    assert len(PAGES.split()) < 40_000
+
+
+def test_sample_output_shows_the_current_release_and_data_version_with_the_health_column() -> None:
+    rows = re.findall(r"^\d{4}  127\.0\.0\.1:.* (\d+\.\d+\.\d+) +(\d+) *(\w*)$", PAGES, re.MULTILINE)
+    assert set(rows) == {(VERSION, str(NEWEST), "healthy")}
+
+
+def test_every_event_of_a_nodes_log_is_documented() -> None:
+    paths = [*ROOT.glob("server/**/*.py"), *ROOT.glob("typed_raft/objects/*.py"), ROOT / "typed_raft/cli/start.py"]
+    events = {
+        call.args[1].value
+        for path in paths
+        for call in ast.walk(ast.parse(path.read_text(encoding="utf-8")))
+        if isinstance(call, ast.Call) and ast.unparse(call.func) == "LogMessage"
+        if isinstance(call.args[1], ast.Constant)
+    }
+    page = (ROOT / "docs" / "operations.md").read_text(encoding="utf-8")
+    assert "node.starting" in events
+    assert {event for event in events if f"`{event}`" not in page} == set()

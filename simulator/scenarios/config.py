@@ -161,7 +161,10 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     shared_keys: int = 0
     """If not 0, all clients read and write this many shared keys instead of keys of their own."""
     burst: int = 0
-    """If not 0, requests are not spread evenly but sent whenever fewer than this many are in flight."""
+    """If not 0, requests are not spread evenly but sent whenever fewer than this many are in flight.
+
+    It is bounded because a full socket would lose requests.
+    """
 
     repeats: float = 0.0
     """Percentage of requests that clients send again with the same message id (MID), to the same or another replica."""

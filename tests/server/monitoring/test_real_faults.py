@@ -8,6 +8,7 @@ import pytest
 
 from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports, until
 from benchmarks.support.scraping import Scrape, http_get
+from tests.documents import DOCS
 from tests.server.monitoring.conftest import fill_disk, metrics_of, name_of, on_small_disk
 from typed_raft.cli import members, status
 
@@ -67,6 +68,21 @@ def test_every_node_reports_a_frozen_member_as_unreachable(nodes, capsys) -> Non
     finally:
         frozen.signal(signal.SIGCONT)
     until(lambda: f"Node {name} is healthy again" in other.output[logged:], "the return is not logged")
+
+
+def keys_in(value) -> set[str]:
+    if isinstance(value, dict):
+        return {*value, *keys_in([each for key, each in value.items() if key != "clocks_ahead_ms"])}
+    return {key for each in value for key in keys_in(each)} if isinstance(value, list) else set()
+
+
+@pytest.mark.parametrize("command", [status.main, members.members])
+def test_every_key_of_the_json_output_is_documented(nodes, capsys, command) -> None:
+    command([nodes.leader().name, "--json"])
+    keys = keys_in(json.loads(capsys.readouterr().out))
+    section = (DOCS / "operations.md").read_text("utf-8").partition("### JSON output")[2].partition("\n## ")[0]
+    assert "failure_tolerance" in keys
+    assert {key for key in keys if f"`{key}`" not in section} == set()
 
 
 def test_info_command_includes_the_json_health_report_only_on_request(nodes) -> None:
