@@ -2,6 +2,7 @@
 
 import re
 from dataclasses import dataclass
+from itertools import chain
 from typing import Final, TypeAlias
 
 import hiredis
@@ -24,7 +25,14 @@ _LINE_MAX: Final = 64 * 1024
 """Maximum length in bytes of an inline command or a length header."""
 _SHORT_MAX: Final = 512
 """Maximum input size in bytes for the single-request fast path; longer input is likely to be a pipeline."""
+_RUN_MIN: Final = 8
+_RUN_BYTES: Final = 16 * 1024
+"""Minimum number of missing arguments for which they are parsed in runs, and maximum size of a run in bytes."""
+_SHORT_HEADER: Final = re.compile(rb"\$[0-9]{1,3}\r\n")
+_SHORT_SIZES: Final = {f"${size}\r\n": size for size in range(1000)}
+"""The sizes of short arguments, by their well-formed headers."""
 _PROBE: Final = 7
+_INCOMPLETE: Final = object()
 _ITEMS_MAX: Final = 10_000
 _LARGE_ARRAY: Final = re.compile(rb"\*([0-9]{3,20})\r\n")
 _OTHER_AGGREGATE: Final = re.compile(rb"[>~|%][0-9]{1,20}\r\n")
@@ -59,7 +67,7 @@ class RequestParser:
     """The request parser of one connection: it buffers received bytes and returns the complete requests.
 
     Input that consists of complete requests takes the fast path through `hiredis`. Partial or suspicious input is
-    parsed incrementally in Python.
+    parsed incrementally in Python, which can enforce the limits before the rest of a request has arrived.
     """
 
     def __init__(self) -> None:
@@ -70,7 +78,7 @@ class RequestParser:
         self._size: int | None = None
         """The length in bytes of the next argument, once its header has been read."""
         self._bytes = 0
-        self._reader = hiredis.Reader(encoding="latin-1")
+        self._reader = _new_reader()
 
     def receive(self, data: bytes, limits: Limits) -> list[Request]:
         """Consume received bytes and return the complete requests. A `ProtocolError` carries the earlier ones in
@@ -117,23 +125,20 @@ class RequestParser:
 
     def _read(self, data: bytes) -> list[Request] | None:
         """Parse `data` with `hiredis`. Return None unless it consists of complete, well-formed requests only."""
-        reader, requests, count = self._reader, [], 0
-        gets = reader.gets
+        reader = self._reader
         try:
             reader.feed(data)
-            while type(request := gets()) is list:
-                if "\r\n$" in "".join(request):
-                    break  # it would distort the count of bulk string headers below
-                if request:
-                    count += len(request)
-                    requests.append(request)
-            if request is False and data.count(b"\r\n$") == count:
+            requests: list[Request] = list(iter(reader.gets, _INCOMPLETE))
+            words = list(chain.from_iterable(requests))
+            # Each argument must have been a bulk string. Inside one, "\r\n$" would distort the count of their headers.
+            is_counted = data.count(b"\r\n$") == len(words) and "\r\n$" not in "".join(words)
+            if is_counted and set(map(type, requests)) == {list}:
                 reader.feed(b":%d\r\n" % _PROBE)
-                if gets() == _PROBE:
-                    return requests
+                if reader.gets() == _PROBE:
+                    return list(filter(None, requests))
         except (hiredis.ProtocolError, TypeError):
             pass
-        self._reader = hiredis.Reader(encoding="latin-1")
+        self._reader = _new_reader()
         return None
 
     # --- slow path: one argument at a time ---------------------------------------------------------------------
@@ -143,6 +148,8 @@ class RequestParser:
         if not self._missing and not self._begin(limits):
             return False
         while self._missing:
+            if self._missing >= _RUN_MIN and self._size is None:
+                self._take_short_arguments(limits)
             if not self._take_argument(limits):
                 return False
         if self._arguments:
@@ -177,6 +184,28 @@ class RequestParser:
             raise ProtocolError("unbalanced quotes in request")
         self._arguments = words
         return True
+
+    def _take_short_arguments(self, limits: Limits) -> None:
+        """Parse a run of short arguments in one loop, eight times as fast as `_take_argument`.
+
+        The request's last argument and anything unusual are left to that method, which also reports all errors.
+        """
+        if limits.argument_bytes_max < len(_SHORT_SIZES) or not _SHORT_HEADER.match(self._buffer):
+            return
+        text = self._buffer[: min(_RUN_BYTES, limits.request_bytes_max - self._bytes)].decode("latin-1")
+        words: list[str] = []
+        at, last = 0, len(text) - 2
+        for _ in range(self._missing - 1):
+            start = text.find("\r\n", at) + 2
+            size = _SHORT_SIZES.get(text[at:start])
+            if size is None or start + size > last:
+                break
+            words.append(text[start : start + size])
+            at = start + size + 2
+        del self._buffer[:at]
+        self._arguments += words
+        self._missing -= len(words)
+        self._bytes += sum(map(len, words))
 
     def _take_argument(self, limits: Limits) -> bool:
         """Parse the next argument; return False if it has not fully arrived."""
@@ -252,6 +281,10 @@ def _unquoted(part: re.Match[str]) -> str:
 def _unescaped(escape: re.Match[str]) -> str:
     code, character = escape.group("code", "character")
     return chr(int(code, 16)) if code else _ESCAPES.get(character, str(character))
+
+
+def _new_reader() -> hiredis.Reader:
+    return hiredis.Reader(encoding="latin-1", notEnoughData=_INCOMPLETE)
 
 
 def _parse_single(data: bytes) -> Request:

@@ -47,6 +47,28 @@ def test_corrupted_resp_request_is_parsed_the_same_whole_and_byte_by_byte(byte):
         assert read([data], UNAUTHENTICATED_LIMITS) == read([bytes([each]) for each in data], UNAUTHENTICATED_LIMITS)
 
 
+@given(st.lists(ARGUMENT | st.sampled_from([b"x" * 999, b"y" * 1000]), min_size=9, max_size=60), st.data())
+def test_request_with_many_arguments_is_parsed_the_same_however_it_is_split(words, data):
+    whole = request(*words) + request("PING")
+    cuts = sorted(data.draw(st.lists(st.integers(0, len(whole)), min_size=1, max_size=4)))
+    pieces = [whole[start:end] for start, end in zip([0, *cuts], [*cuts, len(whole)], strict=True)]
+    assert read(pieces) == ([[word.decode("latin-1") for word in words], ["PING"]], "")
+
+
+@pytest.mark.parametrize("byte", b"01239*$-\r\n \0\xff")
+def test_corrupted_request_with_many_arguments_is_parsed_the_same_in_runs_and_byte_by_byte(byte):
+    whole = request("SADD", "key", "", "$1", "\r\n", *"abcdefghij")
+    for place in range(len(whole)):
+        data = whole[:place] + bytes([byte]) + whole[place + 1 :]
+        assert read([data[:6], data[6:]]) == read([bytes([each]) for each in data])
+
+
+@pytest.mark.parametrize(("count", "error"), [(100, ""), (101, "request is too large (maximum 1000 bytes)")])
+def test_request_size_limit_applies_to_many_short_arguments(count, error):
+    whole = request(*["0123456789"] * count)
+    assert read([whole[:10], whole[10:]], Limits(request_bytes_max=1000))[1] == error
+
+
 def test_resp_parser_limits_also_apply_to_a_single_short_request():
     assert read([request(*"abcdefghijk")], UNAUTHENTICATED_LIMITS) == ([], "unauthenticated multibulk length")
 
