@@ -49,6 +49,10 @@ BATCH_WORK: Final = 20_000
 _COMMAND_WORK: Final = 2
 """Units of work for any command, besides those for its arguments, its changes and its reply."""
 
+_SET: Final = ("SET", "set")
+_PLAIN_SET_WORK: Final = _COMMAND_WORK + 3 + 1
+"""Units of work for a SET without options, which has three arguments and one change."""
+
 _REPLY_MAX: Final = PART_BYTES_MAX + 2 * KEY_BYTES_MAX
 """Maximum length of any reply: what `replies.bounded` allows, with headers and a key around it."""
 
@@ -208,6 +212,11 @@ class BatchExecutor:
         """The record changes of all calls so far. Without any, the replies only need leadership to be confirmed."""
         return self._context.overlay.changes
 
+    @property
+    def has_changes(self) -> bool:
+        """True if there are any `changes`. Unlike those, this takes constant time."""
+        return bool(self._context.overlay.changed)
+
     def for_log(self) -> tuple[tuple[Change, ...], int]:
         """Return the changes for the log entry, and the data format version that a node needs to apply them.
 
@@ -346,13 +355,35 @@ class BatchExecutor:
         context = self._context
         context.use(call.db, call.protocol)
         if transaction.is_pipeline is True:
-            return replies.bounded_array(self._execute_pipeline(transaction))
+            return replies.bounded_array(self._set_all(transaction) or self._execute_pipeline(transaction))
         return transactions.execute_transaction(context, transaction, self._execute)
 
     def _is_refused(self, call: Call) -> bool:
         """Return True if a command makes its transaction fail above the memory limit."""
         command = find(call.arguments)
         return "denyoom" in command.flags and not (command.name in _MOVES and (self._context.headroom or 0) > 0)
+
+    def _set_all(self, pipeline: Transaction) -> list[str] | None:
+        """Execute a pipeline that consists only of plain SETs as one write, which takes less than half the time.
+
+        Return the replies, or None if the calls must be executed singly. The changes and the work are the same.
+        """
+        context, work = self._context, _PLAIN_SET_WORK * len(pipeline.calls)
+        if self._permissions is not None or self._is_full or context.overlay.events or work >= BATCH_WORK:
+            return None
+        changes = []
+        for call in pipeline.calls:
+            if isinstance(call, str) or len(words := call.arguments) != 3 or words[0] not in _SET:
+                return None
+            if call.db != context.db:
+                return None
+            try:
+                changes.append(context.put(words[1], words[2]))
+            except CommandError:
+                return None
+        context.overlay.change(changes)
+        self._work += work
+        return [OK] * len(changes)
 
     def _execute_pipeline(self, pipeline: Transaction) -> Iterator[str]:
         """Execute a pipeline's calls and yield their replies, stopping early once they have used `BATCH_WORK`."""

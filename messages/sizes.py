@@ -1,7 +1,8 @@
 """Encoded sizes and checksums of entries and records, computed without encoding long strings in one piece."""
 
 import zlib
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterator
+from itertools import islice
 from typing import Final
 
 import msgspec
@@ -31,8 +32,9 @@ _CHANGE_OVERHEAD_BYTES: Final = 2 * _TEXT_OVERHEAD_BYTES - len("[,]")
 _DELETION_OVERHEAD_BYTES: Final = 2 * _TEXT_OVERHEAD_BYTES - len("[,null]")
 """The same for a pair without content."""
 
-_ENCODED_AT_ONCE: Final = 1000
-"""Maximum number of changes in one call of the encoder, which holds the GIL."""
+_ENCODED_TOGETHER_MIN: Final = 8
+_ENCODED_TOGETHER_MAX: Final = 200
+"""Minimum and maximum number of changes in one call of the encoder, which holds the GIL."""
 
 _PLACEHOLDER_BYTES: Final = 20
 """Upper bound on the placeholder of an attached string, in bytes."""
@@ -87,25 +89,19 @@ def change_bytes(change: Change) -> int:
     return len(_encoder.encode(name)) + 2 * _TEXT_OVERHEAD_BYTES + texts_bytes((content,))
 
 
-def changes_bytes(changes: Iterable[Change]) -> int:
+def changes_bytes(changes: Collection[Change]) -> int:
     """Return the sum of `change_bytes` over the changes. Short ones are encoded together, which is much faster."""
-    size, short = 0, []
-    for change in changes:
-        content = change[1]
-        if len(change[0]) >= attachments.LONG or (content is not None and len(content) >= attachments.LONG):
-            size += change_bytes(change)
-            continue
-        size += _CHANGE_OVERHEAD_BYTES if content is not None else _DELETION_OVERHEAD_BYTES
-        short.append(change)
-        if len(short) == _ENCODED_AT_ONCE:
-            size += _items_bytes(short)
-            short.clear()
-    return size + _items_bytes(short) if short else size
-
-
-def _items_bytes(changes: list[Change]) -> int:
-    """Return the bytes of the JSON of one or more changes, without the brackets and commas of their list."""
-    return len(_encoder.encode(changes)) - len(changes) - 1
+    if len(changes) < _ENCODED_TOGETHER_MIN:
+        return sum(map(change_bytes, changes))
+    size, rest = 0, iter(changes)
+    while part := list(islice(rest, _ENCODED_TOGETHER_MAX)):
+        lengths = [len(content) for _, content in part if content is not None]
+        if max(lengths, default=0) >= attachments.LONG:
+            size += sum(map(change_bytes, part))
+        else:
+            size += len(_encoder.encode(part)) - len(part) - 1  # without the brackets and commas of the list
+            size += _CHANGE_OVERHEAD_BYTES * len(lengths) + _DELETION_OVERHEAD_BYTES * (len(part) - len(lengths))
+    return size
 
 
 def call_bytes(arguments: tuple[str, ...]) -> int:

@@ -25,7 +25,7 @@ def hset(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         raise wrong_arity(ascii_lower(name))
     new = dict(zip(interruptible(words[::2]), words[1::2], strict=True))
     collection = collections.for_update(context, key, HASH, new)
-    added = sum(collection.members.get(field) is None for field in new)
+    added = collection.members.get_all(new).count(None)
     return OK if ascii_lower(name) == "hmset" else replies.integer(added), overwrite(collection, new)
 
 

@@ -15,7 +15,7 @@ from kvstore.execution.key_specs import DELETE, INSERT, INSPECT, MOVE, POP, POP_
 from kvstore.execution.ranges import index_range
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.collection_view import CollectionView
-from kvstore.keyspace.list_positions import FIRST_POSITION, insertion, step_position
+from kvstore.keyspace.list_positions import FIRST_POSITION, insertion, step_position, step_positions
 from kvstore.keyspace.records import LIST
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
@@ -206,7 +206,7 @@ def _pushed(collection: CollectionView, words: Sequence[str], *, is_left: bool) 
     outermost = _end_positions(collection, 1, is_left=is_left)
     by = -1 if is_left else 1
     start = step_position(outermost[0], by) if outermost else FIRST_POSITION
-    return {step_position(start, by * number): word for number, word in enumerate(words)}
+    return dict(zip(step_positions(start, by, len(words)), words, strict=True))
 
 
 def _position_at(collection: CollectionView, index: int) -> str | None:

@@ -27,7 +27,8 @@ def sadd(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SADD key member [member ...]: reply with the number of new members."""
     _, key, *members = arguments
     collection = collections.for_update(context, key, SET)
-    new = {member: _PRESENT for member in members if collection.members.get(member) is None}
+    found = collection.members.get_all(members)
+    new = {member: _PRESENT for member, old in zip(members, found, strict=True) if old is None}
     return replies.integer(len(new)), collection.change(new) if new else UNCHANGED
 
 

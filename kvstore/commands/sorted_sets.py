@@ -23,6 +23,7 @@ from kvstore.keyspace.sorted_index import SCORE_LENGTH, SortedIndex, encode_scor
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
 from kvstore.resp.text import ascii_lower, integer
+from kvstore.work import WORK
 from messages.snapshot import Change
 
 _ZADD_OPTIONS: Final = frozenset({"nx", "xx", "gt", "lt", "ch", "incr"})
@@ -70,6 +71,13 @@ class _Source(NamedTuple):
         """Return a member's weighted score, or None if it is absent. Members of a plain set have the score 1."""
         text = self.members.get(member)
         return None if text is None else float(text or "1") * self.weight
+
+    def scores(self) -> Iterator[tuple[str, float]]:
+        """Iterate over all members with their weighted scores, which are 0 instead of NaN."""
+        WORK.units += self.members.count
+        for member, text in self.members.items():
+            score = float(text or "1") * self.weight
+            yield member, 0.0 if math.isnan(score) else score
 
 
 class _CombineOptions(NamedTuple):
@@ -377,8 +385,7 @@ def _maximum(one: float, other: float) -> float:
 def _union(parsed: _CombineOptions) -> dict[str, float]:
     found: dict[str, float] = {}
     for source in sorted(parsed.sources, key=lambda each: each.members.count):
-        for member in source.members:
-            score = _zero_if_nan(source.score(member))
+        for member, score in source.scores():
             found[member] = parsed.join(found[member], score) if member in found else score
     return found
 
@@ -386,8 +393,8 @@ def _union(parsed: _CombineOptions) -> dict[str, float]:
 def _intersection(parsed: _CombineOptions) -> dict[str, float]:
     first, *others = sorted(parsed.sources, key=lambda each: each.members.count)
     found: dict[str, float] = {}
-    for member in first.members:
-        total = _zero_if_nan(first.score(member))
+    for member, first_score in first.scores():
+        total = first_score
         for other in others:
             score = other.score(member)
             if score is None:

@@ -13,7 +13,7 @@ from kvstore.keyspace.records import HASH, STREAM, Value
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower, integer
 from kvstore.work import interruptible
-from messages.sizes import change_bytes
+from messages.sizes import changes_bytes
 from messages.snapshot import Change
 
 _EMPTY: Final = CollectionView()
@@ -43,7 +43,7 @@ class CollectionHandle(NamedTuple):
         collection_id = context.new_collection_id(self.type) if value is None else value.data
         return [
             context.put(key, collection_id, expires_at_ms=value and value.expires_at_ms, type_=self.type),
-            *(context.member(collection_id, name, content) for name, content in changes.items()),
+            *context.members(collection_id, changes),
         ]
 
     def remove(self, removed: Collection_[str]) -> Collection_[Change]:
@@ -69,7 +69,7 @@ class CollectionHandle(NamedTuple):
 
 def _logged_bytes(changes: Mapping[str, str | None]) -> int:
     """Estimate the size of changes to members in a log entry."""
-    return sum(change_bytes(change) + _PREFIX_BYTES for change in changes.items())
+    return changes_bytes(changes.items()) + _PREFIX_BYTES * len(changes)
 
 
 def _removes_all(members: CollectionView, changes: Mapping[str, str | None]) -> bool:
@@ -108,7 +108,7 @@ def replace(
     collection_id = context.new_collection_id(type_)
     return [
         context.put(key, collection_id, expires_at_ms=expires_at_ms, type_=type_),
-        *(context.member(collection_id, name, content) for name, content in contents.items()),
+        *context.members(collection_id, contents),
     ]
 
 

@@ -1,6 +1,6 @@
 """The execution context of command handlers: typed access to the keys, with lazy expiry, during one batch."""
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from random import Random
 from typing import Final, Protocol
 
@@ -33,6 +33,8 @@ from kvstore.resp.replies import Protocol as Version
 from kvstore.work import BYTES_PER_UNIT, WORK
 from messages.leadership import Usable
 from messages.snapshot import Change
+
+_STRING_TOO_LONG: Final = "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 
 
 class ScriptCallsFactory(Protocol):
@@ -255,7 +257,8 @@ class ExecutionContext:
         """Return the change that sets a key; if the expiry time has already passed, the change deletes the key."""
         if len(key) > KEY_BYTES_MAX:
             raise CommandError(f"ERR key exceeds maximum allowed size ({KEY_BYTES_MAX} bytes)")
-        self.check_length(len(data))
+        if len(data) > VALUE_BYTES_MAX:
+            raise CommandError(_STRING_TOO_LONG)
         if expires_at_ms is not None and expires_at_ms <= self.now_ms:
             return self.remove(key)
         name = self.overlay.prefix + key
@@ -278,16 +281,17 @@ class ExecutionContext:
         self._collection_ids += 1
         return f"{'' if sort_key_of(type_) is None else type_}{self._index}.{self._collection_ids - 1}"
 
-    def member(self, collection_id: str, name: str, content: str | None) -> Change:
-        """Return the change that sets or removes a member. The caller must also rewrite the key, for `WATCH`."""
-        if len(name) > KEY_BYTES_MAX:
+    def members(self, collection_id: str, contents: Mapping[str, str | None]) -> list[Change]:
+        """Return the changes that set or remove (None) members. The caller must also rewrite the key, for `WATCH`."""
+        if contents and max(map(len, contents)) > KEY_BYTES_MAX:
             raise CommandError(f"ERR field or member exceeds maximum allowed size ({KEY_BYTES_MAX} bytes)")
-        return f"{MEMBER}{self.overlay.prefix[len(KEY) :]}{collection_id}/{name}", content
+        prefix = f"{MEMBER}{self.overlay.prefix[len(KEY) :]}{collection_id}/"
+        return [(prefix + name, content) for name, content in contents.items()]
 
     def check_length(self, length: int) -> None:
         """Raise `CommandError` if a string of this length is too long; call this before building the string."""
         if length > VALUE_BYTES_MAX:
-            raise CommandError("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
+            raise CommandError(_STRING_TOO_LONG)
 
     def remove(self, key: str) -> Change:
         """Return the change that deletes a key."""

@@ -42,11 +42,12 @@ def with_expiries(context: ExecutionContext, changes: list[Change], expiries: Ma
     if content is not None:
         collection_id = records.collection_id_of(content)
         old = context.overlay.field_expiries(collection_id)
-        changes += (
-            context.member(records.FIELD_EXPIRIES + collection_id, field, None if end is None else str(end))
+        contents = {
+            field: None if end is None else str(end)
             for field, end in expiries.items()
             if end is not None or (old is not None and old.get(field) is not None)
-        )
+        }
+        changes += context.members(records.FIELD_EXPIRIES + collection_id, contents)
     return changes
 
 
@@ -84,7 +85,7 @@ def delete_oldest(context: ExecutionContext, key: str, limit: int) -> int:
 def _delete(context: ExecutionContext, key: str, value: Value, fields: list[str]) -> None:
     if fields:
         changes = [context.put_value(key, value, expires_at_ms=value.expires_at_ms)]
-        changes += (context.member(value.data, field, None) for field in fields)
+        changes += context.members(value.data, dict.fromkeys(fields))
         context.overlay.change(with_expiries(context, changes, dict.fromkeys(fields)))
         context.notify(key, ("h", "hexpired"))
         context.expired.append((context.db, key, fields))

@@ -30,7 +30,7 @@ from kvstore.keyspace.records import (
 from kvstore.keyspace.sorted_index import sort_key_of
 from kvstore.resp.replies import TooLargeError
 from kvstore.work import WORK, interruptible
-from messages.sizes import PART_BYTES_MAX, change_bytes
+from messages.sizes import PART_BYTES_MAX, change_bytes, changes_bytes
 from messages.snapshot import Change
 
 UNCHANGED: Final = ""
@@ -193,27 +193,34 @@ class Overlay:
             self._change_key(*changes[0])
             return
         last = dict(interruptible(changes))
-        size = self.bytes
-        for name, content in last.items():
-            size += change_bytes((name, content))
-            if name in self.changed:
-                size -= change_bytes((name, self.changed[name]))
+        distinct = changes if len(last) == len(changes) else last.items()
+        replaced = [(name, self.changed[name]) for name in last if name in self.changed] if self.changed else ()
+        size = self.bytes + changes_bytes(distinct) - (changes_bytes(replaced) if replaced else 0)
         self._check_size(size, last)
         self.bytes = size
         if self.missing_keys.versions:
-            self.missing_keys.note_writes(interruptible(last.items()))
-        for name, content in last.items():
-            self._undo_log.append((name, self.changed.get(name, UNSET)))
-            self.changed[name] = content
-            if name[0] == MEMBER[0]:
-                collection_id, member = records.member_of(name)
-                self.collection(collection_id).change(member, content)
-                if collection_id[0] == FIELD_EXPIRIES:
-                    self.has_field_ttls = True
-            elif name == EVENTS:
-                self.events = content or ""
-            elif name[0] == GENERATION[0]:
+            self.missing_keys.note_writes(distinct)
+        for prefix, run in records.runs(distinct):
+            self._change_run(prefix, run)
+        if EVENTS in last:
+            self.events = last[EVENTS] or ""
+
+    def _change_run(self, prefix: str, run: list[Change]) -> None:
+        """Apply changes to distinct records that have the same name prefix."""
+        if prefix == GENERATION:
+            for name, content in run:
+                self._undo_log.append((name, self.changed.get(name, UNSET)))
+                self.changed[name] = content
                 self._begin_generation(int(name.removeprefix(GENERATION)))
+            return
+        before = self.changed.get
+        self._undo_log.extend([(name, before(name, UNSET)) for name, _ in run])
+        self.changed.update(run)
+        if prefix[0] == MEMBER[0]:
+            collection_id = records.member_of(prefix)[0]
+            self.collection(collection_id).update(run, len(prefix))
+            if collection_id[0] == FIELD_EXPIRIES:
+                self.has_field_ttls = True
 
     def _change_key(self, name: str, content: str | None) -> None:
         """Apply a change to a single key's record: the fast path of `change`, which most commands take."""
@@ -299,14 +306,15 @@ class Overlay:
             self.changed[what] = before
         if what[0] == MEMBER[0]:
             collection_id, member = records.member_of(what)
-            self._collections[collection_id].change(member, self.keyspace.content(what) if before is UNSET else before)
+            content = self.keyspace.content(what) if before is UNSET else before
+            self._collections[collection_id].update([(member, content)])
 
     def _begin_generation(self, db: int) -> None:
         """Handle a flush: switch to the database's new prefix, and drop the batch's earlier writes to it."""
         formers = self._prefixes[db], records.members_prefix(db, self._generations[db])
         self._undo_log.append((str(db), self.changed))
         self.changed = {name: content for name, content in self.changed.items() if not name.startswith(formers)}
-        self.bytes = sum(map(change_bytes, self.changed.items()))
+        self.bytes = changes_bytes(self.changed.items())
         self._set_generation(db, self._generations[db] + 1)
         self.select(self._db)
 

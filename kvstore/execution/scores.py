@@ -13,6 +13,8 @@ _HEXADECIMAL: Final = re.compile(
     r"[+-]?0[xX](?P<digits>[0-9a-fA-F]+\.?[0-9a-fA-F]*|\.[0-9a-fA-F]+)(?:[pP][+-]?[0-9]+)?"
 )
 _INFINITE: Final = re.compile(r"(?P<sign>[+-]?)(?:inf|infinity)", re.IGNORECASE | re.ASCII)
+_PLAIN_DIGITS_MAX: Final = 300
+"""A number of digits that cannot overflow a float."""
 SPACE: Final = " \t\n\v\f\r"
 
 NOT_A_FLOAT: Final = "ERR value is not a valid float"
@@ -45,6 +47,8 @@ def _parse_float(text: str) -> tuple[float, bool] | None:
 
 def parse_score(text: str, error: str = NOT_A_FLOAT) -> float:
     """Parse a score argument, or raise `CommandError` with the given text."""
+    if text.isdecimal() and len(text) <= _PLAIN_DIGITS_MAX:  # the most common form; Latin-1 has no other digits
+        return float(text)
     found = _parse_float(text)
     if found is None or found[1]:
         raise CommandError(error)

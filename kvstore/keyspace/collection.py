@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 from typing import Final, TypeAlias
+from zlib import crc32
 
 from kvstore.keyspace import scan_cursor
 from kvstore.keyspace.lazy_free import SortedDrain
-from kvstore.keyspace.sorted_index import SortedIndex, SortKey
+from kvstore.keyspace.sorted_index import SortedIndex, SortKey, changed_keys
 
 MEMBER_BYTES: Final = 140
 COLLECTION_BYTES: Final = 500
@@ -28,13 +29,9 @@ class _Branch:
 
     __slots__ = ("children", "count")
 
-    def __init__(self, leaf: dict[str, str], shift: int) -> None:
-        self.count = len(leaf)
+    def __init__(self) -> None:
+        self.count = 0
         self.children: list[_Node] = [{} for _ in range(_CHILDREN)]
-        for name, content in leaf.items():
-            child = self.children[(scan_cursor.scan_position(name) >> shift) % _CHILDREN]
-            assert isinstance(child, dict), "a new branch has only leaves"
-            child[name] = content
 
 
 _Node: TypeAlias = dict[str, str] | _Branch
@@ -78,6 +75,11 @@ class CommittedCollection:
             shift -= _BITS
         return node.get(name)
 
+    def get_all(self, names: Iterable[str]) -> list[str | None]:
+        """Return the value of each member, or None where there is no such member."""
+        get = self.get if isinstance(self._root, _Branch) else self._root.get
+        return [get(name) for name in names]
+
     def _leaf(self, at: int) -> tuple[list[_Branch], dict[str, str]]:
         """Return the branches on the path to a scan position, and the leaf dictionary that covers it."""
         path: list[_Branch] = []
@@ -109,6 +111,21 @@ class CommittedCollection:
             self._rebalance(path, leaf, at)
         return difference
 
+    def put_all(self, members: dict[str, str]) -> int:
+        """Set several members, with the same result as `put` on each in turn. Return the change of `count`."""
+        replaced: dict[str, str] = {}
+        self._root = _merged(self._root, _TOP_SHIFT, members, replaced)
+        added = len(members) - len(replaced)
+        name_bytes = sum(map(len, members)) - sum(map(len, replaced))
+        content_bytes = sum(map(len, members.values())) - sum(map(len, replaced.values()))
+        self.bytes += name_bytes + content_bytes + added * MEMBER_BYTES
+        if (sort_key := self._sort_key) is not None:
+            self.bytes += name_bytes + added * SORT_KEY_BYTES
+            removed, moved = changed_keys(sort_key, replaced, members)
+            new = [sort_key(name, content) for name, content in members.items() if name not in replaced]
+            self.order.update(removed, moved + new)
+        return added
+
     def _put_in_order(self, sort_key: SortKey, name: str, old: str | None, content: str | None) -> None:
         before = None if old is None else sort_key(name, old)
         after = None if content is None else sort_key(name, content)
@@ -125,7 +142,7 @@ class CommittedCollection:
         """Split a leaf that has grown too large, and merge a subtree that has become small into one leaf."""
         shift = _TOP_SHIFT - _BITS * len(path)
         if len(leaf) > _LEAF_MAX and shift >= 0:
-            self._replace(path, at, _Branch(leaf, shift))
+            self._replace(path, at, _merged({}, shift, leaf, {}))
         small = next((depth for depth, branch in enumerate(path) if branch.count <= _MERGE_MAX), None)
         if small is not None:
             together = {name: content for part in _leaves(path[small]) for name, content in part.items()}
@@ -187,6 +204,29 @@ class CollectionGarbage:
     def is_drained(self) -> bool:
         """True once all record names have been taken."""
         return self._names.is_drained
+
+
+def _merged(node: _Node, shift: int, members: dict[str, str], replaced: dict[str, str]) -> _Node:
+    """Set members below a node, and return the node, or the branch that replaces a leaf that has grown too large.
+
+    `shift` selects the bits of a scan position that apply at this level. Overwritten values are added to `replaced`.
+    """
+    if isinstance(node, dict):
+        if node:
+            replaced.update({name: node[name] for name in members if name in node})
+        node.update(members)
+        if len(node) <= _LEAF_MAX or shift < 0:
+            return node
+        return _merged(_Branch(), shift, node, replaced)
+    parts: list[dict[str, str]] = [{} for _ in range(_CHILDREN)]
+    for name, content in members.items():
+        parts[(crc32(name.encode("latin-1")) >> shift) % _CHILDREN][name] = content  # `scan_position`, inlined
+    node.children = [
+        _merged(child, shift - _BITS, part, replaced) if part else child
+        for child, part in zip(node.children, parts, strict=True)
+    ]
+    node.count = sum(map(_count, node.children))
+    return node
 
 
 def _count(node: _Node) -> int:

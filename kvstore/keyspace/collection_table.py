@@ -1,6 +1,6 @@
 """All collections of one database, indexed by the collection ID that a key's record holds."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from kvstore.keyspace import records
@@ -8,6 +8,10 @@ from kvstore.keyspace.collection import CollectionGarbage, CommittedCollection
 from kvstore.keyspace.expiry_index import ExpiryIndex
 from kvstore.keyspace.records import FIELD_EXPIRIES
 from kvstore.keyspace.sorted_index import SCORE_LENGTH, sort_key_of
+from messages.snapshot import Change
+
+_BULK_MIN: Final = 16
+"""Minimum number of members for which writing them together is faster."""
 
 
 class CollectionTable:
@@ -50,12 +54,18 @@ class CollectionTable:
         members = self._members.get(collection_id)
         return None if members is None else members.get(member)
 
-    def put(self, name: str, content: str | None) -> None:
-        """Set a member record, or remove it if `content` is None."""
-        collection_id, member = records.member_of(name)
+    def update(self, run: Sequence[Change]) -> None:
+        """Set or remove (None) the member records of one run (see `records.runs`)."""
+        collection_id, member = records.member_of(run[0][0])
         members = self._members.get(collection_id) or self._begin(collection_id)
         self.bytes -= members.bytes
-        self.count += members.put(member, content)
+        start = len(run[0][0]) - len(member)
+        written = {name[start:]: text for name, text in run if text is not None} if len(run) >= _BULK_MIN else ()
+        if written and len(written) == len(run):
+            self.count += members.put_all(written)
+        else:
+            for name, content in run:
+                self.count += members.put(name[start:], content)
         self.bytes += members.bytes
         if collection_id[0] == FIELD_EXPIRIES:
             self._maybe_unreferenced[collection_id] = None

@@ -1,14 +1,15 @@
 """A collection as a command sees it: the committed members, overlaid with the current batch's uncommitted writes."""
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from itertools import islice
 from random import Random
 from typing import Final
 
 from kvstore.keyspace.collection import MEMBER_BYTES, SORT_KEY_BYTES, CommittedCollection
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
-from kvstore.keyspace.sorted_index import SortedIndex, SortKey
+from kvstore.keyspace.sorted_index import SortedIndex, SortKey, changed_keys
 from kvstore.work import WORK
+from messages.snapshot import Change
 
 FULL_SCAN_MEMBERS_MAX: Final = 512
 FULL_SCAN_BYTES_MAX: Final = 160_000
@@ -26,6 +27,8 @@ class CollectionView:
 
     def __init__(self, committed: CommittedCollection | None = None, sort_key: SortKey | None = None) -> None:
         self._committed: Final = _EMPTY if committed is None else committed
+        self._pending: Final[list[tuple[Collection[Change], int]]] = []
+        """The writes that are not in `_changes` yet. The next read merges them; after a large write, there is none."""
         self._changes: Final[dict[str, str | None]] = {}
         self._new: Final[dict[str, None]] = {}
         """Names that exist now but not in the committed collection."""
@@ -40,11 +43,14 @@ class CollectionView:
     @property
     def count(self) -> int:
         """The number of members, including uncommitted changes."""
+        if self._pending:
+            self._merge_pending()
         return self._committed.count - self._removed_count + len(self._new)
 
     @property
     def bytes(self) -> int:
         """The estimated memory use in bytes, once the uncommitted changes are applied."""
+        self._merge_pending()
         WORK.units += len(self._changes)
         return self._committed.bytes + sum(
             self._member_bytes(name, content) - self._member_bytes(name, self._committed.get(name))
@@ -58,45 +64,58 @@ class CollectionView:
 
     def get(self, name: str) -> str | None:
         """Return a member's value, or None if there is no such member."""
+        if self._pending:
+            self._merge_pending()
         WORK.units += 1
         return self._changes[name] if name in self._changes else self._committed.get(name)
+
+    def get_all(self, names: Collection[str]) -> list[str | None]:
+        """Return the value of each member, or None where there is no such member."""
+        self._merge_pending()
+        WORK.units += len(names)
+        committed = self._committed.get_all(names)
+        if not self._changes:
+            return committed
+        return [self._changes.get(name, content) for name, content in zip(names, committed, strict=True)]
 
     @property
     def order(self) -> SortedIndex:
         """The sort keys of all members; empty for hashes and sets."""
+        if self._pending:
+            self._merge_pending()
         if self._unsorted and self._sort_key is not None:
-            for name, old in self._unsorted.items():
-                self._put_in_order(self._sort_key, name, old, self._changes[name])
+            removed, added = changed_keys(self._sort_key, self._unsorted, self._changes)
             self._unsorted.clear()
+            if removed or added:
+                self._order = self._order or self._committed.order.view()
+                self._order.update(removed, added)
         return self._committed.order if self._order is None else self._order
 
-    def change(self, name: str, content: str | None) -> None:
-        """Record an uncommitted write of one member; None removes it."""
+    def update(self, changes: Collection[Change], name_start: int = 0) -> None:
+        """Record uncommitted writes of members, whose names begin at offset `name_start`; None removes one."""
         if self._sort_key is not None:
-            self._unsorted.setdefault(name, self.get(name))
-        exists = content is not None
-        if self._committed.get(name) is not None:
-            self._removed_count += (self._changes.get(name, "") is not None) - exists
-        elif exists:
-            self._new[name] = None
-        else:
-            self._new.pop(name, None)
-        self._changes[name] = content
+            WORK.units += len(changes)
+        self._pending.append((changes, name_start))
 
-    def _put_in_order(self, sort_key: SortKey, name: str, old: str | None, content: str | None) -> None:
-        before = None if old is None else sort_key(name, old)
-        after = None if content is None else sort_key(name, content)
-        if before == after:
-            return
-        if self._order is None:
-            self._order = self._committed.order.view()
-        if before is not None:
-            self._order.remove(before)
-        if after is not None:
-            self._order.add(after)
+    def _merge_pending(self) -> None:
+        for changes, name_start in self._pending:
+            for record_name, content in changes:
+                name = record_name[name_start:]
+                committed = self._committed.get(name)
+                if self._sort_key is not None:
+                    self._unsorted.setdefault(name, self._changes.get(name, committed))
+                if committed is not None:
+                    self._removed_count += (self._changes.get(name, "") is not None) - (content is not None)
+                elif content is not None:
+                    self._new[name] = None
+                else:
+                    self._new.pop(name, None)
+                self._changes[name] = content
+        self._pending.clear()
 
     def items(self) -> Iterator[tuple[str, str]]:
         """Iterate over all (name, value) pairs. The collection must not change during the iteration."""
+        self._merge_pending()
         WORK.units += self.count
         changes = self._changes
         if not changes:
@@ -130,6 +149,7 @@ class CollectionView:
 
     def choice(self, random: Random) -> str:
         """Pick one member uniformly at random. The collection must not be empty."""
+        self._merge_pending()
         tries = max(_TRIES, self._committed.count // _SAMPLE_RATIO)
         for _ in range(tries):
             number = random.randrange(self._committed.count + len(self._new))

@@ -1,6 +1,6 @@
 """The committed key records of one database, in a scan order that inserts and deletes do not disturb."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 from typing import Final
 from zlib import crc32
@@ -10,6 +10,8 @@ from kvstore.keyspace.collection_table import CollectionTable
 from kvstore.keyspace.edits import apply_edit
 from kvstore.keyspace.expiry_index import ExpiryIndex
 from kvstore.keyspace.lazy_free import SortedDrain
+from kvstore.keyspace.records import EDIT, STRING, expiry_of
+from messages.snapshot import Change
 
 _SHARD_BITS: Final = 12
 _SHIFT: Final = 32 - _SHARD_BITS
@@ -46,30 +48,30 @@ class Database:
         """Return the content of a key's record, or None if there is no such record."""
         return self._shards[crc32(name.encode("latin-1")) >> _SHIFT].get(name)
 
-    def put(self, name: str, content: str | None) -> None:
-        """Set, edit or remove a key's record, and update the expiry index and the collections' reference counts."""
-        place = crc32(name.encode("latin-1")) >> _SHIFT
-        shard = self._shards[place]
-        old = shard.pop(name, None) if content is None else shard.get(name)
-        if old is not None:
-            self.count -= 1
-            self.bytes -= len(name) + len(old) + RECORD_BYTES
-            if (deadline := records.expiry_of(old)) is not None:
-                self.expiry_index.remove(name, deadline)
-            if old[0] != records.STRING:
-                self.collections.release(records.collection_id_of(old))
-        if content is not None:
-            if content[0] == records.EDIT:
-                content = apply_edit(old, content)
-            if shard is _NO_SHARD:
-                shard = self._new_shard(place)
-            shard[name] = content
-            self.count += 1
-            self.bytes += len(name) + len(content) + RECORD_BYTES
-            if (deadline := records.expiry_of(content)) is not None:
-                self.expiry_index.add(name, deadline)
-            if content[0] != records.STRING:
-                self.collections.refer(records.collection_id_of(content), name)
+    def update(self, changes: Iterable[Change]) -> None:
+        """Set, edit or remove key records, and update the expiry index and the collections' reference counts."""
+        for name, content in changes:
+            place = crc32(name.encode("latin-1")) >> _SHIFT
+            shard = self._shards[place]
+            old = shard.pop(name, None) if content is None else shard.get(name)
+            if old is not None:
+                self.count -= 1
+                self.bytes -= len(name) + len(old) + RECORD_BYTES
+                if (deadline := expiry_of(old)) is not None:
+                    self.expiry_index.remove(name, deadline)
+                if old[0] != STRING:
+                    self.collections.release(records.collection_id_of(old))
+            if content is not None:
+                new = apply_edit(old, content) if content[0] == EDIT else content
+                if shard is _NO_SHARD:
+                    shard = self._new_shard(place)
+                shard[name] = new
+                self.count += 1
+                self.bytes += len(name) + len(new) + RECORD_BYTES
+                if (deadline := expiry_of(new)) is not None:
+                    self.expiry_index.add(name, deadline)
+                if new[0] != STRING:
+                    self.collections.refer(records.collection_id_of(new), name)
 
     def _new_shard(self, place: int) -> dict[str, str]:
         if self._shards is _NO_SHARDS:

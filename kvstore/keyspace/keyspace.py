@@ -21,6 +21,7 @@ from kvstore.keyspace.records import (
     USER,
     generation_name,
     member_of,
+    runs,
 )
 from kvstore.keyspace.session_table import SessionTable
 from messages.snapshot import Change
@@ -67,30 +68,35 @@ class Keyspace:
 
     def apply(self, changes: Iterable[Change]) -> None:
         """Apply the changes of a log entry, or load the records of a snapshot, which must be sorted by name."""
-        by_prefix = self._by_prefix
         stale: list[str] = []
         stale_bytes = 0
-        for name, content in unpack(tuple(changes), self.names_with):
-            table = by_prefix.get(name[: name.find("/", 2) + 1])
+        for prefix, run in runs(unpack(tuple(changes), self.names_with)):
+            table = self._by_prefix.get(prefix[: prefix.find("/", 2) + 1])
             if table is not None:
-                table.put(name, content)
-            elif name.startswith(SESSION):
-                self.sessions.put(name, content)
-            elif name.startswith(GENERATION):
-                self._begin_generation(int(name.removeprefix(GENERATION)), int(content or 0))
-            elif name.startswith((SCRIPT, SETTING)):
-                self._put_plain(self.scripts if name.startswith(SCRIPT) else self.settings, name, content)
-            elif name.startswith(FUNCTIONS):
-                self._functions_bytes += len(content or "") - len(self.functions.get(name, ""))
-                self._put_plain(self.functions, name, content)
-            elif name.startswith(USER):
-                self._put_user(name.removeprefix(USER), content)
-            elif name.startswith((KEY, MEMBER)) and content is not None:
-                stale.append(name)
-                stale_bytes += len(name) + len(content) + RECORD_BYTES
+                table.update(run)
+            elif prefix.startswith((KEY, MEMBER)):
+                stale += (name for name, content in run if content is not None)
+                stale_bytes += sum(len(name) + len(text) + RECORD_BYTES for name, text in run if text is not None)
+            else:
+                for name, content in run:
+                    self._put_other(name, content)
         if stale:
             self.garbage.add(StaleNames(stale), len(stale), stale_bytes)
         self._collect_garbage()
+
+    def _put_other(self, name: str, content: str | None) -> None:
+        """Set or remove a record that is neither a key nor a member. Other kinds, such as messages, are ignored."""
+        if name.startswith(SESSION):
+            self.sessions.put(name, content)
+        elif name.startswith(GENERATION):
+            self._begin_generation(int(name.removeprefix(GENERATION)), int(content or 0))
+        elif name.startswith((SCRIPT, SETTING)):
+            self._put_plain(self.scripts if name.startswith(SCRIPT) else self.settings, name, content)
+        elif name.startswith(FUNCTIONS):
+            self._functions_bytes += len(content or "") - len(self.functions.get(name, ""))
+            self._put_plain(self.functions, name, content)
+        elif name.startswith(USER):
+            self._put_user(name.removeprefix(USER), content)
 
     def _collect_garbage(self) -> None:
         """Detach the collections that no key refers to, and update `bytes` and `has_field_ttls`."""

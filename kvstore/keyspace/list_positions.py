@@ -5,6 +5,7 @@ four digits. A fraction never ends in `0000`, so there is always a free position
 Where insertions have used up a fraction of 16 digits, the nearby elements get new, evenly spaced positions.
 """
 
+from collections.abc import Iterator
 from typing import Final
 
 from kvstore.keyspace.collection_view import CollectionView
@@ -25,6 +26,12 @@ gaps of n times this many positions. An insertion then moves O(log n) elements o
 def step_position(name: str, by: int) -> str:
     """Return the 16-digit position that lies `by` steps from `name`, ignoring any fraction."""
     return f"{int(name[:_DIGITS], 16) + by:016x}"
+
+
+def step_positions(name: str, by: int, count: int) -> Iterator[str]:
+    """Yield `count` 16-digit positions, `by` steps apart, starting with `name`, which has no fraction."""
+    first = int(name, 16)
+    return (f"{number:016x}" for number in range(first, first + by * count, by))
 
 
 def insertion(members: CollectionView, index: int, word: str) -> dict[str, str | None]:

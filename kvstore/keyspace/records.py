@@ -31,11 +31,17 @@ of an earlier generation, are garbage: they are ignored, and deleted in the back
 before their members.
 """
 
+from collections.abc import Iterable, Iterator
+from itertools import islice
 from typing import Final, NamedTuple
+
+from messages.snapshot import Change
 
 DATABASES: Final = 16
 KEY_BYTES_MAX: Final = 64 * 1024
 VALUE_BYTES_MAX: Final = 8 * 2**20
+RUN_MAX: Final = 20_000
+"""Maximum number of records in a run: a built-in function that processes it holds the GIL for milliseconds."""
 GENERATION: Final = "g/"
 KEY: Final = "k/"
 SCRIPT: Final = "l/"
@@ -118,6 +124,27 @@ def member_of(name: str) -> tuple[str, str]:
     """Split the name of a member record into its collection ID and member name."""
     _, _, collection_id, member = name.split("/", 3)
     return collection_id, member
+
+
+def runs(changes: Iterable[Change]) -> Iterator[tuple[str, list[Change]]]:
+    """Group adjacent changes by name prefix: that of a collection's members, of a database's keys, or of another kind.
+
+    What a run has in common is then looked up once, instead of once per record.
+    """
+    rest = iter(changes)
+    while part := list(islice(rest, RUN_MAX)):
+        prefix, start = _run_prefix(part[0][0]), 0
+        for at, (name, _) in enumerate(part):
+            if not name.startswith(prefix):
+                yield prefix, part[start:at]
+                prefix, start = _run_prefix(name), at
+        yield prefix, part[start:]
+
+
+def _run_prefix(name: str) -> str:
+    if name.startswith(MEMBER):
+        return name[: name.find("/", name.find("/", len(MEMBER)) + 1) + 1]
+    return name[: name.find("/", len(KEY)) + 1] if name.startswith(KEY) else name[: len(KEY)]
 
 
 def collection_id_of(content: str) -> str:

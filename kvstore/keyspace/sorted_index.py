@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right, insort
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from heapq import merge
 from itertools import islice
 from struct import Struct
@@ -23,11 +23,12 @@ MAX_SUFFIX: Final = "\uffff"
 """An upper-bound suffix: `prefix + MAX_SUFFIX` sorts after every Latin-1 string that starts with `prefix`."""
 
 _NUMBER: Final = Struct(">d")
-_BITS: Final = Struct(">Q")
-_SIGN: Final = 1 << 63
-_ALL: Final = (1 << 64) - 1
+_SIGN: Final = 0x80
+_INVERTED: Final = bytes(reversed(range(256)))
 _CHUNK_MAX: Final = 1024
 _CHUNK_MIN: Final = 128
+_MERGED_MIN: Final = 32
+"""Minimum number of new strings for which merging them with a chunk is faster than inserting each."""
 _RUN_MAX: Final = 20_000
 """Maximum number of strings in one call of `sorted`, which holds the GIL throughout."""
 
@@ -65,6 +66,36 @@ class SortedIndex:
         made.count, made._own = self.count, set()
         made._chunks, made._lasts = self._chunks.copy(), self._lasts.copy()
         return made
+
+    def update(self, removed: Iterable[str], added: list[str]) -> None:
+        """Remove strings that are in the index, and insert strings that are not in it yet."""
+        for text in removed:
+            self.remove(text)
+        if len(added) < _MERGED_MIN:
+            for text in added:
+                self.add(text)
+        else:
+            for start in range(0, len(added), _RUN_MAX):
+                self._add_sorted(sorted(added[start : start + _RUN_MAX]))
+
+    def _add_sorted(self, texts: list[str]) -> None:
+        """Insert sorted strings. Where many belong into one chunk, merge them with it, and divide the result anew."""
+        self.add(texts[0])  # so that there is a chunk
+        start = 1
+        while start < len(texts):
+            at = min(bisect_left(self._lasts, texts[start]), len(self._chunks) - 1)
+            end = len(texts) if at == len(self._chunks) - 1 else bisect_right(texts, self._lasts[at], start)
+            if end - start < _MERGED_MIN:
+                for text in texts[start:end]:
+                    self.add(text)
+            else:
+                merged = sorted(self._chunks[at] + texts[start:end])
+                self.count += end - start
+                self._drop(at)
+                parts = -(-len(merged) // _CHUNK_MAX)
+                for part in range(parts):
+                    self._insert(at + part, merged[len(merged) * part // parts : len(merged) * (part + 1) // parts])
+            start = end
 
     def add(self, text: str) -> None:
         """Insert a string that is not in the index yet."""
@@ -205,8 +236,28 @@ def sorted_in_runs(items: Iterator[_Sortable]) -> Iterator[_Sortable]:
 
 def encode_score(score: float) -> str:
     """Encode a score as eight characters whose string order equals the numeric order; they start a sort key."""
-    bits: int = _BITS.unpack(_NUMBER.pack(score))[0]
-    return _BITS.pack(bits ^ (_ALL if bits & _SIGN else _SIGN)).decode("latin-1")
+    negated = _NUMBER.pack(-score)  # a positive score gets its sign bit set, and a negative one all bits inverted
+    return (negated if negated[0] & _SIGN else _NUMBER.pack(score).translate(_INVERTED)).decode("latin-1")
+
+
+def changed_keys(
+    sort_key: SortKey, before: Mapping[str, str | None], after: Mapping[str, str | None]
+) -> tuple[list[str], list[str]]:
+    """Return the sort keys to remove and to add when members change from their values in `before` to those in `after`.
+
+    None stands for a member that does not exist.
+    """
+    removed, added = [], []
+    for name, old in before.items():
+        content = after[name]
+        old_key = None if old is None else sort_key(name, old)
+        new_key = None if content is None else sort_key(name, content)
+        if old_key != new_key:
+            if old_key is not None:
+                removed.append(old_key)
+            if new_key is not None:
+                added.append(new_key)
+    return removed, added
 
 
 def count_up_to(order: SortedIndex, score: float) -> int:

@@ -112,10 +112,10 @@ def double_text(number: float) -> str:
     """Format a double as Redis 7.2 does: with the fewest digits that round-trip, and with an exponent if a plain
     number would be long.
     """
+    if number % 1 == 0 and abs(number) <= 2**62:
+        return str(int(number))
     if not math.isfinite(number):
         return repr(number)
-    if number == int(number) and abs(number) <= 2**62:
-        return str(int(number))
     mantissa, _, power = repr(number).partition("e")
     decimals = len(mantissa.partition(".")[2]) - int(power or 0)
     if not power and (decimals < 7 or 1e-3 <= abs(number) < 1e4):

@@ -218,9 +218,9 @@ class LeaderState:
             done.append((request, execute_request(request, batch, reply_sizes)))
             if batch.work >= BATCH_WORK:
                 break
-        if left := requests if batch.changes else requests[len(done) :]:
+        if left := requests if batch.has_changes else requests[len(done) :]:
             self._waiting.put_back(left)  # any waiting requests of the same clients arrived later
-        if not batch.changes:
+        if not batch.has_changes:
             self._confirm(done, batch)
         if batch.work >= BATCH_WORK:
             self._turns.holds_reads = True
@@ -275,7 +275,7 @@ class LeaderState:
             serve_blocked()
         self._waiting.release(blocked)
         self._reply(blocked)
-        if batch.changes:
+        if batch.has_changes:
             self._propose(batch, done)
         else:
             self._waiting.release(done)

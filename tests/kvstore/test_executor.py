@@ -11,6 +11,8 @@ from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.session.local_commands import LOCAL_HANDLERS
 from messages.call import Call, Transaction, Watched
+from messages.leadership import Usable
+from messages.versions import NEWEST
 
 
 def call(command: str) -> Call:
@@ -117,3 +119,37 @@ def test_batch_executor_is_freed_without_the_cycle_collector() -> None:
         assert there() is None
     finally:
         gc.enable()
+
+
+@pytest.mark.parametrize(
+    "commands",
+    [
+        ["SET a 1", "set b 2", "SET a 3", "SET hash 4"],
+        [f"SET key{number} {'v' * number * 100}" for number in range(20)],
+        ["SET a 1", f"SET {'k' * 70_000} 2", "SET b 3"],
+        ["SET a 1", "SET a 2 NX", "GET a"],
+    ],
+)
+@pytest.mark.parametrize("setting", [(), (("o/notify-keyspace-events", "KA"),)])
+@pytest.mark.parametrize("memory_max", [None, 1])
+def test_pipeline_of_sets_has_the_same_result_as_one_write_and_singly(commands, setting, memory_max, monkeypatch):
+    def result():
+        keyspace = Keyspace()
+        keyspace.apply([("k/0.0/hash", "h1::1.0"), ("m/0.0/1.0/f", "v"), *setting])
+        batch = BatchExecutor(keyspace, index=2, now_ms=1, memory_max=memory_max)
+        batch.execute(call("DEL hash"))
+        pipeline = Transaction(watched=(), calls=tuple(map(call, commands)), is_pipeline=True)
+        reply = batch.execute(Call(db=0, protocol=2, arguments=("EXEC",), transaction=pipeline))
+        return reply, batch.changes, batch.bytes, batch.work
+
+    together = result()
+    monkeypatch.setattr(BatchExecutor, "_set_all", lambda *_: None)
+    assert together == result()
+
+
+def test_pipeline_of_sets_is_subject_to_the_permissions_of_its_user():
+    batch = BatchExecutor(Keyspace(), index=1, now_ms=1, usable=Usable(version=NEWEST))
+    assert batch.execute(call("ACL SETUSER ann on nopass ~a* +@all")) == "+OK\r\n"
+    pipeline = Transaction(watched=(), calls=(call("SET a 1"), call("SET b 2")), is_pipeline=True)
+    reply = batch.execute(Call(db=0, protocol=2, arguments=("EXEC",), transaction=pipeline, user="ann"))
+    assert reply.startswith("*2\r\n+OK\r\n-NOPERM")

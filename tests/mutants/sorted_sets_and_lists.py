@@ -24,8 +24,8 @@ SORTED_SETS_AND_LISTS: Final = (
     Mutant(
         name="negative-scores-sorted-backwards",
         file=_RANKS,
-        right="bits ^ (_ALL if bits & _SIGN else _SIGN)",
-        wrong="bits ^ _SIGN",
+        right="negated if negated[0] & _SIGN else _NUMBER.pack(score).translate(_INVERTED)",
+        wrong="negated",
         bug="Negative scores are ordered by their raw bits.",
         shows="The lowest negative score sorts last, and a score range misses members.",
         situation="lists_and_sorted_sets",
@@ -79,8 +79,8 @@ SORTED_SETS_AND_LISTS: Final = (
     Mutant(
         name="pushed-elements-reversed",
         file=_LISTS,
-        right="    return {step_position(start, by * number): word for number, word in enumerate(words)}\n",
-        wrong="    return {step_position(start, by * number): word for number, word in enumerate(words[::-1])}\n",
+        right="step_positions(start, by, len(words)), words,",
+        wrong="step_positions(start, by, len(words)), words[::-1],",
         bug="Several elements that are pushed at once are stored in reverse order.",
         shows="LPOP returns them in the wrong order.",
     ),

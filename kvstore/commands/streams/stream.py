@@ -111,7 +111,7 @@ class Stream:
         elif self._is_modified:
             changes = self._handle.change(self._writes)
         else:
-            changes = [context.member(value.data, *write) for write in self._writes.items()] if value else []
+            changes = context.members(value.data, self._writes) if value else []
         if context.overlay.events:
             key = notifications.ChangedKey(context.db, self.key, True)
             context.publish(

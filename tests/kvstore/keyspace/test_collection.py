@@ -10,9 +10,12 @@ from hypothesis import strategies as st
 from kvstore.keyspace import collection
 from kvstore.keyspace.collection import CommittedCollection
 from kvstore.keyspace.collection_view import FULL_SCAN_MEMBERS_MAX, CollectionView
+from kvstore.keyspace.records import HASH, LIST, SORTED_SET
+from kvstore.keyspace.sorted_index import sort_key_of
 from tests.sizes import sized
 
 NAMES = st.integers(0, 60).map(str)
+SCORES = st.sampled_from(["1", "-2.5", "30"])
 CHANGES = st.lists(st.tuples(NAMES, st.none() | st.sampled_from(["", "x"])), max_size=150)
 
 
@@ -54,6 +57,25 @@ def test_collection_has_the_same_members_as_a_dict_after_the_same_changes(
     assert left_over.take(1) == []
 
 
+@settings(max_examples=sized(200), deadline=None)
+@given(
+    before=st.lists(st.tuples(NAMES, st.none() | SCORES), max_size=100),
+    written=st.dictionaries(NAMES, SCORES),
+    type_=st.sampled_from([HASH, LIST, SORTED_SET]),
+)
+def test_bulk_write_has_the_same_result_as_single_writes(before, written, type_):
+    """The order of the members must be the same too, because replies in recorded trails depend on it."""
+    single, bulk = CommittedCollection(sort_key_of(type_)), CommittedCollection(sort_key_of(type_))
+    for each in single, bulk:
+        for name, content in before:
+            each.put(name, content)
+    assert bulk.put_all(written) == sum(single.put(name, content) for name, content in written.items())
+    assert list(bulk.items()) == list(single.items())
+    assert (bulk.count, bulk.bytes) == (single.count, single.bytes)
+    assert [bulk.at(number) for number in range(bulk.count)] == [name for name, _ in single.items()]
+    assert bulk.order.between(0, 99) == single.order.between(0, 99)
+
+
 def test_collection_scan_returns_members_with_the_same_hash_in_one_step(monkeypatch: pytest.MonkeyPatch) -> None:
     """`plumless` and `buckeroo` have the same hash, so no cursor can separate them."""
     monkeypatch.setattr(collection, "_LEAF_MAX", 1)
@@ -90,7 +112,7 @@ def test_collection_view_includes_the_changes_of_its_batch(
     tree, known = made(committed)
     seen = CollectionView(tree)
     for name, content in changes:
-        seen.change(name, content)
+        seen.update([(name, content)])
         known[name] = content
     known = {name: content for name, content in known.items() if content is not None}
     assert dict(seen.items()) == known
@@ -109,8 +131,8 @@ def test_random_member_is_chosen_uniformly() -> None:
     tree, _ = made([(str(number), "") for number in range(20)])
     seen = CollectionView(tree)
     for number in range(10):
-        seen.change(str(number), None)
-        seen.change(f"new{number}", "")
+        seen.update([(str(number), None)])
+        seen.update([(f"new{number}", "")])
     random = Random(1)
     drawn = Counter(seen.choice(random) for _ in range(20_000))
     assert len(drawn) == 20
@@ -121,7 +143,7 @@ def test_random_member_is_the_only_one_left_after_the_batch_removed_all_others()
     tree, _ = made([(str(number), "") for number in range(1000)])
     seen = CollectionView(tree)
     for number in range(999):
-        seen.change(str(number), None)
+        seen.update([(str(number), None)])
     assert seen.choice(Random(1)) == "999"
 
 

@@ -25,13 +25,13 @@ def inserted(place: Callable[[int], int], times: int, *names: str) -> tuple[list
     """Insert into a list with these positions and check its order; return the positions and the number of changes."""
     members, expected, changed = CollectionView(sort_key=sort_key_of(LIST)), [], 0
     for name in names or (FIRST_POSITION, step_position(FIRST_POSITION, 1)):
-        members.change(name, name)
+        members.update([(name, name)])
         expected.append(name)
     for number in range(times):
         index = place(members.count)
         expected.insert(index, str(number))
         for name, word in insertion(members, index, str(number)).items():
-            members.change(name, word)
+            members.update([(name, word)])
             changed += 1
     positions = members.order.between(0, members.count)
     assert [members.get(name) for name in positions] == expected

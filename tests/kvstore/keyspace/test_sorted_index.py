@@ -21,6 +21,8 @@ def small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     """Lower the chunk size, so that a few items fill several chunks."""
     monkeypatch.setattr(sorted_index, "_CHUNK_MAX", 6)
     monkeypatch.setattr(sorted_index, "_CHUNK_MIN", 3)
+    monkeypatch.setattr(sorted_index, "_MERGED_MIN", 3)
+    monkeypatch.setattr(sorted_index, "_RUN_MAX", 20)
 
 
 def toggled(made: SortedIndex, known: set[str], texts: list[str]) -> None:
@@ -53,6 +55,19 @@ def test_sorted_index_ranks_match_a_sorted_list(texts: list[str], tried: list[st
     assert is_in_order(made, known)
 
 
+@given(texts=TEXTS, updates=st.lists(TEXTS, max_size=4))
+def test_bulk_updates_of_a_view_keep_it_sorted_and_leave_the_index_unchanged(texts, updates):
+    made, known = SortedIndex(), set(texts)
+    made.update((), list(dict.fromkeys(texts)))
+    view, seen = made.view(), set(known)
+    for update in map(dict.fromkeys, updates):
+        view.update([text for text in update if text in seen], [text for text in update if text not in seen])
+        seen ^= set(update)
+        assert is_in_order(view, seen)
+        assert all(0 < len(chunk) <= sorted_index._CHUNK_MAX for chunk in view._chunks)
+    assert is_in_order(made, known)
+
+
 @given(scores=st.lists(st.floats(allow_nan=False), min_size=2, max_size=20))
 def test_sorted_set_ranks_follow_the_order_of_scores(scores: list[float]) -> None:
     by_rank = sorted({score + 0.0 for score in scores}, key=encode_score)
@@ -77,8 +92,11 @@ def test_sorted_index_view_includes_the_changes_of_its_batch(
     members, known = CommittedCollection(rank), dict[str, float]()
 
     def change(place: CommittedCollection | CollectionView, name: str, score: float | None) -> None:
-        put = place.put if isinstance(place, CommittedCollection) else place.change
-        put(name, None if score is None else format_score(score))
+        content = None if score is None else format_score(score)
+        if isinstance(place, CommittedCollection):
+            place.put(name, content)
+        else:
+            place.update([(name, content)])
         known.pop(name, None)
         if score is not None:
             known[name] = score
