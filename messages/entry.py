@@ -6,6 +6,7 @@ from messages.batch import Batch
 from messages.ids import RequestId, Term, WireClientId, WireTerm
 from messages.members import Configuration, version_of
 from messages.message import with_dataclass_fields
+from messages.snapshot import characters_of
 
 
 @with_dataclass_fields
@@ -54,6 +55,5 @@ def characters_in(entries: tuple[Entry, ...]) -> int:
         if entry.write is not None:
             characters += len(entry.write.key) + len(entry.write.value)
         elif entry.batch is not UNSET:
-            for name, content in entry.batch.changes:
-                characters += len(name) + len(content or "")
+            characters += characters_of(entry.batch.changes)
     return characters

@@ -12,7 +12,7 @@ from messages import attachments
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.framing import ENVELOPE_BYTES, UDP
-from messages.snapshot import Change, Record
+from messages.snapshot import Change, Record, characters_of
 
 ENTRY_FRAME_BYTES: Final = 128
 """Upper bound, in bytes, on an encoded entry, not counting key, value and MID."""
@@ -48,7 +48,7 @@ _encoder: Final = msgspec.json.Encoder()
 
 def entry_bytes(entry: Entry) -> int:
     """Return the number of bytes that `entry` takes in a frame."""
-    if entry.batch is UNSET:
+    if entry.batch is UNSET or not attachments.has_long(entry.batch):
         return len(_encoder.encode(entry)) + 1
     attached = attachments.Attached()
     return len(_encoder.encode(attachments.in_entry(entry, attached.take))) + 1 + attached.size
@@ -65,7 +65,7 @@ def entry_bytes_bound(entry: Entry) -> int:
 
 
 def _batch_bytes_bound(batch: Batch) -> int:
-    characters = sum(len(name) + len(content or "") for name, content in batch.changes)
+    characters = characters_of(batch.changes)
     characters += sum(len(each.asker) + len(each.answer or "") for each in batch.answers)
     return 6 * characters + ENVELOPE_BYTES * (len(batch.changes) + len(batch.answers))
 

@@ -1,5 +1,6 @@
 """The contents of a snapshot (Raft §7): uniquely named records, and the chunks in which they are transferred."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import TypeAlias
 
@@ -11,6 +12,14 @@ Record: TypeAlias = tuple[str, str]
 
 Change: TypeAlias = tuple[str, str | None]
 """A record's name and its new content; None as content deletes the record."""
+
+
+def characters_of(changes: Iterable[Change]) -> int:
+    """Return the total length of the names and contents of `changes`."""
+    characters = 0
+    for name, content in changes:
+        characters += len(name) + len(content) if content else len(name)
+    return characters
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -29,6 +29,9 @@ from storage.watermark import acknowledged
 _ATTEMPTS_MAX: Final = 20
 """Maximum reads of the write-ahead log. A frame that a running process is writing looks corrupt until the next read."""
 
+_SUMMED_AT_ONCE: Final = 1000
+"""Number of record checksums that are added to the combined checksum in one call."""
+
 
 def faults(directory: Path) -> Iterator[str]:
     """Yield every fault in a data directory. If the files themselves are faulty, their content is not checked.
@@ -178,6 +181,7 @@ def _missing(first: int, last: int) -> str:
 def faults_of_records(rows: Iterator[RecordRow], state: State | None) -> Iterator[str]:
     """Yield the snapshot's faults: bad checksums, misordered names, and a wrong record count or combined checksum."""
     total = RecordsChecksum()
+    checksums: list[int] = []
     is_whole = True
     before = ""
     for row in rows:
@@ -190,7 +194,11 @@ def faults_of_records(rows: Iterator[RecordRow], state: State | None) -> Iterato
             is_whole = False
         else:
             before = record[0]
-        total.add(row[2] if record is not None else 0)
+        checksums.append(row[2] if record is not None else 0)
+        if len(checksums) == _SUMMED_AT_ONCE:
+            total.add(*checksums)
+            checksums.clear()
+    total.add(*checksums)
     if state is not None:
         yield from _faults_of_total(total, state, is_whole=is_whole)
 

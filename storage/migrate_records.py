@@ -11,8 +11,9 @@ from actors.ports import DiskFullError
 from storage.connection import record_rows
 from storage.disk_space import RESERVE_BYTES
 from storage.opening import OpenDirectory
+from storage.row_writer import write_rows
 from storage.rows import RecordRow, State, text_of
-from storage.schema import DATABASE, STAGED, WRITE_STAGED
+from storage.schema import DATABASE, STAGED
 from storage.transactions import CHECKPOINT_BYTES, Transactions
 
 _FORMER: Final = "SELECT 1 FROM sqlite_master WHERE name = 'records' AND sql LIKE '%WITHOUT ROWID%'"
@@ -69,9 +70,7 @@ class _TableCopy:
 
         with closing(record_rows(self._connection, self._after)) as rows:
             some = list(takewhile(is_wanted, rows))
-        self._connection.executemany(
-            WRITE_STAGED, [(text_of(name), content, checksum) for name, content, checksum in some]
-        )
+        write_rows(self._connection, "staged", [(text_of(name), content, checksum) for name, content, checksum in some])
         self.is_complete = not some
         self._after = text_of(some[-1][0]) if some else self._after
         return self._state, written

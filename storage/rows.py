@@ -16,13 +16,15 @@ from messages.entry import Entry, Write
 from messages.ids import DiskId, LogIndex, NodeId, Term
 from messages.members import Configuration
 from messages.message import Message
-from messages.snapshot import Record
+from messages.snapshot import Change, Record
 
 IdentityRow: TypeAlias = tuple[bytes, bytes, bytes, int]
 StateRow: TypeAlias = tuple[int, bytes | None, int, int, int, int, int, int, int, bytes, int]
 EntryRow: TypeAlias = tuple[int, int, bytes | None, int]
 RecordRow: TypeAlias = tuple[bytes, bytes, int]
 """A snapshot row as read, with text as bytes. A corrupt page can yield other types, so verify the checksum first."""
+NewRecordRow: TypeAlias = tuple[str, str | bytes, int]
+"""A snapshot row to be written. Its content is a string only if it is ASCII."""
 
 _NAME_LENGTH_MAX: Final = 60
 AS_BYTES: Final = b"\xff"
@@ -189,8 +191,20 @@ def entry_checksum(index: int, term: int, write: bytes | None) -> int:
     return start if write is None else zlib.crc32(_bytes(write), start)
 
 
+def rows_of_records(changes: Iterable[Change], *, of_cluster: bool) -> list[NewRecordRow]:
+    """Encode the records that `changes` set as rows. Short ASCII records, the usual kind, need no conversion."""
+    crc32 = zlib.crc32
+    return [
+        (name, content, crc32(summed.encode()))
+        if len(content) < LONG and (summed := f"{len(name)} {name} {content}").isascii()
+        else record_row(name, content, of_cluster=of_cluster)
+        for name, content in changes
+        if content is not None
+    ]
+
+
 def record_row(name: str, content: str, *, of_cluster: bool) -> tuple[str, bytes, int]:
-    """Encode a snapshot record as a row, with the content as bytes (see `schema.WRITE_RECORD`).
+    """Encode a snapshot record as a row, with the content as bytes (see `storage.row_writer`).
 
     Given a string, Python would cache its UTF-8 form for as long as the string lives. Encoding a long one also blocks
     the process for a tenth of a second, so a cluster node stores long binary values as Latin-1.
@@ -208,10 +222,14 @@ def _as_bytes(content: str) -> bytes:
 
 def record_from(row: RecordRow) -> Record | None:
     """Decode a snapshot row. Return None if it is corrupt or stored under the wrong name."""
-    if not is_intact(row):
-        return None
-    name, content = _bytes(row[0]), _bytes(row[1])
+    name, content, checksum = row
     try:
+        if type(name) is type(content) is bytes and len(content) < LONG and content.isascii():  # the usual kind
+            is_same = zlib.crc32(b"%d %b %b" % (len(name), name, content)) == checksum
+            return (name.decode(), content.decode()) if is_same else None
+        if not is_intact(row):
+            return None
+        name, content = _bytes(name), _bytes(content)
         if content.startswith(AS_BYTES):
             return _text(name), str(memoryview(content)[len(AS_BYTES) :], "latin-1")
         return _text(name), _text(content)

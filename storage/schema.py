@@ -68,21 +68,6 @@ RECORDS: Final = "CREATE TABLE records" + _COLUMNS
 STAGED: Final = "CREATE TABLE IF NOT EXISTS staged" + _COLUMNS
 """The staging table that will replace `records`. It is temporary, and not part of any schema version."""
 
-_OR_CHANGE: Final = (
-    " SELECT name, CASE WHEN substr(content, 1, 1) = x'ff' THEN content ELSE CAST(content AS TEXT) END, checksum"
-    " FROM (SELECT ? AS name, ? AS content, ? AS checksum) WHERE TRUE"  # without WHERE, ON would belong to a join
-    " ON CONFLICT (name) DO UPDATE SET content = excluded.content, checksum = excluded.checksum"
-)
-"""Upsert clause for records. Content arrives as bytes and is stored as text, unless it starts with `rows.AS_BYTES`."""
-
-WRITE_RECORD: Final = "INSERT INTO records" + _OR_CHANGE
-RECORDS_AT_ONCE: Final = 100
-WRITE_RECORDS: Final = WRITE_RECORD.replace(
-    "? AS checksum", "? AS checksum UNION ALL VALUES " + ", ".join(["(?, ?, ?)"] * (RECORDS_AT_ONCE - 1))
-)
-"""The SQL statement that inserts or updates `RECORDS_AT_ONCE` snapshot records at once."""
-WRITE_STAGED: Final = "INSERT INTO staged" + _OR_CHANGE
-
 TABLES: Final = (
     """
     CREATE TABLE identity (

@@ -5,25 +5,31 @@ from bisect import bisect_right
 from collections.abc import Iterator
 from copy import copy
 from heapq import merge
-from itertools import chain, islice
+from itertools import islice
+from operator import itemgetter
 from typing import Final
 
-from actors.runtime.interruptible import AT_ONCE, interruptible, sorted_names
+from actors.runtime.interruptible import interruptible, sorted_names
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change, Record
 from storage.checksum import RecordsChecksum
 from storage.row_reader import PART_BYTES_MAX, RowReader
-from storage.rows import RecordRow, State, record_row
-from storage.schema import PAGE_BYTES, RECORDS_AT_ONCE, WRITE_RECORD, WRITE_RECORDS
+from storage.row_writer import write_rows
+from storage.rows import RecordRow, State, rows_of_records
+from storage.schema import PAGE_BYTES
 from storage.snapshot_staging import Staging
 
 _AT_ONCE: Final = 100
 """Number of records per lookup or delete statement. Batching takes a third of the time."""
 
+_RUN: Final = 1000
+"""Number of changes, adjacent in name order, that are encoded and written together."""
+
 _PAGES_OF_ONE: Final = 2
 """Number of pages that a record change writes: one for its row and one in the name index."""
 
 _PLACES: Final = ", ".join("?" * _AT_ONCE)
+_ANY_BETWEEN: Final = "SELECT 1 FROM records WHERE name BETWEEN ? AND ? LIMIT 1"
 _OLD: Final = f"SELECT name, content, checksum FROM records WHERE name IN ({_PLACES})"  # noqa: S608 # placeholders
 _REMOVE: Final = f"DELETE FROM records WHERE name IN ({_PLACES})"  # noqa: S608 # placeholders
 
@@ -55,7 +61,7 @@ class Snapshot:
 
     def save(self, last_included: LogIndex, term: Term, changes: tuple[Change, ...]) -> None:
         """Advance the snapshot to `last_included` and buffer its changed records."""
-        if not all(name for name, _ in changes):
+        if not all(map(itemgetter(0), interruptible(changes))):
             raise AssertionError("a snapshot record has an empty name")
         self.index, self.term = last_included, term
         self._changes.update(interruptible(changes))
@@ -117,27 +123,26 @@ class Snapshot:
         """Apply `changes` to the table and update `total`. Return the approximate bytes written."""
         names = sorted_names(changes)
         return sum(
-            self._change_some(connection, total, changes, names[start : start + AT_ONCE])
-            for start in range(0, len(names), AT_ONCE)
+            self._change_run(connection, total, changes, names[start : start + _RUN])
+            for start in range(0, len(names), _RUN)
         )
 
-    def _change_some(
+    def _change_run(
         self, connection: sqlite3.Connection, total: RecordsChecksum, changes: dict[str, str | None], names: list[str]
     ) -> int:
-        for some in _padded_batches(names):
-            old: list[RecordRow] = connection.execute(_OLD, some).fetchall()
-            self._stored.check(old)
-            total.remove(*[checksum for _, _, checksum in old])
-        for some in _padded_batches([name for name in names if changes[name] is None]):
-            connection.execute(_REMOVE, some)
-        rows = [
-            record_row(name, content, of_cluster=self._staging.of_cluster)
-            for name in names
-            if (content := changes[name]) is not None
-        ]
-        _write_rows(connection, rows)
-        total.add(*[checksum for _, _, checksum in rows])
-        return _PAGES_OF_ONE * PAGE_BYTES * len(names) + sum(len(content) for _, content, _ in rows)
+        """Apply the changes of sorted `names`. A run of new records, as of a new collection, needs no lookups."""
+        if connection.execute(_ANY_BETWEEN, (names[0], names[-1])).fetchall():
+            for some in _padded_batches(names):
+                old: list[RecordRow] = connection.execute(_OLD, some).fetchall()
+                self._stored.check(old)
+                total.remove(*[checksum for _, _, checksum in old])
+            for some in _padded_batches([name for name in names if changes[name] is None]):
+                connection.execute(_REMOVE, some)
+        run = zip(names, map(changes.__getitem__, names), strict=True)
+        rows = rows_of_records(run, of_cluster=self._staging.of_cluster)
+        write_rows(connection, "records", rows)
+        total.add(*map(itemgetter(2), rows))
+        return _PAGES_OF_ONE * PAGE_BYTES * len(names) + sum(map(len, map(itemgetter(1), rows)))
 
     def committed(self, total: RecordsChecksum) -> None:
         """Clear the buffer after the transaction has committed."""
@@ -147,14 +152,6 @@ class Snapshot:
         if self.is_replaced:
             self._staging.records_replaced()
         self.is_replaced = False
-
-
-def _write_rows(connection: sqlite3.Connection, rows: list[tuple[str, bytes, int]]) -> None:
-    """Write `rows`, many per statement: after each statement, this thread waits for the GIL if another one is busy."""
-    end = len(rows) - len(rows) % RECORDS_AT_ONCE
-    for start in range(0, end, RECORDS_AT_ONCE):
-        connection.execute(WRITE_RECORDS, tuple(chain.from_iterable(rows[start : start + RECORDS_AT_ONCE])))
-    connection.executemany(WRITE_RECORD, rows[end:])
 
 
 def _padded_batches(names: list[str]) -> Iterator[list[str | None]]:

@@ -8,8 +8,9 @@ from typing import Final
 from messages.snapshot import Record
 from storage.checksum import RecordsChecksum
 from storage.connection import version_of
-from storage.rows import record_row
-from storage.schema import PAGE_BYTES, STAGED, VERSIONS_OF_CLUSTERS, WRITE_STAGED
+from storage.row_writer import write_rows
+from storage.rows import NewRecordRow, rows_of_records
+from storage.schema import PAGE_BYTES, STAGED, VERSIONS_OF_CLUSTERS
 
 _IS_THERE: Final = "SELECT 1 FROM sqlite_master WHERE name = 'staged'"
 _FORGET: Final = "DROP TABLE IF EXISTS staged"
@@ -29,7 +30,7 @@ class Staging:
         """The staged content by record name, including rows that are not yet written."""
         self._checksums: dict[str, int] = {}
         self._total = RecordsChecksum()
-        self._waiting: dict[str, tuple[str, bytes, int]] = {}
+        self._waiting: dict[str, NewRecordRow] = {}
         """The rows not yet written to the table, by record name."""
         self._is_there = connection.execute(_IS_THERE).fetchone() is not None
         """True if the staging table exists."""
@@ -46,12 +47,14 @@ class Staging:
             self._begin()
         if self._is_given_up:
             return
-        for name, content in records:
-            if name in self._contents:
-                self._total.remove(self._checksums[name])
-            row = record_row(name, content, of_cluster=self.of_cluster)
-            self._contents[name], self._checksums[name], self._waiting[name] = content, row[2], row
-            self._total.add(row[2])
+        latest = dict(records)
+        rows = rows_of_records(latest.items(), of_cluster=self.of_cluster)
+        checksums = {name: checksum for name, _, checksum in rows}
+        self._total.remove(*[self._checksums[name] for name in latest if name in self._checksums])
+        self._total.add(*checksums.values())
+        self._contents.update(latest)
+        self._checksums.update(checksums)
+        self._waiting.update(zip(latest, rows, strict=True))
 
     def give_up(self, *, leave: bool) -> None:
         """Stop staging the current snapshot because the disk is full.
@@ -81,7 +84,7 @@ class Staging:
             return PAGE_BYTES
         connection.execute(STAGED)
         rows = sorted(self._waiting.values())
-        connection.executemany(WRITE_STAGED, rows)
+        write_rows(connection, "staged", rows)
         return PAGE_BYTES + sum(len(name) + len(content) for name, content, _ in rows)
 
     def replace_records(self, connection: sqlite3.Connection) -> RecordsChecksum:

@@ -1,7 +1,6 @@
 """Snapshot handling in the log store: updating it, compacting the log, serving chunks and installing one (Raft §7)."""
 
 from collections import deque
-from collections.abc import Iterable
 from typing import Final, NamedTuple
 
 from structlog.typing import FilteringBoundLogger
@@ -15,7 +14,7 @@ from actors.snapshots.readers import SnapshotReaders
 from messages.codec import record_bytes
 from messages.ids import LogIndex, NodeId, Term
 from messages.log_store import ReadChunk, SaveSnapshot
-from messages.snapshot import Change, Chunk, Record
+from messages.snapshot import Chunk, Record, characters_of
 
 _PAGE: Final = 32
 """Number of records per read from storage."""
@@ -37,10 +36,6 @@ class _HeldBack(NamedTuple):
     last_included: LogIndex
     changes: dict[str, str | None]
     bytes: int
-
-
-def _size_of(changes: Iterable[Change]) -> int:
-    return sum(len(name) + len(content or "") for name, content in changes)
 
 
 class Snapshots:
@@ -88,7 +83,8 @@ class Snapshots:
         index = message.last_included_index
         if index <= self._storage.snapshot_index():
             return
-        if self._readers.told_of(index, _size_of(message.changes)):
+        size = characters_of(message.changes)
+        if self._readers.told_of(index, size):
             self._due = index
         if self._must_stay:
             self._audit.info("snapshot.held_back", last_included=index)
@@ -98,14 +94,15 @@ class Snapshots:
             self._backlog -= self._held_back[-1].bytes
             self._held_back.pop()
             changes = both
-        step = _HeldBack(index, changes, _size_of(changes.items()) + _CHANGE_BYTES * len(changes))
+            size = characters_of(both.items())
+        step = _HeldBack(index, changes, size + _CHANGE_BYTES * len(changes))
         self._held_back.append(step)
         self._backlog += step.bytes
         if self._must_stay:
             self._tolerated = self._backlog
 
     def _is_one_step(self, changes: dict[str, str | None]) -> bool:
-        return len(changes) <= self._step and _size_of(changes.items()) <= self._step_bytes
+        return len(changes) <= self._step and characters_of(changes.items()) <= self._step_bytes
 
     @property
     def can_move_on(self) -> bool:

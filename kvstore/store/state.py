@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import replace
+from itertools import islice
 from typing import Final
 
 from msgspec import UNSET, structs
@@ -13,7 +14,7 @@ from kvstore.keyspace.records import EDIT, KEY, MESSAGE
 from messages.entry import Entry
 from messages.ids import LogIndex, Term
 from messages.members import Configuration
-from messages.snapshot import Change, Record
+from messages.snapshot import Change, Record, characters_of
 
 GARBAGE_RECORDS_MIN: Final = 250
 """Minimum number of garbage records (invisible to clients) that each snapshot deletes from disk, if they exist."""
@@ -49,8 +50,10 @@ class AppliedState:
 
     def _begin_changes(self) -> None:
         self._saved_index = self.last_applied
-        self._changed: dict[str, bool] = {}
-        """The names of the changed records, each with True if the record exists after its latest change."""
+        self._changed: dict[str, str | None] = {}
+        """The latest content of each changed record, in the order of their first changes."""
+        self._maybe_garbage = 0
+        """Number of leading records in `_changed` whose database or collection may have been deleted since."""
         self._changed_terms: list[Record] = []
         self._changed_members: tuple[Record, ...] = ()
         self._writes = 0
@@ -92,24 +95,33 @@ class AppliedState:
         if entry.batch is UNSET:
             return
         changes = unpack(entry.batch.changes, self.keyspace.names_with)
+        garbage = self.keyspace.garbage.records
         self.keyspace.apply(changes)
-        self._writes += len(changes)
+        self._track(changes)
+        if self.keyspace.garbage.records > garbage:
+            self._maybe_garbage = len(self._changed)
+
+    def _track(self, changes: tuple[Change, ...]) -> None:
+        """Note the changes that were just applied, for the next snapshot."""
+        changed = self._changed
         for name, content in changes:
-            if content and content[0] == EDIT and name not in self._changed and name.startswith(KEY):
-                self.edited_bytes += len(self.keyspace.content(name) or "")
-            self._changed[name] = content is not None
-            self.changed_bytes += len(name) + len(content or "") + _FRAME_CHARACTERS
+            if content and content[0] == EDIT and name.startswith(KEY):
+                whole = self.keyspace.content(name)
+                self.edited_bytes += 0 if name in changed else len(whole or "")
+                changed[name] = whole
+            else:
+                changed[name] = content
+        self._writes += len(changes)
+        self.changed_bytes += characters_of(changes) + _FRAME_CHARACTERS * len(changes)
 
     def take_changes(self, garbage_records: int = GARBAGE_RECORDS_MIN) -> tuple[Change, ...]:
         """Return the changes that bring the last snapshot up to the applied state (Raft §7), and start tracking
         anew. They delete up to `garbage_records` records of garbage, or more if many records have changed.
         """
-        content = self.keyspace.content
-        changed = [
-            (name, content(name) if exists else None)
-            for name, exists in self._changed.items()
-            if not name.startswith(MESSAGE)
-        ]
+        for name, content in islice(self._changed.items(), self._maybe_garbage):
+            if content is not None:
+                self._changed[name] = self.keyspace.content(name)
+        changed = [change for change in self._changed.items() if not change[0].startswith(MESSAGE)]
         limit = max(garbage_records, 2 * len(self._changed))  # or garbage would pile up, also in memory
         garbage = self.keyspace.take_garbage(limit, max(GARBAGE_STEP_BYTES, 2 * self.changed_bytes))
         freed = [(name, None) for name in garbage if name not in self._changed]

@@ -126,8 +126,8 @@ EXECUTION: Final = (
     Mutant(
         name="snapshot-without-the-last-change",
         file="kvstore/store/state.py",
-        right="            for name, exists in self._changed.items()\n",
-        wrong="            for name, exists in list(self._changed.items())[:-1]\n",
+        right="for change in self._changed.items() if",
+        wrong="for change in list(self._changed.items())[:-1] if",
         bug="A snapshot lacks the last change.",
         shows="A follower that installs it, or a restarted node, lacks a record.",
     ),

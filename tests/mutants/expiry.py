@@ -64,8 +64,8 @@ EXPIRY: Final = (
     Mutant(
         name="edit-missing-from-snapshot",
         file="kvstore/store/state.py",
-        right='                self.edited_bytes += len(self.keyspace.content(name) or "")\n',
-        wrong='                self.edited_bytes += len(self.keyspace.content(name) or "")\n                continue\n',
+        right="                changed[name] = whole\n",
+        wrong="",
         bug="A string that only edits have changed is not written by the next snapshot.",
         shows="A node that restarts or installs the snapshot has the old string.",
         situation="large_strings",

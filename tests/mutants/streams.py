@@ -84,8 +84,8 @@ STREAMS: Final = (
     Mutant(
         name="stream-pending-entries-not-in-the-snapshot",
         file=_STATE,
-        right="            if not name.startswith(MESSAGE)\n",
-        wrong='            if not name.startswith(MESSAGE) and not ("/x" in name and "/p" in name)\n',
+        right="if not change[0].startswith(MESSAGE)]",
+        wrong='if not change[0].startswith(MESSAGE) and not ("/x" in change[0] and "/p" in change[0])]',
         bug="A snapshot leaves out the pending entries of streams.",
         shows="A node restarts or catches up from a snapshot, and unacknowledged entries can never be claimed.",
         situation="streams",
