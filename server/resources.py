@@ -1,4 +1,4 @@
-"""Memory management of a node: garbage collector tuning, and the default memory limit.
+"""Memory management of a node: garbage collector and allocator tuning, and the default memory limit.
 
 By default, Python's collector scans all objects many times an hour, and each scan pauses the node: 0.1 s with a million
 sorted-set members. Reference counting frees almost everything. Only reference cycles need the collector, such as an
@@ -6,8 +6,10 @@ exception with its traceback, and those are short-lived. So objects that survive
 only once an hour. The young generations keep Python's thresholds: collecting them more rarely makes writes no faster.
 """
 
+import ctypes
 import gc
 import os
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
@@ -40,6 +42,23 @@ def collect_all() -> None:
     """Collect all objects, to free the reference cycles that were frozen while they were still in use."""
     gc.unfreeze()
     collect_recent()
+
+
+_M_ARENA_MAX: Final = -8
+"""The parameter of glibc's `mallopt` for the maximum number of heaps."""
+
+
+def use_one_heap() -> None:
+    """Make all threads allocate from one heap. Call this before any thread starts.
+
+    By default, glibc gives each thread its own heap, and memory that is freed there serves no other thread. Values are
+    allocated by whichever thread loads, receives or executes them, so a node would keep the peak of each thread. The
+    GIL serializes most allocations anyway.
+    """
+    if sys.platform == "linux" and "MALLOC_ARENA_MAX" not in os.environ:
+        mallopt = getattr(ctypes.CDLL(None), "mallopt", None)  # musl has none, and only one heap
+        if mallopt is not None:
+            mallopt(_M_ARENA_MAX, 1)
 
 
 _OWN_CGROUPS: Final = Path("/proc/self/cgroup")

@@ -25,7 +25,7 @@ from server.net.tls import CA_KEY, CREDENTIALS_DIR, KEY, PASSWORD_FILE, tls_file
 from server.peers.identity import FILE, Identity, IdentityFile
 from server.peers.transport import Network
 from server.process import STOP_SIGNALS, NodeOptions, NodeProcess
-from server.resources import memory_limit
+from server.resources import memory_limit, use_one_heap
 from storage import DamageError, StorageError, WrongDirectoryError
 from storage.lock import Lock
 from storage.permissions import make_private
@@ -49,6 +49,7 @@ def main(arguments: list[str]) -> int:
     """Run `start`. Returns only if the node did not start: 2 for a logged startup error, 1 for a bug, 130 for
     Ctrl-C.
     """
+    use_one_heap()
     open_standard_streams()
     options = parser()
     try:

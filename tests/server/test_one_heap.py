@@ -1,0 +1,58 @@
+"""Memory that one thread of a node has freed serves the others."""
+
+import platform
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from benchmarks.support.nodes import ROOT, Endpoint, Nodes, free_ports
+
+pytestmark = [
+    pytest.mark.processes,
+    pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="only glibc has a heap per thread"),
+]
+
+THREAD_HEAP_BYTES = 64 * 2**20
+"""The address space that glibc reserves for the heap of a thread, and the alignment of that space."""
+
+THREADS_IN_TURN = """
+import threading
+from pathlib import Path
+from server.resources import use_one_heap
+
+def resident_mb():
+    return int(Path("/proc/self/status").read_text().partition("VmRSS:")[2].split()[0]) // 1000
+
+def work(done):
+    values = [b"x" * 100_000 for _ in range(200)]
+    del values[:-1]  # the last one keeps the heap from shrinking
+    done.set()
+    threading.Event().wait()
+
+use_one_heap()
+before = resident_mb()
+for _ in range(4):
+    done = threading.Event()
+    threading.Thread(target=work, args=(done,), daemon=True).start()
+    done.wait()
+print(resident_mb() - before)
+"""
+
+
+@pytest.fixture(autouse=True)
+def _default_allocator(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("MALLOC_ARENA_MAX", raising=False)
+
+
+def test_four_threads_that_hold_20_mb_one_after_another_reuse_the_same_memory() -> None:
+    grown_mb = int(subprocess.check_output([sys.executable, "-c", THREADS_IN_TURN], cwd=ROOT))
+    assert grown_mb < 40
+
+
+def test_no_thread_of_a_node_has_its_own_heap(tmp_path: Path) -> None:
+    with Nodes(tmp_path, [Endpoint(port=free_ports(1)[0])]) as nodes:
+        mappings = [line.split() for line in Path(f"/proc/{nodes.all[0].pid}/maps").read_text().splitlines()]
+    reserved = [[int(address, 16) for address in each[0].split("-")] for each in mappings if each[1] == "---p"]
+    assert not [end for start, end in reserved if end % THREAD_HEAP_BYTES == 0 and end - start > THREAD_HEAP_BYTES // 2]
