@@ -142,7 +142,7 @@ class Process:
         """Open the storage: in memory, or in `RAFT_DATA` with the state restored from it. Raises StorageError."""
         if not self._data:
             return MemoryStorage(), ()
-        storage = SqliteStorage.open(Path(self._data), me=self._me, cluster=self._peers)
+        storage = SqliteStorage.open(Path(self._data), me=self._me, cluster=self._peers, preloads=True)
         return storage, tuple(storage.restored())
 
     def _create_clock(self) -> LogicalClock:

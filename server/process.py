@@ -90,6 +90,9 @@ SETTINGS: Final = replace(
 overloaded.
 """
 
+RESTORED_AT_ONCE: Final = 10_000
+"""Maximum number of records or entries in one message at a restart. The keyspace loads long runs of records faster."""
+
 TRAIL_FLUSH_S: Final = 0.2
 """Maximum time in seconds that an exiting node waits for its audit trail to be flushed."""
 
@@ -150,7 +153,11 @@ class NodeProcess:
         self._process: Final = f"{identity.node}.{secrets.token_hex(4)}"
         self._peers: Final = tuple(node for node in identity.members if node != identity.node)
         self._storage: Final = TimedStorage.open(
-            options.directory, me=identity.node, cluster=self._peers, version=version_of(identity.last_configuration)
+            options.directory,
+            me=identity.node,
+            cluster=self._peers,
+            version=version_of(identity.last_configuration),
+            preloads=True,
         )
         bound = ClockBound(options.directory / identity.node)
         self._clock: Final = LogicalClock(max(time.time_ns() // 1000, bound.value), bound.reserve)
@@ -395,7 +402,7 @@ class NodeProcess:
             storage=self._storage,
             restored=(
                 Founded(configuration=self._identity.last_configuration, knows=NEWEST),
-                *self._storage.restored(whole_log=self._options.trail == "full"),
+                *self._storage.restored(RESTORED_AT_ONCE, whole_log=self._options.trail == "full"),
             ),
             storage_waits=True,
             framing=TCP,

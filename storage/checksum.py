@@ -1,7 +1,7 @@
 """A record count and an order-independent checksum over all records of a snapshot."""
 
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, Self
 
 _MODULUS: Final = 2**63
 """Modulus that keeps the checksum within a SQLite integer."""
@@ -17,6 +17,11 @@ class RecordsChecksum:
 
     records: int = 0
     checksum: int = 0
+
+    @classmethod
+    def of_squares(cls, records: int, squares: int) -> Self:
+        """Return the checksum of this number of records, given the sum of the squares of their CRCs."""
+        return cls(records, squares % _MODULUS)
 
     def add(self, *checksums: int) -> None:
         """Add records with the given checksums."""

@@ -10,6 +10,7 @@ from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Final
 
+from messages.snapshot import Record
 from storage.checksum import RecordsChecksum
 from storage.connection import (
     check_version,
@@ -21,7 +22,7 @@ from storage.connection import (
     state_of,
 )
 from storage.errors import is_damage
-from storage.rows import EntryRow, Identity, RecordRow, State, entry_from, quoted_name, record_from
+from storage.rows import EntryRow, Identity, RecordRow, State, entry_checksum, entry_from, quoted_name, record_from
 from storage.schema import ACKNOWLEDGED, DATABASE, WAL, data_files, is_named_for_a_replica
 from storage.wal import fault_in, is_fully_visible
 from storage.watermark import acknowledged
@@ -29,12 +30,12 @@ from storage.watermark import acknowledged
 _ATTEMPTS_MAX: Final = 20
 """Maximum reads of the write-ahead log. A frame that a running process is writing looks corrupt until the next read."""
 
-_SUMMED_AT_ONCE: Final = 1000
-"""Number of record checksums that are added to the combined checksum in one call."""
 
-
-def faults(directory: Path) -> Iterator[str]:
+def faults(directory: Path, loaded: list[Record] | None = None) -> Iterator[str]:
     """Yield every fault in a data directory. If the files themselves are faulty, their content is not checked.
+
+    A starting node passes `loaded`, which receives the snapshot's records, so that they are read only once. The entries
+    that the snapshot covers are then verified by their checksums, without being decoded.
 
     Raises StorageError for a foreign database, and sqlite3.Error or OSError if it cannot be read.
     """
@@ -45,7 +46,7 @@ def faults(directory: Path) -> Iterator[str]:
         try:
             with closing(connect_read_only(directory)) as connection:
                 check_version(connection, directory)
-                yield from _faults_of_database(connection, at_least)
+                yield from _faults_of_database(connection, at_least, loaded)
         except (sqlite3.Error, UnicodeDecodeError) as error:
             if not is_damage(error):
                 raise
@@ -121,7 +122,9 @@ def faults_of_end(state: State | None, at_least: int | None) -> Iterator[str]:
         )
 
 
-def _faults_of_database(connection: sqlite3.Connection, at_least: int | None) -> Iterator[str]:
+def _faults_of_database(
+    connection: sqlite3.Connection, at_least: int | None, loaded: list[Record] | None
+) -> Iterator[str]:
     """Yield the faults of all tables, read in one transaction."""
     connection.execute("BEGIN")
     for line in connection.execute("PRAGMA quick_check"):
@@ -136,8 +139,9 @@ def _faults_of_database(connection: sqlite3.Connection, at_least: int | None) ->
     yield from faults_of_end(state, at_least)
     if state is not None:
         yield from faults_of_state(state)
-    yield from faults_of_log(entry_rows(connection), state)
-    yield from faults_of_records(record_rows(connection), state)
+    decoded_after = 0 if state is None or loaded is None else state.snapshot_index
+    yield from faults_of_log(entry_rows(connection), state, decoded_after)
+    yield from faults_of_records(record_rows(connection), state, loaded)
     yield from (
         f"record {quoted_name(name)} of the snapshot is not text" for name in records_of_other_types(connection)
     )
@@ -150,8 +154,11 @@ def faults_of_state(state: State) -> Iterator[str]:
         yield f"the snapshot includes the entries up to {snapshot}, and the log goes from {first} to {last}"
 
 
-def faults_of_log(rows: Iterator[EntryRow], state: State | None) -> Iterator[str]:
-    """Yield the log's faults: bad checksums, decreasing terms, gaps and, given a `state`, entries out of range."""
+def faults_of_log(rows: Iterator[EntryRow], state: State | None, decoded_after: int = 0) -> Iterator[str]:
+    """Yield the log's faults: bad checksums, decreasing terms, gaps and, given a `state`, entries out of range.
+
+    The entries after index `decoded_after` must also be decodable.
+    """
     expected: int | None = state.first_index if state is not None else None
     term_before = state.snapshot_term if state is not None and state.snapshot_index < state.first_index else 0
     for row in rows:
@@ -162,7 +169,8 @@ def faults_of_log(rows: Iterator[EntryRow], state: State | None) -> Iterator[str
         if expected is not None and index > expected:
             yield _missing(expected, index - 1)
         expected = index + 1
-        if entry_from(row) is None:
+        is_intact = entry_from(row) is not None if index > decoded_after else entry_checksum(*row[:3]) == row[3]
+        if not is_intact:
             yield f"the checksum of entry {index} does not match"
             continue
         if term < term_before:
@@ -178,13 +186,18 @@ def _missing(first: int, last: int) -> str:
     return f"entry {first} is missing" if first == last else f"entries {first} to {last} are missing"
 
 
-def faults_of_records(rows: Iterator[RecordRow], state: State | None) -> Iterator[str]:
-    """Yield the snapshot's faults: bad checksums, misordered names, and a wrong record count or combined checksum."""
-    total = RecordsChecksum()
-    checksums: list[int] = []
+def faults_of_records(
+    rows: Iterator[RecordRow], state: State | None, loaded: list[Record] | None = None
+) -> Iterator[str]:
+    """Yield the snapshot's faults: bad checksums, misordered names, and a wrong record count or combined checksum.
+
+    The intact records are appended to `loaded`.
+    """
+    count = squares = 0
     is_whole = True
     before = ""
     for row in rows:
+        count += 1
         record = record_from(row)
         if record is None:
             yield f"the checksum of record {quoted_name(row[0])} of the snapshot does not match"
@@ -194,13 +207,11 @@ def faults_of_records(rows: Iterator[RecordRow], state: State | None) -> Iterato
             is_whole = False
         else:
             before = record[0]
-        checksums.append(row[2] if record is not None else 0)
-        if len(checksums) == _SUMMED_AT_ONCE:
-            total.add(*checksums)
-            checksums.clear()
-    total.add(*checksums)
+            squares += row[2] * row[2]
+            if loaded is not None:
+                loaded.append(record)
     if state is not None:
-        yield from _faults_of_total(total, state, is_whole=is_whole)
+        yield from _faults_of_total(RecordsChecksum.of_squares(count, squares), state, is_whole=is_whole)
 
 
 def _faults_of_total(total: RecordsChecksum, state: State, *, is_whole: bool) -> Iterator[str]:

@@ -4,29 +4,42 @@ from collections.abc import Iterator
 
 from messages.consensus import Restored, RestoredChunk
 from messages.ids import DiskId, LogIndex
-from messages.snapshot import Chunk
-from storage.row_reader import PART_BYTES_MAX, RowReader
+from messages.snapshot import Chunk, Record
+from storage.row_reader import PART_BYTES_MAX, RowReader, take_records
 from storage.rows import State
 
 
 def load_durable_state(
-    stored: RowReader, state: State, disk: DiskId, count_max: int, *, whole_log: bool = True
+    stored: RowReader,
+    state: State,
+    disk: DiskId,
+    count_max: int,
+    *,
+    whole_log: bool = True,
+    preloaded: list[Record] | None = None,
 ) -> Iterator[RestoredChunk | Restored]:
     """Yield the snapshot and log in parts of at most `count_max` records or entries. Raises StorageError.
 
-    Without `whole_log`, the entries that the snapshot covers are left out.
+    Without `whole_log`, the entries that the snapshot covers are left out. `preloaded` are the snapshot's records, if
+    they were already read and verified.
     """
     if state.snapshot_index > 0:
-        yield from _snapshot(stored, state, count_max)
+        yield from _snapshot(stored, state, count_max, preloaded)
     first = state.first_index if whole_log else LogIndex(state.snapshot_index + 1)
     yield from _log(stored, state, disk, first, count_max)
 
 
-def _snapshot(stored: RowReader, state: State, count_max: int) -> Iterator[RestoredChunk]:
+def _snapshot(
+    stored: RowReader, state: State, count_max: int, preloaded: list[Record] | None
+) -> Iterator[RestoredChunk]:
     """Yield the snapshot as one or more chunks, the last of them marked `done`."""
     offset, after, done = 0, "", False
+    rest = None if preloaded is None else iter(preloaded)
     while not done:
-        records = stored.records(after, count_max, PART_BYTES_MAX)
+        if rest is None:
+            records = stored.records(after, count_max, PART_BYTES_MAX)
+        else:
+            records = take_records(rest, count_max, PART_BYTES_MAX)
         done = offset + len(records) >= state.records
         if not records and not done:
             raise stored.records_are_missing(offset, state.records)

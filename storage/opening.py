@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from messages.ids import DiskId, NodeId
+from messages.snapshot import Record
 from storage import schema
 from storage.connection import (
     check_library,
@@ -102,15 +103,21 @@ def checkpoint(connection: sqlite3.Connection, disk_full: DiskFullDetector) -> b
 
 
 def open_directory(
-    directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, connect: Connect, version: int = schema.VERSION
+    directory: Path,
+    me: NodeId,
+    members: tuple[NodeId, ...] | None,
+    connect: Connect,
+    version: int = schema.VERSION,
+    *,
+    loaded: list[Record] | None = None,
 ) -> OpenDirectory:
     """Open the data directory of replica `me`. On failure, raise StorageError and leave existing data unchanged.
 
     `members` are the cluster's members, or None to take them from the directory, which must then exist. A new database
-    gets the schema `version`.
+    gets the schema `version`. `loaded` receives the snapshot's records as they are verified.
     """
     try:
-        return _open_directory(directory, me, members, connect, version)
+        return _open_directory(directory, me, members, connect, version, loaded=loaded)
     except StorageError:
         raise
     except (sqlite3.Error, UnicodeDecodeError) as error:
@@ -131,7 +138,13 @@ def open_directory(
 
 
 def _open_directory(
-    directory: Path, me: NodeId, members: tuple[NodeId, ...] | None, connect: Connect, version: int
+    directory: Path,
+    me: NodeId,
+    members: tuple[NodeId, ...] | None,
+    connect: Connect,
+    version: int,
+    *,
+    loaded: list[Record] | None,
 ) -> OpenDirectory:
     check_library()
     schema.make_directory(directory)
@@ -145,7 +158,7 @@ def _open_directory(
             _create(directory, identity, version)
         # Verify on a read-only connection: a writable one would delete the write-ahead log when it is closed.
         with read_ahead(directory / schema.DATABASE):
-            fault = next(faults(directory), None)
+            fault = next(faults(directory, loaded), None)
         if fault is not None:
             raise DamageError.of(directory, fault)
         if schema.WAL in schema.data_files(directory):

@@ -21,6 +21,18 @@ PART_BYTES_MAX: Final = 1_000_000
 _UNBOUNDED: Final = 2**63 - 1
 
 
+def take_records(records: Iterator[Record], count_max: int, bytes_max: int) -> tuple[Record, ...]:
+    """Take up to `count_max` of `records`, until they have `bytes_max` bytes or more."""
+    found: list[Record] = []
+    size = 0
+    for record in islice(records, count_max):
+        found.append(record)
+        size += len(record[0]) + len(record[1])
+        if size >= bytes_max:
+            break
+    return tuple(found)
+
+
 class RowReader:
     """Reads and verifies log entries and snapshot records.
 
@@ -49,15 +61,8 @@ class RowReader:
 
     def records(self, after: str, count_max: int, bytes_max: int) -> tuple[Record, ...]:
         """Return up to `count_max` records after the name `after`, of about `bytes_max` bytes, but at least one."""
-        found: list[Record] = []
-        size = 0
         with self.all_records(after) as records:
-            for record in islice(records, count_max):
-                found.append(record)
-                size += len(record[0]) + len(record[1])
-                if size >= bytes_max:
-                    break
-        return tuple(found)
+            return take_records(records, count_max, bytes_max)
 
     @contextmanager
     def all_records(self, after: str) -> Iterator[Iterator[Record]]:

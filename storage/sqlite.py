@@ -60,6 +60,8 @@ class SqliteStorage:
         self._entries_committed = 0
         self._snapshot_delay = 0
         """Number of transactions left before deferred snapshot changes are retried."""
+        self._preloaded: list[Record] | None = None
+        """The records of the snapshot as it was opened, until `restored` takes them."""
 
     @classmethod
     def open(
@@ -70,19 +72,25 @@ class SqliteStorage:
         cluster: Collection[NodeId] | None,
         connect: Connect = connect_for_writing,
         version: int = VERSION,
+        preloads: bool = False,
     ) -> Self:
         """Open or create the data of replica `me` under `directory`. `cluster` lists the members, with or without `me`.
 
         With `cluster=None`, the stored members are used; they may have been replaced since the first start. Raises
         StorageError if the directory is locked, foreign, corrupt (DamageError) or otherwise unusable.
+
+        With `preloads`, the verified snapshot stays in memory for the first call of `restored`.
         """
         members = None if cluster is None else tuple(sorted({me, *cluster}))
-        place = open_directory(directory / me, me, members, connect, version)
+        loaded: list[Record] | None = [] if preloads else None
+        place = open_directory(directory / me, me, members, connect, version, loaded=loaded)
         try:
-            return cls(place)
+            storage = cls(place)
         except StorageError:
             place.close()
             raise
+        storage._preloaded = loaded
+        return storage
 
     @property
     def members(self) -> tuple[NodeId, ...]:
@@ -105,8 +113,11 @@ class SqliteStorage:
         The snapshot's chunks come first, if any, then at least one part of the log, which carries the disk id.
         Without `whole_log`, the log starts after the snapshot, which is all that a restart needs in memory.
         """
+        state, preloaded, self._preloaded = self._transactions.durable, self._preloaded, None
+        if state.snapshot_index != self._place.state.snapshot_index:
+            preloaded = None
         return load_durable_state(
-            self._stored, self._transactions.durable, self._identity.disk, chunk, whole_log=whole_log
+            self._stored, state, self._identity.disk, chunk, whole_log=whole_log, preloaded=preloaded
         )
 
     def save_hard_state(self, term: Term, voted_for: NodeId | None) -> None:

@@ -73,7 +73,7 @@ def copied(replica: Path, to: Path) -> Path:
 def found_in(directory: Path) -> Kept | None:
     """Return what the next process restores, or None if it refuses the directory as damaged."""
     try:
-        storage = opened(directory)
+        storage = SqliteStorage.open(directory, me=ME, cluster=PEERS, preloads=True)
     except DamageError:
         return None
     with closing(storage):

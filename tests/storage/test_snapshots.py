@@ -21,17 +21,18 @@ from messages.ids import DiskId, LogIndex, Term
 from messages.snapshot import Change
 from storage import SqliteStorage
 from storage.disk_space import WAL_BYTES_MAX
+from storage.integrity import faults
 from storage.log import DROPPED_BYTES
 from storage.opening import connect_for_writing
-from storage.schema import DATABASE, PAGE_BYTES, WAL
+from storage.schema import DATABASE, PAGE_BYTES, VERSION_OF_CLUSTERS, WAL
 from storage.sqlite import SNAPSHOT_RETRY_TRANSACTIONS
 from storage.vacuum import PAGES_AT_ONCE, PAGES_FREE
-from tests.actors.samples import ME, OTHER, PEER, index, put, puts
+from tests.actors.samples import ME, OTHER, PEER, PEERS, index, put, puts
 from tests.sizes import sampled, sized
 from tests.storage.contract import Kept, Model, entries_of, joined, records_of
 from tests.storage.faulty import Connected
 from tests.storage.operations import OPERATIONS, compare, do
-from tests.storage.places import COMPACTED, IN_MEMORY, compacted, copied, found_in, opened
+from tests.storage.places import COMPACTED, IN_MEMORY, compacted, copied, found_in, kept, opened
 
 LARGE: Final = 100_000
 
@@ -487,3 +488,38 @@ def test_snapshot_step_too_large_for_one_statement_is_written_completely(tmp_pat
         storage.sync()
         assert records_of(storage, 5000) == tuple((name, "new") for name in sorted(records) if name != "v/7")
     assert found_in(tmp_path) is not None
+
+
+def test_snapshot_records_of_all_encodings_are_stored_and_replaced_in_one_step(tmp_path: Path) -> None:
+    """New and existing names take different paths, and so do ASCII, other short and long binary contents."""
+    contents = ("", "plain", "a\0b", "\xff", "é" * 2000, "a" * 2000, "123")
+    new = {f"v/{number:04}": contents[number % 7] for number in range(0, 2468, 2)}
+    mixed = {f"v/{number:04}{'é' * (number % 3 == 0)}": contents[number % 5] for number in range(2000, 3500)}
+    with closing(SqliteStorage.open(tmp_path, me=ME, cluster=PEERS, version=VERSION_OF_CLUSTERS)) as storage:
+        storage.append(puts(1, 2))
+        for last, records in enumerate((new, mixed), 1):
+            storage.save_snapshot(index(last), tuple(records.items()), index(1))
+            storage.sync()
+        assert joined(storage.restored()).records == tuple(sorted((new | mixed).items()))
+    assert list(faults(tmp_path / ME)) == []
+
+
+def test_preloaded_snapshot_is_restored_in_the_same_chunks_without_a_second_read(place: Path) -> None:
+    compacted(place)
+    with closing(opened(place)) as storage:
+        expected = tuple(storage.restored(3))
+    with closing(SqliteStorage.open(place, me=ME, cluster=PEERS, preloads=True)) as storage:
+        statements: list[str] = []
+        storage._connection.set_trace_callback(statements.append)
+        assert tuple(storage.restored(3)) == expected
+        assert not [each for each in statements if "FROM records" in each]
+        assert tuple(storage.restored(3)) == expected
+        assert [each for each in statements if "FROM records" in each], "the records should not stay in memory"
+
+
+def test_preloaded_snapshot_is_not_restored_after_a_newer_one_was_saved(place: Path) -> None:
+    kept(place)
+    with closing(SqliteStorage.open(place, me=ME, cluster=PEERS, preloads=True)) as storage:
+        storage.save_snapshot(index(3), (("v/colour", "red"),), index(1))
+        storage.sync()
+        assert ("v/colour", "red") in joined(storage.restored()).records

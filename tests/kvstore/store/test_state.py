@@ -58,3 +58,18 @@ def test_repeatedly_filled_and_deleted_data_does_not_accumulate_on_disk(forget: 
         if records.changed_records >= SNAPSHOT_RECORDS:
             saved.update(records.take_changes())
     assert sum(content is not None for content in saved.values()) < 3 * SNAPSHOT_RECORDS
+
+
+def applied(records: AppliedState, *command: str) -> None:
+    batch = BatchExecutor(records.keyspace, index=records.last_applied + 1, now_ms=1)
+    batch.execute(Call(db=0, protocol=2, arguments=command))
+    records.apply(Entry(term=1, batch=entries.Batch(changes=batch.changes, answers=())))
+
+
+@pytest.mark.parametrize("forget", ["DEL old", "FLUSHALL", "SET old 1"])
+def test_snapshot_deletes_members_that_became_garbage_and_writes_later_ones(forget: str) -> None:
+    records = AppliedState()
+    for command in ("HSET old a 1", forget, "HSET new b 2"):
+        applied(records, *command.split())
+    members = {name[-1]: content for name, content in records.take_changes() if name.startswith("m/")}
+    assert members == {"a": None, "b": "2"}
