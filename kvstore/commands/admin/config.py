@@ -45,5 +45,7 @@ def _parse(context: ExecutionContext, name: str, value: str) -> str | None:
             if ascii_lower(value) != "noeviction":
                 raise CommandError(f"{failed}only noeviction is supported, because no acknowledged write may be lost")
             return None
+        case "slowlog-log-slower-than" | "slowlog-max-len":
+            raise CommandError(f"{failed}this setting is per node: set it without settings of the whole cluster")
         case _:
             raise CommandError(f"{failed}this setting cannot be changed")

@@ -130,6 +130,10 @@ def test_the_slow_log_has_the_commands_that_waited_for_the_cluster(node: Followe
     assert (node.ask("SLOWLOG RESET"), node.ask("SLOWLOG LEN")) == ("OK", 0)
 
 
+def test_config_set_explains_that_node_and_cluster_settings_cannot_be_mixed(node):
+    assert "this setting is per node" in str(node.ask("CONFIG SET maxmemory-policy noeviction slowlog-max-len 5"))
+
+
 def test_the_slow_log_is_bounded_and_has_no_password(node: Follower) -> None:
     node.ask("CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 2")
     node.app.ask("GET a", "GET b", "GET c")
