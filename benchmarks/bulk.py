@@ -14,16 +14,18 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
-from itertools import chain
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from itertools import chain, product
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import ROOT, Endpoint, Node, free_ports
 
-SETS: Final = 100_000
+SET_LOAD: Final = ("-t", "set", "-c", "64", "-P", "16", "-r", "1000", "-d", "32")
+SET_TURNS: Final = 6
+SETS_PER_TURN: Final = 40_960
 IDLE_SHARE: Final = 0.05
 """The share of a core below which a node counts as idle."""
 
@@ -78,30 +80,44 @@ def wait_until_idle(node: Node) -> None:
         time.sleep(0.5)
 
 
-def measure(checkout: Path, members: int) -> Costs:
-    """Measure all four costs once."""
+def measure(checkouts: Sequence[Path], members: int) -> list[Costs]:
+    """Measure the costs of each checkout once. The nodes take turns, because a machine's speed may vary."""
     commands = large_commands(members)
-    with new_node(checkout) as node:
-        start_s = node.total_cpu_s
-        with node.endpoint.connect(retries=True) as client:
-            for command in commands:
+    with ExitStack() as stack:
+        nodes = [stack.enter_context(new_node(checkout)) for checkout in checkouts]
+        start_s = [node.total_cpu_s for node in nodes]
+        for command, node in product(commands, nodes):
+            with node.endpoint.connect(retries=True) as client:
                 client.execute_command(*command)
-        wait_until_idle(node)
-        member_us = 1e6 * (node.total_cpu_s - start_s) / (members * len(commands))
-        node.kill()
-        node.start()
-        node.wait_until_serving()
-        restart_s = node.total_cpu_s
-        with node.endpoint.connect() as client:
-            if (found := client.hlen("copy")) != members:
-                sys.exit(f"After the restart, the copied hash has {found} of {members} fields.")
-    with new_node(checkout) as node:
-        before_s = node.total_cpu_s
-        load = ("-t", "set", "-c", "64", "-P", "16", "-r", "1000", "-d", "32", "-n", str(SETS))
-        client_command = ("redis-benchmark", "-p", str(node.endpoint.port), *load)
-        subprocess.run(client_command, check=True, capture_output=True)  # noqa: S603 # fixed arguments
-        set_us = 1e6 * (node.total_cpu_s - before_s) / SETS
-    return Costs(member_us, restart_s, set_us, start_s)
+        for node in nodes:
+            wait_until_idle(node)
+        member_us = cpu_us_since(nodes, start_s, members * len(commands))
+        restart_s = [restart(node, members) for node in nodes]
+    with ExitStack() as stack:
+        nodes = [stack.enter_context(new_node(checkout)) for checkout in checkouts]
+        before_s = [node.total_cpu_s for node in nodes]
+        for _, node in product(range(SET_TURNS), nodes):
+            load = ("redis-benchmark", "-p", str(node.endpoint.port), "-n", str(SETS_PER_TURN), *SET_LOAD)
+            subprocess.run(load, check=True, capture_output=True)  # noqa: S603 # fixed arguments
+        set_us = cpu_us_since(nodes, before_s, SET_TURNS * SETS_PER_TURN)
+    return [Costs(*each) for each in zip(member_us, restart_s, set_us, start_s, strict=True)]
+
+
+def cpu_us_since(nodes: Sequence[Node], before_s: Sequence[float], count: int) -> list[float]:
+    """Return each node's CPU time since an earlier reading, in microseconds for each of `count` operations."""
+    return [1e6 * (node.total_cpu_s - before) / count for node, before in zip(nodes, before_s, strict=True)]
+
+
+def restart(node: Node, members: int) -> float:
+    """Kill and restart a node after the large commands, and return its CPU seconds until it serves."""
+    node.kill()
+    node.start()
+    node.wait_until_serving()
+    cpu_s = node.total_cpu_s
+    with node.endpoint.connect() as client:
+        if (found := client.hlen("copy")) != members:
+            sys.exit(f"After the restart, the copied hash has {found} of {members} fields.")
+    return cpu_s
 
 
 def main() -> int:
@@ -117,7 +133,7 @@ def main() -> int:
     for checkout in checkouts:
         with new_node(checkout):
             pass  # compiles the modules, which a first start of an installed package does not pay for
-    rounds = [[measure(checkout, options.members) for checkout in checkouts] for _ in range(options.rounds)]
+    rounds = [measure(checkouts, options.members) for _ in range(options.rounds)]
     headings = ["CPU time", "This checkout", *([] if options.against is None else [str(options.against), "Ratio"])]
     print(f"| {' | '.join(headings)} |\n{'|---' * len(headings)}|")
     for at, row in enumerate(ROWS):
