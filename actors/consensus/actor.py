@@ -227,6 +227,8 @@ class Consensus(Actor):
                 self._reply(message)
             case RequestVote():
                 self._election.handle_request_vote(message)
+                if should_campaign_early(self._core, message):
+                    self._core.restart_election_timer_short()  # the candidate may still win the third vote
             case VoteReply():
                 self._election.handle_vote_reply(message)
                 self._terms.lead_if_elected()

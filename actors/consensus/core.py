@@ -64,6 +64,10 @@ class Core:
         self.leader: NodeId | None = None
 
         self.now = Instant(0.0)
+        self.paused_at = self.resumed_at = Instant(0.0)
+        """The latest interval of `pause_min_s` or more without any message. For a leader, it means a pause."""
+        self.pause_min_s: Final = settings.election_timeout_min_ms / 2000
+        """Half an election timeout, which is longer than the interval at which replicators report heartbeats."""
         self.heard_at = Instant(0.0)
         """Time of the last contact with a valid leader. Startup counts too, because earlier contact is forgotten."""
         self.timer_epoch = 0
@@ -91,6 +95,8 @@ class Core:
 
     def note_time(self, at: Instant, *, is_current: bool = True) -> None:
         """Advance `now` to `at`. Time never goes back, although messages from different threads may be reordered."""
+        if at >= self.now + self.pause_min_s:
+            self.paused_at, self.resumed_at = self.now, at
         self.now = max(self.now, at)
         self.disk.note_time(self.now, is_current=is_current)
 

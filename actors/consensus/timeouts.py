@@ -46,7 +46,9 @@ class Timeouts:
         """
         core = self._core
         is_aborted = self._transfer.time_out()
-        if core.is_disk_stalled:
+        if core.role is Role.LEADER and self._has_resumed:
+            core.restart_election_timer(core.resumed_at)
+        elif core.is_disk_stalled:
             self._wait_for_disk()
         elif core.role is Role.FOLLOWER and (core.heard_at > core.timer_since or core.has_live_leader):
             core.restart_election_timer(core.heard_at)
@@ -75,6 +77,18 @@ class Timeouts:
             return True
         core.restart_election_timer(contact)
         return False
+
+    @property
+    def _has_resumed(self) -> bool:
+        """True if this leader was itself paused since its timer started, and had a majority until then.
+
+        Its followers and its disk have had no time to reply. If it stepped down, the heartbeats that it has just sent
+        would delay the election by another timeout. A leader without voting peers has no heartbeats to detect a pause.
+        """
+        core = self._core
+        if core.resumed_at <= core.timer_since or not core.members.voting_peers:
+            return False
+        return core.paused_at < self._leading.lease.last_contact(core.now) + core.pause_min_s
 
     @property
     def _may_be_a_pause(self) -> bool:

@@ -13,7 +13,7 @@ from actors.consensus.role import Role
 from messages.entry import Entry
 from messages.ids import NEVER, Instant, LogIndex, NodeId
 from messages.replicator import Replicate, ScheduleHeartbeat
-from messages.wire import AppendAccepted, PreVote
+from messages.wire import AppendAccepted, PreVote, RequestVote
 
 _THREE_VOTERS: Final = 3
 
@@ -128,11 +128,12 @@ class HedgedFollowing(Following):
             super()._send_when_durable(reply)
 
 
-def should_campaign_early(core: Core, message: PreVote) -> bool:
-    """Return True if the other follower of three voters has timed out with a shorter log, and so cannot win.
+def should_campaign_early(core: Core, message: PreVote | RequestVote) -> bool:
+    """Return True if the other follower of three voters has timed out with a shorter log, and so cannot get this vote.
 
-    Hedged replication leaves one follower behind, so that failover would otherwise wait for this node's timer. In a
-    larger cluster, several followers would react at once and split the vote.
+    Hedged replication leaves one follower behind, so that failover would otherwise wait for this node's timer. A paused
+    leader that resumes during an election is ahead too, and its last heartbeat makes the third voter refuse every vote
+    for an election timeout. In a larger cluster, several followers would react at once and split the vote.
     """
     if not core.settings.hedges or core.members.size != _THREE_VOTERS or core.role is not Role.FOLLOWER:
         return False

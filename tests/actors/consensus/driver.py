@@ -132,8 +132,15 @@ class Replica:
         self.tell(Inbound(peers=tuple(messages), requests=tuple(requests), at=Instant(self.now)))
 
     def passes(self, milliseconds: float) -> None:
-        """Advance the time without delivering anything."""
+        """Advance the time without delivering anything. A leader sees it pass, as it would from its heartbeats."""
         self.now += milliseconds / 1000
+        while self.role() is Role.LEADER and self.core.now + self.core.pause_min_s <= self.now:
+            self.core.now += self.core.pause_min_s / 2
+
+    def pauses(self, milliseconds: float) -> None:
+        """Advance the time in one step, as after a pause of the process."""
+        self.now += milliseconds / 1000
+        self.core.note_time(self.now)
 
     def times_out(self, *, after_ms: float = 1500) -> None:
         """Fire the election timer, with its latest epoch."""

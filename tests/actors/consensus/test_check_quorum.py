@@ -16,6 +16,26 @@ def test_leader_without_replies_steps_down_within_an_election_timeout() -> None:
     assert replica.told(B, StepDown)
 
 
+def test_leader_that_was_paused_gets_one_more_election_timeout_to_hear_a_majority() -> None:
+    replica = leader(3)
+    for role in Role.LEADER, Role.FOLLOWER:
+        replica.pauses(750)
+        replica.times_out(after_ms=0)
+        assert replica.role() is role
+
+
+def test_leader_that_was_paused_does_not_take_an_earlier_write_for_a_stalled_disk() -> None:
+    replica = leader(3)
+    replica.prompt_disk = False
+    replica.asked(put("1"))
+    replica.pauses(750)
+    replica.hears(accepted(B, term=1, match=1, at=replica.now))
+    replica.times_out(after_ms=1)
+    assert replica.role() is Role.LEADER
+    replica.times_out(after_ms=750)
+    assert replica.role() is Role.FOLLOWER
+
+
 def test_leader_that_steps_down_keeps_its_term_and_its_vote() -> None:
     """Raft §5.2: it voted for itself in this term."""
     replica = leader(3)
