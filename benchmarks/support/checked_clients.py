@@ -32,6 +32,9 @@ PAUSE_S: Final = 0.02
 SLOW_S: Final = 1.0
 """Seconds from which a request is noted although it has succeeded."""
 
+LATE_S: Final = 4.0
+"""Seconds within which a node replies, if only with an error, unless it is paused or a node is busy."""
+
 PROXY_REPLY_TIMEOUT_S: Final = 60.0
 """Socket timeout of the proxy's clients. It is above the proxy's `--timeout`, as the proxy requires."""
 
@@ -122,6 +125,8 @@ class CheckedClients:
         self.outcomes_by_route: Final = {route: Counter[Outcome]() for route in ROUTES}
         self.failures: Final[list[str]] = []
         """The errors that no fault excuses: all those through `connect` or the proxy, and every timeout."""
+        self.late: Final[list[str]] = []
+        """The requests of pinned clients that took over `LATE_S`."""
         self.increments: Final[list[Increment]] = []
         self.history: Final[list[Operation]] = []
         self.outcomes: Final[Counter[Outcome]] = Counter()
@@ -270,6 +275,8 @@ class CheckedClients:
         result = "succeeded" if error is None else f"got {type(error).__name__}({str(error)!r})"
         text = f"{what} of the {caller.route} client {caller.name} {result} after {seconds:.2f} s"
         self._note(text, seconds)
+        if caller.route == "pinned" and seconds > LATE_S:
+            self.late.append(text)
         if error is not None:
             with self._progress:
                 self.errors[" ".join(str(error).split()[:6])] += 1

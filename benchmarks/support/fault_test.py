@@ -167,11 +167,12 @@ class FaultTest:
         finally:
             stall = f"a node waited up to {stalls.stop():.2f} s for a processor or the disk"
             self._evidence.note(f"end of round {number}: {stall}")
-        found = [f"{clients.failures.pop(0)}, during: {name}" for _ in range(len(clients.failures))]
+        found, slow = (
+            [f"{texts.pop(0)}, during: {name}" for _ in range(len(texts))] for texts in (clients.failures, clients.late)
+        )
         waits_s = {route: gaps.longest_s.get(name, 0.0) for route, gaps in clients.gaps_by_route.items()}
         if (waited_s := waits_s.pop("pinned")) > GAP_S:
             found.append(f"Clients of a running node with a majority waited {waited_s:.2f} s ({stall}), during: {name}")
-        slow: list[str] = []
         for route, waited_s in waits_s.items():
             if waited_s > outage_s + SLOW_FAILOVER_S:
                 messages = found if waited_s > outage_s + FAILOVER_TIMEOUT_S else slow
