@@ -165,14 +165,18 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
     log.say(LogMessage("info", "proxy.listening", f"typed-raft {VERSION} proxy serves clients at {places}."))
 
     await stop.wait()
-    log.say(LogMessage("info", "proxy.stopping", f"Stopping: finishing the requests of {len(clients.open)} clients."))
+    log.say(LogMessage("info", "proxy.stopping", f"Stopping: finishing the requests of {_counted(clients)}."))
     for server in servers:
         server.close()
     try:
         await asyncio.wait_for(clients.drain(), DRAIN_S)
     except TimeoutError:
-        text = f"{len(clients.open)} clients did not finish within {DRAIN_S:g} s."
+        text = f"{_counted(clients)} did not finish within {DRAIN_S:g} s."
         log.say(LogMessage("warning", "proxy.drain_failed", text))
+
+
+def _counted(clients: Clients) -> str:
+    return "1 client" if len(clients.open) == 1 else f"{len(clients.open)} clients"
 
 
 async def _serve(

@@ -26,6 +26,8 @@ REQUEST_OVERHEAD_BYTES: Final = 300
 """Estimated memory of a parsed request, beyond its encoded size."""
 LINGER_S: Final = 5.0
 """Seconds for which input is discarded after a protocol error. A client that is reset would not read the error."""
+FREEING_S: Final = 1.0
+"""Seconds after which a stopping proxy no longer waits for a node only to free sessions. They expire anyway."""
 TICK_S: Final = 0.1
 TIMED_OUT_TICKS: Final = 4
 """Ticks without progress after which a client that disconnects counts as timed out. Ticks are counted instead of
@@ -128,12 +130,15 @@ class Clients:
             self._drained.set()
 
     async def drain(self) -> None:
-        """Close each connection after its last reply, and return when all have freed their sessions."""
+        """Close each connection after its last reply, and return when all have freed or left their sessions."""
         self.is_draining = True
         for client in tuple(self.open):
             client.on_progress()
-        if self.open:
-            await self._drained.wait()
+        while self.open:
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._drained.wait(), FREEING_S)
+            for client in tuple(self.open):
+                client.leave_session()
 
 
 class Client(asyncio.Protocol):
@@ -269,6 +274,11 @@ class Client(asyncio.Protocol):
         """Move a new connection on from a node that another connection has seen fail."""
         if self._core.requests and not self._core.is_authenticated and self._core.address == address:
             self._driver.on_loss("no reply in time")
+
+    def leave_session(self) -> None:
+        """Stop looking for a node if nothing but freeing the session remains to be done."""
+        if not self._is_connected and not self._core.requests and self._core.is_in_outage:
+            self.abort()
 
     def pause_writing(self) -> None:
         """Stop reading from the node while the client does not read."""

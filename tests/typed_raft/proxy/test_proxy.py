@@ -169,6 +169,15 @@ def test_proxy_shuts_down_gracefully_on_sighup_as_on_sigterm(single) -> None:
         wait_until(lambda: "Stopping: finishing the requests" in proxy.log)
 
 
+def test_proxy_that_is_stopped_without_any_node_does_not_wait_to_free_the_session_of_an_idle_client() -> None:
+    with LocalCluster(1) as cluster, LocalProxy(cluster.addresses) as proxy, client_of(proxy) as client:
+        client.incr("a")
+        cluster.leader().kill()
+        assert proxy.stop() == 0
+        assert "Stopping: finishing the requests of 1 client." in proxy.log
+        assert "did not finish" not in proxy.log
+
+
 def test_proxy_reports_an_unreachable_cluster_in_its_reply_its_log_and_its_readiness_probe() -> None:
     node, port = free_ports(2)
     with LocalProxy([f"127.0.0.1:{node}"], ("--timeout", "1s", "--metrics", f"127.0.0.1:{port}")) as proxy:
