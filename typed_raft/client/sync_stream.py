@@ -229,7 +229,10 @@ class SyncStream(Stream):
         try:
             sockets.node = self._opener(address, max(self.core.deadline - time.monotonic(), 0.001))
         except (OSError, UnicodeError, redis.ConnectionError) as error:
-            self.core.disconnected(describe(error), time.monotonic())
+            if (now := time.monotonic()) >= self.core.deadline:
+                self.core.tick(now)  # the node counts as silent, so the next attempts get more time
+            else:
+                self.core.disconnected(describe(error), now)
         else:
             sockets.node.setblocking(False)
             self.core.received(b"", time.monotonic())  # the time of the handshake was no silence
