@@ -165,7 +165,7 @@ class FaultTest:
             outage_s = time.monotonic() - began if kind in _WITHOUT_MAJORITY else 0.0
             clients.reset_failover_clients()
         finally:
-            stall = f"a node waited up to {stalls.stop():.2f} s for a processor or the disk"
+            stall = f"longest stall of a node: {stalls.stop():.2f} s, summed over its threads"
             self._evidence.note(f"end of round {number}: {stall}")
         found, slow = (
             [f"{texts.pop(0)}, during: {name}" for _ in range(len(texts))] for texts in (clients.failures, clients.late)
