@@ -77,7 +77,7 @@ docs-serve: $(DOCS_TOOLS) ## serve that site at http://127.0.0.1:8000/, and rebu
 
 docs-types: environment .docs/.complete ## mypy over the site's hooks, which import from the environment .docs
 	$(IN_ENVIRONMENT) -m mypy --config-file mypy.ini --python-executable .docs/bin/python --cache-dir .docs/mypy \
-		tools/site/hooks.py
+		$(wildcard tools/site/*.py)
 
 .docs/.complete: tools/site/requirements.lock tools/make-environment $(shell [ -e .docs/bin/python ] || echo remake)
 	@tools/make-environment '$(PYTHON)' .docs $<

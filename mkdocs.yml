@@ -87,20 +87,23 @@ markdown_extensions:
   - toc:
       permalink: true
       slugify: !!python/object/apply:pymdownx.slugs.slugify { kwds: { case: lower } } # the anchors of GitHub
-  - pymdownx.highlight
+  - pymdownx.highlight:
+      pygments_lang_class: true
   - pymdownx.superfences:
       custom_fences:
         - { name: mermaid, class: mermaid, format: !!python/name:pymdownx.superfences.fence_code_format "" }
 
 plugins:
-  - search
+  - search:
+      separator: '[\s\-,:!=\[\]()"`/]+|\.(?!\d)' # so that `Lock` finds `typed_raft.Lock`
   - offline
   - mkdocstrings:
       handlers:
         python:
           paths: [.]
           options:
-            preload_modules: [actors, audit, messages, util]
+            preload_modules: [actors, audit, kvstore, linearizability, messages, util]
+            extensions: [tools/site/api.py]
             heading_level: 1
             show_root_heading: true
             show_root_members_full_path: false
@@ -109,9 +112,10 @@ plugins:
             show_symbol_type_heading: true
             show_symbol_type_toc: true
             filters: public
-            inherited_members: true
+            members_order: [__all__, source]
+            group_by_category: false
             merge_init_into_class: true
             separate_signature: true
             show_signature_annotations: true
             signature_crossrefs: true
-            line_length: 80
+            line_length: 100

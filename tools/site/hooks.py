@@ -6,6 +6,7 @@ API reference, and the scripts that the theme would otherwise load from a CDN.
 
 import posixpath
 import re
+import textwrap
 from pathlib import Path
 from typing import Final
 
@@ -44,6 +45,9 @@ _CODE_OR_LINK: Final = re.compile(
     re.MULTILINE | re.DOTALL,
 )
 """A relative link. Code matches too, without a `path`, so that what looks like a link inside it is skipped."""
+_CODE_OR_LIST_ITEM: Final = re.compile(
+    r"^(?P<fence>`{3,})(?s:.*?)^(?P=fence)$|^(?:- |\d\. ).*\n(?P<body>(?:\n* +.*\n)+)", re.MULTILINE
+)
 
 _log: Final = get_plugin_logger("site")
 
@@ -66,7 +70,7 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
         pages[path] = File.generated(config, uri, abs_src_path=str(root / path))
         files.append(pages[path])
     for path, file in pages.items():
-        file.content_string = _with_site_links(file, path, files, config)
+        file.content_string = _with_lists_indented(_with_site_links(file, path, files, config))
     for module in re.findall(r"'api/([\w.]+)\.md'", str(config.nav)):
         files.append(File.generated(config, f"api/{module}.md", content=f"::: {module}\n"))
     files.append(File.generated(config, "assets/site.css", abs_src_path=str(_HERE / "site.css")))
@@ -104,6 +108,18 @@ def _with_site_links(page: File, page_path: str, files: Files, config: MkDocsCon
         return f"]({posixpath.relpath(uri, posixpath.dirname(page.src_uri) or '.')}{found['anchor'] or ''})"
 
     return _CODE_OR_LINK.sub(rewrite, page.content_string)
+
+
+def _with_lists_indented(text: str) -> str:
+    """Indent the body of each list item by four spaces, as Python-Markdown needs; GitHub aligns it with the text."""
+
+    def indent(found: re.Match[str]) -> str:
+        if found["body"] is None:
+            return found[0]
+        body = _with_lists_indented(textwrap.dedent(found["body"]))
+        return found[0].removesuffix(found["body"]) + textwrap.indent(body, "    ")
+
+    return _CODE_OR_LIST_ITEM.sub(indent, text)
 
 
 def _source_page(root: Path, path: str) -> str:
