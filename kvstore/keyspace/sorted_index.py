@@ -236,7 +236,8 @@ def sorted_in_runs(items: Iterator[_Sortable]) -> Iterator[_Sortable]:
 
 def encode_score(score: float) -> str:
     """Encode a score as eight characters whose string order equals the numeric order; they start a sort key."""
-    negated = _NUMBER.pack(-score)  # a positive score gets its sign bit set, and a negative one all bits inverted
+    # A positive score gets its sign bit set, and a negative one all bits inverted. `-score` would miss the integer 0.
+    negated = _NUMBER.pack(-1.0 * score)
     return (negated if negated[0] & _SIGN else _NUMBER.pack(score).translate(_INVERTED)).decode("latin-1")
 
 
