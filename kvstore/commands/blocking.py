@@ -16,8 +16,6 @@ from kvstore.keyspace.records import LIST, SORTED_SET
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
 
-_NO_TIMEOUT: Final = "0"
-
 
 def _block(context: ExecutionContext, blocked: BlockedCommand) -> Outcome:
     context.blocked = blocked
@@ -33,7 +31,7 @@ def pop(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         if collection.value is not None:
             words, changes = lists.pop_elements(collection, 1, is_left=ascii_lower(name) == "blpop")
             return replies.array([replies.bulk(key), replies.bulk(words[0])]), changes
-    return _block(context, BlockedCommand(arguments, tuple(keys), LIST, (name,), (_NO_TIMEOUT,)))
+    return _block(context, BlockedCommand(arguments, tuple(keys), LIST))
 
 
 def zpop(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -45,17 +43,17 @@ def zpop(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         if collection.value is not None:
             pairs, changes = sorted_sets.pop_members(collection, 1, is_greatest=ascii_lower(name) == "bzpopmax")
             return replies.array([replies.bulk(key), *sorted_sets.encode_pair(pairs[0], context.protocol)]), changes
-    return _block(context, BlockedCommand(arguments, tuple(keys), SORTED_SET, (name,), (_NO_TIMEOUT,)))
+    return _block(context, BlockedCommand(arguments, tuple(keys), SORTED_SET))
 
 
 def move(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """BLMOVE source destination LEFT | RIGHT LEFT | RIGHT timeout, and BRPOPLPUSH source destination timeout."""
-    name, source, *rest, timeout = arguments
+    _, source, *rest, timeout = arguments
     lists.parse_directions(rest[1:])
     blocking.parse_timeout_ms(timeout)
     if collections.for_update(context, source, LIST).value is not None:
         return lists.move(context, arguments[:-1])
-    _block(context, BlockedCommand(arguments, (source,), LIST, (name,), (*rest, _NO_TIMEOUT)))
+    _block(context, BlockedCommand(arguments, (source,), LIST))
     return replies.null(context.protocol), UNCHANGED
 
 
@@ -63,15 +61,12 @@ def mpop(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """BLMPOP timeout numkeys key [key ...] LEFT | RIGHT [COUNT count], and BZMPOP with MIN | MAX."""
     name, timeout, *rest = arguments
     is_list = ascii_lower(name) == "blmpop"
-    keys, where, count = collections.parse_mpop(tuple(rest), lists.ENDS if is_list else sorted_sets.ENDS)
+    keys, _, _ = collections.parse_mpop(tuple(rest), lists.ENDS if is_list else sorted_sets.ENDS)
     blocking.parse_timeout_ms(timeout)
     reply, changes = (lists.lmpop if is_list else sorted_sets.zmpop)(context, (name, *rest))
     if reply != replies.null_array(context.protocol):
         return reply, changes
-    again = (where, "COUNT", str(count))
-    return _block(
-        context, BlockedCommand(arguments, keys, LIST if is_list else SORTED_SET, (name, _NO_TIMEOUT, "1"), again)
-    )
+    return _block(context, BlockedCommand(arguments, keys, LIST if is_list else SORTED_SET))
 
 
 _CATEGORY: Final = "blocking"

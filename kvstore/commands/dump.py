@@ -63,11 +63,12 @@ def restore(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     if ttl_ms < 0:
         raise CommandError("ERR Invalid TTL value, must be >= 0")
     value = _parse_payload(payload)
+    members = _members(value)
     start_ms = 0 if options.is_absolute else context.now_ms + context.uncertainty_ms
     expires_at_ms = min(start_ms + ttl_ms, INTEGER_MAX) if ttl_ms else None
     if expires_at_ms is not None and expires_at_ms <= context.now_ms:
         return OK, [context.remove(key)] if exists else UNCHANGED
-    return OK, _changes(context, key, value, expires_at_ms)
+    return OK, _changes(context, key, value, members, expires_at_ms)
 
 
 def _parse_options(words: list[str]) -> _Options:
@@ -113,14 +114,23 @@ def _parse_payload(payload: str) -> Value:
     return value._replace(items=items)
 
 
-def _changes(context: ExecutionContext, key: str, value: Value, expires_at_ms: int | None) -> list[Change]:
-    """Return the changes that overwrite a key with `value`."""
+def _members(value: Value) -> dict[str, str]:
+    """Return the records of a collection's members; raises `CommandError` if a member occurs twice."""
     if value.type == "string":
-        return [context.put(key, data, expires_at_ms=expires_at_ms) for (data,) in value.items]
+        return {}
     records = list(_bounded(conversion.members_of(value), WRITE_TOO_LARGE, _MEMBER_BYTES_MIN))
     members = dict(each for each in records)
     if len(members) < len(records):
         raise CommandError(_BAD_DATA)
+    return members
+
+
+def _changes(
+    context: ExecutionContext, key: str, value: Value, members: dict[str, str], expires_at_ms: int | None
+) -> list[Change]:
+    """Return the changes that overwrite a key with `value`, which has these `members`."""
+    if value.type == "string":
+        return [context.put(key, data, expires_at_ms=expires_at_ms) for (data,) in value.items]
     expiries = {item[0]: int(item[2]) for item in value.items if len(item) == 3} if value.type == "hash" else {}
     for field in [field for field, end in expiries.items() if end <= context.now_ms]:
         del members[field], expiries[field]

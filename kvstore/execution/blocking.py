@@ -6,7 +6,6 @@ from typing import Final, NamedTuple
 
 from kvstore.execution import scores
 from kvstore.execution.errors import CommandError
-from kvstore.keyspace.records import STREAM
 from kvstore.resp.text import ascii_lower, integer
 
 _TIMEOUT_MS_MAX: Final = 2**52
@@ -23,26 +22,20 @@ RESOLVED: Final = "+RESOLVED "
 
 
 class BlockedCommand(NamedTuple):
-    """A blocked command, to be executed again for one of its keys as soon as that key holds a value of `type`.
+    """A blocked command, to be executed again as soon as one of its keys holds a value of `type`.
 
-    A stream must also have new entries.
+    A stream must also have new entries. As in Redis 7.2, it then looks at all its keys again, in their order.
     """
 
     arguments: tuple[str, ...]
     keys: tuple[str, ...]
     type: str
-    before_key: tuple[str, ...] = ()
-    after_key: tuple[str, ...] = ()
     after: Mapping[str, int] = {}
     """For XREAD, the ID after which it reads each key."""
     group: str | None = None
     """For XREADGROUP, its consumer group."""
     resolved: tuple[str, ...] = ()
     """For an XREAD with `$`, its explicit IDs. Such a command gets the reply `RESOLVED` instead of blocking."""
-
-    def on(self, key: str) -> tuple[str, ...]:
-        """Return the command's arguments with `key` as the only key; a stream read keeps all its keys."""
-        return (*self.before_key, key, *self.after_key) if self.type != STREAM else self.arguments
 
 
 def stream_options(arguments: tuple[str, ...]) -> Iterator[tuple[str, int]]:

@@ -394,12 +394,11 @@ def client_setname(connection: Connection, arguments: tuple[str, ...]) -> str:
 
 def client_setinfo(connection: Connection, arguments: tuple[str, ...]) -> str:
     """Handle CLIENT SETINFO LIB-NAME name and CLIENT SETINFO LIB-VER version."""
-    option = ascii_lower(arguments[2])
-    match option:
+    match ascii_lower(arguments[2]):
         case "lib-name":
-            connection.library = _printable(arguments[3], option)
+            connection.library = _printable(arguments[3], arguments[2])
         case "lib-ver":
-            connection.library_version = _printable(arguments[3], option)
+            connection.library_version = _printable(arguments[3], arguments[2])
         case _:
             raise CommandError(f"ERR Unrecognized option '{arguments[2]}'")
     return OK

@@ -126,11 +126,12 @@ class BlockedClients(Generic[ClientId]):
                 is_ready = _has_entries(batch, db, key, waits, exhausted) if is_stream_read else waits.type == type_
                 if not is_ready or not is_reachable(client_id):
                     continue
-                # One stream entry can go to any number of readers, so their work is bounded too.
-                if not has_capacity() or (is_stream_read and self._served and batch.work >= BATCH_WORK):
+                # One stream entry can go to any number of readers, and a command can have any number of keys.
+                is_costly = is_stream_read or len(waits.keys) > 1
+                if not has_capacity() or (is_costly and self._served and batch.work >= BATCH_WORK):
                     ready.appendleft((db, key))
                     return
-                reply = batch.execute(replace(call, arguments=waits.on(key)))
+                reply = batch.execute(replace(call, arguments=waits.arguments))
                 self._served[client_id] = waiting
                 self.leave(client_id)
                 yield client_id, reply

@@ -88,12 +88,13 @@ def _differ_by_time_alone(words: tuple[str, ...], mine: Reply, theirs: Reply) ->
     return bool(abs(int(mine[1]) - int(theirs[1])) <= allowed)
 
 
-def compare(real: Real, calls: list[tuple[str, ...]], protocol: str, together: int = 25) -> None:
+def compare(real: Real, calls: list[tuple[str, ...]], protocol: str, together: int = 25, *, is_long=False) -> None:
     """Send both servers the same calls and compare the replies. Ours executes at most `together` calls per batch."""
     ours = Ours(together=together)
     real.reset()
     data = b"".join(request(*words) for words in [("HELLO", protocol), *calls])
-    expected, answered = replies(real.ask(data))[1:], replies(ours.ask(data))[1:]
+    ask = real.ask_and_quit if is_long else real.ask
+    expected, answered = replies(ask(data))[1:], replies(ours.ask(data))[1:]
     assert len(answered) == len(expected)
     queued: list[tuple[str, ...]] = []
     for number, (words, theirs, mine) in enumerate(zip(calls, expected, answered, strict=False)):

@@ -104,6 +104,13 @@ class Real:
         self._socket.shutdown(socket.SHUT_WR)
         return b"".join(iter(lambda: self._socket.recv(2**20), b""))
 
+    def ask_and_quit(self, data: bytes) -> bytes:
+        """Like `ask`, for replies of over 64 kB: Redis drops what it has not yet sent when a client half-closes."""
+        self.close()
+        self._connect()
+        self._socket.sendall(data + request("QUIT"))
+        return b"".join(iter(lambda: self._socket.recv(2**20), b"")).removesuffix(b"+OK\r\n")
+
 
 class Ours:
     """The interface of `Real`, built from our session, executor and keyspace."""
@@ -140,6 +147,12 @@ class Ours:
         return self.session.outgoing()
 
 
+def _is_listening(path: Path) -> bool:
+    """The socket's file exists a moment before the server accepts connections."""
+    with socket.socket(socket.AF_UNIX) as probe:
+        return probe.connect_ex(str(path)) == 0
+
+
 def started(folder: Path, *options: str) -> Iterator[Path]:
     """Run a Redis server on a Unix socket in `folder`, without a TCP port or persistence."""
     assert SERVER is not None
@@ -148,7 +161,7 @@ def started(folder: Path, *options: str) -> Iterator[Path]:
     with subprocess.Popen(command, stdout=subprocess.DEVNULL) as server:
         try:
             deadline = time.monotonic() + _LIMIT_S
-            while not path.exists():
+            while not _is_listening(path):
                 assert time.monotonic() < deadline, "redis-server did not open its socket"
                 time.sleep(0.01)
             yield path

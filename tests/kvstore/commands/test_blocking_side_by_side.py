@@ -18,7 +18,7 @@ from kvstore.session.session import Session
 from kvstore.session.subscriptions import Subscriptions
 from kvstore.store.blocked_clients import BlockedClients
 from tests.kvstore.commands.comparing import COMMANDS_IN_ALL
-from tests.kvstore.commands.reference import Real, request
+from tests.kvstore.commands.reference import VERSION, Real, needs_redis, request
 from tests.kvstore.commands.strategies_lists import SIDES
 from tests.sizes import sized
 from tests.speed import WITH_FIXTURES
@@ -130,7 +130,8 @@ class OurClients:
 KEYS = st.sampled_from(["a", "b", "c"])
 WORDS = st.sampled_from(["1", "2", "3"])
 TIMEOUTS = st.sampled_from(["0", "0", "0", "0.0", "100", "-1", "x"])
-FEW = st.lists(KEYS, min_size=1, max_size=2)
+FEW = st.lists(KEYS, min_size=1, max_size=2 if VERSION >= (7, 2) else 1)
+"""Redis 7.0 serves a blocked command from the key that woke it, without looking at its other keys again."""
 
 
 def on(name: str, *parts: st.SearchStrategy[object]) -> st.SearchStrategy[tuple[str, ...]]:
@@ -199,6 +200,31 @@ def test_blocked_clients_are_served_as_in_redis(real: Real, protocol: str, steps
 )
 def test_subscribers_receive_the_same_messages_as_in_redis(real: Real, protocol: str, steps: list[Step]) -> None:
     compare(real, protocol, steps)
+
+
+BOTH_PUSHED = [("MULTI",), ("RPUSH", "a", "1"), ("RPUSH", "b", "2"), ("EXEC",)]
+BOTH_ADDED = [("MULTI",), ("ZADD", "a", "1", "1"), ("ZADD", "b", "2", "2"), ("EXEC",)]
+WOKEN_BY_THE_SECOND_KEY = [
+    (("BLPOP", "b", "a", "0"), BOTH_PUSHED, b"*2\r\n$1\r\nb\r\n"),
+    (("BLMPOP", "0", "2", "b", "a", "LEFT"), BOTH_PUSHED, b"*2\r\n$1\r\nb\r\n"),
+    (("BZPOPMIN", "b", "a", "0"), BOTH_ADDED, b"*3\r\n$1\r\nb\r\n"),
+    (("BZMPOP", "0", "2", "b", "a", "MIN"), BOTH_ADDED, b"*2\r\n$1\r\nb\r\n"),
+    (("BLPOP", "b", "a", "0"), [("SET", "b", "1"), ("RPUSH", "a", "1")], b"-WRONGTYPE"),
+]
+"""A blocked command, the calls of another client, and the start of the blocked command's reply."""
+
+
+@pytest.mark.parametrize(("blocked", "calls", "start"), WOKEN_BY_THE_SECOND_KEY)
+def test_woken_command_looks_at_all_its_keys_in_order(blocked, calls, start) -> None:
+    ours = OurClients()
+    assert ours.ask(0, request(*blocked))[0] == b""
+    assert ours.ask(1, b"".join(request(*words) for words in calls))[0].startswith(start)
+
+
+@needs_redis(7, 2)
+@pytest.mark.parametrize(("blocked", "calls"), [case[:2] for case in WOKEN_BY_THE_SECOND_KEY])
+def test_woken_commands_with_several_keys_are_served_as_in_redis(real: Real, blocked, calls) -> None:
+    compare(real, "2", [(0, [blocked]), (2, [blocked]), (3, [("BLPOP", "a", "0")]), (1, calls)])
 
 
 UNORDERED = [[("UNSUBSCRIBE",)], [("PUNSUBSCRIBE",)]]

@@ -67,6 +67,12 @@ def test_a_foreign_or_corrupt_hyperloglog_is_treated_as_in_redis(real: Real, val
 
 
 @pytest.mark.processes
+def test_geo_search_finds_members_in_the_cell_that_starts_at_score_0(real: Real) -> None:
+    search = ("GEOSEARCH", "a", "FROMLONLAT", "-120", "-40", "BYRADIUS", "4000", "km")
+    compare(real, [("GEOADD", "a", "-121", "-39", "southwest"), search], "2")
+
+
+@pytest.mark.processes
 def test_geo_searches_over_many_members_match_redis(real: Real) -> None:
     rng = Random(1)
 
@@ -78,7 +84,7 @@ def test_geo_searches_over_many_members_match_redis(real: Real) -> None:
         width, height = (repr(10 ** rng.uniform(2, 4.3)) for _ in range(2))
         shape = rng.choice([("BYRADIUS", width), ("BYBOX", width, height)])
         calls.append(("GEOSEARCH", "a", "FROMLONLAT", *position(), *shape, "km"))
-    compare(real, calls, "2")
+    compare(real, calls, "2", is_long=True)
 
 
 @pytest.mark.processes

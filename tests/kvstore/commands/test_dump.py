@@ -75,6 +75,15 @@ def test_expired_fields_are_not_restored():
     assert ask(ours, "EXISTS", "k") == b"0"
 
 
+@pytest.mark.parametrize("ttl", ["0", "1"], ids=["no expiry", "expired"])
+def test_restore_refuses_a_repeated_member_and_keeps_the_key(ttl):
+    ours = Ours()
+    ask(ours, "SET", "k", "old")
+    payload = seal_payload(b"\x02\x02\x01a\x01a")
+    assert ask(ours, "RESTORE", "k", ttl, payload, "ABSTTL", "REPLACE") == b"ERR Bad data format"
+    assert ask(ours, "GET", "k") == b"old"
+
+
 def test_restore_refuses_a_value_beyond_a_size_limit(monkeypatch):
     ours = Ours()
     assert b"member of 65,537 bytes" in restore(ours, "set", [("x" * 65_537,)])

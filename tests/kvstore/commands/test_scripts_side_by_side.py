@@ -33,8 +33,8 @@ def without_details(reply: Reply) -> Reply:
 
 
 LOOK = [
-    ("DBSIZE",),
     *((look, key) for key in ["a", "b", "c", "\xff\0", "k 1"] for look in ("GET", "HGETALL", "SMEMBERS")),
+    ("DBSIZE",),  # last, because Redis counts an expired key until it is read
 ]
 
 

@@ -112,7 +112,7 @@ def test_requests_before_a_protocol_error_are_still_executed() -> None:
 def test_client_setinfo_validates_and_stores_the_library_name() -> None:
     connection = session(address="10.0.0.1:5000")
     assert talk(connection, "CLIENT", "SETINFO", "LIB-NAME", "redis-py") == b"+OK\r\n"
-    assert talk(connection, "CLIENT", "SETINFO", "LIB-VER", "8.0 1").startswith(b"-ERR lib-ver cannot contain spaces")
+    assert talk(connection, "CLIENT", "SETINFO", "LIB-VER", "8.0 1").startswith(b"-ERR LIB-VER cannot contain spaces")
     assert connection.client_fields()["addr"] == "10.0.0.1:5000"
     assert [connection.client_fields()[name] for name in ("lib-name", "lib-ver")] == ["redis-py", ""]
 
