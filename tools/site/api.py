@@ -20,7 +20,7 @@ class PublicApi(griffe.Extension):
         # At run time this name is both the decorator and the module of the command line.
         pkg.members["command"] = griffe.Alias("command", f"{PACKAGE}.objects.replicated.command", parent=pkg)
         for module in (pkg, *(each for each in pkg.members.values() if isinstance(each, griffe.Module))):
-            module.exports = sorted(module.exports or (), key=lambda name: _rank(module[str(name)]))  # noqa: B023
+            module.exports = sorted(module.exports or (), key=lambda name: _rank(module[str(name)]))
             for member in _public(module):
                 _tidy(member)
 
