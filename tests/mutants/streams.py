@@ -97,10 +97,9 @@ STREAMS: Final = (
         wrong="                if False:\n",
         also=(
             Edit(
-                file="kvstore/execution/blocking.py",
-                right="if self.type != STREAM else self.arguments\n",
-                wrong="if self.type != STREAM else (\n"
-                "            *self.arguments[: len(self.arguments) - len(self.resolved)], *self.resolved)\n",
+                file="kvstore/store/blocked_clients.py",
+                right="arguments=waits.arguments)",
+                wrong="arguments=(*waits.arguments[: len(waits.arguments) - len(waits.resolved)], *waits.resolved))",
             ),
         ),
         bug="Only the leader knows the ID that the `$` of a blocked XREAD stands for.",
