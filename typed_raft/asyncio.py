@@ -106,7 +106,7 @@ class _Tasks:
 
 
 class Lease:
-    """A held lock or leadership, which a task renews.
+    """A held lock or leadership, which a task renews. Get one from `Lock.acquire` or `Election.campaign`.
 
     It is released at the end of its `async with` block, when it is garbage-collected, when its client is closed, and at
     the end of `asyncio.run`. In a forked child it counts as lost, and releasing it has no effect on the parent.
@@ -183,6 +183,7 @@ class Lock:
         return await read_waiters(self._runtime, self._name)
 
     async def __aenter__(self) -> Lease:
+        """Acquire the lock without a timeout. The end of the block releases it."""
         self._blocks.check_not_entered(asyncio.current_task())
         lease = await self.acquire()
         return self._blocks.enter(asyncio.current_task(), await lease.__aenter__())
@@ -231,7 +232,10 @@ class Election:
 
 
 class EphemeralKey:
-    """A key that a task renews, and writes again if it has expired. It is released in the same cases as a `Lease`."""
+    """A key that a task renews, and writes again if it has expired. Get one from `ephemeral`.
+
+    It is released in the same cases as a `Lease`.
+    """
 
     def __init__(self, registration: Registration) -> None:
         self._registration: Final = registration

@@ -1,3 +1,4 @@
 """The version of this release."""
 
 VERSION = "0.3.0"
+"""The version of this release, as `MAJOR.MINOR.PATCH`."""

@@ -126,4 +126,4 @@ def _source_page(root: Path, path: str) -> str:
     """A page that shows a file of the repository, with a button to copy it."""
     language = _LANGUAGES.get(Path(path).suffix or Path(path).name, "text")
     text = (root / path).read_text("utf-8").rstrip("\n")
-    return f"---\nsearch:\n  exclude: true\n---\n\n# `{path}`\n\n``````{language}\n{text}\n``````\n"
+    return f"---\nhide: [toc]\nsearch:\n  exclude: true\n---\n\n# `{path}`\n\n``````{language}\n{text}\n``````\n"

@@ -16,6 +16,7 @@ class Change(Generic[AnyStr]):
     type: KeyType | None
     """None if the key was deleted, flushed or has expired."""
     expires_at_ms: int | None = None
+    """The expiry time in Unix milliseconds; None if the key has no TTL."""
     value: AnyStr | None = None
     """The new value of a string."""
     members: Mapping[AnyStr, AnyStr | list[AnyStr] | None] = field(default_factory=dict)
@@ -27,7 +28,9 @@ class Item(Generic[AnyStr]):
 
     def __init__(self, key_type: KeyType) -> None:
         self.type: KeyType = key_type
+        """The type of the key, as `TYPE` names it."""
         self.expires_at_ms: int | None = None
+        """The expiry time in Unix milliseconds; None if the key has no TTL."""
         self._string: AnyStr | None = None
         self._members: dict[AnyStr, Any] = {}
 

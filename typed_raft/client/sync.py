@@ -124,7 +124,7 @@ class _Threads:
 
 
 class Lease:
-    """A held lock or leadership, which a thread renews.
+    """A held lock or leadership, which a thread renews. Get one from `Lock.acquire` or `Election.campaign`.
 
     It is released at the end of its `with` block, when it is garbage-collected, when its client is closed, and when the
     process exits normally. In a forked child it counts as lost, and releasing it has no effect on the parent.
@@ -206,6 +206,7 @@ class Lock:
         return run_blocking(read_waiters(self._runtime, self._name))
 
     def __enter__(self) -> Lease:
+        """Acquire the lock without a timeout. The end of the block releases it."""
         self._blocks.check_not_entered(threading.get_ident())
         return self._blocks.enter(threading.get_ident(), self.acquire().__enter__())
 
@@ -253,7 +254,10 @@ class Election:
 
 
 class EphemeralKey:
-    """A key that a thread renews, and writes again if it has expired. It is released in the same cases as a `Lease`."""
+    """A key that a thread renews, and writes again if it has expired. Get one from `ephemeral`.
+
+    It is released in the same cases as a `Lease`.
+    """
 
     def __init__(self, registration: Registration) -> None:
         self._registration: Final = registration

@@ -213,6 +213,8 @@ def connect(
 ) -> redis.Redis:
     """Return a redis-py client that fails over between the nodes, and executes each request exactly once.
 
+    `addresses` names one or more nodes as `host:port`, in a list or separated by commas.
+
     A request waits for as long as its node is working on it, and up to `failover_timeout_s` for a node with a majority.
     Then it raises UnavailableError if it was not executed, and UnknownOutcomeError if it may have been. `timeout_s`
     limits the wait for a reply from a node before 0.3.0, which does not show that it is working. `options` are those of

@@ -41,7 +41,7 @@ class LocalNode:
 
     def __init__(self, cluster: "LocalCluster", directory: Path, port: int, listening: int) -> None:
         self.host: Final[str] = HOST
-        self.port: Final = port
+        self.port: Final[int] = port
         self.address: Final = f"{HOST}:{port}"
         """The `host:port` at which clients and peers reach the node, through the cluster's relay."""
         self.directory: Final = directory
@@ -169,7 +169,8 @@ class LocalCluster:
             raise TypeError("options must be a sequence of words, such as ['--reads', 'lease'].")
         if reserved := _RESERVED_OPTIONS.intersection(option.partition("=")[0] for option in options):
             raise ValueError(f"LocalCluster does not support {min(reserved)}: it sets addresses and access itself.")
-        self.password: Final = password
+        self.password: Final[str | None] = password
+        """The password of the default user, if it has one."""
         self.nodes: tuple[LocalNode, ...] = ()
         """All nodes, whether they are running or not."""
         self._size: Final = size

@@ -25,7 +25,8 @@ class LocalProxy:
         self._arguments: Final = ("proxy", ",".join(addresses), *options)
         self._resources: Final = ExitStack()
         self.host: Final[str] = HOST
-        self.port = 0
+        self.port: int = 0
+        """The port for clients, once the block is entered."""
         self._process: NodeProcess
 
     def __enter__(self) -> Self:
