@@ -31,6 +31,7 @@ SERVER: Final = {
     "large-store": Benchmark("5 min", "restart, catch-up and join times with 1 GB of data (needs 6 GB of disk)"),
     "large-values": Benchmark("1 min", "effect of 8 MB values on small requests"),
     "listeners": Benchmark("2 min", "CPU time of writes and PUBLISH beside subscribers, patterns and idle watchers"),
+    "lua-libraries": Benchmark("1 min", "CPU time of cjson and cmsgpack in scripts, compared with Redis"),
     "members": Benchmark("5 min", "cost of adding to and deleting collections of 1,000,000 members"),
     "migration": Benchmark("3 min", "rate and memory of importing 1,000,000 keys, compared with pipelined SET"),
     "objects": Benchmark("4 min", "calls of a replicated object, compared with Lua and PySyncObj, and on a large Map"),

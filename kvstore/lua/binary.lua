@@ -47,7 +47,8 @@ internal.binary = binary
 
 local function word(number) -- the low 32 bits of an integer
   number = number % 2 ^ 32
-  return char(floor(number / 2 ^ 24), floor(number / 2 ^ 16) % 256, floor(number / 256) % 256, number % 256)
+  local low, middle, high = number % 2 ^ 8, number % 2 ^ 16, number % 2 ^ 24
+  return char((number - high) / 2 ^ 24, (high - middle) / 2 ^ 16, (middle - low) / 2 ^ 8, low)
 end
 
 function binary.encode_integer(number, size) -- converts to 64 bits as C does on x86, then cuts or pads to `size` bytes
@@ -57,6 +58,9 @@ function binary.encode_integer(number, size) -- converts to 64 bits as C does on
     number = -2 ^ 63
   end
   number = truncate(number)
+  if size == 4 then
+    return word(number)
+  end
   local bytes = word(floor(number / 2 ^ 32)) .. word(number)
   return size > 8 and rep("\0", size - 8) .. bytes or sub(bytes, 9 - size)
 end
@@ -120,9 +124,10 @@ end
 
 function binary.decode_float(bytes)
   local bits, bias = FRACTION_BITS[#bytes], BIAS[#bytes]
-  local head, unit = binary.decode_integer(sub(bytes, 1, 4)), #bytes == 4 and 2 ^ 23 or 2 ^ 20
+  local a, b, c, d, e, f, g, h = byte(bytes, 1, 8)
+  local head, unit = ((a * 256 + b) * 256 + c) * 256 + d, h and 2 ^ 20 or 2 ^ 23
   local exponent = floor(head % 2 ^ 31 / unit)
-  local fraction = head % unit * 2 ^ bits / unit + binary.decode_integer(sub(bytes, 5))
+  local fraction = head % unit * 2 ^ bits / unit + (h and ((e * 256 + f) * 256 + g) * 256 + h or 0)
   local magnitude
   if exponent == 2 * bias + 1 then
     magnitude = fraction == 0 and huge or NAN

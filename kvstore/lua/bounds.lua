@@ -2,11 +2,13 @@
 local internal = ...
 
 local error, gcinfo, pcall, type = error, gcinfo, pcall, type
-local clock, getinfo, sethook = os.clock, debug.getinfo, debug.sethook
+local clock, getinfo, sethook, time = os.clock, debug.getinfo, debug.sethook, os.time
 local create, resume, wrap = coroutine.create, coroutine.resume, coroutine.wrap
 
 local NO_MEMORY = "not enough memory"
-local SELDOM, OFTEN = 1000, 20 -- instructions between two checks of the limits
+local SELDOM, OFTEN = 1000, 20 -- steps between two checks of the limits
+local CHECK_STEPS = 13 -- the steps that a check itself counts as
+local NEAR_S = 2 -- more CPU time than the process uses in a second
 local LARGE_KB = 2000 -- memory growth, in KB, at which garbage is collected before the next script
 
 -- Garbage counts towards the memory limit, so it is collected early and in large steps.
@@ -14,6 +16,7 @@ collectgarbage("setpause", 150)
 collectgarbage("setstepmul", 1000)
 
 local used, allowed, ends, stopped, every = 0, 0, 0, nil, SELDOM
+local second, cpu_s = 0, 0 -- the time of day in whole seconds, and the CPU time, when that was last read
 local kept = 0 -- memory in use after the last full collection, in KB
 
 function internal.stop(why)
@@ -23,13 +26,38 @@ end
 
 local function check_limits()
   used = used + every
-  if stopped or used >= allowed or clock() > ends then
+  local now = time()
+  if now ~= second or cpu_s > ends - NEAR_S then -- reading the CPU time is a system call, and costs up to 500 steps
+    second, cpu_s = now, clock()
+  end
+  if stopped or used >= allowed or cpu_s > ends then
     sethook(check_limits, "", 1) -- a script that catches this error fails again at its next instruction
     local running = getinfo(2, "f").func
     if running ~= internal.run and running ~= internal.finish then -- these two must be able to finish the abort
       internal.stop(used >= allowed and "steps" or "time")
     end
+  else
+    sethook(check_limits, "", every - CHECK_STEPS) -- restarts the count, which must not depend on the clocks
   end
+end
+
+local function check_every(steps, ...) -- changes the interval, beginning with a check; returns the other arguments
+  every = steps
+  sethook(check_limits, "", 1)
+  return ...
+end
+
+local function call_with_few_checks(run, ...)
+  check_every(SELDOM)
+  return run(...)
+end
+
+-- `pcall` for a library function whose instructions are all cheap, or call `spend`: it needs no frequent checks.
+function internal.library_call(...)
+  if every == SELDOM then
+    return pcall(...)
+  end
+  return check_every(OFTEN, pcall(call_with_few_checks, ...))
 end
 
 function internal.spend(steps) -- charges steps for work that runs as a single instruction
@@ -62,14 +90,15 @@ function internal.finish() -- returns the reason for an abort, if any, and the s
   return stopped, used
 end
 
-local function caught(fine, problem, ...) -- passes on the results of a protected call, unless it was aborted
+local function caught(...) -- passes on the results of a protected call, unless it was aborted
+  local fine, problem = ...
   if not fine and problem == NO_MEMORY then
     stopped = stopped or "memory"
   end
   if stopped then
     error(stopped, 0)
   end
-  return fine, problem, ...
+  return ...
 end
 internal.caught = caught
 
@@ -89,9 +118,10 @@ local function watched(run) -- hooks are per coroutine, so each must install its
   end
 end
 
-local function passed(fine, problem, ...) -- returns a coroutine's results, or raises its error again
+local function passed(fine, ...) -- returns a coroutine's results, or raises its error again
+  local problem = ...
   if fine then
-    return problem, ...
+    return ...
   elseif type(problem) == "string" and string.find(problem, NO_MEMORY, 1, true) then
     stopped = stopped or "memory"
   end

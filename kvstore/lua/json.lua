@@ -1,10 +1,11 @@
 -- The `cjson` table: JSON encoding and decoding as in Redis, including the error messages.
 local internal = ...
 
-local error, next, pcall, select, tonumber, tostring, type = error, next, pcall, select, tonumber, tostring, type
+local error, next, select, tonumber, tostring, type = error, next, select, tonumber, tostring, type
 local byte, char, find, floor, format, gsub, match, sub =
   string.byte, string.char, string.find, math.floor, string.format, string.gsub, string.match, string.sub
 local concat, huge, named, rawget = table.concat, math.huge, internal.named, rawget
+local contents_of, library_call, spend = internal.contents_of, internal.library_call, internal.spend
 
 local settings -- the settings of the library whose `encode` or `decode` is running
 
@@ -21,8 +22,16 @@ for code = 0, 31 do
   ESCAPES[char(code)] = ESCAPES[char(code)] or format("\\u%04x", code)
 end
 
-local function quoted(text)
-  return '"' .. gsub(text, '[%z\1-\31"\\/\127]', ESCAPES) .. '"'
+local LONG = 10000 -- the length from which escaping a string takes long enough to check the limits first
+
+local function escaped(text)
+  if #text >= LONG then
+    spend(#text / 100)
+  end
+  if match(text, '^[^%z\1-\31"\\/\127]*()') > #text then -- faster than a `gsub` that finds nothing
+    return text
+  end
+  return (gsub(text, '[%z\1-\31"\\/\127]', ESCAPES))
 end
 
 local function number(given)
@@ -42,10 +51,12 @@ end
 local function array_length(given) -- returns nil unless all keys are indexes of a dense enough array
   local length, count = 0, 0
   for key in next, given do
-    if type(key) ~= "number" or key < 1 or floor(key) ~= key then
+    count = count + 1
+    if key ~= count and (type(key) ~= "number" or key < 1 or floor(key) ~= key) then
       return nil
+    elseif key > length then
+      length = key
     end
-    length, count = key > length and key or length, count + 1
   end
   local ratio = settings.sparse_ratio
   if ratio > 0 and length > count * ratio and length > settings.sparse_safe then
@@ -57,56 +68,56 @@ local function array_length(given) -- returns nil unless all keys are indexes of
   return length > 0 and length or nil
 end
 
-local write
+local write -- each writer appends to `pieces` after the index `last`, and returns the new last index
 
-local function write_array(pieces, given, length, depth)
+local function write_array(pieces, last, given, length, depth)
   for at = 1, length do
-    pieces[#pieces + 1] = at == 1 and "[" or ","
-    write(pieces, rawget(given, at), depth)
+    pieces[last + 1] = at == 1 and "[" or ","
+    last = write(pieces, last + 1, rawget(given, at), depth)
   end
-  pieces[#pieces + 1] = "]"
+  pieces[last + 1] = "]"
+  return last + 1
 end
 
-local function write_object(pieces, given, depth)
-  local before = "{"
+local function write_object(pieces, last, given, depth)
+  local before = '{"'
   for key, each in next, given do
-    if type(key) == "number" then
-      pieces[#pieces + 1] = before .. '"' .. number(key) .. '":'
-    elseif type(key) == "string" then
-      pieces[#pieces + 1] = before .. quoted(key) .. ":"
-    else
-      error("Cannot serialise " .. type(key) .. ": table key must be a number or string", 0)
+    local kind = type(key)
+    if kind ~= "string" and kind ~= "number" then
+      error("Cannot serialise " .. kind .. ": table key must be a number or string", 0)
     end
-    write(pieces, each, depth)
-    before = ","
+    pieces[last + 1] = before .. (kind == "string" and escaped(key) or number(key)) .. '":'
+    last = write(pieces, last + 1, each, depth)
+    before = ',"'
   end
-  pieces[#pieces + 1] = before == "{" and "{}" or "}"
+  pieces[last + 1] = before == '{"' and "{}" or "}"
+  return last + 1
 end
 
-function write(pieces, given, depth)
+function write(pieces, last, given, depth)
   local kind = type(given)
   if kind == "string" then
-    pieces[#pieces + 1] = quoted(given)
+    pieces[last + 1] = '"' .. escaped(given) .. '"'
   elseif kind == "number" then
-    pieces[#pieces + 1] = number(given)
+    pieces[last + 1] = number(given)
   elseif kind == "boolean" then
-    pieces[#pieces + 1] = tostring(given)
+    pieces[last + 1] = given and "true" or "false"
   elseif kind == "nil" or given == null then
-    pieces[#pieces + 1] = "null"
+    pieces[last + 1] = "null"
   elseif kind == "table" then
     if depth == settings.encode_max_depth then
       error("Cannot serialise, excessive nesting (" .. depth + 1 .. ")", 0)
     end
-    given = internal.contents_of[given] or given
+    given = contents_of[given] or given
     local length = array_length(given)
     if length then
-      write_array(pieces, given, length, depth + 1)
-    else
-      write_object(pieces, given, depth + 1)
+      return write_array(pieces, last, given, length, depth + 1)
     end
+    return write_object(pieces, last, given, depth + 1)
   else
     error("Cannot serialise " .. kind .. ": type not supported", 0)
   end
+  return last + 1
 end
 
 local function encode(own_settings, ...)
@@ -115,15 +126,26 @@ local function encode(own_settings, ...)
     error("bad argument #1 to '?' (expected 1 argument)", 0)
   end
   local pieces = {}
-  write(pieces, (...), 0)
+  write(pieces, 0, (...), 0)
   return concat(pieces)
 end
 
 -- Decoding ------------------------------------------------------------------------------------------------------------
 
-local SIGNS = {["{"] = "T_OBJ_BEGIN", ["}"] = "T_OBJ_END", ["["] = "T_ARR_BEGIN", ["]"] = "T_ARR_END",
-               [":"] = "T_COLON", [","] = "T_COMMA", [""] = "T_END"}
-local WORDS = {["true"] = true, ["false"] = false, ["null"] = null}
+local function by_byte(by_character)
+  local made = {}
+  for character, each in next, by_character do
+    made[byte(character)] = each
+  end
+  return made
+end
+
+local QUOTE, COMMA, COLON = byte('",:', 1, 3)
+local SIGNS = by_byte({["{"] = "T_OBJ_BEGIN", ["}"] = "T_OBJ_END", ["["] = "T_ARR_BEGIN", ["]"] = "T_ARR_END",
+                       [":"] = "T_COLON", [","] = "T_COMMA"})
+local IS_SPACE = by_byte({[" "] = true, ["\t"] = true, ["\r"] = true, ["\n"] = true})
+local NUMBER_ENDS = by_byte({[","] = true, ["]"] = true, ["}"] = true})
+local WORDS, VALUES = by_byte({t = "true", f = "false", n = "null"}), by_byte({t = true, f = false, n = null})
 local LETTERS = {['"'] = '"', ["\\"] = "\\", ["/"] = "/", b = "\b", f = "\f", n = "\n", r = "\r", t = "\t"}
 
 local function utf8(code)
@@ -155,15 +177,15 @@ end
 local function read_string(text, first) -- returns the string and its end, or nil, an error and its offset
   local pieces, at = {}, first + 1
   while true do
-    local stop = find(text, '["\\]', at) or #text + 1
-    pieces[#pieces + 1] = sub(text, at, stop - 1)
-    local letter = sub(text, stop, stop)
-    if letter == '"' then
+    local plain, stop = match(text, '^([^"\\]*)()', at)
+    pieces[#pieces + 1] = plain
+    local code = byte(text, stop)
+    if code == QUOTE then
       return concat(pieces), stop + 1
-    elseif letter == "" then
+    elseif not code then
       return nil, "unexpected end of string", stop
     end
-    letter = sub(text, stop + 1, stop + 1)
+    local letter = sub(text, stop + 1, stop + 1)
     if letter == "u" then
       pieces[#pieces + 1], at = unicode(text, stop)
       if not at then
@@ -177,11 +199,25 @@ local function read_string(text, first) -- returns the string and its end, or ni
   end
 end
 
-local function read_number(text, at)
-  local found = match(text, "^[+-]?0[xX]%x+", at) or match(text, "^[+-]?%d+%.?%d*[eE][+-]?%d+", at)
-    or match(text, "^[+-]?%d+%.?%d*", at)
-  if found then
-    return tonumber((gsub(found, "^%+", ""))), at + #found
+local function number_end(text, at) -- the end of the digits and the exponent that C's `strtod` would read, if any
+  local digits, exponent = "^[+-]?%d*%.?%d*()", "^[eE][+-]?%d+()"
+  if find(text, "^[+-]?0[xX]%.?%x", at) then
+    digits, exponent = "^[+-]?0[xX]%x*%.?%x*()", "^[pP][+-]?%d+()"
+  elseif not find(text, "^[+-]?%d", at) and not find(text, "^[+-]%.%d", at) then
+    return nil
+  end
+  local after = match(text, digits, at)
+  return match(text, exponent, after) or after
+end
+
+local function read_number(text, at) -- no pattern here backtracks far, which could not be interrupted
+  local found, after = match(text, "^(%-?%d+%.?%d*)()", at)
+  if found and NUMBER_ENDS[byte(text, after)] then
+    return tonumber(found), after
+  end
+  after = number_end(text, at)
+  if after then
+    return tonumber(sub(text, at, after - 1)), after
   end
   local sign, word = match(text, "^([+-]?)(%a+)", at)
   word = word and string.lower(word)
@@ -195,44 +231,63 @@ local function read_number(text, at)
 end
 
 local function token(text, at) -- returns the next token's kind, value, start and end
-  at = find(text, "[^ \t\r\n]", at) or #text + 1
-  local letter = sub(text, at, at)
-  if SIGNS[letter] then
-    return SIGNS[letter], nil, at, at + 1
-  elseif letter == '"' then
-    local found, after, place = read_string(text, at)
+  local code = byte(text, at)
+  if IS_SPACE[code] then
+    at = match(text, "^[ \t\r\n]*()", at)
+    code = byte(text, at)
+  end
+  if code == QUOTE then
+    local found, after, place = match(text, '^"([^"\\]*)"()', at) -- most strings have no escapes
+    if not found then
+      found, after, place = read_string(text, at)
+    end
     if found then
       return "T_STRING", found, at, after
     end
     return after, nil, place, place
+  elseif SIGNS[code] or not code then
+    return SIGNS[code] or "T_END", nil, at, at + 1
   end
-  local word = match(text, "^%l+", at)
-  for name, value in next, WORDS do
-    if word and sub(word, 1, #name) == name then
-      return name == "null" and "T_NULL" or "T_BOOLEAN", value, at, at + #name
-    end
+  local word = WORDS[code]
+  if word and sub(text, at, at + #word - 1) == word then
+    return word == "null" and "T_NULL" or "T_BOOLEAN", VALUES[code], at, at + #word
+  elseif not settings.decode_invalid_numbers and (not find(text, "^%-?[%d.]", at) or find(text, "^%-?0[%dxX]", at)) then
+    return find(text, "^[%d-]", at) and "invalid number" or "invalid token", nil, at, at
   end
-  if not settings.decode_invalid_numbers and (not find(text, "^%-?%d", at) or find(text, "^%-?0[%dxX]", at)) then
-    return find(letter, "[%d-]") and "invalid number" or "invalid token", nil, at, at
-  elseif find(letter, "[%d+-]") or find(text, "^[iInN]", at) then
-    local found, after = read_number(text, at)
-    if found then
-      return "T_NUMBER", found, at, after
-    elseif find(letter, "[%d+-]") then
-      return "invalid number", nil, at, at
-    end
+  local found, after = read_number(text, at)
+  if found then
+    return "T_NUMBER", found, at, after
   end
-  return "invalid token", nil, at, at
+  return find(text, "^[+-]", at) and "invalid number" or "invalid token", nil, at, at
 end
 
 local function unexpected(due, kind, at)
   error("Expected " .. due .. " but found " .. kind .. " at character " .. at, 0)
 end
 
+local function is_last(text, at, closing, due) -- reads a comma or `closing`; also returns the offset after it
+  if byte(text, at) == COMMA then
+    return false, at + 1
+  end
+  local kind, _, place, after = token(text, at)
+  if kind ~= closing and kind ~= "T_COMMA" then
+    unexpected(due, kind, place)
+  end
+  return kind == closing, after
+end
+
+local function skip_colon(text, at)
+  if byte(text, at) == COLON then
+    return at + 1
+  end
+  local kind, _, place, after = token(text, at)
+  return kind == "T_COLON" and after or unexpected("colon", kind, place)
+end
+
 local read
 
 local function read_object(text, at, depth)
-  local made = {}
+  local made, has_ended = {}, false
   local kind, key, place, after = token(text, at)
   if kind == "T_OBJ_END" then
     return made, after
@@ -241,38 +296,27 @@ local function read_object(text, at, depth)
     if kind ~= "T_STRING" then
       unexpected("object key string", kind, place)
     end
-    kind, _, place, after = token(text, after)
-    if kind ~= "T_COLON" then
-      unexpected("colon", kind, place)
-    end
-    made[key], after = read(text, after, depth)
-    kind, _, place, after = token(text, after)
-    if kind == "T_OBJ_END" then
+    made[key], after = read(text, skip_colon(text, after), depth)
+    has_ended, after = is_last(text, after, "T_OBJ_END", "comma or object end")
+    if has_ended then
       return made, after
-    elseif kind ~= "T_COMMA" then
-      unexpected("comma or object end", kind, place)
     end
     kind, key, place, after = token(text, after)
   end
 end
 
 local function read_array(text, at, depth)
-  local made, length = {}, 0
-  local kind, _, place, after = token(text, at)
-  if kind == "T_ARR_END" then
+  local made, length, has_ended = {}, 0, false
+  local after = match(text, "^[ \t\r\n]*%]()", at)
+  if after then
     return made, after
   end
-  after = at
-  while true do
+  repeat
     length = length + 1
-    made[length], after = read(text, after, depth)
-    kind, _, place, after = token(text, after)
-    if kind == "T_ARR_END" then
-      return made, after
-    elseif kind ~= "T_COMMA" then
-      unexpected("comma or array end", kind, place)
-    end
-  end
+    made[length], at = read(text, at, depth)
+    has_ended, at = is_last(text, at, "T_ARR_END", "comma or array end")
+  until has_ended
+  return made, at
 end
 
 function read(text, at, depth)
@@ -300,6 +344,10 @@ local function decode(own_settings, ...)
   if find(text, "^.?%z.") or find(text, "^.%z") then
     error("JSON parser does not support UTF-16 or UTF-32", 0)
   end
+  local zero = find(text, "\0", 1, true)
+  if zero then -- Redis reads the text as a C string
+    text = sub(text, 1, zero - 1)
+  end
   local value, after = read(text, 1, 0)
   local kind, _, place = token(text, after)
   if kind ~= "T_END" then
@@ -315,8 +363,8 @@ local function new_library() -- returns a `cjson` table and those of its setting
     _VERSION = "2.1.0",
     null = null,
     new = function() return (new_library()) end,
-    encode = function(...) return named("encode", pcall(encode, changed, ...)) end,
-    decode = function(...) return named("decode", pcall(decode, changed, ...)) end,
+    encode = function(...) return named("encode", library_call(encode, changed, ...)) end,
+    decode = function(...) return named("decode", library_call(decode, changed, ...)) end,
   }
   internal.add_json_setters(library, changed)
   return library, changed

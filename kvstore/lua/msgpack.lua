@@ -1,9 +1,10 @@
 -- The `cmsgpack` table: MessagePack as in Redis, which has neither binary nor extension types.
 local internal = ...
 
-local error, next, pcall, select, type = error, next, pcall, select, type
+local error, next, select, type = error, next, select, type
 local byte, char, concat, floor, sub = string.byte, string.char, table.concat, math.floor, string.sub
 local check, contents_of, named, unpack = internal.check, internal.contents_of, internal.named, internal.unpack
+local library_call = internal.library_call
 local encode_integer, decode_integer = internal.binary.encode_integer, internal.binary.decode_integer
 local encode_float, decode_float = internal.binary.encode_float, internal.binary.decode_float
 
@@ -20,79 +21,90 @@ local MAP = {[2] = 0xDE, [4] = 0xDF}
 
 -- Encoding ------------------------------------------------------------------------------------------------------------
 
+local BYTES = {} -- the strings of one byte, by its value
+for code = 0, 255 do
+  BYTES[code] = char(code)
+end
+
 local function tagged(types, number) -- the shortest of `types` that holds the number, followed by the number
-  local size, magnitude = types[1] and 1 or 2, number < 0 and -2 * number - 1 or number
-  while size < 8 and magnitude >= 256 ^ size do
-    size = size * 2
+  local magnitude = number < 0 and -2 * number - 1 or number
+  if magnitude < 2 ^ 8 and types[1] then
+    return char(types[1], number % 256)
+  elseif magnitude < 2 ^ 16 then
+    return char(types[2], floor(number / 256) % 256, number % 256)
   end
+  local size = magnitude < 2 ^ 32 and 4 or 8
   return char(types[size]) .. encode_integer(number, size)
 end
 
 local function encode_number(number)
-  if floor(number) == number and number >= -2 ^ 63 and number < 2 ^ 63 then
+  if number % 1 == 0 and number >= -2 ^ 63 and number < 2 ^ 63 then
     if number >= -32 and number < 128 then
-      return char(number % 256)
+      return BYTES[number % 256]
     end
     return tagged(number < 0 and SIGNED or UNSIGNED, number)
   end
   local single = encode_float(number, 4)
-  return decode_float(single) == number and char(FLOAT) .. single or char(DOUBLE) .. encode_float(number, 8)
+  return decode_float(single) == number and BYTES[FLOAT] .. single or BYTES[DOUBLE] .. encode_float(number, 8)
 end
 
 local function measure(given) -- returns the number of entries, and true if their keys are 1 to that number
   local count, last, has_only_indexes = 0, 0, true
   for key in next, given do
     count = count + 1
-    if type(key) ~= "number" or key < 1 or floor(key) ~= key then
+    if has_only_indexes and key ~= count and (type(key) ~= "number" or key < 1 or floor(key) ~= key) then
       has_only_indexes = false
-    elseif key > last then
+    elseif has_only_indexes and key > last then
       last = key
     end
   end
   return count, has_only_indexes and last == count
 end
 
-local write
+local write -- each writer appends to `pieces` after the index `last`, and returns the new last index
 
-local function write_table(pieces, given, depth)
+local function write_table(pieces, last, given, depth)
   local count, is_array = measure(given)
+  last = last + 1
   if is_array then
-    pieces[#pieces + 1] = count < 16 and char(SHORT_ARRAY + count) or tagged(ARRAY, count)
+    pieces[last] = count < 16 and BYTES[SHORT_ARRAY + count] or tagged(ARRAY, count)
     for at = 1, count do
-      write(pieces, given[at], depth)
+      last = write(pieces, last, given[at], depth)
     end
   else
-    pieces[#pieces + 1] = count < 16 and char(SHORT_MAP + count) or tagged(MAP, count)
+    pieces[last] = count < 16 and BYTES[SHORT_MAP + count] or tagged(MAP, count)
     for key, each in next, given do
-      write(pieces, key, depth)
-      write(pieces, each, depth)
+      last = write(pieces, write(pieces, last, key, depth), each, depth)
     end
   end
+  return last
 end
 
-function write(pieces, given, depth)
+function write(pieces, last, given, depth)
   local kind = type(given)
   if kind == "string" then
-    pieces[#pieces + 1] = #given < 32 and char(SHORT_STRING + #given) or tagged(STRING, #given)
-    pieces[#pieces + 1] = given
+    pieces[last + 1] = #given < 32 and BYTES[SHORT_STRING + #given] or tagged(STRING, #given)
+    pieces[last + 2] = given
+    return last + 2
   elseif kind == "number" then
-    pieces[#pieces + 1] = encode_number(given)
+    pieces[last + 1] = encode_number(given)
   elseif kind == "boolean" then
-    pieces[#pieces + 1] = char(given and TRUE or FALSE)
+    pieces[last + 1] = BYTES[given and TRUE or FALSE]
   elseif kind == "table" and depth < NESTED_MAX then
-    write_table(pieces, contents_of[given] or given, depth + 1)
+    return write_table(pieces, last, contents_of[given] or given, depth + 1)
   else
-    pieces[#pieces + 1] = char(NIL)
+    pieces[last + 1] = BYTES[NIL]
   end
+  return last + 1
 end
 
 local function pack(...)
-  local values, count, pieces = {...}, select("#", ...), {}
+  local values, count, pieces, last = {...}, select("#", ...), {}, 0
   if count == 0 then
     check.fail(0, "MessagePack pack needs input.")
   end
   for at = 1, count do
-    write(pieces, values[at], 0)
+    last = write(pieces, last, values[at], 0)
   end
   return concat(pieces)
 end
@@ -104,6 +116,14 @@ local function read_bytes(text, at, size)
     error("Missing bytes in input.", 0)
   end
   return sub(text, at, at + size - 1), at + size
+end
+
+local function read_unsigned(text, at, size) -- of 1, 2 or 4 bytes
+  if at + size - 1 > #text then
+    error("Missing bytes in input.", 0)
+  end
+  local a, b, c, d = byte(text, at, at + size - 1)
+  return d and ((a * 256 + b) * 256 + c) * 256 + d or b and a * 256 + b or a, at + size
 end
 
 local read
@@ -140,13 +160,15 @@ end
 for _, types in next, {UNSIGNED, SIGNED} do
   for size, code in next, types do
     local is_signed = types == SIGNED or size == 8 -- as in Redis, numbers from 2^63 on become negative
-    READERS[code] = function(text, at) return decode_integer(read_bytes(text, at, size), is_signed), at + size end
+    READERS[code] = is_signed
+      and function(text, at) return decode_integer(read_bytes(text, at, size), true), at + size end
+      or function(text, at) return read_unsigned(text, at, size) end
   end
 end
 for types, read_content in next, {[STRING] = read_bytes, [ARRAY] = read_array, [MAP] = read_map} do
   for size, code in next, types do
     READERS[code] = function(text, at)
-      return read_content(text, at + size, decode_integer((read_bytes(text, at, size))))
+      return read_content(text, at + size, (read_unsigned(text, at, size)))
     end
   end
 end
@@ -199,8 +221,8 @@ end
 internal.msgpack = {
   _NAME = "cmsgpack",
   _VERSION = "lua-cmsgpack 0.4.0",
-  pack = function(...) return named("pack", pcall(pack, ...)) end,
-  unpack = function(...) return named("unpack", pcall(read_values, 0, 0, ...)) end,
-  unpack_one = function(...) return named("unpack_one", pcall(unpack_one, ...)) end,
-  unpack_limit = function(...) return named("unpack_limit", pcall(unpack_limit, ...)) end,
+  pack = function(...) return named("pack", library_call(pack, ...)) end,
+  unpack = function(...) return named("unpack", library_call(read_values, 0, 0, ...)) end,
+  unpack_one = function(...) return named("unpack_one", library_call(unpack_one, ...)) end,
+  unpack_limit = function(...) return named("unpack_limit", library_call(unpack_limit, ...)) end,
 }

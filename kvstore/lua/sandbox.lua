@@ -57,14 +57,15 @@ local function pairs_(...)
   return named("pairs", pcall(pairs, ...))
 end
 
-local function message(fine, problem, ...) -- command errors are tables, but scripts expect strings
+local function message(...) -- command errors are tables, but scripts expect strings
+  local fine, problem = ...
   if not fine and type(problem) == "table" then
     local text = problem.err
     if type(text) == "string" or type(text) == "number" then
       return fine, text
     end
   end
-  return fine, problem, ...
+  return ...
 end
 
 local function load_text(text, name)

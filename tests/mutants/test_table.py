@@ -95,4 +95,4 @@ def test_a_mutant_changes_its_file_and_can_be_imported(mutant: Mutant) -> None:
         return
     module = mutant.file.removesuffix(".py").replace("/", ".")
     importlib.import_module(module)
-    exec(compile(text, mutant.file, "exec"), {"__name__": module})
+    exec(compile(text, mutant.file, "exec"), {"__name__": module, "__file__": str(ROOT / mutant.file)})

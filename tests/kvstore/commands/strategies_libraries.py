@@ -1,5 +1,7 @@
 """Generated Lua expressions that call `cmsgpack`, `struct` and `cjson`, with valid and invalid arguments."""
 
+import json
+
 import msgspec
 from hypothesis import strategies as st
 
@@ -95,6 +97,32 @@ JSON = st.builds(
     _JSON_CALLS,
 )
 """The settings are those of a new instance, because Redis keeps those of `cjson` from one script to the next."""
+
+_JSON_PIECES = st.sampled_from(
+    [
+        *["[", "]", "{", "}", ",", ":", '"', '"a"', '""', r'"\"', r"\"", r"\\", r"\/", r"\n", r"\x"],
+        *[r"\u00e9", r"\u0000", r"\ud83d\ude00", r"\ud83d", r"\ude00", r"\u12"],
+        *["true", "false", "null", "nul", "True", "0", "-0", "12", "1.5", "1.", ".5", "-", "+", "e", "1e3", "1E+400"],
+        *["0x1F", "007", "9007199254740993", "inf", "nan", " ", "\t\r\n", "\xff", "\x7f", "\x01", "\0"],
+    ]
+)
+_DOCUMENTS = st.recursive(
+    st.one_of(st.none(), st.booleans(), st.integers(), st.floats(allow_nan=False), st.text(max_size=4)),
+    lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.text(max_size=2), inner, max_size=3),
+    max_leaves=6,
+)
+
+
+@st.composite
+def _json_texts(draw: st.DrawFn) -> str:
+    """A JSON document, compact or indented, of which a part may be replaced by arbitrary tokens."""
+    text = json.dumps(draw(_DOCUMENTS), indent=draw(st.none() | st.just(1)), separators=(",", ":"))
+    start, end = sorted(draw(st.integers(0, len(text))) for _ in range(2))
+    damaged = text[:start] + "".join(draw(st.lists(_JSON_PIECES, max_size=4))) + text[end:]
+    return quoted(draw(st.sampled_from([text, damaged])))
+
+
+JSON_DATA = calls("cjson.decode", _json_texts()) | calls("cjson.encode", VALUES)
 
 _SHOW = """
 local function show(value)

@@ -1,10 +1,10 @@
-"""`cmsgpack`, `struct`, the settings of `cjson` and `redis.acl_check_cmd`, compared with Redis."""
+"""`cmsgpack`, `struct`, `cjson` and `redis.acl_check_cmd`, compared with Redis."""
 
 import pytest
 from hypothesis import HealthCheck, given, settings
 
 from tests.kvstore.commands.reference import Ours, Real, replies, request
-from tests.kvstore.commands.strategies_libraries import JSON, MSGPACK, STRUCT, script_showing
+from tests.kvstore.commands.strategies_libraries import JSON, JSON_DATA, MSGPACK, STRUCT, script_showing
 from tests.kvstore.commands.test_scripts_side_by_side import without_details
 from tests.sizes import sized
 
@@ -19,7 +19,7 @@ def assert_same(real: Real, expression: str) -> None:
 
 
 @settings(max_examples=sized(1000), deadline=None, suppress_health_check=list(HealthCheck))
-@given(expression=MSGPACK | STRUCT | JSON)
+@given(expression=MSGPACK | STRUCT | JSON | JSON_DATA)
 def test_generated_lua_library_calls_return_the_same_as_in_redis(real: Real, expression: str) -> None:
     assert_same(real, expression)
 
@@ -32,6 +32,9 @@ def test_lua_library_edge_cases_return_the_same_as_in_redis(real: Real) -> None:
         *("redis.acl_check_cmd()", "redis.acl_check_cmd('nothing')", "redis.acl_check_cmd('get', {})"),
         *("redis.acl_check_cmd('get', 'a')", "redis.acl_check_cmd('multi')", "cjson.encode_sparse_array()"),
         "(function() local cycle = {} cycle[1] = cycle return cmsgpack.pack(cycle) end)()",
+        *(f"cjson.decode('{text}')" for text in ("-.5", "+.5e1", ".5", "0x1.8p1", "0x.8", "0x", "12\\0x", '"ab\\0"')),
+        *("pcall(cmsgpack.unpack, '')", "xpcall(function() end, error)", "coroutine.wrap(function() end)()"),
+        "coroutine.resume(coroutine.create(function() end))",
         "cmsgpack.unpack('\\221\\255\\255\\255\\255')",
         "cmsgpack.unpack('\\219\\255\\255\\255\\255a')",
         "(function() local t = {} for i = 1, 16 do t[-i] = i end return cmsgpack.unpack(cmsgpack.pack(t)) end)()",

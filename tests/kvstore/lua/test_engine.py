@@ -231,6 +231,36 @@ def test_script_limits_interrupt_lua_library_functions(script: str) -> None:
     assert run(script, full_memory=True).stopped == "steps"
 
 
+def test_cjson_reads_a_number_of_a_million_digits() -> None:
+    """A pattern that backtracks would take hours, in C, where the time limit cannot interrupt it."""
+    assert run("return tostring(cjson.decode(('1'):rep(1e6)))", full_memory=True).reply == "$3\r\ninf\r\n"
+
+
+def test_cjson_charges_steps_for_each_long_string_that_it_escapes() -> None:
+    script = "local text = ('x'):rep(1e5) return #cjson.encode({text, text, text})"
+    assert run(script).steps >= 4 * 1e5 / 100
+
+
+@pytest.mark.parametrize("call", ["cjson.encode, {1}", "cjson.decode, '['", "cmsgpack.pack, 1", "cmsgpack.unpack, {}"])
+def test_large_script_is_checked_often_again_after_a_library_call(call: str) -> None:
+    loop = "for _ = 1, 100000 do end"
+    plain, after_call = (run(f"{before} {loop}", full_memory=True).steps for before in ("", f"pcall({call})"))
+    assert run(loop).steps * 3 < plain < after_call  # frequent checks count as steps
+
+
+def test_library_call_in_a_large_script_is_not_slowed_by_frequent_checks() -> None:
+    script = "return #cjson.encode(cjson.decode(ARGV[1])) + #cmsgpack.pack(cmsgpack.unpack(ARGV[1]))"
+    text = str(list(range(1000)))
+    assert run(script, text, full_memory=True).steps < 1.2 * run(script, text).steps
+
+
+@pytest.mark.parametrize("full_memory", [False, True])
+def test_steps_of_a_script_do_not_depend_on_how_often_the_clock_is_read(full_memory: bool) -> None:
+    """Near the time limit every check reads the CPU time. Steps decide where a batch ends, so replay needs the same."""
+    script = "for at = 1, 1000 do cjson.encode({at}) end"
+    assert len({run(script, full_memory=full_memory, seconds_max=limit).steps for limit in (None, 1.9, 30)}) == 1
+
+
 @pytest.mark.parametrize(
     "script",
     [
