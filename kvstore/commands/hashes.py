@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping
 from typing import Final
 
+from actors.runtime.interruptible import interruptible
 from kvstore.commands import random_members, scan
 from kvstore.execution import collections, field_expiry, long_double
 from kvstore.execution.collections import CollectionHandle
@@ -14,7 +15,6 @@ from kvstore.keyspace.records import HASH
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import INTEGER_MAX, INTEGER_MIN, ascii_lower, integer
-from kvstore.work import interruptible
 from messages.snapshot import Change
 
 

@@ -3,13 +3,13 @@
 from collections.abc import Iterable
 from typing import Final
 
+from actors.runtime.interruptible import interruptible
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.hyperloglog import HyperLogLog, estimate, union
 from kvstore.execution.key_specs import INSERT
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
-from kvstore.work import interruptible
 
 
 def pfadd(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

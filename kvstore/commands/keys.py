@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
+from actors.runtime.interruptible import interruptible
 from kvstore.commands import key_scan, scan
 from kvstore.execution import collections, field_expiry
 from kvstore.execution.context import ExecutionContext
@@ -15,7 +16,6 @@ from kvstore.keyspace.records import DATABASES, HASH, LIST, SET, SORTED_SET, STR
 from kvstore.resp import replies
 from kvstore.resp.replies import OK, TooLargeError
 from kvstore.resp.text import ascii_lower, integer
-from kvstore.work import interruptible
 from messages.sizes import PART_BYTES_MAX
 from messages.snapshot import Change
 

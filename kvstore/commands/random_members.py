@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from functools import cache
 from typing import Final
 
+from actors.runtime.interruptible import interruptible
 from kvstore.execution import collections, scores
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer, parse_non_negative
@@ -16,7 +17,6 @@ from kvstore.keyspace.records import HASH, SET, SORTED_SET
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
 from kvstore.resp.text import INTEGER_MAX, ascii_lower
-from kvstore.work import interruptible
 from messages.sizes import PART_BYTES_MAX
 
 _LEAST_BYTES: Final = len(replies.bulk(""))

@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
+from actors.runtime.interruptible import interruptible
 from kvstore.execution import collections, errors, scores
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, WRONG_TYPE, CommandError, parse_integer
@@ -16,7 +17,7 @@ from kvstore.keyspace.records import HASH, LIST, SET, SORTED_SET, STRING
 from kvstore.keyspace.sorted_index import SCORE_LENGTH, encode_score, sorted_in_runs
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
-from kvstore.work import BYTES_PER_UNIT, WORK, interruptible
+from kvstore.work import BYTES_PER_UNIT, WORK
 
 SORT_LOOKUPS_MAX: Final = 2_000_000
 """Maximum number of lookups for the BY and GET patterns of one command. Each kB of a pattern counts as one more."""

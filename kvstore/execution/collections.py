@@ -4,6 +4,7 @@ from collections.abc import Collection as Collection_
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, NamedTuple
 
+from actors.runtime.interruptible import interruptible
 from kvstore.execution import field_expiry
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, WRONG_TYPE, CommandError
@@ -12,7 +13,6 @@ from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import HASH, STREAM, Value
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower, integer
-from kvstore.work import interruptible
 from messages.sizes import changes_bytes
 from messages.snapshot import Change
 

@@ -7,6 +7,7 @@ from typing import Final, TypeAlias
 
 from msgspec import UNSET, UnsetType
 
+from actors.runtime.interruptible import interruptible
 from kvstore.execution.errors import WRITE_TOO_LARGE
 from kvstore.execution.missing_keys import MissingKeys
 from kvstore.execution.notifications import EVENTS
@@ -29,7 +30,7 @@ from kvstore.keyspace.records import (
 )
 from kvstore.keyspace.sorted_index import sort_key_of
 from kvstore.resp.replies import TooLargeError
-from kvstore.work import WORK, interruptible
+from kvstore.work import WORK
 from messages.sizes import PART_BYTES_MAX, change_bytes, changes_bytes
 from messages.snapshot import Change
 

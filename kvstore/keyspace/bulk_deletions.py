@@ -11,8 +11,8 @@ from heapq import merge
 from itertools import chain, islice, takewhile
 from typing import Final, Protocol
 
+from actors.runtime.interruptible import interruptible
 from kvstore.keyspace.records import BULK_DELETION, KEY, MEMBER
-from kvstore.work import interruptible
 from messages.sizes import change_bytes
 from messages.snapshot import Change
 

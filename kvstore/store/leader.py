@@ -8,6 +8,7 @@ from msgspec import UNSET
 from structlog.typing import FilteringBoundLogger
 
 from actors.ports import Datagrams
+from actors.runtime.interruptible import interruptible
 from kvstore.commands.table import may_change
 from kvstore.execution.blocking import REPLICAS, BlockedCommand
 from kvstore.execution.missing_keys import MissingKeys
@@ -24,7 +25,6 @@ from kvstore.store.reply_sender import Reply, ReplySender, chunk_replies, logged
 from kvstore.store.scheduler import AcceptedRequest, Backlogs, Client, Executed, Scheduler
 from kvstore.store.state import AppliedState
 from kvstore.store.turns import Turns
-from kvstore.work import interruptible
 from messages import batch as entries
 from messages.address import Address
 from messages.forwarding import WAITS
