@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Final
 
 from kvstore.client.frames import text_of
-from kvstore.client.link import MESSAGES, SILENCE_S, UNTRUSTED, Link, NodeLostError, Steps, check_outage
+from kvstore.client.link import MESSAGES, SILENCE_S, UNTRUSTED, Cause, Link, NodeLostError, Steps, check_outage
 from kvstore.client.nodes import Address, NodeList, address_text
 from kvstore.client.state import REQUIRED, ConnectionState
 from kvstore.resp.parser import Request
@@ -126,17 +126,21 @@ class Attachment:
             self.gives_up_at += working_s
 
     def attach(self) -> Steps[None]:
-        """Try one node after another until the connection's state is restored on one that reaches a leader."""
+        """Try one node after another until the connection's state is restored on one that reaches a leader.
+
+        Silent nodes get more time in the next pass, but only if they outnumber those that replied that they cannot
+        serve. Otherwise they are no majority, and waiting for a dead host would outlast the recovery of the others.
+        """
         link, silence_s = self._link, self.silence_s
         while True:
-            gap, was_silent = None, False
+            gap, causes = None, list[Cause]()
             for address in self._nodes.candidates(link.now):
                 self.begin_outage()
                 link.open(address)
                 try:
                     return (yield from self._restore(silence_s))
                 except NodeLostError as lost:
-                    was_silent = was_silent or lost.cause == "silent"
+                    causes.append(lost.cause)
                     self.detach(lost, blames_node=True)
                 except _GapError as error:
                     gap = error
@@ -145,7 +149,7 @@ class Attachment:
                 raise GiveUpError(f"{_MISSED}: {gap}")
             if all(self._reasons.get(address, "").startswith(UNTRUSTED) for address in self._nodes.addresses):
                 raise self.error(NONE_TRUSTED)
-            if was_silent:
+            if causes.count("silent") > causes.count("refused"):
                 silence_s = min(2 * silence_s, max(self._reply_timeout_s, SILENCE_S))
             yield from link.sleep(RETRY_PAUSE_S)
 

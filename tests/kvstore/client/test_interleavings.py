@@ -82,11 +82,11 @@ def test_client_session_can_delete_keys_above_the_memory_limit(stage) -> None:
 class ScriptedTransport:
     """A transport whose node is played by the test."""
 
-    def __init__(self) -> None:
+    def __init__(self, timeout_s: float = 10.0) -> None:
         self.addresses, self.sent, self.delivered = [], [], []
         self.connect, self.send, self.deliver = self.addresses.append, self.sent.append, self.delivered.append
         self.disconnect = self.close = lambda *_: None
-        self.core = ResumableConnection(self, NodeList([("a", 1), ("b", 1)]), 0.0, timeout_s=10.0)
+        self.core = ResumableConnection(self, NodeList([("a", 1), ("b", 1)]), 0.0, timeout_s=timeout_s)
 
 
 ATTACHED = b"+OK\r\n$0\r\n\r\n"
@@ -105,6 +105,21 @@ def test_client_does_not_count_the_time_of_a_slow_first_request_towards_its_outa
     node.core.received(ATTACHED, 60.2)
     node.core.received(b"*1\r\n:1\r\n", 60.2)
     assert (node.delivered, b"RESULT" in node.sent[-1]) == ([b":1\r\n"], True)
+
+
+@pytest.mark.parametrize(("replying", "expected_s"), [("b", [1, 1, 1]), ("", [1, 1, 2, 2, 4, 4])])
+def test_client_waits_longer_for_silent_nodes_only_if_they_may_be_a_majority(replying, expected_s) -> None:
+    """Otherwise it would still wait for a dead host long after the other nodes have elected a leader."""
+    node, now, waits_s = ScriptedTransport(timeout_s=60.0), 0.0, []
+    node.core.submit([["GET", "n"]], now)
+    while len(waits_s) < len(expected_s):
+        if node.core.address == (replying, 1):
+            node.core.received(b"-UNAVAILABLE no quorum\r\n", now)
+            continue
+        if node.core.address is not None:
+            waits_s.append(round((node.core.deadline - now) / SILENCE_S))
+        node.core.tick(now := node.core.deadline)
+    assert waits_s == expected_s
 
 
 def test_refused_connections_do_not_lengthen_the_clients_wait_for_a_frozen_node() -> None:
