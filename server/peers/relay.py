@@ -92,7 +92,10 @@ class RelayRouter:
         self._via_updates: Mapping[tuple[NodeId, NodeId], int] = {}
         """For each item of `via`, the number of consecutive updates that have chosen it."""
         self.unreachable: frozenset[NodeId] = frozenset()
-        """Peers from which no node receives reports, as far as this node knows."""
+        """Peers from which no node receives reports, as far as this node knows, and those to which it cannot send.
+
+        A peer that receives no reports at all may only be too busy to read them, and does not count.
+        """
         self.heard: Mapping[NodeId, ReachabilityReport] = {}
         """The latest report of each peer that was directly reachable at the latest update."""
         self.nomination: Nomination | None = None
@@ -132,7 +135,8 @@ class RelayRouter:
         known = {other: entry for report in heard.values() for other, entry in report.hears.items()} | hears
         self.via = {node: via for node in self._reports if (via := self._choose_relay(node, known)) is not None}
         self._via_updates = {route: self._via_updates.get(route, 0) + 1 for route in self.via.items()}
-        self.unreachable = frozenset(self._reports).difference(heard, *known.values())
+        cut_off = {node for node in heard if hears[node] and self._me not in hears[node] and node not in self.via}
+        self.unreachable = frozenset(self._reports).difference(heard, *known.values()) | cut_off
         return REPORT_PREFIX + _encode(
             ReachabilityReport(
                 node=self._me,

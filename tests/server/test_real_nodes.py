@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -14,7 +15,7 @@ import pytest
 from benchmarks.support.checked_clients import CheckedClients
 from benchmarks.support.elections import STALL_S, Stalls
 from benchmarks.support.links import relayed
-from benchmarks.support.nodes import Nodes
+from benchmarks.support.nodes import READY_TIMEOUT_S, Nodes
 
 pytestmark = pytest.mark.processes
 
@@ -116,6 +117,24 @@ def test_follower_cut_off_from_the_leader_serves_through_a_relay(nodes, ways, ho
         clients.wait_for_replies(50)
     assert unexcused(clients.errors) == set()
     assert list(clients.violations()) == []
+
+
+@pytest.mark.parametrize("how", ["closed", "stalled"])
+def test_node_that_can_receive_but_not_send_tells_a_failover_client_to_move(nodes, ways, how) -> None:
+    nodes.elections.end()
+    node = nodes.all[0]
+    node.wait_until_serving()
+    with socket.create_connection((node.endpoint.host, node.endpoint.port), timeout=READY_TIMEOUT_S) as stream:
+        stream.sendall(b"SESSION ATTACH\r\n")
+        assert stream.recv(100) == b"+OK\r\n"
+        for other in 1, 2:
+            ways.set_state((0, other), how)
+        try:
+            assert stream.recv(100) == b"+NOTICE MOVE\r\n"
+        finally:
+            ways.open()
+    for each in nodes.all:
+        each.wait_until_serving()
 
 
 def test_python_examples_in_the_clients_manual_run_as_printed(nodes, tmp_path, monkeypatch, capsys) -> None:

@@ -92,6 +92,19 @@ def test_peer_is_unreachable_only_if_no_node_reaches_it() -> None:
     assert {node.unreachable for node in routers.advance(3 * REPORT_TIMEOUT_S).nodes.values()} == {frozenset({B})}
 
 
+def test_node_that_can_receive_but_not_send_finds_its_peers_unreachable() -> None:
+    """Otherwise it would not tell its clients that it has no majority."""
+    routers = Routers().advance(1)
+    routers.cut = {(A, B), (A, C), (A, D)}
+    assert routers.advance(2 * REPORT_TIMEOUT_S).nodes[A].unreachable == {B, C, D}
+    routers.cut.remove((A, B))
+    assert routers.advance(REPORT_TIMEOUT_S).nodes[A].unreachable == set()
+
+
+def test_peer_that_is_too_busy_to_read_any_report_stays_reachable() -> None:
+    assert Routers((A, B), (C, B), (D, B)).advance(1).nodes[A].unreachable == set()
+
+
 def test_malformed_reachability_report_is_ignored() -> None:
     routers = Routers().advance(1)
     for payload in (
