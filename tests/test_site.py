@@ -76,6 +76,11 @@ def test_link_to_a_source_file_leads_to_a_page_with_its_text(build):
     assert first_line.split(":")[0] in (build.site / "files/deploy/haproxy.cfg.html").read_text("utf-8")
 
 
+def test_no_page_loads_a_script_or_style_from_another_host(build):
+    remote = re.compile(r'<(?:script|link|img)\b[^>]*\b(?:src|href)="(?:https?:)?//')
+    assert [page.name for page in build.site.rglob("*.html") if remote.search(page.read_text("utf-8"))] == []
+
+
 @pytest.mark.skipif(not (ROOT / "tools/site/node_modules").exists(), reason="needs npm when `make docs` runs")
 def test_diagrams_and_search_work_from_the_file_system_without_a_network(build, tmp_path):
     diagrams = (ROOT / "docs/architecture.md").read_text("utf-8").count("```mermaid")

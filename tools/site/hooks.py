@@ -54,9 +54,8 @@ _log: Final = get_plugin_logger("site")
 
 def on_config(config: MkDocsConfig) -> None:
     """Use the local scripts. Without them, leave out what needs them rather than load them from a CDN."""
-    if _has_scripts():
-        config.extra["polyfills"] = [SEARCH_WORKER]
-    else:
+    config.extra["polyfills"] = [SEARCH_WORKER] if _has_scripts() else []
+    if not _has_scripts():
         _log.info("Without npm, diagrams appear as text, and search needs 'make docs-serve'.")
         config.plugins["material/offline"].config["enabled"] = False
         config.mdx_configs["pymdownx.superfences"]["custom_fences"] = []
