@@ -10,6 +10,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Final, TypeVar
 
@@ -22,7 +23,7 @@ from typed_raft.cli.connecting import failover_hint
 from typed_raft.cli.members import members_of, request_change
 from typed_raft.cli.status import status_of
 from typed_raft.testing.cluster import LocalClusterError
-from typed_raft.testing.ports import HOST, free_ports
+from typed_raft.testing.ports import HOST, reserved_ports
 from typed_raft.testing.process import NodeProcess
 from typed_raft.testing.proxy import LocalProxy
 from util.program_name import COMMAND, quoted
@@ -143,7 +144,8 @@ def main(arguments: list[str]) -> int:
             signal.signal(ending, _interrupt)
     directory = Path(tempfile.mkdtemp(prefix="typed-raft-demo-"))
     count = GROWN if parsed.grow else NODES
-    addresses = tuple(Address(host=HOST, port=port) for port in free_ports(2 * count))
+    reservation = ExitStack()
+    addresses = tuple(Address(host=HOST, port=port) for port in reservation.enter_context(reserved_ports(2 * count)))
     nodes = Nodes(directory, addresses[:count], consoles=addresses[count:])
     code = 128 + signal.SIGINT
     try:
@@ -158,6 +160,7 @@ def main(arguments: list[str]) -> int:
         held, code = True, sum(interruption.args) or code
     finally:
         nodes.stop()
+        reservation.close()
     if held:
         shutil.rmtree(directory, ignore_errors=True)
     return code if held else 1
