@@ -39,8 +39,9 @@ def test_every_dashboard_panel_and_alert_finds_its_metrics(nodes, tmp_path) -> N
             with nodes.all[0].endpoint.connect() as client:
                 client.set("a", 1)
             missing = {panel: asked for panel, asked in missing.items() if not prometheus.query(asked)}
-        assert prometheus.query(f'sum(typed_raft_server_is_leader{{job="{JOB}"}})') == {"": 1.0}
-        assert len(set(prometheus.query("typed_raft_keys").values())) == 1, "all nodes have the same keys"
+        leaders = f'sum(typed_raft_server_is_leader{{job="{JOB}"}})'
+        while prometheus.query(leaders) != {"": 1.0} or list(prometheus.query("typed_raft_keys").values()) != [1.0] * 3:
+            assert time.monotonic() < until, "no scrape showed one leader, and the key on all nodes"
 
 
 @pytest.mark.skipif(not is_installed(), reason="needs promtool")
