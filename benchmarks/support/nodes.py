@@ -94,8 +94,9 @@ class Node(NodeProcess):
         """Callback run before each signal is sent to the process; the cluster uses it to stop its election check."""
 
     def run_from(self, checkout: Path) -> None:
-        """Use the code of another checkout from the next start on."""
-        self.program = ("env", f"PYTHONPATH={checkout.resolve()}", sys.executable, "-P", "-m", "typed_raft")
+        """Use the code of another checkout from the next start on, and let it cache its bytecode."""
+        variables = (f"PYTHONPATH={checkout.resolve()}", "PYTHONDONTWRITEBYTECODE=")
+        self.program = ("env", *variables, sys.executable, "-P", "-m", "typed_raft")
 
     def start(self, *more: str) -> None:
         """Start the node with its configured options and `more`, without waiting for it."""
