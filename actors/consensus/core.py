@@ -64,10 +64,9 @@ class Core:
         self.leader: NodeId | None = None
 
         self.now = Instant(0.0)
-        self.paused_at = self.resumed_at = Instant(0.0)
-        """The latest interval of `pause_min_s` or more without any message. For a leader, it means a pause."""
         self.pause_min_s: Final = settings.election_timeout_min_ms / 2000
-        """Half an election timeout, which is longer than the interval at which replicators report heartbeats."""
+        self.paused_at = self.resumed_at = Instant(0.0)
+        """The latest gap of `pause_min_s` between messages. Heartbeat timers leave a running leader no such gap."""
         self.heard_at = Instant(0.0)
         """Time of the last contact with a valid leader. Startup counts too, because earlier contact is forgotten."""
         self.timer_epoch = 0

@@ -82,13 +82,11 @@ class Timeouts:
     def _has_resumed(self) -> bool:
         """True if this leader was itself paused since its timer started, and had a majority until then.
 
-        Its followers and its disk have had no time to reply. If it stepped down, the heartbeats that it has just sent
-        would delay the election by another timeout. A leader without voting peers has no heartbeats to detect a pause.
+        Followers and disk have had no time to reply. If it stepped down, its new heartbeats would delay the election.
         """
         core = self._core
-        if core.resumed_at <= core.timer_since or not core.members.voting_peers:
-            return False
-        return core.paused_at < self._leading.lease.last_contact(core.now) + core.pause_min_s
+        was_paused = core.resumed_at > core.timer_since and bool(core.members.voting_peers)  # no peers, no heartbeats
+        return was_paused and core.paused_at < self._leading.lease.last_contact(core.now) + core.pause_min_s
 
     @property
     def _may_be_a_pause(self) -> bool:
