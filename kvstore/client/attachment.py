@@ -51,7 +51,7 @@ class Attachment:
         self.gives_up_at = math.inf
         """The end of the time for the current outage; infinite if there is none."""
         self.silence_s = SILENCE_S
-        """The current limit on a node's silence. It doubles each time that it is reached, for slow machines."""
+        """The limit on a node's silence during a request. It doubles whenever it is reached, for slow machines."""
         self.position_due = math.inf
         self._reasons: Final[dict[Address, str]] = {}
 
@@ -130,8 +130,9 @@ class Attachment:
 
         Silent nodes get more time in the next pass, but only if they outnumber those that replied that they cannot
         serve. Otherwise they are no majority, and waiting for a dead host would outlast the recovery of the others.
+        The first pass ignores the doubled limit of a request, which every frozen node would otherwise cost again.
         """
-        link, silence_s = self._link, self.silence_s
+        link, silence_s = self._link, SILENCE_S
         while True:
             gap, causes = None, list[Cause]()
             for address in self._nodes.candidates(link.now):

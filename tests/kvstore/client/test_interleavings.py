@@ -130,3 +130,14 @@ def test_refused_connections_do_not_lengthen_the_clients_wait_for_a_frozen_node(
         node.core.disconnected("refused", second - 0.5)
         node.core.tick(second)
     assert (len(node.addresses), node.core.deadline) == (9, pytest.approx(4 + SILENCE_S, abs=0.01))
+
+
+def test_stalled_requests_do_not_lengthen_the_clients_wait_for_a_frozen_node_while_it_reconnects() -> None:
+    node, now, attach_waits, request_waits = ScriptedTransport(timeout_s=60.0), 0.0, [], []
+    node.core.submit([["GET", "n"]], now)
+    for _ in range(4):
+        attach_waits.append(round((node.core.deadline - now) / SILENCE_S))
+        node.core.received(ATTACHED, now)
+        request_waits.append(round((node.core.deadline - now) / SILENCE_S))
+        node.core.tick(now := node.core.deadline)
+    assert (attach_waits, request_waits) == ([1, 1, 1, 1], [1, 2, 4, 8])
