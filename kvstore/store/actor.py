@@ -223,8 +223,9 @@ class Store(Actor):
         ):
             self._is_freeing_due = False
             garbage_records = GARBAGE_STEP_RECORDS if frees else GARBAGE_RECORDS_MIN
-            size, changes = records.changed_bytes + records.edited_bytes, records.take_changes(garbage_records)
-            self._snapshot_writer.add(SaveSnapshot(last_included_index=records.last_applied, changes=changes), size)
+            size, freed = records.changed_bytes + records.edited_bytes, records.freed_bytes
+            step = SaveSnapshot(last_included_index=records.last_applied, changes=records.take_changes(garbage_records))
+            self._snapshot_writer.add(step, size, freed)
             self._alarm.fire_by(self._snapshot_writer.next_at)
 
     def _settle(self, term: Term, answers: tuple[Answered, ...]) -> None:

@@ -36,6 +36,8 @@ class SnapshotWriter:
         self._log_store: Final = log_store
         self._waiting: Final[deque[_Step]] = deque()
         self._bytes = self._written = 0
+        self._is_shrinking = False
+        """True if a step that frees memory was added since one was last due. The next one is then postponed."""
         self.next_at = Instant(0.0)
         """The earliest time at which the next step is sent."""
 
@@ -43,9 +45,15 @@ class SnapshotWriter:
         """Return True if steps are queued and the next one is not overdue."""
         return bool(self._waiting) and at < self.next_at + STEP_S
 
-    def add(self, step: SaveSnapshot, size: int) -> None:
-        """Queue a step of `size` bytes, and send the oldest steps immediately if the backlog exceeds its limits."""
+    def add(self, step: SaveSnapshot, size: int, freed: int = 0) -> None:
+        """Queue a step of `size` bytes, and send the oldest steps immediately if the backlog exceeds its limits.
+
+        A step that has `freed` about as much of the keyspace as it takes here does not count towards the byte limit,
+        and makes the queue wait. So the deletions of a mass expiry reach the disk after it, and at the usual pace.
+        """
         size += _CHANGE_BYTES * len(step.changes)
+        if freed > size // 2:
+            size, self._is_shrinking = 0, True
         new = _Step(step, size, sum(content is not None for _, content in step.changes))
         self._bytes += size
         self._written += new.written
@@ -64,7 +72,9 @@ class SnapshotWriter:
     def send_due(self, at: Instant) -> bool:
         """Send the next step to the log store if it is due; return True if more are queued."""
         if self._waiting and at >= self.next_at:
-            self._send_first()
+            if not self._is_shrinking:
+                self._send_first()
+            self._is_shrinking = False
             self.next_at = Instant(at + STEP_S)
         return bool(self._waiting)
 

@@ -49,7 +49,7 @@ class AppliedState:
         self._begin_changes()
 
     def _begin_changes(self) -> None:
-        self._saved_index = self.last_applied
+        self._saved_index, self._saved_bytes = self.last_applied, self.keyspace.bytes
         self._changed: dict[str, str | None] = {}
         """The latest content of each changed record, in the order of their first changes."""
         self._maybe_garbage = 0
@@ -70,6 +70,11 @@ class AppliedState:
     def changed_records(self) -> int:
         """Number of records changed since the last snapshot."""
         return len(self._changed)
+
+    @property
+    def freed_bytes(self) -> int:
+        """The bytes by which the keyspace has shrunk since the last snapshot; 0 if it has grown."""
+        return max(self._saved_bytes - self.keyspace.bytes, 0)
 
     @property
     def repeated_changes(self) -> int:

@@ -86,7 +86,7 @@ def call(*words: str) -> Call:
     return Call(db=0, protocol=2, arguments=words)
 
 
-def store_of(*changes: tuple[str, str], settings: Settings = CLUSTER) -> tuple[Store, Probe]:
+def store_of(*changes: tuple[str, str], settings: Settings = CLUSTER, log_store=None) -> tuple[Store, Probe]:
     """Return a store that has applied `changes` as one entry, if there are any, and the probe of its gateway."""
     gateway = Probe()
     store = Store(
@@ -96,7 +96,7 @@ def store_of(*changes: tuple[str, str], settings: Settings = CLUSTER) -> tuple[S
         audit=AuditProbe().log,
         datagrams=Wire(),
         consensus=Probe(),
-        log_store=Probe(),
+        log_store=Probe() if log_store is None else log_store,
         gateway=gateway,
         timer=FakeTimer(),
     )

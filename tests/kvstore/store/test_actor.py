@@ -9,6 +9,7 @@ import pytest
 
 from actors.settings import CLUSTER
 from actors.snapshots.records import term_record
+from kvstore.store import snapshot_writer
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.gateway import Serving, Skipped
@@ -16,6 +17,7 @@ from messages.ids import LogIndex, NodeId, Term
 from messages.leadership import Leadership
 from messages.snapshot import Chunk
 from messages.state_machine import Apply, TakeChunk
+from tests.actors.probes import Probe
 from tests.kvstore.single_leader import store_of
 
 LEADER = NodeId("0001")
@@ -55,3 +57,14 @@ def test_snapshot_writer_collects_writes_to_hot_keys_for_longer_but_keeps_its_st
     keys: int, least: int, most: int
 ) -> None:
     assert least <= largest_snapshot_step(keys, writes=8000) <= most
+
+
+def test_deletions_of_a_mass_expiry_do_not_overflow_the_queue_of_snapshot_steps(monkeypatch):
+    monkeypatch.setattr(snapshot_writer, "WAITING_BYTES_MAX", 300_000)
+    names, log_store = [f"k/0.0/key:{number:07}" for number in range(10_000)], Probe()
+    store, _ = store_of(*((name, "s1:1767225600000:value") for name in names), log_store=log_store)
+    assert len(log_store.take()) == 1
+    for index, start in enumerate(range(0, len(names), 500), 2):
+        changes = tuple((name, None) for name in names[start : start + 500])
+        store.on_receive(Apply(first=index, entries=(Entry(term=1, batch=Batch(changes=changes, answers=())),)))
+    assert log_store.told == []

@@ -71,3 +71,14 @@ def test_small_snapshot_steps_are_merged_and_the_last_change_of_a_record_wins() 
         saving.add(SaveSnapshot(last_included_index=index, changes=changes), 10)
     assert not saving.send_due(1.0)
     assert log_store.told == [SaveSnapshot(last_included_index=3, changes=(("a", None), ("b", "3"), ("c", "2")))]
+
+
+def test_snapshot_steps_wait_while_the_keyspace_shrinks_and_continue_afterwards():
+    log_store = Probe()
+    saving = SnapshotWriter(log_store)
+    for at, step in enumerate(steps(1, 3), 1):
+        saving.add(step, 1000, freed=100_000)
+        assert saving.send_due(at)
+    assert log_store.told == []
+    assert [saving.send_due(at) for at in (4, 5, 6)] == [True, True, False]
+    assert log_store.told == steps(1, 3)
