@@ -632,6 +632,8 @@ class ResumableConnection:
             reason = text_of(reply).partition(" ")[2] if reply[:1] == b"-" else ""
         if reason:
             self._session = None
+            if self._state.reply_mode != "on":  # the application would miss the error, and assume an execution
+                raise GiveUpError(f"{reason}, so a command without a reply may or may not have executed")
             items = _error(f"UNKNOWN {reason}; the command may have executed or may still execute") * count
         else:
             count, items = split_array(reply)

@@ -265,6 +265,18 @@ def test_request_with_a_lost_reply_gets_the_unknown_error_if_its_session_has_exp
     assert (code(app.take(1)[0]), app.call("INCR n")) == ("-UNKNOWN", 2)
 
 
+@pytest.mark.parametrize("mode", ["SKIP", "OFF"])
+def test_connection_is_closed_if_a_request_without_a_reply_has_an_unknown_outcome(stage, app, mode) -> None:
+    app.drops_replies = True
+    app.submit(f"CLIENT REPLY {mode}", "INCR n", "CLIENT REPLY ON", "GET n")
+    stage.cluster.run(0.3)
+    advance_cluster_time(stage, TTL_MS + 1000)
+    app.break_connection()
+    stage.cluster.run(3)
+    assert app.replies == []
+    assert "may or may not have executed" in app.close_reason
+
+
 def test_expired_client_session_is_deleted_and_replaced_without_an_error(stage, app) -> None:
     app.call("CONFIG SET notify-keyspace-events KEA")
     advance_cluster_time(stage, TTL_MS + 1000)
