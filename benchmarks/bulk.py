@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import ROOT, Endpoint, Node, free_ports
+from benchmarks.support.nodes import ROOT, Endpoint, Node, free_ports, until
 
 SET_LOAD: Final = ("-t", "set", "-c", "64", "-P", "16", "-r", "1000", "-d", "32")
 SET_TURNS: Final = 6
@@ -66,6 +66,7 @@ def new_node(checkout: Path) -> Iterator[Node]:
         node.run_from(checkout)
         try:
             node.start()
+            until(lambda: "became leader" in node.output, "the node has not led")  # polling it would use its CPU
             node.wait_until_serving()
             yield node
         finally:
