@@ -364,7 +364,7 @@ class BatchExecutor:
         return "denyoom" in command.flags and not (command.name in _MOVES and (self._context.headroom or 0) > 0)
 
     def _set_all(self, pipeline: Transaction) -> list[str] | None:
-        """Execute a pipeline that consists only of plain SETs as one write, which takes less than half the time.
+        """Execute a pipeline that consists only of plain SETs as one write, which is faster.
 
         Return the replies, or None if the calls must be executed singly. The changes and the work are the same.
         """

@@ -186,7 +186,7 @@ class RequestParser:
         return True
 
     def _take_short_arguments(self, limits: Limits) -> None:
-        """Parse a run of short arguments in one loop, eight times as fast as `_take_argument`.
+        """Parse a run of short arguments in one loop, six times as fast as `_take_argument`.
 
         The request's last argument and anything unusual are left to that method, which also reports all errors.
         """
