@@ -9,7 +9,7 @@ from tests.kvstore.stage import Client, Stage
 from tests.sizes import sized
 
 RECOVERY_S = 0.3
-"""Maximum time from the end of the pause until writes commit again. It is well below an election timeout."""
+"""Maximum seconds from the end of the pause until writes commit again; much less than an election timeout."""
 
 
 def loaded_cluster(seed: int, size: int = 3) -> Stage:
