@@ -1,6 +1,7 @@
 """`typed-raft proxy` as a process, with real nodes and unmodified redis-py."""
 
 import os
+import re
 import signal
 import socket
 import threading
@@ -12,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
+from tests.layout import ROOT
 from tests.server.certificates import Authority
 from typed_raft.cli import proxy as proxy_command
 from typed_raft.testing import LocalCluster, LocalProxy
@@ -143,6 +145,16 @@ def test_proxy_closes_a_client_that_never_reads_at_the_buffer_limit_and_serves_t
         with socket.create_connection((proxy.host, proxy.port), HANG_S) as stream, pytest.raises(ConnectionError):
             stream.sendall(b"GET page\r\n" * 5_000_000)
         assert (store.strlen("page"), "--buffers is reached" in proxy.log) == (100_000, True)
+
+
+def test_every_metric_of_the_proxy_is_documented(single) -> None:
+    (port,) = free_ports(1)
+    with LocalProxy(single.addresses, ("--metrics", f"127.0.0.1:{port}")):
+        wait_until(lambda: get(port, "/readyz")[0] == 200)
+        names = re.findall(r"^typed_raft_proxy_(\w+)", get(port, "/metrics")[1], re.MULTILINE)
+    page = (ROOT / "docs" / "operations.md").read_text(encoding="utf-8")
+    assert "failovers_total" in names
+    assert [name for name in names if f"`{name}`" not in page] == []
 
 
 def test_proxy_finishes_an_open_transaction_on_sigterm_and_removes_its_unix_socket(single, tmp_path_factory) -> None:
