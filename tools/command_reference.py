@@ -67,7 +67,7 @@ DIFFERENCES: Final = {
     "Keys and values": (
         "`SCAN` and its variants examine at most 1,000 names, whatever `COUNT` says. Cursors work on any node.",
         "`HGETALL`, `HKEYS` and `HVALS` have no reliable order, even for small hashes.",
-        "`COPY` refuses a collection of over [48 MB](#limits), counting about 30 bytes more for each member.",
+        "`COPY` refuses a collection of over [48 MB](#limits), counting about 20 bytes more for each member.",
         f"`MOVE` and `SWAPDB` rewrite what they move, and refuse over {REWRITTEN_MAX:,} keys, members and field TTLs.",
         "Hash field TTLs follow Redis 7.4; `HGETEX`, `HSETEX` and `HGETDEL` follow Redis 8. `HLEN` never counts "
         f"expired fields; commands on a whole hash are briefly refused when over {FIELDS_MAX:,} have just expired. "
