@@ -17,7 +17,7 @@ _SAME_SIZE_BYTES: Final = 4
 
 
 async def learn_election(director: Director, leader: NodeId) -> NodeId:
-    """Learn whether elections begin with a pre-vote and whether voters are sticky, once; return the next leader."""
+    """Learn whether elections begin with a pre-vote and whether voters are sticky; return the next leader."""
     while not director.election_kinds:
         try:
             director.election_kinds = await _play_election(director, leader)
@@ -60,6 +60,7 @@ async def vote_requests(director: Director, candidates: Sequence[NodeId], voters
         run.release(replies)
         director.override(lambda message: message.src in candidates and message.kind != kinds[-1], "drop")
         if not await director.await_held(candidates, voters, director.reply_s):
+            director.election_kinds = ()  # a second campaign may have been mistaken for the round after a pre-vote
             raise NotReachedError("a candidate did not pass its pre-vote")
         director.connect([*candidates, *voters], route="hold")
     requests = _one_per_link(run.take(candidates, voters))

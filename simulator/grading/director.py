@@ -15,6 +15,8 @@ from simulator.scenarios.ids import NodeId
 
 _START_S: Final = 60.0
 """Maximum seconds from the start of the processes to their hello messages."""
+_LIVELOCK_MESSAGES: Final = 100_000
+"""Messages after which the wait for progress is shortened, so that it ends before the run's message limit."""
 _PROGRESS_S: Final = 30.0
 _PROGRESS_TIMEOUTS: Final = 20
 """A connected majority must serve a request within these seconds or election timeouts, whichever is longer."""
@@ -166,11 +168,14 @@ class Director:
         run, began = self.run, self.run.now
         delayed_s = run.scheduling_delay.worst[1]
         # A leader may need a heartbeat to step back over each entry, and another to send it.
-        limit_s = max(_PROGRESS_S, _PROGRESS_TIMEOUTS * self.timeout_s) + 2 * self.heartbeat_s * len(run.history)
+        repair_s = 2 * self.heartbeat_s * len(run.history)
+        limit_s = max(_PROGRESS_S, _PROGRESS_TIMEOUTS * self.timeout_s) + repair_s
+        flooded_at = run.router.traffic.total + _LIVELOCK_MESSAGES
         attempts: list[Request] = []
         patience_s = 2 * self.timeout_s
         while not any(each.is_ok for each in attempts):
-            if run.now - began > limit_s:
+            is_livelock = run.router.traffic.total > flooded_at and run.now - began > self.campaign_s + repair_s
+            if is_livelock or run.now - began > limit_s:
                 raise self._stalled(group, attempts, run.now - began, run.scheduling_delay.worst[1] - delayed_s)
             leader = self._presumed_leader(group)
             attempts.append(run.request(self._target(group, leader, attempts), kind, key or run.history.new_key()))

@@ -82,6 +82,23 @@ def test_grader_retries_a_situation_that_it_cannot_produce_and_reports_the_rule_
     assert "did not campaign" in outcome.reason
 
 
+def test_grader_learns_the_election_again_after_it_mistook_a_second_campaign_for_a_pre_vote():
+    def misinformed(run):
+        attempts = Attempts(RULES["one-vote"], run)
+        attempts._director.election_kinds = ("RequestVote", "RequestVote")
+        return attempts.play()
+
+    run = DirectedRun(misinformed, 1)
+    VirtualCluster(run, Textbook, ["one-vote"], 0.002).run_to_end()
+    assert run.outcome.verdict == "failed"
+
+
+@pytest.mark.sweep
+def test_grader_fails_a_livelock_before_it_reaches_the_message_limit():
+    """With this seed, followers lose acknowledged entries, and the leader retries at once after every rejection."""
+    assert play(Textbook, ["delayed-append"], "delayed-append", 8).outcome.evidence == "no progress"
+
+
 def test_grader_does_not_blame_an_advanced_rule_for_a_failure_before_the_first_fault():
     class Mute(Textbook):
         def on_put(self, request):
