@@ -33,6 +33,8 @@ def test_every_dashboard_panel_and_alert_finds_its_metrics(nodes, tmp_path) -> N
     archiver = ArchiverProcess(tmp_path / "archive", nodes.all[0].name)  # without one, its age is no metric
     with closing(archiver), Prometheus(tmp_path / "prometheus", targets, every="100ms") as prometheus:
         archiver.start()
+        with nodes.all[0].endpoint.connect() as client:
+            client.flushall()  # other tests share the nodes
         until = time.monotonic() + READY_TIMEOUT_S
         while missing:
             assert time.monotonic() < until, missing
