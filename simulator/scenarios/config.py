@@ -106,6 +106,8 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """Percentage of requests that use streams and consumer groups. If not 0, all nodes run the newest release."""
     rewrites: float = 0.0
     """Percentage of writes that are pipelines which read string keys and then overwrite them."""
+    short_lived: float = 0.0
+    """Percentage of writes that create and delete a string key, or depend on a watched read of it."""
     logins: float = 0.0
     """Login attempts per second, at any node, with a password that is replaced repeatedly."""
     breaks: float = 0.0

@@ -91,6 +91,7 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "waiting": (0, 100),
     "streams": (0, 100),
     "rewrites": (0, 100),
+    "short_lived": (0, 100),
     "logins": (0, 100),
     "breaks": (0, 100),
     "slow": (0, 100),

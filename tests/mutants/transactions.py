@@ -34,6 +34,7 @@ TRANSACTIONS: Final = (
         wrong='(watched.number.startswith("0.") and watched.number)\n',
         bug="EXEC takes a key that was created and deleted again for one that has not changed.",
         shows="A client watches a missing key, reads it while it exists, and commits a write that depends on it.",
+        situation="short_lived_keys",
     ),
     Mutant(
         name="watch-always-aborts",

@@ -61,6 +61,8 @@ class Dialogues:
             return once((self.random_queues.command(),))
         if kind == "put" and self._happens(self._options.rewrites):
             return once(self._rewritten())
+        if kind == "put" and self._happens(self._options.short_lived):
+            return self._short_lived()
         return self._at_once(kind)
 
     def _at_once(self, kind: Kind) -> Dialogue:
@@ -99,6 +101,20 @@ class Dialogues:
         """Generate a pipeline of GET and SET pairs; a GET that is wrongly re-executed later returns the new value."""
         keys = [self._random_commands.register() for _ in range(self._rng.randint(1, 3))]
         return [each for key in keys for each in (("GET", key), ("SET", key, self._random_commands.text()))]
+
+    def _short_lived(self) -> Dialogue:
+        """Create and delete a key, or watch it. Each step is a round trip, so the key may exist only for the read."""
+        key = self._random_commands.register()
+        if self._rng.random() < 0.5:
+            yield (("SET", key, self._random_commands.text()),)
+            yield (("DEL", key),)
+            return
+        for command in ("WATCH", key), ("GET", key):
+            (reply,) = yield (command,)
+            if isinstance(reply, hiredis.ReplyError):
+                yield (("UNWATCH",),)
+                return
+        yield ("MULTI",), ("GET", key), ("INCR", COUNTERS[1]), ("EXEC",)
 
     def _a_few(self, some: RandomHashesAndSets | RandomOrdered, kind: Kind) -> Sequence[Command]:
         """Generate one command on collections or, sometimes, two or three, which may form a transaction."""

@@ -156,6 +156,9 @@ FOCUSED: Final[Mapping[str, _Focus]] = {
     "watched_collections": _Focus(
         redis=replace(_PLAIN, members=100.0, transactions=100.0), requests=20, mix=0.1, events=_contention
     ),
+    "short_lived_keys": _Focus(
+        redis=replace(_PLAIN, short_lived=100.0), requests=20, mix=0.1, keys=1, events=_contention
+    ),
     "lossy_replies": _Focus(redis=replace(_PLAIN, pipeline=4, scripts=50.0), requests=100, events=_lossy_replies),
     "lost_requests": _Focus(redis=_PLAIN, requests=20, mix=0.1, events=_lost_requests),
     "pipelines": _Focus(redis=replace(_PLAIN, clients=3, pipeline=12), requests=100, mix=0.3, events=_slow_commits),
