@@ -1,5 +1,6 @@
 """Resolving the replica's command, and the errors for programs that cannot run."""
 
+import shutil
 import sys
 
 import pytest
@@ -35,7 +36,7 @@ def test_replica_command_may_have_arguments_and_a_name_with_spaces(tmp_path):
 
 def test_replica_command_prefers_a_local_file_to_one_on_path(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    assert command_of("sh -e") == ("/usr/bin/sh", "-e") or command_of("sh -e") == ("/bin/sh", "-e")
+    assert command_of("sh -e") == (shutil.which("sh"), "-e")
     here = program(tmp_path, name="sh")
     assert command_of("sh -e") == (str(here), "-e")
 
