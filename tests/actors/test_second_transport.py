@@ -105,6 +105,7 @@ def nodes() -> Iterator[dict[NodeId, Node]]:
         node.close()
 
 
+@pytest.mark.sweep
 def test_megabyte_entries_are_replicated_and_read_over_an_in_memory_transport(nodes) -> None:
     asked = nodes[NAMES[0]]
     for number in range(50):

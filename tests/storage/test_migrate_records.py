@@ -63,6 +63,7 @@ def test_migration_of_the_snapshot_records_table_adds_row_ids_and_keeps_all_reco
 
 @pytest.mark.parametrize("error_code", [sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR])
 @pytest.mark.parametrize("statement", ["BEGIN", "DROP TABLE records", "ALTER", "UPDATE state", "COMMIT"])
+@pytest.mark.sweep
 def test_failed_migration_of_snapshot_records_changes_nothing(place: Path, statement: str, error_code: int) -> None:
     """A full disk does not keep a replica from starting, but a failing disk does."""
     former(place)
@@ -77,6 +78,7 @@ def test_failed_migration_of_snapshot_records_changes_nothing(place: Path, state
     assert "WITHOUT ROWID" not in tables(place / ME)["records"]
 
 
+@pytest.mark.sweep
 def test_crash_during_the_migration_of_snapshot_records_loses_nothing(place: Path) -> None:
     replica = former(place)
     crashes = []

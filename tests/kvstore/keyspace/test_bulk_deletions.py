@@ -114,6 +114,7 @@ def transaction(*commands: tuple[str, ...]) -> Call:
 
 
 @pytest.mark.parametrize(("setup", "removal"), REMOVALS, ids=[words[0] for _, words in REMOVALS])
+@pytest.mark.sweep
 def test_bulk_deletion_larger_than_a_request_is_logged_as_a_small_entry_with_the_same_result(
     setup, removal, monkeypatch
 ) -> None:

@@ -21,6 +21,7 @@ def outcome(password, *requests):
 
 @pytest.mark.parametrize("password", [None, b"secret"])
 @pytest.mark.parametrize("before", ["PING", "AUTH secret", "MULTI", "READONLY", "SUBSCRIBE a", "SELECT 3", "HELLO 3"])
+@pytest.mark.sweep
 def test_single_command_fast_path_equals_the_general_path_for_every_command(password, before, monkeypatch):
     names = [name for name, command in COMMANDS.items() if command.run is not None]
     stories = [(before.split(), [name, *"1" * count], ["GET", "a"]) for name in names for count in range(5)]

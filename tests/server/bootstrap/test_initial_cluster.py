@@ -43,6 +43,7 @@ def check_agreed(identities: Sequence[Identity], addresses: Sequence[Address]) -
 
 
 @pytest.mark.parametrize("order", tuple(permutations(range(3))))
+@pytest.mark.sweep
 def test_three_nodes_bootstrap_in_any_start_order(three: InitialMembers, order: tuple[int, ...]) -> None:
     first, second, last = order
     started = {first: three.start(first)}

@@ -124,6 +124,7 @@ def test_simulator_runs_a_scenario_file_named_like_a_subcommand_by_its_path(
     assert "explore: `lifetime` is missing." in capsys.readouterr().err
 
 
+@pytest.mark.sweep
 def test_fuzzing_campaign_reports_why_it_ended() -> None:
     options = parse_arguments(["--seeds", "20", "--seed", "0", "--plain"])
     assert run(options, OneByOne(fake_batch)).explored.end == "all seeds played"
@@ -171,6 +172,7 @@ def test_fuzzer_counts_a_simulator_exception_as_a_failure_of_its_seed(monkeypatc
     assert played.results[0].findings[0].sentence.startswith("ArithmeticError: 3 is not lucky (test_command.py, line ")
 
 
+@pytest.mark.sweep
 def test_fuzzer_reruns_the_first_failing_seed_to_record_its_audit_trails(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -18,6 +18,8 @@ from simulator.scenarios.limits import problems
 from simulator.virtual.world.result import RunResult
 from tests.simulator.explore.shrinking_stage import LIVE, SAFE, FakeRun, has, large_config
 
+pytestmark = pytest.mark.sweep
+
 SEED = 77
 
 

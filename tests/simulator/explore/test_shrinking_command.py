@@ -15,6 +15,8 @@ from simulator.scenarios.loading import load
 from simulator.scenarios.scenario import Scenario
 from tests.simulator.explore.shrinking_stage import SAFE, FakeRun, has, large_config
 
+pytestmark = pytest.mark.sweep
+
 HOLDS = FakeRun(lambda *_: None)
 
 

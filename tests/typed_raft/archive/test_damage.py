@@ -18,6 +18,7 @@ def written(rig):
     return rig
 
 
+@pytest.mark.sweep
 def test_every_flipped_byte_and_every_truncation_of_an_archive_file_is_reported(written) -> None:
     for path in (written.files("base-*")[0], written.files("log-*")[3], written.files("log-*")[-1]):
         data = path.read_bytes()

@@ -25,6 +25,7 @@ COMMANDS = """
 
 @pytest.mark.parametrize("rig", [{"base_every_s": 8}], indirect=True)
 @pytest.mark.parametrize("variant", range(3))
+@pytest.mark.sweep
 def test_archive_restore_to_every_index_and_time_equals_the_state_at_that_point(rig, variant, monkeypatch) -> None:
     monkeypatch.setattr(log_sender, "REPLY_BYTES", 1)
     monkeypatch.setattr("storage.stored_log.ROWS_MAX", 3)

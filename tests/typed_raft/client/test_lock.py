@@ -185,6 +185,7 @@ async def test_delayed_lock_request_does_not_undo_a_later_change_of_the_holders_
 
 
 @virtual
+@pytest.mark.sweep
 async def test_200_lock_waiters_with_a_short_ttl_send_few_requests_and_are_served_in_order(server):
     holder, client = await acquire(VirtualClient(server), ttl_s=1), VirtualClient(server)
     waiters = [asyncio.create_task(acquire(client, ttl_s=1, value=str(number))) for number in range(200)]
