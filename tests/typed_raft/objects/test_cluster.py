@@ -2,6 +2,7 @@
 
 import importlib.util
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -12,7 +13,7 @@ import pytest
 
 import typed_raft
 from tests.typed_raft.objects.classes import Bank, Lab, OverdrawnError
-from tests.typed_raft.objects.waiting import wait_until
+from tests.typed_raft.objects.waiting import children_of, wait_until
 from typed_raft import ObjectError
 from typed_raft.testing import LocalCluster
 from typed_raft.testing.ports import reserved_ports
@@ -136,8 +137,8 @@ def test_node_without_the_objects_option_refuses_object_calls_and_starts_no_work
     with LocalCluster(1) as cluster, typed_raft.connect(cluster.addresses) as store:
         with pytest.raises(ObjectError, match="node 0001 has no class Bank: start every node with --objects"):
             Bank.open(store, "main").deposit("ann")
-        children = subprocess.run(["pgrep", "-P", str(cluster.nodes[0].pid)], capture_output=True, check=False)
-        assert (store.dbsize(), children.stdout) == (0, b"")
+        assert cluster.nodes[0].pid in children_of(os.getpid())
+        assert (store.dbsize(), children_of(cluster.nodes[0].pid)) == (0, [])
 
 
 @pytest.mark.parametrize(

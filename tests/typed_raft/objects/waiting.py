@@ -1,7 +1,8 @@
 """Waits for events in other processes."""
 
-import subprocess
 import time
+from contextlib import suppress
+from pathlib import Path
 
 
 def wait_until(look, timeout_s=90):
@@ -15,5 +16,17 @@ def wait_until(look, timeout_s=90):
 
 def has_ended(pid):
     """Return True if the process is gone, or is a zombie."""
-    state = subprocess.run(["ps", "-o", "stat=", "-p", str(pid)], capture_output=True, text=True, check=False).stdout
-    return state.strip()[:1] in {"", "Z"}
+    return _status(pid)[:1] in ([], ["Z"])
+
+
+def children_of(pid):
+    """Return the IDs of a process's children."""
+    processes = (int(path.name) for path in Path("/proc").glob("[0-9]*"))
+    return [each for each in processes if _status(each)[1:2] == [str(pid)]]
+
+
+def _status(pid):
+    """Return the fields of /proc/PID/stat, beginning with the state and the parent; none if the process is gone."""
+    with suppress(FileNotFoundError, ProcessLookupError):
+        return Path(f"/proc/{pid}/stat").read_text("latin-1").rpartition(")")[2].split()
+    return []
