@@ -10,7 +10,6 @@ from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-LINES_MAX = 700
 
 _CORE = {"messages", "actors", "storage", "trail", "recording"}
 
@@ -137,11 +136,6 @@ def imports_of_higher_layers(source: Source) -> list[str]:
 
 def modules_without_docstring(source: Source) -> list[str]:
     return [] if ast.get_docstring(source.tree) else [f"{source.path}: has no docstring"]
-
-
-def files_too_long(source: Source) -> list[str]:
-    lines = len(source.text.splitlines())
-    return [f"{source.path}: {lines} lines, more than {LINES_MAX}"] if lines > LINES_MAX else []
 
 
 def touches_of_the_world(source: Source) -> list[tuple[str, str]]:

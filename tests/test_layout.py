@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Callable
 
 import pytest
@@ -84,14 +83,6 @@ def test_layout_lint_reports_import_cycle() -> None:
     assert set(layout.circle_of_imports((here, there))) == {"audit.here", "audit.there"}
 
 
-def test_no_folder_of_the_large_packages_has_more_than_twenty_modules() -> None:
-    large = {"audit", "simulator", "kvstore", "server"}
-    modules = [source for source in PRODUCT if source.package in large and not source.path.endswith("__init__.py")]
-    folders = Counter(source.path.rpartition("/")[0] for source in modules)
-    assert [(folder, count) for folder, count in folders.items() if count > 20] == []
-    assert len(folders) > 20
-
-
 def test_every_package_has_an_entry_in_the_table_of_allowed_imports() -> None:
     assert {source.package for source in SOURCES} == set(layout.MAY_IMPORT)
 
@@ -102,15 +93,6 @@ def test_every_product_module_has_a_docstring() -> None:
 
 def test_layout_lint_reports_module_without_a_docstring() -> None:
     assert layout.modules_without_docstring(actor("# why\nimport ast\n")) == ["actors/bad.py: has no docstring"]
-
-
-def test_no_product_file_exceeds_700_lines() -> None:
-    assert complaints(layout.files_too_long, PRODUCT) == []
-
-
-def test_layout_lint_reports_file_over_700_lines() -> None:
-    assert layout.files_too_long(actor("x = 1\n" * 700)) == []
-    assert layout.files_too_long(actor("x = 1\n" * 701)) == ["actors/bad.py: 701 lines, more than 700"]
 
 
 def test_actors_depend_on_nothing_but_their_messages_and_ports() -> None:

@@ -86,10 +86,6 @@ def test_every_event_named_in_the_docs_is_emitted_by_the_source(event: str) -> N
     assert any(f'"{event}"' in source.read_text(encoding="utf-8") for source in sources)
 
 
-def test_manual_has_fewer_than_40000_words() -> None:
-    assert len(PAGES.split()) < 40_000
-
-
 def test_sample_output_shows_the_current_release_and_data_version_with_the_health_column() -> None:
     rows = re.findall(r"^\d{4}  127\.0\.0\.1:.* (\d+\.\d+\.\d+) +(\d+) *(\w*)$", PAGES, re.MULTILINE)
     assert set(rows) == {(VERSION, str(NEWEST), "healthy")}

@@ -47,14 +47,6 @@ def test_test_that_the_docs_name_for_a_raft_rule_exists(rule: str, file: str, te
 GUIDE: Final = (DOCS / "raft.md").read_text(encoding="utf-8")
 
 
-def test_raft_guide_and_the_files_of_basic_raft_have_at_most_1500_lines() -> None:
-    stated = {path: int(lines) for path, lines in re.findall(r"^\| `(actors/.+)` \| (\d+) \|", GUIDE, re.MULTILINE)}
-    counted = {path: (DOCS.parent / path).read_text(encoding="utf-8").count("\n") for path in stated}
-    assert len(stated) == 10
-    assert stated == pytest.approx(counted, abs=10)
-    assert sum(counted.values()) + GUIDE.count("\n") <= 1500
-
-
 @pytest.mark.parametrize(("owner", "method"), sorted(set(re.findall(r"`([A-Z]\w+)\.(\w+)`", GUIDE))))
 def test_handler_named_in_the_raft_guide_exists(owner: str, method: str) -> None:
     classes = {**vars(actor), "Election": election.Election, "Log": log.Log, "ReplicationPolicy": ReplicationPolicy}

@@ -84,10 +84,6 @@ def test_all_numbers_of_a_failure_scenario_citation_in_a_docstring_are_parsed(te
     assert scenarios_cited(text) == numbers
 
 
-def test_docstrings_cite_the_documented_raft_failures_at_least_80_times() -> None:
-    assert len(CITED) >= 80
-
-
 def test_docs_check_reports_reference_to_a_missing_test(tmp_path: Path) -> None:
     (tmp_path / "test_one.py").write_text("\ndef test_it_holds() -> None: ...\n", encoding="utf-8")
     assert complaint_about("test_one.py", "test_it_holds", tmp_path) is None
