@@ -4,6 +4,7 @@ The store never runs the user's code. A `MethodHost` reads the object's hashes t
 with the writes. All text is Latin-1, one character per byte, like the arguments of commands.
 """
 
+import re
 from collections import deque
 from collections.abc import Callable, Iterable
 from typing import Final, Protocol, TypeAlias
@@ -24,6 +25,21 @@ ABORTED: Final = "ABORTED"
 
 SMALL_VALUE_MAX: Final = 2048
 """Maximum length in bytes of a value that is passed to a method before the method asks for it."""
+
+NAME_BYTES_MAX: Final = 200
+"""Maximum length of the name of a class or method."""
+
+OBJECT_KEY: Final = re.compile(f"{KEY_PREFIX}([^:{MAP_SEPARATOR}]{{1,{NAME_BYTES_MAX}}}):[^{MAP_SEPARATOR}]+")
+"""The key of an object. The group is the name of its class."""
+
+
+def object_of(key: str) -> str | None:
+    """Return `object:CLASS:NAME` for every key of that object, which is this key or starts with it and a slash.
+
+    Return None for a key that belongs to no object. The returned key need not exist, and an object's keys may have any
+    type.
+    """
+    return None if (found := OBJECT_KEY.match(key)) is None else found[0]
 
 
 class MethodCall(msgspec.Struct, frozen=True, array_like=True):

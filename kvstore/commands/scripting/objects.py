@@ -1,6 +1,5 @@
 """`OCALL` and `OCALL_RO`: calls of the methods of replicated objects. Like a script, a call is all-or-nothing."""
 
-import re
 from functools import partial
 from typing import Final
 
@@ -12,14 +11,21 @@ from kvstore.execution.key_specs import READ, READ_UPDATE
 from kvstore.execution.overlay import Savepoint
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.records import HASH
-from kvstore.objects import KEY_PREFIX, MAP_SEPARATOR, SMALL_VALUE_MAX, Found, MethodCall, Read, Write
+from kvstore.objects import (
+    KEY_PREFIX,
+    MAP_SEPARATOR,
+    NAME_BYTES_MAX,
+    OBJECT_KEY,
+    SMALL_VALUE_MAX,
+    Found,
+    MethodCall,
+    Read,
+    Write,
+)
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
 from kvstore.work import WORK
 
-_NAME_BYTES_MAX: Final = 200
-"""Maximum length of the name of a class or method."""
-_KEY: Final = re.compile(f"{KEY_PREFIX}([^:{MAP_SEPARATOR}]{{1,{_NAME_BYTES_MAX}}}):[^{MAP_SEPARATOR}]+")
 _PAGE_ENTRIES: Final = 200
 _US_PER_UNIT: Final = 4
 """Microseconds of a method that count as one unit of work. They include the waits of both processes for a CPU."""
@@ -30,10 +36,10 @@ def ocall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     name, key, method, *given = arguments
     if len(given) > 1:
         raise wrong_arity(ascii_lower(name))
-    if (parts := _KEY.fullmatch(key)) is None:
+    if (parts := OBJECT_KEY.fullmatch(key)) is None:
         raise CommandError(f"ERR the key of an object is {KEY_PREFIX}CLASS:NAME, with no '{MAP_SEPARATOR}' in the name")
-    if len(method) > _NAME_BYTES_MAX:
-        raise CommandError(f"ERR method name is too long (maximum {_NAME_BYTES_MAX} bytes)")
+    if len(method) > NAME_BYTES_MAX:
+        raise CommandError(f"ERR method name is too long (maximum {NAME_BYTES_MAX} bytes)")
     call = MethodCall(parts[1], method, given[0] if given else "[]", is_read_only=ascii_lower(name) == "ocall_ro")
     result = context.objects.call(call, partial(_read, context, key), context.methods_us)
     context.methods_us += result.elapsed_us
