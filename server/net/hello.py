@@ -55,6 +55,9 @@ HEALTH: Final = "health"
 NO_ACCESS: Final = "does not have access to all data"
 """The end of the refusal of a `BackupRequest` whose user lacks permissions."""
 
+IS_PROXY: Final = "it is a typed-raft proxy; give the address of a node, which `typed-raft status` lists"
+"""The proxy's refusal of every hello."""
+
 HELLO_BYTES_MAX: Final = 64 * 1024
 """Maximum size of a hello frame in bytes; it bounds the memory that an unauthenticated connection can use."""
 

@@ -18,7 +18,7 @@ from server.backup.format import BackupError, BackupReader, Head
 from server.backup.key_count import KeyCounter
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.hello import NO_ACCESS, BackupReady, BackupRequest, Refusal, exchange_hello
+from server.net.hello import IS_PROXY, NO_ACCESS, BackupReady, BackupRequest, Refusal, exchange_hello
 from server.net.tls import describe_tls_error
 from server.peers.dialer import connect_to
 from storage.schema import sync
@@ -200,4 +200,5 @@ def request_backup(
     except ssl.SSLError as error:
         raise ClusterError(f"TLS connection to {address} failed: {describe_tls_error(error)}.") from None
     reason = reply.reason if isinstance(reply, Refusal) else "unexpected reply"
-    raise (AccessError if reason.endswith(NO_ACCESS) else ClusterError)(f"{address} refused the backup: {reason}.")
+    is_final = reason.endswith((NO_ACCESS, IS_PROXY))
+    raise (AccessError if is_final else ClusterError)(f"{address} refused the backup: {reason}.")

@@ -8,12 +8,12 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final, Never
 
-from kvstore.client.commands import ATTACH, refusal
+from kvstore.client.commands import ATTACH, kind_of, refusal
 from kvstore.client.nodes import Address, NodeList
 from kvstore.client.turns import Turns
-from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, Request, RequestParser
+from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, RequestParser
+from server.net.hello import IS_PROXY, MAGIC, Refusal, encode_hello
 from typed_raft.proxy.driver import Driver, with_small_reads
-from typed_raft.proxy.resends import MAY_REPEAT, AbandonedWrite, AbandonedWrites
 from util.log_message import LogMessage
 
 QUEUED_BYTES: Final = 2**20
@@ -86,7 +86,6 @@ class Clients:
         self.open: Final[set[Client]] = set()
         self.counters: Final = Counters()
         self.turns: Final = Turns()
-        self.abandoned: Final = AbandonedWrites()
         self.buffered_bytes = self.ticks = self._warnings = 0
         self.is_draining = False
         self._drained: Final = asyncio.Event()
@@ -97,7 +96,6 @@ class Clients:
         while True:
             await asyncio.sleep(TICK_S)
             self.ticks += 1
-            self.abandoned.expire(asyncio.get_running_loop().time())
             if not self.ticks % WARNINGS_TICKS:
                 if (omitted := self._warnings - WARNINGS_MAX) > 0:
                     self._log(LogMessage("warning", "client.omitted", f"Omitted {omitted} warnings about clients."))
@@ -161,13 +159,6 @@ class Client(asyncio.Protocol):
         self._is_ended = self._lingers = False
         self._answered = self._active_at = 0
         """The number of replies, and the tick of the last one or of the last input."""
-        self._first: list[Request] = []
-        """The first read of requests since the client last had all its replies."""
-        self._abandoned: AbandonedWrite | None = None
-        """This client's write, from its timeout until the outcome is known."""
-        self._claimed: AbandonedWrite | None = None
-        self._held: list[Request] = []
-        """The requests that wait for the outcome of `_claimed`, which they may repeat."""
 
     # --- the client's socket -----------------------------------------------------------------------------------
 
@@ -193,6 +184,9 @@ class Client(asyncio.Protocol):
         """Parse requests, and pass them to the client's session."""
         if self._is_ended:
             return
+        if not (self._core.submitted or self._chunks) and data.startswith(MAGIC):
+            self._refuse_hello()
+            return
         error = ""
         try:
             requests = self._parser.receive(data, _LIMITS)
@@ -203,44 +197,23 @@ class Client(asyncio.Protocol):
                 requests[position] = refusal(_REFUSED[request[0].lower()])
         self._counters.requests += len(requests)
         size = len(data) + REQUEST_OVERHEAD_BYTES * len(requests)
-        self._chunks.append((self._core.submitted + len(self._held) + max(len(requests), 1), size))
+        self._chunks.append((self._core.submitted + max(len(requests), 1), size))
         self._queued_bytes += size
         self._active_at = self._clients.ticks
-        if requests and not self._first:
-            self._first = requests
-            if self._clients.abandoned.unclaimed:
-                self._claimed = self._clients.abandoned.claim(requests)
-        self._submit(requests)
+        self._driver.submit(requests)
         if error:
             self._reject(error)
 
-    def _submit(self, requests: list[Request]) -> None:
-        if self._claimed is None:
-            return self._driver.submit(requests)
-        self._held += requests
-        self._claimed.on_end = self._release_held
-        return self.on_progress() if self._claimed.ended_at is None else self._release_held()
-
-    def _release_held(self) -> None:
-        """Pass on a resend if the first attempt did not execute. Otherwise close, which also discards a MULTI."""
-        assert self._claimed is not None
-        is_repeated, held, self._claimed, self._held = self._claimed.may_have_executed, self._held, None, []
-        self._is_ended |= is_repeated
-        self._driver.submit([refusal(MAY_REPEAT)] * len(held) if is_repeated else held)
-        if self._is_ended:
-            self._driver.end()
-
-    def _drop_held(self) -> None:
-        if self._claimed is not None:
-            self._clients.abandoned.release(self._claimed)
-            self._claimed, self._held = None, []
-            self._driver.end()
-
     def _reject(self, error: str) -> None:
         self._is_ended = self._lingers = True
-        self._submit([refusal(f"ERR Protocol error: {error}")])
-        if self._claimed is None:
-            self._driver.end()
+        self._driver.submit([refusal(f"ERR Protocol error: {error}")])
+        self._driver.end()
+
+    def _refuse_hello(self) -> None:
+        """Reply in the nodes' own protocol to `backup`, `archive` or a joining node."""
+        self._is_ended = self._lingers = True
+        self._transport.write(encode_hello(Refusal(reason=IS_PROXY)))
+        self._driver.end()
 
     def eof_received(self) -> bool:
         """Finish the requests of a client that has closed its sending side. TLS cannot reply after that."""
@@ -257,15 +230,19 @@ class Client(asyncio.Protocol):
         self.on_progress()
 
     def _on_departure(self) -> None:
-        """End the input. A client that has waited in vain has timed out, so its requests are not sent again."""
+        """End the input. A client that has waited in vain has timed out, so its requests are not sent again.
+
+        It may resend them itself. That is a new request: another client can send the same words for its own reasons.
+        """
         clients, core = self._clients, self._core
         if self._is_ended or core.is_blocked or clients.ticks - self._active_at < TIMED_OUT_TICKS:
             return self._end()
-        self._drop_held()
-        if core.requests and not self._driver.is_paused and (write := clients.abandoned.add(self._first)):
-            self._abandoned = write
+        if not self._driver.is_paused and any(kind_of(request) in {"write", "exec"} for request in core.requests):
             self._counters.timed_out += 1
-            text = f"{self.peer} disconnected while its write waited. Set the client's timeout above --timeout."
+            text = (
+                f"{self.peer} disconnected while its write waited; if it resends the write, that may execute twice. "
+                "Set the client's timeout above --timeout."
+            )
             clients.warn("client.timed_out", text, client=self.peer)
             core.withdraw()
         return self._end()
@@ -294,24 +271,18 @@ class Client(asyncio.Protocol):
         self._chunks.clear()
         self._queued_bytes = 0
         self._transport.abort()
-        if self._abandoned is not None:
-            self._abandoned.may_have_executed = True
         self._core.abandon()
-        self._drop_held()
         self._driver.end()
 
     def _end(self) -> None:
         if not self._is_ended:
             self._is_ended = True
-            if self._claimed is None:
-                self._driver.end()
+            self._driver.end()
 
     # --- the session -------------------------------------------------------------------------------------------
 
     def deliver(self, data: bytes, /) -> None:
         """Send replies to the client."""
-        if self._abandoned is not None and data:
-            self._abandoned.may_have_executed = True
         if not self._transport.is_closing():
             self._transport.write(data)
 
@@ -339,10 +310,6 @@ class Client(asyncio.Protocol):
             self._answered, self._active_at = answered, self._clients.ticks
         while chunks and chunks[0][0] <= answered:
             self._queued_bytes -= chunks.popleft()[1]
-        if not (waiting := waiting + len(self._held)):
-            self._first = []
-            if self._abandoned is not None:
-                self._end_abandoned(self._abandoned)
         if core.failovers != self._failovers or core.recovered != self._recovered:
             self._counters.failovers += core.failovers - self._failovers
             self._counters.recovered += core.recovered - self._recovered
@@ -358,11 +325,6 @@ class Client(asyncio.Protocol):
             self._clients.resize(change)
         if is_gone:
             self._clients.remove(self)
-
-    def _end_abandoned(self, write: AbandonedWrite) -> None:
-        self._abandoned, write.ended_at = None, asyncio.get_running_loop().time()
-        if write.on_end is not None:
-            write.on_end()
 
     def _limit_input(self, waiting: int) -> None:
         """Pause or continue reading. A single request is always read to its end, unless its client needs a login."""

@@ -8,7 +8,6 @@ import pytest
 from kvstore.client.nodes import NodeList
 from kvstore.resp.parser import Limits, RequestParser
 from typed_raft.proxy.clients import TIMED_OUT_TICKS, Client, Clients, ProxySettings
-from typed_raft.proxy.resends import RESEND_WITHIN_S, AbandonedWrites
 
 HANG_S = 60
 EXECUTED, NOT_EXECUTED = b"*1\r\n:1\r\n", b"*0\r\n"
@@ -98,39 +97,26 @@ def run(scenario):
     return asyncio.run(main())
 
 
-@pytest.mark.parametrize("timeouts", [1, 2])
-@pytest.mark.parametrize(("result", "reply", "runs"), [(EXECUTED, b"-UNKNOWN ", 1), (NOT_EXECUTED, b":7\r\n", 2)])
-def test_proxy_executes_a_write_resent_by_a_client_only_if_the_first_attempt_did_not_execute(
-    timeouts, result, reply, runs
-) -> None:
+@pytest.mark.parametrize("result", [EXECUTED, NOT_EXECUTED])
+def test_proxy_logs_a_client_that_timed_out_and_does_not_send_its_write_again(result) -> None:
     async def scenario(setup):
-        for _ in range(timeouts):
-            await setup.leave(b"INCR n\r\n")
-        reader, writer = await setup.send(b"INCR n\r\n")
+        await setup.leave(b"INCR n\r\n")
         setup.fail_over(result)
-        line = await reader.readline()
-        writer.close()
         await until(lambda: not setup.clients.open)
-        assert (line[: len(reply)], len(setup.node.runs), setup.clients.buffered_bytes) == (reply, runs, 0)
+        assert (setup.node.runs, setup.clients.buffered_bytes) == ([["INCR", "n"]], 0)
         assert "Set the client's timeout above --timeout" in setup.log[0]
 
     run(scenario)
 
 
-def test_proxy_replies_unknown_once_to_a_write_that_a_client_resends_too_late() -> None:
+@pytest.mark.parametrize("is_decided", [False, True])
+def test_proxy_executes_a_write_with_the_same_words_as_that_of_a_client_that_timed_out(is_decided) -> None:
     async def scenario(setup):
         await setup.leave(b"INCR n\r\n")
-        setup.fail_over(EXECUTED)
-        await until(lambda: not setup.clients.open)
-        return [(await (await setup.send(b"INCR n\r\n"))[0].readline()).split()[0] for _ in range(2)]
-
-    assert run(scenario) == [b"-UNKNOWN", b":7"]
-
-
-def test_proxy_does_not_make_a_different_request_wait_for_the_write_of_a_disconnected_client() -> None:
-    async def scenario(setup):
-        await setup.leave(b"INCR n\r\n")
-        reader, _ = await setup.send(b"INCR other\r\n")
+        if is_decided:
+            setup.fail_over(EXECUTED)
+            await until(lambda: not setup.clients.open)
+        reader, _ = await setup.send(b"INCR n\r\n")
         return await reader.readline()
 
     assert run(scenario) == b":7\r\n"
@@ -144,15 +130,3 @@ def test_proxy_completes_a_write_across_a_failover_although_its_client_disconnec
         return setup.node.runs, setup.log
 
     assert run(scenario) == ([["INCR", "n"]] * 2, [])
-
-
-def test_proxy_remembers_the_write_of_a_disconnected_client_until_shortly_after_its_outcome_is_known() -> None:
-    writes = AbandonedWrites()
-    assert writes.add([["GET", "n"]]) is None
-    write = writes.add([["INCR", "n"]])
-    writes.expire(100.0)
-    write.may_have_executed, write.ended_at = True, 100.0
-    writes.expire(100.0 + RESEND_WITHIN_S / 2)
-    assert list(writes.unclaimed.values()) == [[write]]
-    writes.expire(100.0 + RESEND_WITHIN_S)
-    assert not writes.unclaimed
