@@ -24,6 +24,7 @@ from storage.row_reader import RowReader
 from storage.rows import State
 from storage.schema import VERSION
 from storage.snapshot import Snapshot
+from storage.snapshot_loading import load_snapshot
 from storage.snapshot_staging import Staging
 from storage.stored_log import StoredLog
 from storage.transactions import Transactions
@@ -178,6 +179,18 @@ class SqliteStorage:
             self._transactions.need(version_of(configuration))
         self._log.reset(last_included)
         self._is_dirty = True
+
+    def load_snapshot(self, last_included: LogIndex, term: Term, records: Iterator[Record]) -> None:
+        """Fill an unused storage durably with a snapshot, of which little is in memory at a time. Then close it.
+
+        The records are staged, so an interruption leaves the storage unused. Raises StorageError.
+        """
+        if self.last_index():
+            raise AssertionError("a snapshot would be loaded into a storage that has data")
+        try:
+            load_snapshot(self._connection, self._transactions, last_included, term, records)
+        except DiskFullError:
+            raise StorageError(f"There is not enough disk space for {self._place.directory}.") from None
 
     def needs_sync(self) -> bool:
         """Return True if any write is not durable yet."""

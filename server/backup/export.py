@@ -3,7 +3,6 @@
 The records arrive in no useful order, so they are sorted in a temporary SQLite file. One key at a time is in memory.
 """
 
-import sqlite3
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import closing, contextmanager
@@ -17,16 +16,15 @@ from kvstore.rdb.model import Key, Library, Value
 from kvstore.rdb.packed import AMBIGUOUS_LENGTHS
 from kvstore.rdb.primitives import VERSION
 from kvstore.rdb.writer import FIELD_TTL_VERSION
-from server.backup.format import BackupError, Row
-
-_BETWEEN: Final = "SELECT name, content FROM records WHERE name >= ? AND name < ? ORDER BY name"
+from server.backup.format import Row
+from server.backup.sorted_records import SortedRecords
 
 
 class Export:
     """The keys and function libraries of one backup. Users, cached scripts and settings are not exported."""
 
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._connection: Final = connection
+    def __init__(self, stored: SortedRecords) -> None:
+        self._stored: Final = stored
         self._generations: Final = {int(db): int(number) for db, number in self._under(records.GENERATION)}
         self.counts: Final[Counter[str]] = Counter()
         """The number of keys of each type, and of libraries, that `contents` has yielded."""
@@ -49,6 +47,11 @@ class Export:
                     lengths = (len(word) for entry in value.items for word in entry)
                     self.has_ambiguous_streams = any(length in AMBIGUOUS_LENGTHS for length in lengths)
                 yield Key(db, name, records.expiry_of(content), value)
+
+    def count(self) -> int:
+        """Count the keys and libraries."""
+        keys = (records.prefix(db, self._generations.get(db, 0)) for db in range(DATABASES))
+        return sum(self._stored.count(prefix.encode()) for prefix in (records.LIBRARY, *keys))
 
     def rdb_version(self) -> int:
         """Return the oldest RDB version of Redis that can hold the data."""
@@ -73,19 +76,13 @@ class Export:
 
     def _under(self, prefix: str) -> Iterator[tuple[str, str]]:
         """Iterate over the records whose names begin with a prefix, as the rest of the name and the content."""
-        start = prefix.encode()
-        rows = self._connection.execute(_BETWEEN, (start, start[:-1] + bytes((start[-1] + 1,))))
-        return ((name[len(start) :].decode("latin-1"), content.decode("latin-1")) for name, content in rows)
+        rows = self._stored.under(prefix.encode())
+        return ((name[len(prefix) :].decode("latin-1"), content.decode("latin-1")) for name, content in rows)
 
 
 @contextmanager
 def open_export(rows: Iterable[Row]) -> Iterator[Export]:
     """Store all `rows` in a temporary file, which has no name and so cannot be left behind. Raises BackupError."""
-    try:
-        with closing(sqlite3.connect("")) as connection:
-            connection.execute("PRAGMA journal_mode = OFF")
-            connection.execute("CREATE TABLE records (name BLOB PRIMARY KEY, content BLOB)")
-            connection.executemany("INSERT INTO records VALUES (?, ?)", rows)
-            yield Export(connection)
-    except sqlite3.Error as error:
-        raise BackupError(f"Cannot sort the data in a temporary file: {error}; set TMPDIR to another disk.") from None
+    with closing(SortedRecords()) as stored:
+        stored.put(rows)
+        yield Export(stored)

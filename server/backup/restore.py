@@ -5,12 +5,10 @@ The data waits in `DIR/restored` until bootstrap has assigned the node's ID, and
 
 from collections.abc import Iterable
 from contextlib import closing, suppress
-from itertools import islice
 from pathlib import Path
 from typing import Final
 
 from messages.ids import NodeId
-from messages.snapshot import Record
 from messages.versions import FIRST
 from server.backup.format import BackupError, Row
 from server.backup.image import LogPosition
@@ -23,9 +21,6 @@ RESTORED: Final = "restored"
 _PLACEHOLDER_ID: Final = NodeId("0000")
 """The node ID under which restored data is stored until bootstrap assigns the real one."""
 
-_BATCH_RECORDS: Final = 5_000
-"""Number of records written per transaction."""
-
 
 def restore_into(directory: Path, last: LogPosition, rows: Iterable[Row], version: int) -> None:
     """Store `rows` as a snapshot at the entry `last`. Raises BackupError or StorageError.
@@ -35,19 +30,12 @@ def restore_into(directory: Path, last: LogPosition, rows: Iterable[Row], versio
     """
     with suppress(OSError):  # opening the storage reports the same error with a better message
         directory.mkdir(PRIVATE, parents=True, exist_ok=True)
-    found: list[Record] = []
     place, version = directory / RESTORED, max(version, VERSION_OF_CLUSTERS)
     with closing(SqliteStorage.open(place, me=_PLACEHOLDER_ID, cluster=(), version=version)) as storage:
         if storage.last_index():
             raise BackupError(f"{directory} already contains a restored backup; use a new directory.")
         records = ((name.decode("latin-1"), content.decode("latin-1")) for name, content in rows)
-        while some := tuple(islice(records, _BATCH_RECORDS)):
-            storage.stage_records(len(found), some)
-            storage.sync()
-            found += some
-        storage.save_hard_state(last.term, None)
-        storage.install_snapshot(last.index, last.term, tuple(found))
-        storage.sync()
+        storage.load_snapshot(last.index, last.term, records)
 
 
 def restored_fingerprint(directory: Path) -> str:

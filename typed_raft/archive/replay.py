@@ -1,78 +1,41 @@
 """Point-in-time recovery: rebuilds the state at a time or log index from a base backup and the log after it."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable
 from itertools import islice
-from operator import itemgetter
 from pathlib import Path
-from typing import Final
+from typing import Protocol, TypeVar
 
-from actors.snapshots.records import TERM, term_record
-from kvstore.keyspace.keyspace import Keyspace
-from kvstore.keyspace.records import KEY, expiry_of
-from messages.ids import LogIndex, Term
-from messages.snapshot import Record
-from messages.versions import NEWEST
-from server.backup.format import BackupError, Row
-from server.backup.image import LogPosition
+from server.backup.format import BackupError
 from typed_raft.archive.catalog import Base, Catalog, Range, Segment, open_catalog
 from typed_raft.archive.files import ArchivedEntry, base_rows, read_entries
+from typed_raft.archive.state import RecoveredState
 from typed_raft.archive.times import AtIndex, AtTime, Target, time_text
 
-_GARBAGE_STEP: Final = 10_000
+_T = TypeVar("_T")
 
 
-class RecoveredState:
-    """The data of a base backup, and of the entries that were applied to it. Raises BackupError."""
+class Progress(Protocol):
+    """A display of the progress of a recovery."""
 
-    def __init__(self, base: Base) -> None:
-        self.cluster: Final = base.head.cluster
-        self.index, self.term, self.version = base.head.index, base.head.term, base.head.version
-        self.moment = ""
-        """The time of the state, as the end of a sentence."""
-        self._require(self.version, base.path)
-        records = sorted((name.decode("latin-1"), content.decode("latin-1")) for name, content in base_rows(base.path))
-        self._terms: Final[list[Record]] = [record for record in records if record[0].startswith(TERM)]
-        self._keyspace: Final = Keyspace()
-        self._keyspace.apply(records)
+    def show(self, title: str, done: int, total: int | None) -> None:
+        """Show that `done` of `total` items are done in the step `title`."""
 
-    @property
-    def last(self) -> LogPosition:
-        """The last applied entry."""
-        return LogPosition(index=LogIndex(self.index), term=Term(self.term))
-
-    def apply(self, entry: ArchivedEntry, path: Path) -> None:
-        """Apply the next entry, which is from the file `path`."""
-        self._require(entry.version, path)
-        self.index, self.version = self.index + 1, max(self.version, entry.version)
-        if entry.term > self.term:
-            self.term = entry.term
-            self._terms.append(term_record(self.last.index, self.last.term))
-        try:
-            self._keyspace.apply(entry.changes)
-        except ValueError as error:
-            raise BackupError(f"Entry {self.index} in {path} does not fit the base backup: {error}.") from None
-        while self._keyspace.garbage.records:
-            self._keyspace.take_garbage(_GARBAGE_STEP)
-
-    def rows(self) -> Iterator[Row]:
-        """Yield all records, in the order of their names, in which SQLite stores them fastest."""
-        for name, content in sorted((*self._terms, *self._keyspace.records()), key=itemgetter(0)):
-            yield name.encode("latin-1"), content.encode("latin-1")
-
-    def expired_keys(self, now_ms: int) -> int:
-        """Count the keys whose expiry time has passed."""
-        expiries = (expiry_of(content) for name, content in self._keyspace.records() if name.startswith(KEY))
-        return sum(each is not None and each <= now_ms for each in expiries)
-
-    def _require(self, version: int, path: Path) -> None:
-        if version > NEWEST:
-            raise BackupError(f"{path} has data of version {version}; use a newer release.")
+    def counting(self, title: str, items: Iterable[_T]) -> Iterable[_T]:
+        """Yield `items`, and show their number."""
 
 
-def recover_state(directory: Path, target: Target | None, warn: Callable[[str], object]) -> RecoveredState:
+def recover_state(
+    directory: Path,
+    target: Target | None,
+    warn: Callable[[str], object],
+    *,
+    scratch: Path | None = None,
+    progress: Progress | None = None,
+) -> RecoveredState:
     """Rebuild the state at `target`, or the newest one. Raises BackupError unless the result is exactly that state.
 
-    `warn` receives the problems of the archive that do not affect the result.
+    `warn` receives the problems of the archive that do not affect the result. The state is kept in a temporary file
+    in `scratch`, or else under `$TMPDIR`.
     """
     catalog = open_catalog(directory)
     ranges = catalog.ranges()
@@ -83,8 +46,8 @@ def recover_state(directory: Path, target: Target | None, warn: Callable[[str], 
         raise _refusal(catalog, f"{directory} does not have the state at {wanted}.{advice}")
     for problem in catalog.problems:
         warn(problem.text)
-    state = _load(within.bases_for(wanted), warn)
-    last_ms = _replay(state, within.segments, wanted)
+    state = _load(within.bases_for(wanted), warn, scratch, progress)
+    last_ms = _replay(state, within.segments, wanted, progress)
     if isinstance(wanted, AtTime):
         state.moment = f", as of {wanted}"
     elif target is None and within.times is not None:
@@ -139,21 +102,32 @@ def _unix_time_hint(target: Target) -> str:
     return ""
 
 
-def _load(bases: list[Base], warn: Callable[[str], object]) -> RecoveredState:
+def _load(
+    bases: list[Base], warn: Callable[[str], object], scratch: Path | None, progress: Progress | None
+) -> RecoveredState:
     """Load the first of these base backups that is intact."""
+
+    def load(base: Base) -> RecoveredState:
+        rows = base_rows(base.path)
+        counted = rows if progress is None else progress.counting("Reading records", rows)
+        return RecoveredState(base.head, counted, base.path, scratch)
+
     for base in bases[:-1]:
         try:
-            return RecoveredState(base)
+            return load(base)
         except BackupError as error:
             warn(f"{error} Using an earlier base backup.")
-    return RecoveredState(bases[-1])
+    return load(bases[-1])
 
 
-def _replay(state: RecoveredState, segments: list[Segment], target: Target) -> int | None:
+def _replay(state: RecoveredState, segments: list[Segment], target: Target, progress: Progress | None) -> int | None:
     """Apply the entries up to `target`, and return the time of the last write among them, if it has one."""
-    last_ms = None
+    last_ms, first = None, state.index
+    total = _last_index(segments, target) - first if segments else 0
     for path, head in segments:
         if head.end.index > state.index and not _has_reached(state, target):
+            if progress is not None:
+                progress.show("Replaying entries", state.index - first, total)
             try:
                 entries = read_entries(path, head)
             except BackupError as error:
@@ -167,6 +141,13 @@ def _replay(state: RecoveredState, segments: list[Segment], target: Target) -> i
         if isinstance(target, AtTime) and target.unix_ms <= head.until_ms and head.end.index >= state.index:
             break
     return last_ms
+
+
+def _last_index(segments: list[Segment], target: Target) -> int:
+    """Estimate the index of the last entry to apply, for the progress display."""
+    if isinstance(target, AtIndex):
+        return target.index
+    return next((head for _, head in segments if target.unix_ms <= head.until_ms), segments[-1].head).end.index
 
 
 def _has_reached(state: RecoveredState, target: Target) -> bool:

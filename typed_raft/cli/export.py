@@ -2,8 +2,9 @@
 
 import argparse
 import os
+import sys
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Final
 
@@ -11,18 +12,22 @@ from kvstore.rdb.primitives import VALKEY_VERSION, VERSION
 from kvstore.rdb.writer import REDIS_8_8_VERSION, encode_file
 from messages.versions import NEWEST
 from server.backup.export import Export, open_export
-from server.backup.format import BackupError, Row
+from server.backup.format import BackupError
 from server.net.address import Address
 from server.net.errors import ClusterError
+from typed_raft.archive.times import Target
 from typed_raft.cli.backup import NICENESS, open_backup, open_output, report_output
 from typed_raft.cli.configuration import has_address, parse_client_arguments
+from typed_raft.cli.progress import ProgressBar
 from typed_raft.cli.restore import add_until, check_until, open_backup_file, read_archive
 from typed_raft.cli.status import access_from, add_access
 from typed_raft.migration.jsonl import encode_lines
 from typed_raft.migration.summary import describe_counts
 from util.exit_codes import exit_code_of
+from util.text_files import STANDARD_STREAM
 
 _VERSIONS: Final = {"redis-8.8": REDIS_8_8_VERSION, "valkey-9.1": VALKEY_VERSION}
+_READING: Final = "Reading records"
 
 
 def main(arguments: list[str]) -> int:
@@ -38,10 +43,13 @@ def main(arguments: list[str]) -> int:
         with ExitStack() as stack:
             subject = f"the export from {parsed.address}"
             write = stack.enter_context(open_output(parsed.file, subject, is_binary=format_ != "jsonl"))
-            with _open_source(parsed) as (rows, moment):
-                export = stack.enter_context(open_export(rows))
+            progress = ProgressBar()
+            if str(parsed.file) != STANDARD_STREAM or not sys.stdout.isatty():
+                stack.enter_context(progress)
+            export, moment = stack.enter_context(_open_source(parsed, progress))
             version = _VERSIONS.get(format_) or (export.rdb_version() if format_ == "rdb" else None)
             contents = export.contents(None if parsed.match is None else os.fsencode(parsed.match).decode("latin-1"))
+            contents = progress.counting("Writing keys", contents, export.count() if parsed.match is None else None)
             for piece in encode_lines(contents) if version is None else encode_file(contents, version):
                 write(piece)
         readers = f", for {_readers(export, version)}" if format_ == "rdb" else ""
@@ -57,20 +65,33 @@ def _is_path(source: str) -> bool:
 
 
 @contextmanager
-def _open_source(parsed: argparse.Namespace) -> Iterator[tuple[Iterator[Row], str]]:
-    """Yield the records of a node, an archive or a backup, and their last entry as a text."""
-    if not _is_path(parsed.address):
-        address = Address.parse(parsed.address)
+def _open_source(parsed: argparse.Namespace, progress: ProgressBar) -> Iterator[tuple[Export, str]]:
+    """Yield the data of a node, an archive or a backup, and its last entry as a text."""
+    if _is_path(parsed.address):
+        with open_stored(Path(parsed.address), parsed.until, progress) as found:
+            yield found
+        return
+    address = Address.parse(parsed.address)
+    with ExitStack() as stack:
         with open_backup(address, access_from(parsed)) as backup:
             if backup.head.version > NEWEST:
                 raise BackupError(f"{address} has data of a newer release, {backup.head.release}; export with that.")
-            yield backup.rows(), str(backup.head.index)
-    elif parsed.until is not None or Path(parsed.address).is_dir():
-        state = read_archive(Path(parsed.address), parsed.until)
-        yield state.rows(), f"{state.index}{state.moment}"
-    else:
-        with open_backup_file(Path(parsed.address)) as backup:
-            yield backup.rows(), str(backup.head.index)
+            export = stack.enter_context(open_export(progress.counting(_READING, backup.rows())))
+        yield export, str(backup.head.index)
+
+
+@contextmanager
+def open_stored(path: Path, until: Target | None, progress: ProgressBar) -> Iterator[tuple[Export, str]]:
+    """Yield the data of an archive or a backup, and its last entry as a text. Raises BackupError."""
+    if until is not None or path.is_dir():
+        state = read_archive(path, until, progress)
+        with closing(state.records()) as records:
+            yield Export(records), f"{state.index}{state.moment}"
+        return
+    with ExitStack() as stack:
+        with open_backup_file(path) as backup:
+            export = stack.enter_context(open_export(progress.counting(_READING, backup.rows())))
+        yield export, str(backup.head.index)
 
 
 def _readers(export: Export, version: int | None) -> str:

@@ -12,13 +12,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from rich.console import Console
-from rich.progress import BarColumn, DownloadColumn, Progress, TimeRemainingColumn
-
 from kvstore.rdb.primitives import RdbError
 from server.net.address import Address
 from server.net.errors import ClusterError
 from typed_raft.cli.configuration import parse_client_arguments
+from typed_raft.cli.progress import ProgressBar
 from typed_raft.cli.status import access_from, add_access, read_password
 from typed_raft.migration.errors import InputError, RefusedError
 from typed_raft.migration.importer import Importer
@@ -129,13 +127,8 @@ def _download(server: RedisSource, files: ExitStack) -> InputFile:
 @contextmanager
 def _progress(title: str, total: int | None, position: Callable[[], int]) -> Iterator[Callable[[], None]]:
     """Show a progress bar if standard error is a terminal, and yield a function that updates it."""
-    if not sys.stderr.isatty():
-        yield lambda: None
-        return
-    columns = (title, BarColumn(), DownloadColumn(), TimeRemainingColumn())
-    with Progress(*columns, console=Console(stderr=True), transient=True) as progress:
-        task = progress.add_task(title, total=total)
-        yield lambda: progress.update(task, completed=position())
+    with ProgressBar() as progress:
+        yield lambda: progress.show(title, position(), total, is_bytes=True)
 
 
 def _say(line: str) -> None:

@@ -18,15 +18,19 @@ from server.backup.salvage import open_newest_image
 from server.net.errors import ClusterError
 from server.peers.identity import FILE
 from storage import StorageError
-from typed_raft.archive.replay import RecoveredState, recover_state
+from typed_raft.archive.replay import recover_state
+from typed_raft.archive.state import RecoveredState
 from typed_raft.archive.times import Target, parse_target
 from typed_raft.cli.backup import describe_backup
+from typed_raft.cli.progress import ProgressBar
 from util.exit_codes import exit_code_of
 from util.program_name import quoted
 from util.text_files import STANDARD_STREAM
 
 _IGNORED: Final = frozenset({RESTORED, "lost+found"})
 """The entries that the directory may contain: an interrupted restore, and the folder that a new ext4 volume has."""
+
+_WRITING: Final = "Writing records"
 
 EPILOG: Final = """\
 The new cluster gets a new ID, and can have any number of nodes. For several nodes, restore the same file into each
@@ -53,7 +57,9 @@ def main(arguments: list[str]) -> int:
     check_until(parser, parsed.file, parsed.until)
 
     def do() -> int:
-        sys.stdout.write(f"{_restore(parsed)}\n")
+        with ProgressBar() as progress:
+            summary = _restore(parsed, progress)
+        sys.stdout.write(f"{summary}\n")
         return 0
 
     return exit_code_of(do, ClusterError, BackupError, StorageError)
@@ -117,9 +123,13 @@ def check_until(parser: argparse.ArgumentParser, source: Path | None, until: Tar
         parser.error("--until needs the directory of an archive")
 
 
-def read_archive(directory: Path, until: Target | None) -> RecoveredState:
+def read_archive(
+    directory: Path, until: Target | None, progress: ProgressBar, scratch: Path | None = None
+) -> RecoveredState:
     """Rebuild a state of an archive, and print its other problems as warnings. Raises BackupError."""
-    return recover_state(directory, until, lambda text: sys.stderr.write(f"Warning: {text}\n"))
+    return recover_state(
+        directory, until, lambda text: sys.stderr.write(f"Warning: {text}\n"), scratch=scratch, progress=progress
+    )
 
 
 @contextmanager
@@ -141,7 +151,7 @@ def open_backup_file(path: Path) -> Iterator[BackupReader]:
         raise BackupError(f"Cannot read {path}: {(error.strerror or str(error)).lower()}.") from None
 
 
-def _restore(parsed: argparse.Namespace) -> str:
+def _restore(parsed: argparse.Namespace, progress: ProgressBar) -> str:
     directory: Path = parsed.directory
     if (directory / FILE).exists():
         raise ClusterError(f"{directory} already belongs to a node; use a new directory.")
@@ -155,11 +165,13 @@ def _restore(parsed: argparse.Namespace) -> str:
     )
     if parsed.file is None:
         with open_newest_image(parsed.old, incomplete=parsed.incomplete) as image:
-            restore_into(directory, image.last, keys.among(image.rows), image.version)
+            restore_into(directory, image.last, progress.counting(_WRITING, keys.among(image.rows)), image.version)
         return f"Restored {keys} from node {image.identity.replica}. {start}"
     if parsed.until is not None or parsed.file.is_dir():
-        state = read_archive(parsed.file, parsed.until)
-        restore_into(directory, state.last, keys.among(state.rows()), state.version)
+        scratch = next(each for each in (directory, *directory.absolute().parents) if each.is_dir())
+        state = read_archive(parsed.file, parsed.until, progress, scratch)
+        rows = progress.counting(_WRITING, keys.among(state.rows()), state.records().count())
+        restore_into(directory, state.last, rows, state.version)
         expired = state.expired_keys(time.time_ns() // 1_000_000)
         note = f" The TTL of {expired:,} of them has run out since." if expired else ""
         return (
@@ -168,5 +180,6 @@ def _restore(parsed: argparse.Namespace) -> str:
     with open_backup_file(parsed.file) as reader:
         head = reader.head
         last = LogPosition(index=LogIndex(head.index), term=Term(head.term))
-        restore_into(directory, last, keys.among(without_transient(reader.rows())), head.version)
+        rows = progress.counting(_WRITING, keys.among(without_transient(reader.rows())))
+        restore_into(directory, last, rows, head.version)
     return f"Restored {describe_backup(head, keys, reader.bytes)}. {start}"

@@ -1,0 +1,63 @@
+"""The progress display of long commands. It appears only if standard error is a terminal."""
+
+import sys
+from collections.abc import Iterable, Iterator
+from itertools import islice
+from types import TracebackType
+from typing import Final, Self, TypeVar
+
+from rich.console import Console
+from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeRemainingColumn
+
+_ITEMS_PER_UPDATE: Final = 1000
+
+_T = TypeVar("_T")
+
+
+class ProgressBar:
+    """One line that shows the current step of a command, and disappears at the end."""
+
+    def __init__(self) -> None:
+        self._is_shown: Final = sys.stderr.isatty()
+        self._display: Final = Progress(
+            TextColumn("{task.description}"),
+            BarColumn(),
+            TextColumn("{task.fields[amount]}"),
+            TimeRemainingColumn(),
+            console=Console(stderr=True),
+            transient=True,
+            redirect_stdout=False,
+        )
+        self._task: TaskID | None = None
+        self._title = ""
+
+    def __enter__(self) -> Self:
+        if self._is_shown:
+            self._display.start()
+        return self
+
+    def __exit__(self, kind: type | None, error: BaseException | None, traceback: TracebackType | None) -> None:
+        if self._is_shown:
+            self._display.stop()
+
+    def show(self, title: str, done: int, total: int | None, *, is_bytes: bool = False) -> None:
+        """Show that `done` of `total` items or bytes are done in the step `title`."""
+        if not self._is_shown:
+            return
+        numbers = (f"{each / 1e6:,.1f} MB" if is_bytes else f"{each:,}" for each in (done, total) if each is not None)
+        amount = " of ".join(numbers)
+        if self._task is None or title != self._title:
+            if self._task is not None:
+                self._display.remove_task(self._task)
+            self._task, self._title = self._display.add_task(title, total=total, amount=amount), title
+        self._display.update(self._task, completed=done, amount=amount)
+
+    def counting(self, title: str, items: Iterable[_T], total: int | None = None) -> Iterator[_T]:
+        """Yield `items`, and show their number."""
+        rest, done = iter(items), 0
+        for first in rest if self._is_shown else ():
+            self.show(title, done, total)
+            yield first
+            yield from islice(rest, _ITEMS_PER_UPDATE - 1)
+            done += _ITEMS_PER_UPDATE
+        yield from rest
