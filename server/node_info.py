@@ -14,6 +14,7 @@ from actors.runtime.clock import now
 from actors.runtime.standby import DetachableActor
 from actors.settings import Settings
 from kvstore.execution.notifications import EVENTS
+from kvstore.keyspace.ancestry import ANCESTORS
 from kvstore.keyspace.memory_limit import limit_of
 from kvstore.keyspace.records import DATABASES
 from kvstore.session.node_port import SocketState
@@ -126,6 +127,7 @@ class NodeInfo:
         members = self.identity.members
         return {
             "cluster": self.identity.cluster,
+            "ancestors": ",".join(self.ancestors()),
             "node": self.identity.node,
             "address": self._address,
             "term": term,
@@ -142,6 +144,10 @@ class NodeInfo:
                 f"{node}={ahead_ms}" for node, ahead_ms in self.network.clocks.ahead_ms.items() if node in members
             ),
         }
+
+    def ancestors(self) -> list[str]:
+        """Return the IDs of the clusters from which this one descends, oldest first."""
+        return self.serving.store.records.keyspace.settings.get(ANCESTORS, "").split()
 
     def _of(self, node: NodeId) -> Address:
         return self.identity.members[node]

@@ -5,8 +5,9 @@ from collections.abc import Callable
 from typing import Final
 
 from kvstore.client.frames import text_of
+from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, identity_in, identity_in_info
 from kvstore.client.link import MESSAGES, SILENCE_S, UNTRUSTED, Cause, Link, NodeLostError, Steps, check_outage
-from kvstore.client.nodes import Address, NodeList, address_text
+from kvstore.client.nodes import SURVEY_S, Address, NodeList, address_text
 from kvstore.client.state import REQUIRED, ConnectionState
 from kvstore.resp.parser import Request
 
@@ -24,6 +25,15 @@ class GiveUpError(Exception):
 
 class _GapError(Exception):
     """A node does not have the messages after a subscriber's position."""
+
+
+class _SurveyError(Exception):
+    """A node's cluster would be the first, but the given addresses in `others` may belong to another one."""
+
+    def __init__(self, identity: ClusterIdentity, others: list[Address]) -> None:
+        super().__init__()
+        self.identity: Final = identity
+        self.others: Final = others
 
 
 def _require_majority(role: bytes) -> None:
@@ -54,6 +64,11 @@ class Attachment:
         """The limit on a node's silence during a request. It doubles whenever it is reached, for slow machines."""
         self.position_due = math.inf
         self._reasons: Final[dict[Address, str]] = {}
+        self._identity: ClusterIdentity | None = None
+        """The cluster of the current node, if it has told."""
+        self._needs_info = False
+        self._replacements: int | None = None
+        """The number of replacements of the cluster when this connection first had a node."""
 
     # --- requests ----------------------------------------------------------------------------------------------
 
@@ -67,17 +82,52 @@ class Attachment:
         self._link.send((request,))
         return check_outage((yield from self.reply()))
 
-    def check_after_login(self) -> Steps[None]:
-        """Learn the members' addresses, or the role of a node without notices. Both need a login."""
-        if self._link.has_notices:
-            self._adopt_nodes((yield from self.call(["SESSION", "NODES"])))
-        else:
-            _require_majority((yield from self.call(["ROLE"])))
+    # --- the node's cluster ------------------------------------------------------------------------------------
 
-    def _adopt_nodes(self, reply: bytes) -> None:
-        self.is_authenticated = not reply.startswith(b"-NOAUTH")
-        if reply[:1] == b"$":
-            self._nodes.learn(text_of(reply))
+    def check_after_login(self) -> Steps[None]:
+        """Repeat the checks of the node that need a login."""
+
+        def next_reply() -> Steps[bytes]:
+            return check_outage((yield from self.reply()))
+
+        members = (yield from self.call(["SESSION", "NODES"])) if self._link.has_notices else b""
+        try:
+            yield from self._check_node(members, next_reply)
+        except _SurveyError:
+            self.detach()  # the next request attaches again, with the login
+
+    def _check_node(self, members: bytes, next_reply: Callable[[], Steps[bytes]]) -> Steps[None]:
+        """Check the node's role and cluster, and then adopt the addresses in its reply to `SESSION NODES`."""
+        link, nodes = self._link, self._nodes
+        assert link.address is not None
+        self.is_authenticated = not members.startswith(b"-NOAUTH")
+        if not link.has_notices:
+            link.send((["ROLE"],))
+            _require_majority((yield from next_reply()))
+        if self.is_authenticated:
+            if self._needs_info and self._identity is None:
+                link.send((ASK_INFO,))
+                self._identity = identity_in_info((yield from next_reply()))
+            addresses = text_of(members) if members[:1] == b"$" else ""
+            if self._identity and (others := nodes.to_survey(link.address, self._identity, addresses)):
+                raise _SurveyError(self._identity, others)
+            self._admit()
+            if members[:1] == b"$":
+                nodes.learn(addresses)
+        if self._replacements is None:
+            self._replacements = nodes.cluster.replacements
+
+    def _admit(self) -> None:
+        assert self._link.address is not None
+        if self._identity and (objection := self._nodes.admit(self._link.address, self._identity)):
+            raise NodeLostError("refused", objection)
+        self.check_not_replaced()
+
+    def check_not_replaced(self) -> None:
+        """Raise `GiveUpError` if the cluster was replaced: the application must not rely on its earlier replies."""
+        cluster = self._nodes.cluster
+        if self._replacements is not None and self._replacements != cluster.replacements:
+            raise GiveUpError(cluster.change)
 
     # --- outages -----------------------------------------------------------------------------------------------
 
@@ -137,9 +187,8 @@ class Attachment:
             gap, causes = None, list[Cause]()
             for address in self._nodes.candidates(link.now):
                 self.begin_outage()
-                link.open(address)
                 try:
-                    return (yield from self._restore(silence_s))
+                    return (yield from self._attach_to(address, silence_s))
                 except NodeLostError as lost:
                     causes.append(lost.cause)
                     self.detach(lost, blames_node=True)
@@ -154,6 +203,32 @@ class Attachment:
                 silence_s = min(2 * silence_s, max(self._reply_timeout_s, SILENCE_S))
             yield from link.sleep(RETRY_PAUSE_S)
 
+    def _attach_to(self, address: Address, silence_s: float) -> Steps[None]:
+        while True:
+            self._link.open(address)
+            try:
+                return (yield from self._restore(silence_s))
+            except _SurveyError as survey:
+                for other in survey.others:
+                    found = yield from self._ask_identity(other)
+                    if conflict := self._nodes.note_survey(other, found, survey.identity):
+                        self._reasons[address] = conflict
+                        raise NodeLostError("refused", conflict) from None
+            self.begin_outage()
+
+    def _ask_identity(self, address: Address) -> Steps[ClusterIdentity | None]:
+        """Return the cluster that serves at an address. A node without a majority serves none."""
+        link = self._link
+        link.open(address)
+        link.send((["SESSION", "ATTACH"], ASK_IDENTITY))
+        try:
+            check_outage((yield from link.next_frame(SURVEY_S)))
+            identity = identity_in((yield from link.next_frame(SURVEY_S)))
+        except NodeLostError:
+            identity = None
+        link.close()
+        return identity
+
     def _restore(self, silence_s: float) -> Steps[None]:
         link, state = self._link, self.state
 
@@ -162,15 +237,17 @@ class Attachment:
 
         link.on_message = None
         settings = state.settings()
-        link.send((["SESSION", "ATTACH"], *settings, ["SESSION", "NODES"]))
+        link.send((["SESSION", "ATTACH"], ASK_IDENTITY, *settings, ["SESSION", "NODES"]))
         link.has_notices = (yield from next_reply()) == b"+OK\r\n"
+        reply = yield from next_reply()
+        self._identity, self._needs_info = identity_in(reply), reply[:1] == b"-"
+        if self._nodes.cluster.id:  # before the login, which another cluster may reject
+            self._admit()
         for request in settings:
             if (reply := (yield from next_reply()))[:1] == b"-" and request[0] in REQUIRED:
                 raise GiveUpError(f"{request[0]} failed on a new connection: {text_of(reply)}")
-        self._adopt_nodes((yield from next_reply()))  # the node has confirmed the login with the leader
-        if not link.has_notices:
-            link.send((["ROLE"],))
-            _require_majority((yield from next_reply()))
+        members = yield from next_reply()  # the node has confirmed the login with the leader
+        yield from self._check_node(members, next_reply)
         if state.subscriptions:
             yield from self._restore_subscriptions(next_reply)
         if state.transaction is not None:
@@ -214,6 +291,7 @@ class Attachment:
 
     def update_position(self) -> Steps[None]:
         """Ask for the position of a subscriber, because nodes keep only the latest entries."""
+        self.check_not_replaced()
         is_needed = self.state.subscriptions and self._link.has_notices
         self._advance((yield from self.call(["SESSION", "MESSAGES"])) if is_needed else None)
 

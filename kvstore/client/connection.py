@@ -348,6 +348,7 @@ class ResumableConnection:
             return self.requests.clear()
         if kind == "local" and (state.transaction is None or ascii_lower(request[0]) != "client"):
             return self._handle_locally(request)
+        self._node.check_not_replaced()
         self._check_link()
         if link.address != self._nodes.current and not (
             state.subscriptions or state.is_watching or state.is_monitoring

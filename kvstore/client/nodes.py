@@ -4,18 +4,27 @@ import math
 from collections.abc import Iterable
 from typing import Final, TypeAlias
 
+from kvstore.client.identity import ClusterIdentity, KnownCluster
+
 Address: TypeAlias = tuple[str, int]
 
 AVOID_S: Final = 10.0
 """Seconds after its failure for which a node is tried last."""
 SKIP_S: Final = 2.0
 """Seconds for which a silent node is not tried. Waiting for it again would outlast the others' election."""
+SURVEY_S: Final = 0.5
+"""Maximum seconds for which the first connection waits to learn the cluster of another given address."""
 
 
 def address_text(address: Address) -> str:
     """Return `host:port`, with an IPv6 host in brackets."""
     host, port = address
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+def _parse(reported: str) -> list[Address]:
+    parts = (each.rpartition(":") for each in reported.split())
+    return [(host.strip("[]"), int(port)) for host, _, port in parts if port.isdecimal()]
 
 
 class NodeList:
@@ -25,23 +34,59 @@ class NodeList:
     """
 
     def __init__(self, given: Iterable[Address]) -> None:
-        self._given: Final = tuple(dict.fromkeys(given))
-        self.addresses = self._given
-        self.current = self._given[0]
+        self.given: Final = tuple(dict.fromkeys(given))
+        self.addresses = self.given
+        self.current = self.given[0]
         self._failed_at: Final[dict[Address, float]] = {}
+        self._failed_since_contact: Final[set[Address]] = set()
+        self.cluster: Final = KnownCluster()
+        self._surveyed: Final[dict[Address, str]] = {}
+        """The cluster ID at a given address; empty if it did not serve, or did not tell."""
         self._silent_at: Final[dict[Address, float]] = {}
         self.has_no_sessions_until = -math.inf
         """The time before which no session is requested, because the cluster's data version had none."""
 
     def learn(self, reported: str) -> None:
         """Adopt the members' addresses, given as `host:port` and separated by spaces."""
-        parts = (each.rpartition(":") for each in reported.split())
-        found = ((host.strip("[]"), int(port)) for host, _, port in parts if port.isdecimal())
-        self.addresses = tuple(dict.fromkeys((*self._given, *found)))
+        self.addresses = tuple(dict.fromkeys((*self.given, *_parse(reported))))
+
+    def to_survey(self, address: Address, identity: ClusterIdentity, members: str) -> list[Address]:
+        """Return the given addresses to ask for their cluster, before that of the node at `address` becomes the first.
+
+        Usually there are none, because the node lists them all among its `members`.
+        """
+        if self.cluster.id:
+            return []
+        known = {address, *_parse(members)}
+        return [each for each in self.given if each not in known and self._surveyed.get(each) not in {"", identity.id}]
+
+    def note_survey(self, other: Address, found: ClusterIdentity | None, expected: ClusterIdentity) -> str:
+        """Note the cluster that serves at a given address, if any. Return the conflict with `expected`, if any."""
+        self._surveyed[other] = "" if found is None else found.id
+        if found is None or found.id == expected.id:
+            return ""
+        return f"it belongs to cluster {expected.id[:8]}, but {address_text(other)} to cluster {found.id[:8]}"
+
+    def admit(self, address: Address, identity: ClusterIdentity) -> str:
+        """Adopt the cluster of the node at `address`, or return the reason why that node must not be used.
+
+        A restored copy may run beside the original, so it replaces that only after all other addresses have failed.
+        """
+        cluster = self.cluster
+        if objection := cluster.objection(identity):
+            return objection
+        if cluster.id not in {"", identity.id}:
+            if not {address, *self._failed_since_contact}.issuperset(self.addresses):
+                return f"it belongs to cluster {identity.id[:8]}, a restored or recovered copy of {cluster.id[:8]}"
+            self.current = address
+        self._failed_since_contact.clear()
+        cluster.adopt(identity)
+        return ""
 
     def leave(self, address: Address, now: float) -> None:
         """Note the failure of a node, and move on if it is the current one."""
         self._failed_at[address] = now
+        self._failed_since_contact.add(address)
         if address == self.current:
             self.current = self._ranked(now)[0]
 
@@ -56,7 +101,7 @@ class NodeList:
     def _ranked(self, now: float) -> list[Address]:
         def rank(address: Address) -> tuple[int, float]:
             failed_at = self._failed_at.get(address, -math.inf)
-            return 2 if now < failed_at + AVOID_S else int(address not in self._given), failed_at
+            return 2 if now < failed_at + AVOID_S else int(address not in self.given), failed_at
 
         others = [each for each in self.addresses if now >= self._silent_at.get(each, -math.inf) + SKIP_S]
         return sorted(others or self.addresses, key=rank)

@@ -80,6 +80,11 @@ class Discovery:
         return hashlib.sha256(f"{self._known().cluster} {node.node}".encode()).hexdigest()[:40]
 
     @property
+    def cluster(self) -> str:
+        """The cluster's ID; empty until the first topology."""
+        return "" if self._topology is None else self._topology.cluster
+
+    @property
     def has_master(self) -> bool:
         """True if this node has a master to name."""
         return self._topology is not None and self._topology.master is not None

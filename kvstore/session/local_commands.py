@@ -25,6 +25,11 @@ def _attach(asking: Connection, _: tuple[str, ...]) -> str:
     return replies.OK
 
 
+def _cluster(asking: Connection, _: tuple[str, ...]) -> str:
+    cluster = asking.discovery.cluster
+    return replies.bulk(" ".join((cluster, *asking.node.ancestors())) if cluster else "")
+
+
 def _help(_: Connection, arguments: tuple[str, ...]) -> str:
     return introspection.help_(arguments[0])
 
@@ -99,6 +104,7 @@ LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "sentinel|sentinels": lambda asking, _: asking.discovery.sentinels(asking.protocol),
     "sentinel|slaves": lambda *_: replies.array([]),
     "session|attach": _attach,
+    "session|cluster": _cluster,
     "session|nodes": lambda asking, _: replies.bulk(" ".join(asking.discovery.addresses())),
     "slowlog|get": diagnostics.slowlog_get,
     "slowlog|len": diagnostics.slowlog_len,

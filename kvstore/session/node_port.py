@@ -24,6 +24,9 @@ class NodePort(Protocol):
     def config(self) -> Mapping[str, str]:
         """Return the settings for CONFIG GET, with Redis' names and units."""
 
+    def ancestors(self) -> list[str]:
+        """Return the IDs of the clusters from which this one descends by `restore` or `recover`, oldest first."""
+
     def memory_stats(self) -> Mapping[str, int]:
         """Return the fields for MEMORY STATS."""
 
@@ -56,6 +59,10 @@ class StubNode:
     def config(self) -> Mapping[str, str]:
         """Return no settings."""
         return {}
+
+    def ancestors(self) -> list[str]:
+        """Return no ancestors."""
+        return []
 
     def memory_stats(self) -> Mapping[str, int]:
         """Return no fields."""

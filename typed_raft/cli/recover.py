@@ -3,7 +3,7 @@
 import argparse
 import secrets
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
@@ -11,6 +11,7 @@ from typing import Final
 
 from msgspec import UNSET
 
+from kvstore.keyspace.ancestry import ANCESTORS, with_ancestor
 from kvstore.keyspace.records import MESSAGE, is_transient
 from messages.batch import Batch
 from messages.consensus import Restored
@@ -70,7 +71,7 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
             return 1
         alone = _single_node_identity(who, storage)
         papers.save(alone)  # first, so that a crash in between cannot rejoin the old cluster
-        _append_configuration(storage, alone)
+        _append_configuration(storage, alone, who.cluster)
     sys.stdout.write(
         f"Node {who.node} is now the only member of the new cluster {alone.cluster[:8]}, with the log up to entry "
         f"{last}.\nStart it with: typed-raft start {quoted(directory)}\n"
@@ -100,17 +101,20 @@ def _single_node_identity(who: Identity, storage: SqliteStorage) -> Identity:
     )
 
 
-def _append_configuration(storage: SqliteStorage, alone: Identity) -> None:
+def _append_configuration(storage: SqliteStorage, alone: Identity, abandoned: str) -> None:
     """Append the one-node configuration in a new term, so that the node commits its whole log once it elects itself.
 
-    The client sessions are deleted with it, because they lack the requests whose entries were lost.
+    The client sessions are deleted with it, because they lack the requests whose entries were lost. The cluster
+    `abandoned` becomes an ancestor, so that its clients follow.
     """
     assert alone.configuration is not None
     term = Term(max(part.term for part in storage.restored() if isinstance(part, Restored)) + 1)
-    deletions = tuple((name, None) for name in _transient_records(storage))
+    records = _final_records(storage)
+    ancestors = with_ancestor(records.pop(ANCESTORS, ""), abandoned)
+    changes: tuple[Change, ...] = ((ANCESTORS, ancestors), *((name, None) for name in records))
     batches = (
-        Batch(changes=deletions[start : start + _DELETIONS_PER_ENTRY], answers=())
-        for start in range(0, len(deletions), _DELETIONS_PER_ENTRY)
+        Batch(changes=changes[start : start + _DELETIONS_PER_ENTRY], answers=())
+        for start in range(0, len(changes), _DELETIONS_PER_ENTRY)
     )
     storage.save_hard_state(term, alone.node)
     storage.append(
@@ -119,14 +123,14 @@ def _append_configuration(storage: SqliteStorage, alone: Identity) -> None:
     storage.sync()
 
 
-def _transient_records(storage: SqliteStorage) -> Iterator[str]:
-    """Yield the names of the transient records that exist at the end of the log. A message is never stored."""
-    exists: dict[str, bool] = {}
+def _final_records(storage: SqliteStorage) -> dict[str, str]:
+    """Return the ancestors and the transient records at the end of the log. A message is never stored."""
+    found: dict[str, str | None] = {}
     for part in storage.restored(whole_log=False):
         changes: Iterable[Change]
         if isinstance(part, Restored):
             changes = (change for each in part.entries if each.batch is not UNSET for change in each.batch.changes)
         else:
             changes = part.chunk.records
-        exists.update((name, content is not None) for name, content in changes if is_transient(name))
-    return (name for name, does in exists.items() if does and not name.startswith(MESSAGE))
+        found.update((name, content) for name, content in changes if name == ANCESTORS or is_transient(name))
+    return {name: content for name, content in found.items() if content is not None and not name.startswith(MESSAGE)}

@@ -89,7 +89,7 @@ class ScriptedTransport:
         self.core = ResumableConnection(self, NodeList([("a", 1), ("b", 1)]), 0.0, timeout_s=timeout_s)
 
 
-ATTACHED = b"+OK\r\n$0\r\n\r\n"
+ATTACHED = b"+OK\r\n$2\r\nid\r\n$7\r\na:1 b:1\r\n"
 
 
 @pytest.mark.parametrize("end", [notices.MOVE, "-UNKNOWN leader lost\r\n"])

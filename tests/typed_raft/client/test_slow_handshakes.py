@@ -30,7 +30,7 @@ def test_python_client_allows_more_time_for_a_handshake_after_all_have_timed_out
     monkeypatch.setattr(sync_stream, "_WAIT_S_MAX", 0.0)
     ours, node = socket.socketpair()
     with ours, node:
-        node.sendall(b"+OK\r\n$0\r\n\r\n")  # for SESSION ATTACH and SESSION NODES
+        node.sendall(b"+OK\r\n$2\r\nid\r\n$7\r\nb:2 c:3\r\n")  # for SESSION ATTACH, CLUSTER and NODES
         stream = sync_stream.SyncStream(Cluster(addresses, timeout_s=6, failover_timeout_s=10), handshake)
         stream.send([b"PING\r\n"])
         while not stream.core.is_authenticated:

@@ -1,0 +1,39 @@
+"""The origin of restored data, by which clients tell a restored cluster from an unrelated one."""
+
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from kvstore.keyspace.ancestry import ANCESTORS, with_ancestor
+from server.backup.format import BackupError, Row
+from server.net.errors import ClusterError
+from server.peers.identity import FILE, IdentityFile
+
+
+def descending_from(cluster: str, rows: Iterable[Row]) -> Iterator[Row]:
+    """Yield the rows of `cluster`, with that cluster added to their ancestors. Its ID is empty for `node.py`."""
+    name, ancestors = ANCESTORS.encode(), ""
+    for row in rows:
+        if row[0] == name and cluster:
+            ancestors = row[1].decode()
+        else:
+            yield row
+    if cluster:
+        yield name, with_ancestor(ancestors, cluster).encode()
+
+
+def cluster_of(directories: Iterable[Path]) -> str:
+    """Return the cluster ID of stopped nodes, given their data directories or the replicas' folders in those.
+
+    It is empty if they have none. Raises BackupError if they have several.
+    """
+    homes = (each if (each / FILE).exists() else each.parent for each in directories)
+    clusters = set[str]()
+    for home in homes:
+        with suppress(ClusterError):  # the data is restored even if this file is damaged
+            if (home / FILE).exists() and (identity := IdentityFile(home).identity()):
+                clusters.add(identity.cluster)
+    if len(clusters) > 1:
+        names = " and ".join(each[:8] for each in sorted(clusters))
+        raise BackupError(f"The --from directories belong to different clusters: {names}.")
+    return "".join(clusters)
