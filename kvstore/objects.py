@@ -23,6 +23,9 @@ NO_METHOD: Final = "NOMETHOD"
 ABORTED: Final = "ABORTED"
 """The first words of the error replies: an exception, a class or method that the node lacks, and a stopped method."""
 
+RELOADING: Final = f"{ABORTED} RELOADING"
+"""The first words of the reply while the node replaces its worker process. The call can be sent again."""
+
 SMALL_VALUE_MAX: Final = 2048
 """Maximum length in bytes of a value that is passed to a method before the method asks for it."""
 

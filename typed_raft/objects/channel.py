@@ -16,6 +16,8 @@ class Loaded(msgspec.Struct, array_like=True, tag=True):
 
     classes: dict[str, str]
     error: str = ""
+    sources: bytes = b""
+    """From the node's first worker: the imported code, which later workers get on their standard input."""
 
 
 class Run(msgspec.Struct, array_like=True, tag=True):

@@ -2,15 +2,19 @@
 
 import inspect
 import threading
+import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
 from typing import Any, Final, Never, Protocol, cast
 
 from kvstore.keyspace.scan_cursor import scan_position
-from kvstore.objects import KEY_PREFIX, MAP_SEPARATOR, Found, MethodCall, MethodResult, Read, Reader
+from kvstore.objects import KEY_PREFIX, MAP_SEPARATOR, RELOADING, Found, MethodCall, MethodResult, Read, Reader
 from typed_raft.objects.errors import ObjectError, decode_error
 from typed_raft.objects.map import Map
 from typed_raft.objects.schema import Schema
+
+_RELOAD_PAUSE_S: Final = 0.1
+"""Seconds between attempts of a call while the leader imports its classes again, which the node limits."""
 
 
 class Client(Protocol):
@@ -75,11 +79,31 @@ class RemoteHandle(Handle):
                 " and read fields in a query."
             )
         try:
-            return cast("bytes", self._execute(name, arguments))
+            return cast("bytes", self._execute_when_loaded(name, arguments))
         except Exception as error:
             if (translated := decode_error(str(error), self._class.__module__)) is None:
                 raise
         raise translated
+
+    def _execute_when_loaded(self, name: str, arguments: bytes) -> Any:  # noqa: ANN401  # a reply
+        while True:
+            try:
+                return self._execute(name, arguments)
+            except Exception as error:
+                if not str(error).startswith(RELOADING):
+                    raise
+            time.sleep(_RELOAD_PAUSE_S)
+
+    async def _execute_when_loaded_async(self, name: str, arguments: bytes) -> Any:  # noqa: ANN401  # a reply
+        import asyncio  # noqa: PLC0415  # slow to import, and a node's worker does not need it
+
+        while True:
+            try:
+                return await self._execute(name, arguments)
+            except Exception as error:
+                if not str(error).startswith(RELOADING):
+                    raise
+            await asyncio.sleep(_RELOAD_PAUSE_S)
 
     async def call_async(self, name: str, arguments: tuple[object, ...], keywords: Mapping[str, object]) -> object:
         """Call a method through an asyncio client, or through a blocking one on another thread."""
@@ -90,7 +114,7 @@ class RemoteHandle(Handle):
         method = self._schema.methods[name]
         encoded = method.encode_arguments(arguments, keywords)
         try:
-            reply = await self._execute(name, encoded)
+            reply = await self._execute_when_loaded_async(name, encoded)
         except Exception as error:
             if (translated := decode_error(str(error), self._class.__module__)) is None:
                 raise

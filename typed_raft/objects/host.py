@@ -9,11 +9,21 @@ import time
 from collections import defaultdict
 from collections.abc import Callable
 from contextlib import suppress
-from typing import IO, Final
+from typing import Final
 
 import msgspec
 
-from kvstore.objects import ABORTED, PLAIN_FIELDS, SMALL_VALUE_MAX, Found, MethodCall, MethodResult, Read, Reader
+from kvstore.objects import (
+    ABORTED,
+    PLAIN_FIELDS,
+    RELOADING,
+    SMALL_VALUE_MAX,
+    Found,
+    MethodCall,
+    MethodResult,
+    Read,
+    Reader,
+)
 from typed_raft.objects.channel import Entries, Finished, Loaded, Message, Reading, Receiver, Run, frame_of
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.worker import LOAD_S
@@ -29,19 +39,26 @@ _STEP_MAX_S: Final = 0.5
 _RELOAD_PAUSE_S: Final = 5.0
 """Seconds between attempts to import modules that have stopped working since the node started."""
 
+_RELOAD_WAIT_S: Final = 1.0
+"""Seconds after the start of a replacement worker during which a call, and so the whole store, waits for its import."""
+
 _LINE_BYTES_MAX: Final = 4000
+
+
+class _ReloadingError(Exception):
+    """The replacement of a worker is still importing the classes."""
 
 
 class _Process:
     """A worker, and the time that the node has spent on its current task."""
 
-    def __init__(self, option: str, limit_s: float, say: Callable[[str], None]) -> None:
+    def __init__(self, option: str, limit_s: float, sources: bytes, say: Callable[[str], None]) -> None:
         self._stream, theirs = socket.socketpair()
         with theirs:
             descriptor = theirs.fileno()
             self._process: Final = subprocess.Popen(  # noqa: S603  # the operator's modules
                 [*python_command("typed_raft.objects.worker"), str(descriptor), str(int(limit_s) + 2), option],
-                stdin=subprocess.DEVNULL,
+                stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,
                 pass_fds=(descriptor,),
@@ -51,10 +68,31 @@ class _Process:
             self._stream.setsockopt(socket.SOL_SOCKET, timeout, struct.pack("ll", 0, _POLL_US))
         self._receiver: Final = Receiver(self._stream)
         self.is_loaded = False
+        self.started_at: Final = time.monotonic()
         self.begin(LOAD_S)
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())  # only the main thread takes signals
-        threading.Thread(target=_log_output, args=(self._process.stdout, say), name="objects", daemon=True).start()
+        threading.Thread(target=self._communicate, args=(sources, say), name="objects", daemon=True).start()
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+
+    def _communicate(self, sources: bytes, say: Callable[[str], None]) -> None:
+        """Pass the kept source code to the worker, and then log its output."""
+        assert self._process.stdin is not None
+        assert self._process.stdout is not None
+        with suppress(BrokenPipeError), self._process.stdin as pipe:
+            pipe.write(sources)
+        with self._process.stdout as output:
+            while line := output.readline(_LINE_BYTES_MAX):
+                if text := line.decode("utf-8", "replace").rstrip():
+                    say(LogMessage("info", "objects.output", text))
+
+    def receive_if_ready(self) -> Message | None:
+        """Return a short message that has arrived, without waiting for one."""
+        try:
+            self._stream.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
+        except BlockingIOError:
+            return None
+        self.begin(_RELOAD_WAIT_S)
+        return self.receive()
 
     def begin(self, limit_s: float) -> None:
         """Start a task: `send` and `receive` raise TimeoutError after `limit_s`."""
@@ -92,13 +130,6 @@ class _Process:
             self._process.wait(1)
         code = self._process.returncode or 0
         return f"exit code {code}" if code >= 0 else signal.strsignal(-code) or f"signal {-code}"
-
-
-def _log_output(output: IO[bytes], say: Callable[[str], None]) -> None:
-    with output:
-        while line := output.readline(_LINE_BYTES_MAX):
-            if text := line.decode("utf-8", "replace").rstrip():
-                say(LogMessage("info", "objects.output", text))
 
 
 class _ReadAhead:
@@ -155,31 +186,46 @@ class WorkerHost:
         self._failure = 0.0, ""
         """The time until which no worker is started, and the reason."""
         self._ahead: Final[defaultdict[tuple[str, str], _ReadAhead]] = defaultdict(_ReadAhead)
+        self._sources = b""
+        """The code that the first worker has imported (`Sources.dump`)."""
         self._loaded_worker()
 
+    def _start_worker(self) -> _Process:
+        self._worker = _Process(self._option, self._limit_s, self._sources, self._say)
+        return self._worker
+
     def _loaded_worker(self) -> _Process:
-        """Return a worker that has loaded the classes. Raises ObjectError."""
+        """Return a worker that has loaded the classes. Raises ObjectError or _ReloadingError."""
         if self._worker is not None and self._worker.is_loaded:
             return self._worker
         if time.monotonic() < self._failure[0]:
             raise ObjectError(self._failure[1])
         try:
-            worker = self._worker = self._worker or _Process(self._option, self._limit_s, self._say)
-            worker.begin(LOAD_S)
-            loaded = worker.receive()
+            worker = self._worker or self._start_worker()
+            loaded = self._wait_for_replacement(worker) if self._sources else worker.receive()
         except TimeoutError:
             loaded = Loaded({}, f"the import took over {LOAD_S} s")
         except (OSError, msgspec.DecodeError) as error:
             loaded = Loaded({}, f"the import crashed ({self._close()})" if self._worker else str(error))
         assert isinstance(loaded, Loaded)
-        self.classes = loaded.classes
         if loaded.error:
             self._close()
             self._failure = time.monotonic() + _RELOAD_PAUSE_S, f"Cannot load --objects {self._option}: {loaded.error}."
             raise ObjectError(self._failure[1])
         assert self._worker is not None
         self._worker.is_loaded = True
+        if not self._sources:
+            self.classes, self._sources = loaded.classes, loaded.sources
         return self._worker
+
+    @staticmethod
+    def _wait_for_replacement(worker: _Process) -> Message:
+        """Return the worker's first message. An import that takes too long is ended by the worker's own alarm."""
+        while (loaded := worker.receive_if_ready()) is None:
+            if time.monotonic() > worker.started_at + _RELOAD_WAIT_S:
+                raise _ReloadingError
+            time.sleep(_POLL_US / 1e6)
+        return loaded
 
     def _close(self) -> str:
         worker, self._worker = self._worker, None
@@ -193,6 +239,9 @@ class WorkerHost:
             if left_s > 0:
                 return self._run(call, read, left_s)
             problem = limit
+        except _ReloadingError:
+            reply = f"{RELOADING} node {self.node} is importing its classes again; nothing was changed: retry the call"
+            return MethodResult(reply=reply, is_error=True, elapsed_us=int((time.monotonic() - began) * 1e6))
         except ObjectError as error:
             problem = f"cannot run. {str(error).rstrip('.')}"
         except (OSError, msgspec.DecodeError) as error:
@@ -200,7 +249,7 @@ class WorkerHost:
             is_late = isinstance(error, TimeoutError) or ending == signal.strsignal(signal.SIGALRM)
             problem = limit if is_late else f"crashed its process ({ending})"
             with suppress(OSError):  # the next call tries again
-                self._worker = _Process(self._option, self._limit_s, self._say)
+                self._start_worker()
         except BaseException:  # a failed read leaves the worker in the middle of a call
             self._close()
             raise

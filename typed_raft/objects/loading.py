@@ -2,7 +2,6 @@
 
 import hashlib
 import importlib
-import importlib.machinery
 import importlib.util
 import sys
 from collections.abc import Iterable
@@ -11,6 +10,7 @@ from types import ModuleType
 
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.replicated import Replicated, schema_of
+from typed_raft.objects.sources import Sources
 
 
 def option_for(classes: Iterable[type[Replicated]]) -> str:
@@ -39,7 +39,7 @@ def _is_importable(name: str) -> bool:
     return any(finder.find_spec(top, None) for finder in sys.meta_path)
 
 
-def load_classes(option: str) -> dict[str, type[Replicated]]:
+def load_classes(option: str, sources: Sources) -> dict[str, type[Replicated]]:
     """Import the classes that `--objects` names, and return them by name. Raises what the user's modules raise."""
     found: dict[str, type[Replicated]] = {}
     modules: dict[str, ModuleType] = {}
@@ -47,7 +47,7 @@ def load_classes(option: str) -> dict[str, type[Replicated]]:
         source, colon, wanted = entry.rpartition(":")
         if not (colon and wanted.isidentifier()):
             source, wanted = entry, ""
-        module = modules[source] = modules.get(source) or _import(source)
+        module = modules[source] = modules.get(source) or _import(source, sources)
         classes = [
             each
             for name, each in vars(module).items()
@@ -66,7 +66,7 @@ def load_classes(option: str) -> dict[str, type[Replicated]]:
     return found
 
 
-def _import(source: str) -> ModuleType:
+def _import(source: str, sources: Sources) -> ModuleType:
     if not (source.endswith(".py") or "/" in source):
         return importlib.import_module(source)
     path = Path(source).absolute()
@@ -74,12 +74,11 @@ def _import(source: str) -> ModuleType:
     if loaded is not None and getattr(loaded, "__file__", None) == str(path):
         return loaded
     name = path.stem if loaded is None else f"{path.stem}_objects"
-    loader = importlib.machinery.SourceFileLoader(name, str(path))
-    spec = importlib.util.spec_from_file_location(name, path, loader=loader)
-    assert spec is not None, "a loader was given"
+    spec = sources.file_spec(name, str(path), [str(path.parent)] if path.stem == "__init__" else None)
+    assert spec.loader is not None
     module = sys.modules[name] = importlib.util.module_from_spec(spec)
     sys.path.insert(0, str(path.parent))
-    loader.exec_module(module)
+    spec.loader.exec_module(module)
     return module
 
 

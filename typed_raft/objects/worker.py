@@ -17,12 +17,13 @@ from typed_raft.objects.channel import Entries, Finished, Loaded, Message, Readi
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.loading import digest_of, load_classes
 from typed_raft.objects.replicated import Replicated, execute, refusal
+from typed_raft.objects.sources import Sources
 
 IS_WORKER: Final = "_TYPED_RAFT_WORKER"
 """An environment variable that is set in the worker, where the user's module must not start another node."""
 
 LOAD_S: Final = 40
-"""Maximum seconds for importing the classes. A store that waits for a minute counts as stuck."""
+"""Maximum seconds for importing the classes."""
 
 _TOO_LARGE: Final = f"{ABORTED} the result and the changes of a call exceed {PART_BYTES_MAX} bytes; nothing was changed"
 
@@ -50,8 +51,8 @@ class _Worker:
         assert isinstance(reply, Entries)
         return reply.found
 
-    def serve(self, classes: dict[str, type[Replicated]], limit_s: int) -> Never:
-        frame = frame_of(Loaded({name: digest_of(cls) for name, cls in classes.items()}))
+    def serve(self, classes: dict[str, type[Replicated]], limit_s: int, sources: bytes) -> Never:
+        frame = frame_of(Loaded({name: digest_of(cls) for name, cls in classes.items()}, sources=sources))
         while True:
             signal.alarm(0)
             run = self.exchange(frame)
@@ -93,12 +94,14 @@ def main(descriptor: str, limit_s: str, option: str) -> None:
     os.environ[IS_WORKER] = "1"
     sys.path.append(str(Path.cwd()))
     del sys.argv[1:]
+    sources = Sources(dumped := sys.stdin.buffer.read())
+    sys.meta_path.insert(0, sources)
     try:
-        classes = load_classes(option)
+        classes = load_classes(option, sources)
     except BaseException as error:  # noqa: BLE001  # the user's module may raise anything
         worker.exchange(frame_of(Loaded({}, _describe(error).encode("utf-8", "replace").decode())))
     else:
-        worker.serve(classes, int(limit_s))
+        worker.serve(classes, int(limit_s), b"" if dumped else sources.dump())
 
 
 if __name__ == "__main__":

@@ -1,0 +1,93 @@
+"""The replacement of a worker process stops no other request, and runs the code that the node started with."""
+
+import asyncio
+import shutil
+
+import pytest
+import redis
+
+import typed_raft.asyncio
+from typed_raft import Replicated, query
+from typed_raft.testing import LocalCluster
+
+pytestmark = pytest.mark.processes
+
+SHOP = """
+import os, pathlib, time
+from typed_raft import Replicated, query
+from prices.table import PRICE
+
+while pathlib.Path({gate!r}).exists():
+    time.sleep(0.02)
+
+class Shop(Replicated):
+    @query
+    def price(self) -> int:
+        return PRICE + {surcharge}
+
+    @query
+    def crash(self) -> None:
+        os._exit(1)
+
+    @query
+    def fail(self) -> None:
+        raise ValueError("surcharge {surcharge}")
+"""
+
+
+class Shop(Replicated):
+    @query
+    def price(self) -> int: ...
+
+
+def write_code(folder, price, surcharge):
+    (folder / "code/prices").mkdir(parents=True, exist_ok=True)
+    (folder / "code/prices/__init__.py").write_text("")
+    (folder / "code/prices/table.py").write_text(f"PRICE = {price}\n")
+    (folder / "code/shop.py").write_text(SHOP.format(gate=str(folder / "gate"), surcharge=surcharge))
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    write_code(tmp_path, price=10, surcharge=1)
+    with LocalCluster(1, options=["--objects", f"{tmp_path}/code/shop.py", "--script-time-limit", "30s"]) as running:
+        yield running
+
+
+def call(store, method):
+    return store.execute_command("OCALL_RO", "object:Shop:main", method)
+
+
+def crash(store):
+    with pytest.raises(redis.ResponseError, match="crashed its process"):
+        call(store, "crash")
+
+
+@pytest.mark.parametrize("change", ["edited", "deleted"])
+def test_replaced_worker_runs_the_code_that_the_node_started_with(tmp_path, cluster, store, change):
+    if change == "edited":
+        write_code(tmp_path, price=2000, surcharge=200)
+    else:
+        shutil.rmtree(tmp_path / "code")
+    for _ in range(2):
+        crash(store)
+        assert Shop.open(store, "main").price() == 11
+    with pytest.raises(redis.ResponseError, match=r'raise ValueError\(\\"surcharge 1\\"\)'):
+        call(store, "fail")
+
+
+def test_store_serves_other_commands_while_a_replaced_worker_imports_and_python_callers_wait(tmp_path, cluster, store):
+    async def call_twice():
+        async with typed_raft.asyncio.connect(cluster.addresses) as other:
+            calls = asyncio.gather(Shop.open(other, "main").price.aio(), Shop.open(store, "main").price.aio())
+            await asyncio.wait([calls], timeout=0.3)
+            assert not calls.done()
+            (tmp_path / "gate").unlink()
+            return await calls
+
+    (tmp_path / "gate").touch()
+    crash(store)
+    with pytest.raises(redis.ResponseError, match=r"^ABORTED RELOADING .* nothing was changed"):
+        call(store, "price")
+    assert store.incr("plain") == 1
+    assert asyncio.run(call_twice()) == [11, 11]
