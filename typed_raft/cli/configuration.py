@@ -245,6 +245,8 @@ def _converted(setting: Setting, text: str, action: argparse.Action) -> object:
             os.fsencode(text)
         except UnicodeEncodeError:
             raise ClusterError(f"{text!a} is not a valid file name in this locale; use a UTF-8 locale") from None
+    elif setting.name == "objects":
+        text = ",".join(_module_or_path(each.strip(), setting.base) for each in text.split(","))
     elif action.metavar == "HOST:PORT":
         Address.parse(text)
     elif setting.name in _ADDRESS_LISTS:
@@ -253,6 +255,22 @@ def _converted(setting: Setting, text: str, action: argparse.Action) -> object:
     elif action.metavar in {"TIME", "MB"}:
         text = re.sub(r"(?<=[0-9]) (?=[a-z])", "", text.lower())
     return action.type(text) if callable(action.type) else text
+
+
+def _module_or_path(entry: str, base: Path) -> str:
+    """Resolve an entry of `objects` if it names a file: `bank.py` or `bank.py:Bank`, but not `bank`.
+
+    A file that exists only relative to the working directory is taken from there, as 0.3.0 did.
+    """
+    file = re.sub(r":\w+$", "", entry)
+    if not ("/" in file or file.endswith(".py")):
+        return entry
+    path = base / os.path.expanduser(file)  # noqa: PTH111  # as above
+    if not os.path.exists(path) and os.path.exists(file):  # noqa: PTH110  # Path's method raises without permission
+        return entry
+    if "," in str(path):
+        raise ClusterError(f"the path {path} contains a comma; move the file, or name a module")
+    return str(path) + entry.removeprefix(file)
 
 
 def _as_text(value: object, *, is_list: bool) -> str:

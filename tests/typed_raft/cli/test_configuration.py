@@ -105,6 +105,23 @@ def test_config_paths_are_relative_to_the_config_file(tmp_path, monkeypatch) -> 
     assert (parsed.directory, parsed.tls) == (Path("/data"), Path("etc/keys"))
 
 
+@pytest.mark.parametrize(
+    ("value", "expected"),
+    [
+        ('"bank.py"', "etc/bank.py"),
+        ('["lib/bank.py:Bank", "shop.orders", "shop:Cart"]', "etc/lib/bank.py:Bank,shop.orders,shop:Cart"),
+        ('"~/bank.py"', "/home/ann/bank.py"),
+        ('"here.py"', "here.py"),
+    ],
+)
+def test_files_of_objects_are_relative_to_the_config_file(tmp_path, monkeypatch, value, expected) -> None:
+    (tmp_path / "etc").mkdir()
+    (tmp_path / "here.py").touch()
+    (tmp_path / "etc" / "node.toml").write_text(f"objects = {value}\n")
+    monkeypatch.setenv("HOME", "/home/ann")
+    assert parse_settings(parser(), ["--config", "etc/node.toml"])[0].objects == expected
+
+
 def test_a_conflict_between_options_names_where_each_was_set(monkeypatch, capfd) -> None:
     Path("node.toml").write_text('directory = "data"\ncluster = "db1:7001"\n')
     monkeypatch.setenv("TYPED_RAFT_JOIN", "db2:7001")
