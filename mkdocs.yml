@@ -24,6 +24,7 @@ nav:
       - sentinel.md
       - python.md
       - objects.md
+      - embedding.md
       - migrating.md
   - Operations:
       - cluster.md

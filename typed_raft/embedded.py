@@ -1,5 +1,6 @@
 """`Node`: a node that the application starts as a child process, so that copies of one program form the cluster."""
 
+import asyncio
 import logging
 import os
 import subprocess
@@ -25,11 +26,19 @@ from util.text_files import unmarked
 
 if TYPE_CHECKING:
     import redis
+    import redis.asyncio
 
 Option: TypeAlias = str | int | bool | os.PathLike[str] | Sequence[str] | None
 
 RESTART_PAUSES_S: Final = (1.0, 30.0)
 """The first and the longest pause before a crashed node is restarted. It doubles while the node finds no leader."""
+
+_POLL_S: Final = 0.02
+
+_spawning: Final = threading.Lock()
+"""Held while a node's pipes are open at both ends. A fork at that time would keep them open after the node's end."""
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=_spawning.acquire, after_in_parent=_spawning.release, after_in_child=_spawning.release)
 
 _logger: Final = logging.getLogger("typed_raft.node")
 
@@ -67,7 +76,7 @@ class Node:
 
     `options` are those of `start`: `password_file=...` for `--password-file`. The node logs to the logger
     `typed_raft.node`. It is restarted if it crashes, and ends with the block or with this process, even if that is
-    killed. Only the process that entered the block controls it, not those from `fork`.
+    killed. Only the process that entered the block controls it, not those from `fork`. In asyncio, use `async with`.
     """
 
     def __init__(
@@ -99,15 +108,11 @@ class Node:
         self._errors: Final[deque[str]] = deque(maxlen=1)
         self._has_ended = False
         self._clients: Final[list[redis.Redis]] = []
+        self._async_clients: Final[list[redis.asyncio.Redis]] = []
 
     def __enter__(self) -> Self:
         """Start the node, and wait until it has its port and its classes, but not for its peers. Raises NodeError."""
-        if self._owner is not None:
-            raise NodeError("A Node can be started only once; create another with the same directory.")
-        self._group = GuardedGroup()
-        self._spawn()
-        self._owner = os.getpid()
-        self._supervisor.start()
+        self._start()
         try:
             self._wait_for("node.starting")
         except BaseException:
@@ -128,6 +133,38 @@ class Node:
                     self._stopping.set()
                     self._process.terminate()
                 self._supervisor.join(EXIT_TIMEOUT_S)
+
+    async def __aenter__(self) -> Self:
+        """Start the node as `with` does, without blocking the event loop."""
+        self._start()
+        try:
+            await self._wait_async("node.starting")
+        except BaseException:
+            await self.__aexit__()
+            raise
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        """Close all clients, and shut the node down."""
+        try:
+            while self._async_clients:
+                await self._async_clients.pop().aclose()
+        finally:
+            await asyncio.to_thread(self.__exit__)
+
+    def _start(self) -> None:
+        if self._owner is not None:
+            raise NodeError("A Node can be started only once; create another with the same directory.")
+        self._group = GuardedGroup()
+        try:
+            self._spawn()
+        except OSError as error:
+            self._group.close()
+            raise NodeError(
+                f"Cannot run {self._command[0]}: {error.strerror}. Set sys.executable to this environment's Python."
+            ) from None
+        self._owner = os.getpid()
+        self._supervisor.start()
 
     @property
     def pid(self) -> int | None:
@@ -155,17 +192,31 @@ class Node:
         from typed_raft.client.sync_connection import connect  # noqa: PLC0415  # redis-py is optional
 
         self._wait_for("leader.elected")
+        addresses, defaults = self._client_options()
+        self._clients.append(client := connect(addresses, **{**defaults, **options}))
+        return client
+
+    async def connect_async(self, **options: Any) -> "redis.asyncio.Redis":  # noqa: ANN401  # those of redis-py
+        """Return a `typed_raft.asyncio.connect` client, as `connect` does. Only `async with Node(...)` closes it."""
+        from typed_raft.client.asyncio_connection import connect  # noqa: PLC0415  # redis-py is optional
+
+        await self._wait_async("leader.elected")
+        addresses, defaults = self._client_options()
+        self._async_clients.append(client := connect(addresses, **{**defaults, **options}))
+        return client
+
+    def _client_options(self) -> tuple[tuple[str, ...], dict[str, Any]]:
         listening = self._wait_for("node.listening")
         access = _access(listening)
         defaults: dict[str, Any] = {"password": access.password}
         if access.authority is not None:
             defaults |= {"ssl": True, "ssl_ca_certs": str(access.authority)}
-        self._clients.append(
-            client := connect(
-                (listening.address, *(set(listening.addresses) - {listening.address})), **{**defaults, **options}
-            )
-        )
-        return client
+        return (listening.address, *(set(listening.addresses) - {listening.address})), defaults
+
+    async def _wait_async(self, event: str) -> None:
+        while self._owner == os.getpid() and event not in self._events and not self._has_ended:
+            await asyncio.sleep(_POLL_S)  # a waiting thread could not be cancelled
+        self._wait_for(event)
 
     def _wait_for(self, event: str) -> _Line:
         if self._owner == os.getpid():
@@ -180,15 +231,16 @@ class Node:
         return self._events[event]
 
     def _spawn(self) -> None:
-        self._process = subprocess.Popen(  # noqa: S603  # this package
-            self._command,
-            cwd=self._directory,
-            env=child_environment(),
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.PIPE,
-            process_group=self._group.id,
-        )
+        with _spawning:
+            self._process = subprocess.Popen(  # noqa: S603  # this package
+                self._command,
+                cwd=self._directory,
+                env=child_environment(),
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.PIPE,
+                process_group=self._group.id,
+            )
 
     def _supervise(self) -> None:
         """Pass the node's log on, and restart the node after a failure, unless it has never served."""
@@ -196,11 +248,14 @@ class Node:
         try:
             while True:
                 with self._process as process:
-                    has_led = "leader.elected" in {self._log(line) for line in process.stderr or ()}
-                if process.returncode == 0 or self._stopping.is_set() or "node.listening" not in self._events:
+                    events = {self._log(line) for line in process.stderr or ()}
+                # The exit code is also 0 if other code has collected the child, as the master of gunicorn does.
+                was_stopped = process.returncode == 0 and "node.stopping" in events
+                if was_stopped or self._stopping.is_set() or "node.listening" not in self._events:
                     return
-                pause_s = RESTART_PAUSES_S[0] if has_led else min(2 * pause_s, RESTART_PAUSES_S[1])
-                _logger.error("The node has exited with code %d; restarting it in %g s.", process.returncode, pause_s)
+                pause_s = RESTART_PAUSES_S[0] if "leader.elected" in events else min(2 * pause_s, RESTART_PAUSES_S[1])
+                how = f"with code {process.returncode}" if process.returncode else "unexpectedly"
+                _logger.error("The node has exited %s; restarting it in %g s.", how, pause_s)
                 self._stopping.wait(pause_s)
                 with self._changed:
                     if self._stopping.is_set():

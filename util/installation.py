@@ -54,7 +54,17 @@ def original_source(path: Path) -> bytes:
 
 def python_command(module: str) -> list[str]:
     """The command line that runs `module`, an importable name, in a child process. Pass `child_environment()` too."""
-    return [sys.executable, "-P", "-m", module]
+    return [_interpreter(), "-P", "-m", module]
+
+
+def _interpreter() -> str:
+    """The path of this environment's Python. Under uWSGI, `sys.executable` names the web server instead."""
+    if not Path(sys.executable).name.lower().startswith("python"):
+        for prefix in sys.prefix, sys.base_prefix:
+            path = Path(prefix, "bin", f"python{sys.version_info.major}.{sys.version_info.minor}")
+            if os.access(path, os.X_OK):
+                return str(path)
+    return sys.executable
 
 
 def child_environment() -> dict[str, str]:

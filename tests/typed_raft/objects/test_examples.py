@@ -1,15 +1,18 @@
 """The examples of replicated objects, and the program of their tutorial, run as their texts say."""
 
+import os
 import re
 import signal
 import subprocess
 import sys
-from contextlib import ExitStack
+from contextlib import ExitStack, closing, suppress
+from http.client import HTTPConnection
 
 import pytest
+import redis
 
 from tests.layout import ROOT
-from tests.typed_raft.objects.waiting import wait_until
+from tests.typed_raft.objects.waiting import has_ended, wait_until
 from typed_raft.testing import LocalCluster
 from typed_raft.testing.ports import reserved_ports
 from util.installation import child_environment
@@ -61,3 +64,37 @@ def test_code_of_the_replicated_objects_tutorial_runs(tmp_path):
     with LocalCluster(1, options=["--objects", f"{tmp_path}/bank.py"]) as cluster:
         code = re.sub(r"127\.0\.0\.1:700\d", cluster.addresses[0], dict(files)["pay.py"])
         assert python("-c", code, cwd=tmp_path).stdout == "1 5\n"
+
+
+@pytest.mark.parametrize("options", [[], ["--preload"]])
+def test_box_office_example_under_gunicorn_survives_a_reload_and_a_crash_of_its_node(tmp_path, options):
+    def reserve(query):
+        with closing(HTTPConnection("127.0.0.1", web_port, timeout=90)) as http, suppress(ConnectionError):
+            http.request("POST", f"/?{query}")
+            return http.getresponse().read().decode().strip()
+
+    def node_pid():
+        with redis.Redis(port=port, retry=None) as node, suppress(redis.RedisError):
+            node.dbsize()
+            return node.info("server")["process_id"]
+
+    with ExitStack() as stack:
+        port, web_port = stack.enter_context(reserved_ports(2))
+        variables = {"STORE": f"127.0.0.1:{port}", "NODE": f"127.0.0.1:{port}", "DATA": str(tmp_path / "data")}
+        command = [sys.executable, "-m", "gunicorn", "box_office:app", "-c", "box_office_node.py", "-w", "2", *options]
+        master = stack.enter_context(
+            subprocess.Popen(
+                [*command, "-b", f"127.0.0.1:{web_port}", "--no-control-socket"],
+                cwd=ROOT / "examples",
+                env=child_environment() | variables,
+            )
+        )
+        stack.callback(master.terminate)
+        first = wait_until(node_pid)
+        assert wait_until(lambda: reserve("guest=ann&seat=A1")) == "A1"
+        master.send_signal(signal.SIGHUP)
+        os.kill(first, signal.SIGKILL)
+        second = wait_until(lambda: (pid := node_pid()) != first and pid)
+        assert wait_until(lambda: reserve("guest=bob&seat=A2&seat=A1")) == "A1 is taken"
+    assert master.returncode == 0
+    assert has_ended(second)

@@ -1,5 +1,6 @@
 """`typed_raft.Node`: start, logs, restart, access, forks, and its end with the application."""
 
+import asyncio
 import logging
 import os
 import signal
@@ -46,6 +47,65 @@ def test_secure_embedded_node_serves_logs_and_is_restarted_after_a_crash(tmp_pat
 def test_embedded_node_raises_for_a_wrong_option(tmp_path, address, options, text):
     with pytest.raises(NodeError, match=text), Node(tmp_path, address=address, **options):
         pass
+
+
+def test_embedded_node_is_restarted_although_other_code_has_collected_its_exit_code(tmp_path, address):
+    with Node(tmp_path, address=address) as node:
+        store = node.connect(failover_timeout_s=90)
+        store.incr("n")
+        handler = signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+        try:
+            os.kill(old := node.pid, signal.SIGKILL)
+            wait_until(lambda: node.pid != old)
+        finally:
+            signal.signal(signal.SIGCHLD, handler)
+        assert node.pid is not None
+        assert store.incr("n") == 2
+
+
+def test_embedded_node_that_an_operator_stops_is_not_restarted(tmp_path, address):
+    with Node(tmp_path, address=address) as node:
+        node.connect()
+        os.kill(old := node.pid, signal.SIGTERM)
+        wait_until(lambda: node.pid != old)
+        assert node.pid is None
+
+
+def test_embedded_node_starts_where_sys_executable_is_a_web_server(tmp_path, address, monkeypatch):
+    monkeypatch.setattr(sys, "executable", "/usr/bin/uwsgi")
+    with Node(tmp_path, address=address) as node:
+        assert node.connect().ping()
+
+
+def test_embedded_node_names_the_remedy_if_python_cannot_be_found(tmp_path, address, monkeypatch):
+    monkeypatch.setattr(sys, "executable", str(tmp_path / "python"))
+    with pytest.raises(NodeError, match=r"Set sys\.executable"), Node(tmp_path, address=address):
+        pass
+
+
+def test_embedded_node_gives_an_asyncio_client_with_its_password_and_tls(tmp_path, address):
+    async def use():
+        async with Node(tmp_path, address=address, objects=[Bank], secure=True) as node:
+            bank = Bank.open(await node.connect_async(), "main")
+            await bank.deposit.aio("ann", 10)
+            return await bank.balance.aio("ann"), node.pid
+
+    balance, pid = asyncio.run(use())
+    assert balance == 10
+    assert has_ended(pid)
+
+
+def test_cancelled_start_of_an_embedded_node_ends_its_process(tmp_path, address):
+    async def cancel():
+        node = Node(tmp_path, address=address)
+        start = asyncio.create_task(node.__aenter__())  # the test's subject
+        await asyncio.sleep(0)
+        pid = node.pid
+        start.cancel()
+        await asyncio.wait([start])
+        return pid
+
+    assert has_ended(asyncio.run(cancel()))
 
 
 PROGRAM = """
