@@ -10,6 +10,7 @@ from typing import Final
 
 from messages.ids import LogIndex, Term
 from messages.versions import NEWEST
+from server.backup.ancestry import cluster_of, descending_from
 from server.backup.format import BackupError, BackupReader
 from server.backup.image import LogPosition, without_transient
 from server.backup.key_count import KeyCounter
@@ -165,13 +166,14 @@ def _restore(parsed: argparse.Namespace, progress: ProgressBar) -> str:
     )
     if parsed.file is None:
         with open_newest_image(parsed.old, incomplete=parsed.incomplete) as image:
-            restore_into(directory, image.last, progress.counting(_WRITING, keys.among(image.rows)), image.version)
+            rows = progress.counting(_WRITING, keys.among(image.rows))
+            restore_into(directory, image.last, descending_from(cluster_of(parsed.old), rows), image.version)
         return f"Restored {keys} from node {image.identity.replica}. {start}"
     if parsed.until is not None or parsed.file.is_dir():
         scratch = next(each for each in (directory, *directory.absolute().parents) if each.is_dir())
         state = read_archive(parsed.file, parsed.until, progress, scratch)
         rows = progress.counting(_WRITING, keys.among(state.rows()), state.records().count())
-        restore_into(directory, state.last, rows, state.version)
+        restore_into(directory, state.last, descending_from(state.cluster, rows), state.version)
         expired = state.expired_keys(time.time_ns() // 1_000_000)
         note = f" The TTL of {expired:,} of them has run out since." if expired else ""
         return (
@@ -181,5 +183,5 @@ def _restore(parsed: argparse.Namespace, progress: ProgressBar) -> str:
         head = reader.head
         last = LogPosition(index=LogIndex(head.index), term=Term(head.term))
         rows = progress.counting(_WRITING, keys.among(without_transient(reader.rows())))
-        restore_into(directory, last, rows, head.version)
+        restore_into(directory, last, descending_from(head.cluster, rows), head.version)
     return f"Restored {describe_backup(head, keys, reader.bytes)}. {start}"

@@ -48,11 +48,12 @@ def test_backup_image_has_no_client_sessions_and_no_published_messages(directory
 
 
 def test_recover_command_deletes_the_client_sessions(directory) -> None:
+    abandoned = IdentityFile(directory).identity().cluster
     assert recover.main([str(directory), "--yes"]) == 0
     with opened(directory) as storage:
         *_, last = (entry for part in storage.restored() if isinstance(part, Restored) for entry in part.entries)
     assert last.batch is not UNSET
-    assert sorted(last.batch.changes) == [("s/new", None), ("s/old", None)]
+    assert sorted(last.batch.changes) == [("o/ancestors", abandoned), ("s/new", None), ("s/old", None)]
 
 
 def test_restore_drops_the_published_messages_in_a_backup_of_an_earlier_release(tmp_path) -> None:
@@ -61,4 +62,4 @@ def test_restore_drops_the_published_messages_in_a_backup_of_an_earlier_release(
     (tmp_path / "backup").write_bytes(b"".join(encode_backup(head, rows)))
     assert restore.main([str(tmp_path / "backup"), str(tmp_path / "new")]) == 0
     with closing(connect_read_only(tmp_path / "new" / RESTORED / "0000")) as connection:
-        assert [name for name, _, _ in record_rows(connection)] == [b"k/0.0/a"]
+        assert [name for name, _, _ in record_rows(connection)] == [b"k/0.0/a", b"o/ancestors"]
