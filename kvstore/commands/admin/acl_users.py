@@ -16,6 +16,7 @@ from functools import lru_cache
 from hashlib import sha256
 from typing import Final
 
+from kvstore.commands.sessions.lifecycle import deletions_for
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError
 from kvstore.execution.glob import tokens
@@ -247,12 +248,12 @@ def _is_command_rule(context: ExecutionContext, rule: str) -> bool:
 
 
 def deluser(context: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
-    """ACL DELUSER name [name ...]."""
+    """ACL DELUSER name [name ...]. It also deletes the users' client sessions."""
     if DEFAULT in arguments[2:]:
         raise CommandError("ERR The 'default' user cannot be removed")
     known = context.users()
     removed = [name for name in dict.fromkeys(arguments[2:]) if name in known]
-    return replies.integer(len(removed)), [(USER + name, None) for name in removed]
+    return replies.integer(len(removed)), [(USER + name, None) for name in removed] + deletions_for(context, removed)
 
 
 def getuser(context: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, tuple[Change, ...]]:

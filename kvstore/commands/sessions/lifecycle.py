@@ -5,34 +5,83 @@ holds its number and reply. After a lost connection, `SESSION RESULT` returns th
 never executes.
 """
 
+from collections.abc import Collection, Iterable, Iterator
+from itertools import islice
 from typing import Final
 
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.records import SESSION
-from kvstore.keyspace.session_table import TTL_MS, SessionRecord
+from kvstore.keyspace.session_table import SMALL_REPLY_MAX, TTL_MS, SessionRecord, user_of
 from kvstore.resp import replies
+from messages.snapshot import Change
 from messages.versions import SESSIONS
 
 SESSIONS_MAX: Final = 100_000
-EVICTABLE_AFTER_MS: Final = 60_000
-"""Milliseconds without a change after which a session may be dropped for a new one, once there are `SESSIONS_MAX`."""
-
+"""Maximum number of sessions of one user; see `is_at_limit`."""
 REPLIES_BYTES_MAX: Final = 128 * 2**20
-"""Total size of the stored replies from which writes with a reply above `SMALL_REPLY_MAX` are refused."""
-SMALL_REPLY_MAX: Final = 1024
+"""Maximum size of one user's stored replies. Beyond it, writes with a reply above `SMALL_REPLY_MAX` are refused."""
+EVICTABLE_AFTER_MS: Final = 60_000
+"""Milliseconds without a change after which a session or its reply may be dropped, once its user is at a limit."""
+EVICTED_REPLIES_MAX: Final = 100
+"""Maximum number of replies that one request drops."""
+
 STORED_REPLY_MAX: Final = 16 * 2**20
 """Maximum length of a stored reply. For a longer one, the session stores `REPLY_DROPPED`."""
 
 NO_SESSION: Final = "NOSESSION the session has ended, or this request number was used; the request was not executed"
-TOO_MANY_SESSIONS: Final = f"SESSIONSFULL the cluster has {SESSIONS_MAX} active client sessions; try again"
+TOO_MANY_SESSIONS: Final = "SESSIONSFULL this user has {} active client sessions, which is its limit; try again"
 TOO_MANY_REPLIES: Final = (
-    f"SESSIONSFULL client sessions hold over {REPLIES_BYTES_MAX} bytes of replies; the request was not executed"
+    "SESSIONSFULL this user's client sessions hold {} bytes of replies, which is its limit; "
+    "the request was not executed"
 )
 REPLY_DROPPED: Final = "UNKNOWN the request was executed, but its reply was too long to be stored"
 _ENDED: Final = "NOSESSION the session has expired or was closed"
 _SUPERSEDED: Final = "NOSESSION the session has a later request"
+_EVICTED: Final = "NOSESSION the reply was dropped after a minute, at the limit of stored replies"
+
+
+def is_at_limit(own: int, total: int, limit: int) -> bool:
+    """Return True if a user that holds `own` of the `total` may take no more.
+
+    All users share twice the `limit`, and each may hold as much as is still free. So a single user gets the whole
+    `limit`, and however much it takes, the next user can still take half of the rest.
+    """
+    return own >= 2 * limit - total
+
+
+def _evictable(context: ExecutionContext, names: Iterable[str]) -> Iterator[str]:
+    overlay = context.overlay
+    idle = overlay.keyspace.sessions.unused_since(context.now_ms - EVICTABLE_AFTER_MS, names)
+    return (name for name in idle if name not in overlay.changed)
+
+
+def evict_replies(context: ExecutionContext, user: str) -> None:
+    """Drop a user's oldest large replies. Their clients have crashed, or are idle and have no timer to free them."""
+    table = context.overlay.keyspace.sessions
+    for name in tuple(islice(_evictable(context, table.of(user).large), EVICTED_REPLIES_MAX)):
+        free_reply(context, name, SessionRecord.decode(table.records[name]), _EVICTED)
+
+
+def free_reply(context: ExecutionContext, name: str, session: SessionRecord, error: str = _SUPERSEDED) -> None:
+    """Replace a session's large reply with an error. Without any reply, `RESULT` would deny the execution."""
+    if len(session.reply) > SMALL_REPLY_MAX:
+        context.overlay.put_session(
+            name, session._replace(used_at_ms=context.now_ms, reply=replies.error(error)).encode()
+        )
+
+
+def deletions_for(context: ExecutionContext, users: Collection[str]) -> list[Change]:
+    """Return the changes that delete all sessions of these users, including those opened in the current batch."""
+    overlay = context.overlay
+    names = [name for user in users for name in overlay.keyspace.sessions.of(user).names]
+    names += (
+        name
+        for name, content in overlay.changed.items()
+        if content and name.startswith(SESSION) and user_of(content) in users
+    )
+    return [(name, None) for name in dict.fromkeys(names)]
 
 
 def find_session(context: ExecutionContext, name: str) -> SessionRecord | None:
@@ -57,14 +106,13 @@ def open_(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:  # 
     The server chooses the ID, so a delayed copy of this command cannot bring back a closed session. The random part
     keeps it distinct from the IDs before a restore.
     """
-    overlay, table = context.overlay, context.overlay.keyspace.sessions
+    table = context.overlay.keyspace.sessions
+    own = table.of(context.user).names
     session_id = f"{context.index:x}.{context.random.getrandbits(48):x}"
     changes: list[tuple[str, str | None]] = []
-    if len(table.records) >= SESSIONS_MAX:
-        idle = table.unused_since(context.now_ms - EVICTABLE_AFTER_MS)
-        evicted = next((name for name in idle if name not in overlay.changed), None)
-        if evicted is None:
-            raise CommandError(TOO_MANY_SESSIONS)
+    if is_at_limit(len(own), len(table.records), SESSIONS_MAX):
+        if (evicted := next(_evictable(context, own), None)) is None:
+            raise CommandError(TOO_MANY_SESSIONS.format(len(own)))
         changes.append((evicted, None))
     changes.append((SESSION + session_id, SessionRecord(context.now_ms, 0, context.user).encode()))
     return replies.bulk(session_id), changes

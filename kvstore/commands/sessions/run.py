@@ -9,7 +9,7 @@ from kvstore.execution.blocking import BlockedCommand
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.overlay import Overlay
 from kvstore.keyspace.records import SESSION
-from kvstore.keyspace.session_table import TTL_MS, SessionRecord
+from kvstore.keyspace.session_table import SMALL_REPLY_MAX, TTL_MS, SessionRecord
 from kvstore.resp import replies
 from messages.call import Call
 
@@ -43,7 +43,8 @@ def execute_in_session(
     """Execute the first commands of a request, at least one, and return their replies as an array.
 
     The commands are independent, as in a pipeline, and `between` is called between two of them. A request that changes
-    nothing is not recorded: executing it again is the same as if its first copy had been lost.
+    nothing is not recorded: executing it again is the same as if its first copy had been lost. Every request shows that
+    the client has the previous reply, which is therefore freed.
     """
     name, number, overlay = SESSION + ticket[0], ticket[1], context.overlay
     context.user = call.user or DEFAULT
@@ -55,15 +56,18 @@ def execute_in_session(
     pipeline = call.transaction
     commands = cast("tuple[Call, ...]", pipeline.calls) if pipeline is not None and pipeline.is_pipeline else (call,)
     work_max = executor.work + WORK_UNITS if len(commands) > 1 else 0
-    is_full = overlay.keyspace.sessions.bytes > lifecycle.REPLIES_BYTES_MAX
+    table = overlay.keyspace.sessions
+    held = table.of(session.user).bytes
+    is_full = lifecycle.is_at_limit(held, table.bytes, lifecycle.REPLIES_BYTES_MAX)
     done: list[str] = []
     characters, has_changed = 0, False
     for command in commands:
         reply = executor.execute_command(command, call.is_retry is True)
         if executor.blocked is not None:
+            lifecycle.free_reply(context, name, session)
             return reply
         characters += len(reply)
-        if is_full and characters > lifecycle.SMALL_REPLY_MAX and (has_changed or overlay.has_changes):
+        if is_full and characters > SMALL_REPLY_MAX and (has_changed or overlay.has_changes):
             overlay.abandon()
             break
         has_changed = has_changed or overlay.has_changes
@@ -73,13 +77,25 @@ def execute_in_session(
         between()
         if overlay.bytes >= CHANGE_BYTES or executor.work >= work_max:
             break
-    reply = replies.array(done) if done else replies.error(lifecycle.TOO_MANY_REPLIES)
+    reply = replies.array(done) if done else replies.error(lifecycle.TOO_MANY_REPLIES.format(held))
+    if is_full:
+        lifecycle.evict_replies(context, session.user)
+    if overlay.changed.get(name, "") is None:  # the request has deleted its own user
+        return reply
     if has_changed:
         stored = reply if _fits(characters, overlay) else replies.array([*done[:-1], _DROPPED])
         overlay.put_session(name, SessionRecord(context.now_ms, number, session.user, stored).encode())
-    elif done and context.now_ms > session.used_at_ms + REFRESH_AFTER_MS:
-        overlay.put_session(name, SessionRecord(context.now_ms, number, session.user).encode())
+    else:
+        _renew(context, name, session, number if done else None)
     return reply
+
+
+def _renew(context: ExecutionContext, name: str, session: SessionRecord, number: int | None) -> None:
+    """Update a session's record if that is due after a request that changed nothing; None if it was refused."""
+    if number is not None and context.now_ms > session.used_at_ms + REFRESH_AFTER_MS:
+        context.overlay.put_session(name, SessionRecord(context.now_ms, number, session.user).encode())
+    else:
+        lifecycle.free_reply(context, name, session)
 
 
 def _fits(characters: int, overlay: Overlay) -> bool:
