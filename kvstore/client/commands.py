@@ -11,9 +11,11 @@ from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower, integer
 
 Kind: TypeAlias = Literal[
-    "read", "write", "blocking", "state", "subscribe", "exec", "client", "local", "attach", "free"
+    "read", "feed", "write", "blocking", "state", "subscribe", "exec", "client", "local", "attach", "free"
 ]
-"""`read` may be repeated, and `write` needs a session. `state` changes the connection. `local` never reaches a node."""
+"""`read` may be repeated, and `write` needs a session. `feed` is a read that `SESSION RUN` does not take. `state`
+changes the connection. `local` never reaches a node.
+"""
 
 _NAMES: Final[dict[Kind, str]] = {
     "read": """
@@ -52,7 +54,7 @@ _CLIENT: Final[dict[str, Kind]] = {
     "reply": "local",
 }
 _OPTIONS_FROM: Final = {"xread": 1, "xreadgroup": 1, "changes": 2}
-_OPTION_WORDS: Final = {"group": 3, "count": 2, "prefix": 2}
+_OPTION_WORDS: Final = {"block": 2, "group": 3, "count": 2, "prefix": 2}
 
 
 def refusal(error: str) -> Request:
@@ -75,7 +77,8 @@ def kind_of(request: Request) -> Kind:
     if kind == "client":
         return _CLIENT.get(ascii_lower(request[1]), "read") if len(request) > 1 else "read"
     if kind == "blocking" and timeout_of(request) is None:
-        return "read" if ascii_lower(request[0]) in BLOCKING_READS else "write"
+        name = ascii_lower(request[0])
+        return "feed" if name == "changes" else "read" if name in BLOCKING_READS else "write"
     if kind == "write" and len(request) > 1 and (ascii_lower(request[0]), ascii_lower(request[1])) in _READ_SUBCOMMANDS:
         return "read"
     return kind
@@ -120,8 +123,9 @@ def timeout_of(request: Request) -> Timeout | None:
 
 
 def _after_block_option(request: Request, position: int) -> int:
-    while (option := ascii_lower(request[position])) != "block":
-        if option == "streams":
-            raise ValueError(option)
+    """Return the position of the last BLOCK's argument, as a node takes the last; 0 if there is none."""
+    found = 0
+    while position < len(request) and (option := ascii_lower(request[position])) != "streams":
+        found = position + 1 if option == "block" else found
         position += _OPTION_WORDS.get(option, 1)
-    return position + 1
+    return found

@@ -11,12 +11,14 @@ from dataclasses import dataclass, field
 from itertools import islice
 from typing import Final, NamedTuple
 
+from kvstore.client import feed_position
 from kvstore.client.attachment import RETRY_PAUSE_S, Attachment, GiveUpError
 from kvstore.client.commands import ATTACH, BLOCKING_READS, NOT_QUEUED, Kind, kind_of, local_error, timeout_of
 from kvstore.client.frames import split_array, text_of
 from kvstore.client.link import Link, NodeLostError, Steps, Transport, check_outage
 from kvstore.client.nodes import Address, NodeList
 from kvstore.client.turns import Turns, Wake
+from kvstore.resp import errors, notices
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
 
@@ -35,11 +37,11 @@ UPGRADE_CHECK_S: Final = 5.0
 """Seconds between requests for a session while the cluster's data version has none."""
 
 SMALL_REPLY_MAX: Final = 1024
-LARGE_REPLY_MIN: Final = 64 * 1024
 RELEASE_AFTER_S: Final = 1.0
-"""Idle seconds after which a session is closed, to free a stored reply above `SMALL_REPLY_MAX`. For one from
-`LARGE_REPLY_MIN`, it is closed at once.
-"""
+"""Seconds after which a stored reply above `SMALL_REPLY_MAX` is freed, unless another write has replaced it."""
+LARGE_REPLY_MIN: Final = 64 * 1024
+POOL_LARGE_REPLY_MIN: Final = 8 * 1024
+"""Sizes from which a stored reply is freed at once. An idle connection of a pool may have no timer to do it later."""
 
 SUSPECTED_MAX: Final = 2
 """Number of nodes that may fail while a request is in flight before it is no longer sent: it may be the cause."""
@@ -47,6 +49,7 @@ SENDS_MAX: Final = 8
 """Number of times that a request is sent to a node that stays up and drops its connection."""
 
 _NO_SESSIONS: Final = (b"-ERR unknown command", b"-ERR 'session|open' is too new")
+_NOT_RETRIED: Final = errors.NOT_RETRIED.partition(" ")[2]
 _RESOLVED: Final = b"+RESOLVED "
 
 
@@ -57,8 +60,8 @@ class Session:
     id: str
     used_at: float
     number: int = 0
-    stored_bytes: int = 0
-    """An upper bound on the size of the reply that the cluster stores."""
+    release_at: float = math.inf
+    """The time at which to free the stored reply; infinite if it is small."""
     must_close: bool = False
     """True if a `SESSION CLOSE` is in doubt, or a blocking command of an earlier connection may still be waiting."""
 
@@ -79,6 +82,8 @@ class _Attempts:
     suspected: set[object] = field(default_factory=set)
     is_retry: bool = False
     blocks_until: float | None = None
+    unblocked: str = ""
+    """The node's notice, if `CLIENT UNBLOCK` has ended the wait."""
 
 
 class ResumableConnection:
@@ -108,12 +113,16 @@ class ResumableConnection:
         self._output: Final[list[bytes]] = []
         self._node: Final = Attachment(self._link, nodes, self._output.append, timeout_s, reply_timeout_s)
         self._state: Final = self._node.state
+        self._link.on_other_notice = self._on_notice
         self.requests: Final[deque[Request]] = deque()
         """The requests without a reply, in order."""
         self.submitted = 0
         self._session: Session | None = None
         self._spare_sessions: Final = spare_sessions
+        self._large_reply_min: Final = LARGE_REPLY_MIN if spare_sessions is None else POOL_LARGE_REPLY_MIN
         self._limit_s = self._expires_at = math.inf
+        self._fatal: GiveUpError | None = None
+        """The reason to give up as soon as the outcome of the requests in doubt is known."""
         self.failure: Failure | None = None
         """Set when the connection gives up, before the resulting error replies are delivered."""
         self.turns: tuple[Turns, Wake] | None = None
@@ -251,6 +260,8 @@ class ResumableConnection:
         try:
             while self.requests or not self._is_ended:
                 yield from self._surviving_loss(self._serve() if self.requests else self._idle())
+                if self._fatal is not None and not self._in_doubt:
+                    raise self._fatal  # noqa: TRY301 - handled like the other reasons
             self._close("")
             while self._session is not None:
                 yield from self._surviving_loss(self._close_session())
@@ -286,7 +297,7 @@ class ResumableConnection:
             if kind != "blocking" and lost.cause == "broken":
                 attempts.breaks += 1
                 attempts.suspected.add(self._link.address)
-            elif kind != "blocking" and (lost.cause == "unknown" or "possibly for this command" in str(lost)):
+            elif kind != "blocking" and (lost.cause == "unknown" or str(lost).startswith(_NOT_RETRIED)):
                 attempts.suspected.add(len(attempts.suspected))  # a leader
         if lost.cause == "silent" and self._link.address is not None:
             self._node.silence_s *= 2
@@ -312,6 +323,25 @@ class ResumableConnection:
         finally:
             turns.leave(wake)
 
+    def _attach_for_request(self) -> Steps[None]:
+        """Find a node. If the subscriptions cannot be resumed, a write in flight still gets its reply."""
+        try:
+            yield from self._attach()
+        except GiveUpError as error:
+            if not (self._in_doubt and self._state.subscriptions) or self._link.was_killed:
+                raise
+            self._link.close()
+            self._state.subscriptions.clear()
+            self._fatal = error
+
+    def _on_notice(self, notice: str) -> None:
+        if self._in_flight != "blocking":
+            return
+        if notice.startswith(notices.POSITION):
+            self._state.subscriptions.advance(notice.removeprefix(notices.POSITION).rstrip())
+        elif notice in {notices.UNBLOCKED, notices.UNBLOCKED_WITH_ERROR}:
+            self._history().unblocked = notice
+
     def _history(self) -> _Attempts:
         self._attempts = self._attempts or _Attempts()
         return self._attempts
@@ -321,15 +351,12 @@ class ResumableConnection:
         link, node, state = self._link, self._node, self._state
         if link.address is None and state.subscriptions:
             yield from self._attach()
-        release_at = math.inf
-        if self._session is not None and self._session.stored_bytes > SMALL_REPLY_MAX and link.address is not None:
-            release_at = link.now + RELEASE_AFTER_S
         node.end_outage()
         while not self.requests and not self._is_ended:
             self._check_link()
-            link.deadline = min(release_at, node.position_due)
+            link.deadline = min(self._release_at, node.position_due)
             if link.now >= link.deadline:
-                return (yield from self._close_session() if link.now >= release_at else node.update_position())
+                return (yield from self._release_reply() if link.now >= self._release_at else node.update_position())
             yield
 
     def _check_link(self) -> None:
@@ -355,10 +382,17 @@ class ResumableConnection:
         ):
             self._node.detach()  # another connection has seen this node fail
         if link.address is None:
-            return (yield from self._attach())
-        yield from self._recover() if self._in_doubt else self._dispatch(request, kind)
-        if self._session is not None and self._session.stored_bytes >= LARGE_REPLY_MIN:
-            yield from self._close_session()
+            return (yield from self._attach_for_request())
+        if self._in_doubt:
+            yield from self._recover()
+        elif state.subscriptions and link.now >= self._node.position_due and not state.is_monitoring:
+            yield from self._node.update_position()  # a subscriber may never be idle
+        elif kind == "blocking" and self._release_at < math.inf and ascii_lower(request[0]) in BLOCKING_READS:
+            yield from self._release_reply()
+        else:
+            yield from self._dispatch(request, kind)
+        if link.now >= self._release_at:
+            yield from self._release_reply()
 
     def _dispatch(self, request: Request, kind: Kind) -> Steps[None]:
         attempts = self._attempts
@@ -370,7 +404,7 @@ class ResumableConnection:
             yield from self._free_sessions()
         elif self._state.transaction is not None and ascii_lower(request[0]) not in NOT_QUEUED:
             yield from self._enqueue()
-        elif kind in {"read", "write"}:
+        elif kind in {"read", "feed", "write"}:
             yield from self._send_run()
         elif kind == "blocking":
             yield from self._block(request)
@@ -471,6 +505,8 @@ class ResumableConnection:
         characters, may_write = 0, False
         for request in islice(self.requests, 1 if self._state.reply_mode == "skip" else RUN_COMMANDS_MAX):
             kind = kind_of(request)
+            if not run and kind == "feed" and not are_queued:
+                return [request], False
             if run:
                 characters += sum(map(len, request))
                 fits = ascii_lower(request[0]) not in NOT_QUEUED and kind != "local"
@@ -507,7 +543,7 @@ class ResumableConnection:
         if state.transaction is not None and state.has_lost_watch and not state.is_aborted and len(request) == 1:
             yield from self._node.call(["DISCARD"])
             reply = state.null_array
-        elif state.is_aborted or all(kind_of(each) == "read" for each in state.transaction or ()):
+        elif state.is_aborted or all(kind_of(each) in {"read", "feed"} for each in state.transaction or ()):
             self._in_flight = "read"
             self._link.send((request,))
             reply = yield from self._next_reply()
@@ -520,32 +556,53 @@ class ResumableConnection:
         self._complete(reply)
 
     def _block(self, request: Request) -> Steps[None]:
-        """Send a blocking command with the rest of its timeout. Only a long wait for a write is split into parts."""
-        timeout, attempts, now = timeout_of(request), self._history(), self._link.now
+        """Send a blocking command with the rest of its timeout.
+
+        A long wait is split into parts: for a write to keep its session, and for `CHANGES` to advance its index.
+        """
+        timeout, attempts, link = timeout_of(request), self._history(), self._link
         assert timeout is not None
-        is_first, is_read = attempts.blocks_until is None, ascii_lower(request[0]) in BLOCKING_READS
+        name, is_first = ascii_lower(request[0]), attempts.blocks_until is None
+        if name == "changes" and is_first and request[1] == "$":
+            self._in_flight = "blocking"
+            link.send((feed_position.resolving(request),))
+            request = self.requests[0] = feed_position.resolved(request, (yield from self._next_reply()))
+        if attempts.unblocked == notices.UNBLOCKED_WITH_ERROR:
+            return self._complete(_error(errors.UNBLOCKED))
         if attempts.blocks_until is None:
-            attempts.blocks_until = now + timeout.seconds
-        left_s = attempts.blocks_until - now
-        part_s = left_s if is_read else min(left_s, SESSION_USE_S)
-        is_unchanged = part_s == math.inf or (is_first and part_s == left_s)
+            attempts.blocks_until = link.now + timeout.seconds
+        left_s = 0.0 if attempts.unblocked else attempts.blocks_until - link.now
+        part_s = min(left_s, _longest_part_s(request))
+        is_unchanged = part_s == math.inf or (is_first and part_s == left_s and not attempts.unblocked)
         sent = request if is_unchanged else timeout.shortened(request, part_s)
         if left_s > 0:
             self._node.end_outage()  # the wait may see any number of outages
-        if is_read:
-            self._in_flight = "blocking"
-            self._link.send((sent,))
-            reply = yield from self._next_reply(part_s)
-        elif (outcome := (yield from self._write([sent], "blocking", part_s))) is not None:
-            reply = outcome[0]
-        else:
-            return
-        self._in_flight, self._in_doubt = None, 0
+        if (reply := (yield from self._send_blocking(sent, part_s))) is None:
+            return None
+        is_part = part_s < left_s and not attempts.unblocked
         if reply.startswith(_RESOLVED):  # the IDs that `$` stands for, which hold on every node
             ids = text_of(reply).split()[1:]
             self.requests[0] = [*request[: -len(ids)], *ids]
-        elif part_s == left_s or reply != self._state.null_array:
+        elif is_part and name == "changes" and (following := feed_position.advanced(request, reply)):
+            self.requests[0] = following
+            if link.now < link.sent_at + part_s / 2:  # CLIENT UNBLOCK at a node that sends no notice of it
+                self._complete(reply)
+        elif not (is_part and reply == self._state.null_array):
             self._complete(reply)
+        return None
+
+    def _send_blocking(self, request: Request, seconds: float) -> Steps[bytes | None]:
+        """Return the reply to a command that blocks for up to `seconds`; None to try again."""
+        if ascii_lower(request[0]) in BLOCKING_READS:
+            self._in_flight = "blocking"
+            self._link.send((request,))
+            reply = yield from self._next_reply(seconds)
+        elif (outcome := (yield from self._write([request], "blocking", seconds))) is not None:
+            reply = outcome[0]
+        else:
+            return None
+        self._in_flight, self._in_doubt = None, 0
+        return reply
 
     # --- the session -------------------------------------------------------------------------------------------
 
@@ -572,6 +629,7 @@ class ResumableConnection:
             words.append(str(len(request)))
             words += request
         self._in_flight, self._in_doubt, sent_at = kind, len(run), link.now
+        session.release_at = max(session.release_at, sent_at + RELEASE_AFTER_S)
         link.send((words,))
         reply = yield from self._next_reply()
         self._in_flight, self._in_doubt = None, 0
@@ -581,7 +639,8 @@ class ResumableConnection:
         count, items = split_array(reply) if reply[:1] == b"*" else (-1, b"")
         if count < 0:  # the connection's node rejected the first command, or it blocked until its timeout
             return reply, 1
-        session.used_at, session.stored_bytes = sent_at, max(session.stored_bytes, len(reply))
+        session.used_at = sent_at
+        self._note_stored(session, reply)
         return items, count
 
     def _on_refusal(self, reply: bytes, *, is_exec: bool = False) -> Steps[None]:
@@ -641,12 +700,33 @@ class ResumableConnection:
             self.recovered += count
         self._in_doubt = 0
         if self._session is not None:
-            self._session.stored_bytes = len(reply)
+            self._note_stored(self._session, reply)
         if count:
             self._complete(items, count)
         if count and is_exec:
             self._state.record_exec(items)
             self._node.detach()  # this connection has restored the transaction, and lacks its effects
+
+    def _note_stored(self, session: Session, reply: bytes) -> None:
+        """Schedule the release of a delivered reply. The request has freed the one before."""
+        delay_s = 0.0 if len(reply) >= self._large_reply_min else RELEASE_AFTER_S
+        session.release_at = self._link.now + delay_s if len(reply) > SMALL_REPLY_MAX else math.inf
+
+    @property
+    def _release_at(self) -> float:
+        """The time at which to free the stored reply. That alone is no reason to look for a node."""
+        session = self._session
+        return math.inf if session is None or self._link.address is None else session.release_at
+
+    def _release_reply(self) -> Steps[None]:
+        """Free the stored reply, by asking for the result of a request number that is never sent."""
+        session = self._session
+        assert session is not None
+        session.number += 1
+        self._link.send((["SESSION", "RESULT", session.id, str(session.number)],))
+        if (yield from self._next_reply()).startswith(b"-NOSESSION"):
+            self._session = None
+        session.release_at = math.inf
 
     def _close_session(self) -> Steps[None]:
         assert self._session is not None
@@ -677,6 +757,13 @@ class ResumableConnection:
             yield from self._next_reply()
             self._expires_at = self._link.now + self._limit_s
         self._complete(b"+OK\r\n")
+
+
+def _longest_part_s(request: Request) -> float:
+    name = ascii_lower(request[0])
+    if name == "changes" and not feed_position.has_cursor(request):
+        return feed_position.PART_S
+    return math.inf if name in BLOCKING_READS else SESSION_USE_S
 
 
 def _error(text: str) -> bytes:

@@ -80,6 +80,7 @@ class Link:
         self.was_killed = self.is_paused = False
         self.on_message: Callable[[bytes], None] | None = None
         self.on_replay: Callable[[], None] = lambda: None
+        self.on_other_notice: Callable[[str], None] = lambda _: None
         self.is_resp3: Callable[[], bool] = lambda: False
         """In RESP3, only a push is a message. An array that looks like one is a reply, such as that to LRANGE."""
         self._splitter = ReplySplitter()
@@ -152,6 +153,8 @@ class Link:
             self.on_replay()
         elif notice.startswith(notices.NODES):
             self._nodes.learn(notice.removeprefix(notices.NODES))
+        else:
+            self.on_other_notice(notice)
 
     def next_frame(self, silence_s: float, until: float = math.inf) -> Steps[bytes]:
         """Wait for the next reply, at most `until` that time, and while the node is silent for under `silence_s`."""

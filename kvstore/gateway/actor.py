@@ -17,7 +17,6 @@ from kvstore.gateway.forwarder import Forwarder
 from kvstore.gateway.logins import LoginConfirmation
 from kvstore.gateway.pending import (
     NOT_EXECUTED,
-    NOT_RETRIED,
     READ_LOST,
     PendingRequest,
     PendingRequests,
@@ -32,6 +31,7 @@ from kvstore.gateway.stats import ClientStats
 from kvstore.gateway.subscribers import ZERO_REPLY, Subscribers
 from kvstore.gateway.subscription_reports import SubscriptionReports
 from kvstore.resp import replies
+from kvstore.resp.errors import NOT_RETRIED
 from kvstore.resp.text import ascii_lower
 from kvstore.session.auth import PasswordHash, Users
 from kvstore.session.node_port import NodePort

@@ -35,7 +35,6 @@ BACKOFF_MAX_S: Final = 1.0
 UNKNOWN: Final = "UNKNOWN leader lost before replying; the command may have executed or may still execute"
 READ_LOST: Final = "UNAVAILABLE leader lost before replying; nothing was changed, so a retry is safe"
 NOT_EXECUTED: Final = "UNAVAILABLE no leader is reachable from this node; the command was not executed"
-NOT_RETRIED: Final = "UNAVAILABLE leader lost after a long wait, possibly for this command; it was not executed"
 
 ACKNOWLEDGE_INTERVAL_S: Final = 1.0
 """Seconds between acknowledgements of the replies that arrived out of order, while the oldest request is overdue."""

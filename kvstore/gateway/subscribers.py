@@ -11,7 +11,7 @@ from msgspec import UNSET, UnsetType
 from kvstore.commands.changes import parse_changes, parse_message_position
 from kvstore.gateway.pending import NO_OP, PendingRequest
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
-from kvstore.resp import replies
+from kvstore.resp import notices, replies
 from kvstore.resp.text import ascii_lower
 from kvstore.session.session import Session
 from kvstore.session.subscriptions import Subscriptions
@@ -26,6 +26,13 @@ TIMER_MAX_S: Final = 3600.0
 
 CURRENT_WITHIN_S: Final = 2.5
 """Maximum time for getting the leader's commit index and applying the log up to it; longer than an election."""
+
+POSITION_INTERVAL_S: Final = 1.0
+"""Seconds between the notices of the log position to blocked subscribers."""
+
+_POSITION_QUERY: Final = Follow(
+    connection=GATEWAY_CONNECTION, number=0, db=0, protocol=2, since=None, prefix="", waits=False, subscriptions=()
+)
 
 ZERO_REPLY: Final = replies.integer(0)
 
@@ -65,6 +72,7 @@ class Subscribers:
         """By connection, the requests that need the leader's commit index: from the query in flight, or from
         the next.
         """
+        self._position_due = Instant(0.0)
 
     def begin(self, request: PendingRequest, now: Instant) -> Instant:
         """Send `CHANGES` or `SESSION MESSAGES` to the store, and return the time at which to call `look`."""
@@ -160,12 +168,21 @@ class Subscribers:
                     self._sessions[connection].tell(messages)
                     touched[connection] = None
             return touched
+        if message.connection == GATEWAY_CONNECTION:
+            return self._tell_position(message.answer.removeprefix("+"))
         pending = self._waiting.get(message.connection)
         if pending is None or pending.follow.number != message.number:
             return ()
         self._forget(message.connection)
         self._sessions[message.connection].answer(message.number, message.answer)
         return (message.connection,)
+
+    def _tell_position(self, position: str) -> list[int]:
+        """Send the position to the blocked subscribers. The store has sent it after the messages up to it."""
+        blocked = [connection for connection, session in self._sessions.items() if session.needs_position]
+        for connection in blocked:
+            self._sessions[connection].push(notices.POSITION + position)
+        return blocked
 
     def with_receiver_count(self, call: Call) -> str:
         """Return the reply for the client to a call that the leader answered with 0.
@@ -184,6 +201,10 @@ class Subscribers:
 
     def look(self, now: Instant, extension_s: float = 0.0) -> Instant | None:
         """Report the deadlines that have passed to the store, and return the time of the next timeout, if any."""
+        if self.subscriptions and now >= self._position_due:
+            self._position_due = Instant(now + POSITION_INTERVAL_S)
+            if any(session.needs_position for session in self._sessions.values()):
+                self._store.tell(_POSITION_QUERY)
         due_by = now - extension_s
         due = {connection for connection, pending in self._catching_up.items() if pending.current_by <= due_by}
         while self._timeouts:

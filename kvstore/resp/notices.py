@@ -18,6 +18,13 @@ KILLED: Final = f"{PREFIX}KILLED\r\n"
 REPLAY: Final = f"{PREFIX}REPLAY\r\n"
 """The pub/sub messages after the position in `SESSION MESSAGES` follow. They include those sent before this notice."""
 
+POSITION: Final = f"{PREFIX}POSITION "
+"""The start of a notice to a blocked subscriber, with a log position: exactly the messages up to it precede this."""
+
+UNBLOCKED: Final = f"{PREFIX}UNBLOCKED TIMEOUT\r\n"
+UNBLOCKED_WITH_ERROR: Final = f"{PREFIX}UNBLOCKED ERROR\r\n"
+"""`CLIENT UNBLOCK` has ended the blocking command, so the client must not continue its wait. The reply follows."""
+
 NODES: Final = f"{PREFIX}NODES "
 
 

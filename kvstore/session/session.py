@@ -17,7 +17,7 @@ from kvstore.commands.transactions import NOT_QUEUED
 from kvstore.execution import blocking
 from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command
-from kvstore.resp import notices, replies
+from kvstore.resp import errors, notices, replies
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, Request, RequestParser
 from kvstore.resp.text import ascii_lower
 from kvstore.session import client_commands, export, multi, pipeline, pubsub, resumable
@@ -41,7 +41,7 @@ _HTTP_WORDS: Final = frozenset({"post", "host:"})
 commands.
 """
 _USER_CHANGES: Final = frozenset({"acl|setuser", "acl|deluser"})
-_UNBLOCKED: Final = replies.error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+_UNBLOCKED: Final = replies.error(errors.UNBLOCKED)
 
 SAFE_REQUEST_BYTES: Final = 1_000_000
 """Request size in bytes up to which a request always fits into a message to the leader, so no exact check is needed."""
@@ -248,6 +248,8 @@ class Session:
             return answer
 
         self._awaited = self._awaited[0], finish
+        if self._connection.is_attached:
+            self.push(notices.UNBLOCKED_WITH_ERROR if with_error else notices.UNBLOCKED)
         return True
 
     def dismiss(self) -> None:
@@ -310,6 +312,13 @@ class Session:
     def is_blocked(self) -> bool:
         """True if the only request without a reply is a blocking one."""
         return self._is_blocking and self._started - self._replied == 1
+
+    @property
+    def needs_position(self) -> bool:
+        """True for an attached subscriber that cannot ask for its log position, because a command blocks it."""
+        connection = self._connection
+        is_subscriber = connection.is_attached and connection.subscription_count > 0 and not connection.is_closing
+        return is_subscriber and self.is_blocked and ascii_lower(self._blocked_in[0]) != "session"
 
     def has_unanswered_before(self, number: int) -> bool:
         """Return True if a request before request `number` has no reply yet."""

@@ -59,7 +59,7 @@ class Stage:
 
     def _wire(self, node, replica, *, started_at):
         application = ServingActors(
-            process=f"{replica.me}.1", connections=DelayedConnections(self, node), node=StubNode()
+            process=f"{replica.me}.{node.incarnation}", connections=DelayedConnections(self, node), node=StubNode()
         )
 
         def build(runtime, replica, to) -> None:
@@ -67,7 +67,7 @@ class Stage:
             self.gateways[node.name], self.stores[node.name] = to.gateway, to.store
 
         consensus = wire(node, replace(replica, framing=FRAMING), started_at=started_at, application=build)
-        self.stores[node.name].tell(TimeOfDay(at=started_at, unix_ms=UNIX_MS))
+        self.stores[node.name].tell(TimeOfDay(at=started_at, unix_ms=UNIX_MS + int(node.cluster.now * 1000)))
         return consensus
 
     def connect(self, client, name) -> int:

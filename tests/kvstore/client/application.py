@@ -16,18 +16,18 @@ from tests.kvstore.stage import Stage
 
 
 class SessionStage(Stage):
-    """A three-node cluster with a leader, at a data version."""
+    """A cluster with a leader, at a data version."""
 
-    def __init__(self, seed: int = 1, version: int = NEWEST) -> None:
+    def __init__(self, seed: int = 1, version: int = NEWEST, start_s: float = 3.0, **options) -> None:
         self._version = version
-        super().__init__(seed)
-        self.cluster.run(3.0)
+        super().__init__(seed, **options)
+        self.cluster.run(start_s)
 
     def _wire(self, node, replica, *, started_at):
         members = tuple(Member(node=name, address=f"{name}:7001") for name in sorted((replica.me, *replica.peers)))
         configuration = Configuration(members=members, next=len(members), version=self._version)
         founded = Founded(configuration=configuration, knows=self._version)
-        return super()._wire(node, replace(replica, restored=(founded,)), started_at=started_at)
+        return super()._wire(node, replace(replica, restored=(founded, *replica.restored)), started_at=started_at)
 
     @property
     def followers(self) -> list[str]:
@@ -57,10 +57,10 @@ class SessionStage(Stage):
 class Application:
     """An application with its transport. `replies` are decoded, with an error as its text after a dash."""
 
-    def __init__(self, stage: SessionStage, first: str, timeout_s: float = 10.0, **options) -> None:
+    def __init__(self, stage: SessionStage, first: str, timeout_s: float = 10.0, nodes=None, **options) -> None:
         self._stage = stage
         self.node, self.latest, self.connection = None, 0.0, None
-        self.nodes = NodeList((name, 7001) for name in dict.fromkeys((first, *stage.cluster.nodes)))
+        self.nodes = nodes or NodeList((name, 7001) for name in dict.fromkeys((first, *stage.cluster.nodes)))
         self.core = ResumableConnection(self, self.nodes, stage.cluster.now, timeout_s=timeout_s, **options)
         self.replies = []
         self.close_reason = None

@@ -24,11 +24,11 @@ def test_pipeline_of_another_user_than_default_executes_in_that_users_session(st
     assert app.call("INCR n", "INCR n") == [3, 4]
 
 
-def test_client_does_not_reuse_a_session_after_the_reply_to_its_closing_was_lost(stage) -> None:
+def test_client_keeps_its_session_after_the_reply_to_the_release_of_a_stored_reply_was_lost(stage) -> None:
     app = stage.application()
-    app.call(["RPUSH", "q", "x" * 5000], "LPOP q")  # the idle connection closes its session to free this reply
+    app.call(["RPUSH", "q", "x" * 5000], "LPOP q")  # the idle connection frees this reply
     app.drops_replies = True
-    stage.run_until(lambda: not stage.keyspace.sessions.records)
+    stage.run_until(lambda: stage.keyspace.sessions.bytes < 1000)
     app.break_connection()
 
     def lose_first_write(data) -> None:

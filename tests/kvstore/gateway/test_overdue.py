@@ -1,7 +1,7 @@
 """Requests whose deadlines are extended because the leader is working."""
 
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
-from kvstore.gateway.pending import NOT_RETRIED
+from kvstore.resp.errors import NOT_RETRIED
 from kvstore.store.deduplication import RequestDeduplicator
 from messages.gateway import Connected, Received, Traffic, Working
 from messages.ids import Instant
