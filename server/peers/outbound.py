@@ -29,6 +29,9 @@ REASONS_MAX: Final = 8
 RECONNECT_DELAY_S: Final = (0.1, 0.5)
 """Range of the random delay in seconds between connection attempts; the jitter keeps nodes from dialing in step."""
 
+STABLE_S: Final = 0.1
+"""Seconds after which a connection is redialed without a delay when it is lost, so that a reset costs one handshake."""
+
 KEEPALIVE: Final = frame(b"")
 KEEPALIVE_INTERVAL_S: Final = 1.0
 """Interval in seconds at which an idle connection sends an empty frame, to show that this node is alive."""
@@ -242,6 +245,8 @@ class OutboundLink:
                 self._state_log.down(f"unexpected error: {error!r}")
             else:
                 self._use(stream)
+                if time.monotonic() - self._connected_at >= STABLE_S:
+                    continue
             self._dial_now.wait(random.uniform(*RECONNECT_DELAY_S))
         self._waker.close()
 
