@@ -2,6 +2,7 @@
 
 from typing import Final, assert_never
 
+from msgspec import UNSET
 from structlog.typing import FilteringBoundLogger
 
 from actors.actor import Actor
@@ -174,6 +175,7 @@ class Replicator(Actor):
             commit_index=self._commit_index,
             at=self._now,
             quiet=self._quiet,
+            no_lease=self._settings.declares_no_lease or UNSET,
         )
         self._datagrams.send(append)
 

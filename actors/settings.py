@@ -43,6 +43,10 @@ class Settings:
     """1: if two replicas with equal logs request pre-votes at the same time, the one with the lower id withdraws, which
     avoids a split vote. 0: both campaign."""
 
+    fast_failover: int = 0
+    """1: a Redis node that leads without a lease lets its followers elect a successor as soon as its connections close,
+    and a new leader sends its first commit index at once (see `FastFailover`). 0: both wait for their timers."""
+
     start_wait_ms: int = 1800
     """Delay before the first election, so that slow-starting peers get no messages before they have sent Hello."""
 
@@ -129,6 +133,11 @@ class Settings:
         return self.hedge_ms > 0 and not self.thrifty
 
     @property
+    def declares_no_lease(self) -> bool:
+        """True if a leader tells its followers that no lease relies on their refusal of votes."""
+        return bool(self.fast_failover) and not self.lease_reads
+
+    @property
     def lease_ms(self) -> float:
         """Lease duration in milliseconds: the time after a confirmation in which no other leader can be elected.
 
@@ -173,6 +182,7 @@ _RANGES: Final[dict[str, tuple[int, int]]] = {
     "campaign_retry_ms": (1, 600_000),
     "campaign_tries": (1, 100),
     "tie_break": (0, 1),
+    "fast_failover": (0, 1),
     "start_wait_ms": (0, 600_000),
     "start_wait_per_peer_ms": (0, 60_000),
     "clock_error_percent": (0, 50),

@@ -30,6 +30,7 @@ from messages.wire import (
     Introduce,
     Introduced,
     LeaderCheck,
+    LeaderLost,
     Outbound,
     PreVote,
     PreVoteReply,
@@ -98,6 +99,7 @@ _decode_by_type: Final[dict[str, Callable[[bytes], Inbound]]] = {
     "hello": msgspec.json.Decoder(Hello).decode,
     "pre_vote": msgspec.json.Decoder(PreVote).decode,
     "pre_vote_reply": msgspec.json.Decoder(PreVoteReply).decode,
+    "leader_lost": msgspec.json.Decoder(LeaderLost).decode,
     "introduce": msgspec.json.Decoder(Introduce).decode,
     "introduced": msgspec.json.Decoder(Introduced).decode,
     "request_vote": msgspec.json.Decoder(RequestVote).decode,
@@ -229,8 +231,8 @@ def _impossible(message: Inbound, size: int, framing: Framing) -> Rejection | No
             return None
         case Get() | Put():
             return _impossible_request(message)
-        case PreVote() | RequestVote():
-            below = Term(message.term + 1) if isinstance(message, PreVote) else message.term
+        case PreVote() | LeaderLost() | RequestVote():
+            below = message.term if isinstance(message, RequestVote) else Term(message.term + 1)
             return _impossible_position(message.last_log_index, message.last_log_term, "last_log_term", below=below)
         case InstallSnapshot():
             return _impossible_snapshot(message)

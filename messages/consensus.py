@@ -135,6 +135,14 @@ class ExpectPauses(Message):
     is_on: bool
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ConnectionClosed(Message):
+    """A notice that the connection from `peer` was closed or reset, after its last message. The peer may be alive."""
+
+    peer: NodeId
+    at: Instant
+
+
 ConsensusMessage: TypeAlias = (
     Founded
     | RestoredChunk
@@ -148,6 +156,7 @@ ConsensusMessage: TypeAlias = (
     | Appended
     | DiskWorking
     | ExpectPauses
+    | ConnectionClosed
     | ReplaceMembers
     | ChangeMembers
     | Upgrade

@@ -137,6 +137,19 @@ class PreVoteReply(FromReplica):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class LeaderLost(FromReplica):
+    """A follower's report to the other voters that its connection from the leader of `term` has closed.
+
+    The end of its log decides which of them campaigns. Older releases drop this message.
+    """
+
+    type: Literal["leader_lost"] = "leader_lost"
+    term: WireTerm
+    last_log_index: WireIndex
+    last_log_term: WireTerm
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class RequestVote(FromReplica):
     """A candidate's request for a vote in `term` (Raft §5.2, Figure 2).
 
@@ -165,7 +178,7 @@ class AppendEntries(FromReplica):
 
     `at` is a time on the leader's clock at or before sending. The follower echoes it, which proves that it still
     followed the leader at that time. With `quiet`, the follower does not reply if it accepts, since the leader is not
-    waiting.
+    waiting. With `no_lease`, the leader declares that it serves no reads from a lease in this term.
     """
 
     type: Literal["append"] = "append"
@@ -176,6 +189,7 @@ class AppendEntries(FromReplica):
     commit_index: WireIndex
     at: WireInstant
     quiet: bool
+    no_lease: bool | UnsetType = UNSET
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -339,7 +353,7 @@ TermMessage: TypeAlias = (
 FromAnybody: TypeAlias = PreVote | RequestVote | AppendEntries | InstallSnapshot | TimeoutNow
 """Messages also accepted from non-members: the entry that adds the sender may not have arrived yet (thesis §4.1)."""
 
-PeerMessage: TypeAlias = PreVote | PreVoteReply | Introduce | Introduced | TermMessage
+PeerMessage: TypeAlias = PreVote | PreVoteReply | LeaderLost | Introduce | Introduced | TermMessage
 ForClients: TypeAlias = Forward | Answers
 """Messages between nodes that carry Redis requests and replies; they bypass Consensus."""
 

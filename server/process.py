@@ -27,7 +27,7 @@ from kvstore.objects import MethodHost, RecordingHost
 from kvstore.session.auth import hash_of
 from kvstore.wiring import DETACHABLE, ServingActors
 from messages.address import Address
-from messages.consensus import ConsensusMessage, DiskWorking, HandOver
+from messages.consensus import ConnectionClosed, ConsensusMessage, DiskWorking, HandOver
 from messages.gateway import Rerouted
 from messages.leadership import ForSuperior, HandedOver, Leadership
 from messages.members import Configured, Founded, Known, Ruled, Survey, Surveyed, version_of
@@ -72,6 +72,7 @@ SETTINGS: Final = replace(
     election_timeout_max_ms=900,
     heartbeat_ms=HEARTBEAT_MS,
     tie_break=1,
+    fast_failover=1,
     lease_reads=0,
     lease_max_ms=ELECTION_TIMEOUT_MS,
     start_wait_ms=0,
@@ -425,6 +426,7 @@ class NodeProcess:
         network.connections.is_no_evict = self._info.is_no_evict
         network.clients = requests.to(serving.to_gateway)
         network.on_disconnected = lambda node: serving.to_store.tell(PeerDisconnected(node=node))
+        network.on_peer_closed = lambda node: self._consensus.tell(ConnectionClosed(peer=node, at=now()))
         network.on_rerouted = lambda node: serving.to_gateway.tell(Rerouted(node=node, at=now()))
         network.timekeeper.tell_store = serving.to_store.tell
         sources = MetricSources(

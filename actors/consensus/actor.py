@@ -9,6 +9,7 @@ from structlog.typing import FilteringBoundLogger
 from actors.actor import Actor
 from actors.consensus.core import Core, ToLogStore
 from actors.consensus.disk_identity import DiskIdentityCheck
+from actors.consensus.fast_failover import FastFailover
 from actors.consensus.following import Following
 from actors.consensus.installing import SnapshotReceiver
 from actors.consensus.leader_messages import ToReplicator
@@ -30,6 +31,7 @@ from messages.address import Address
 from messages.consensus import (
     AnswerOverdue,
     Appended,
+    ConnectionClosed,
     ConsensusMessage,
     DiskWorking,
     ElectionTimeout,
@@ -58,6 +60,7 @@ from messages.wire import (
     Introduce,
     Introduced,
     LeaderCheck,
+    LeaderLost,
     PeerMessage,
     PreVote,
     PreVoteReply,
@@ -127,6 +130,7 @@ class Consensus(Actor):
         self._membership_change: Final = MembershipChange(
             self._core, self._leading, self._membership, self._transfer, self._upgrading, superior
         )
+        self._fast_failover: Final = FastFailover(self._core, self._election, self._leading)
         self._timeouts: Final = Timeouts(
             self._core, self._disk_identity, self._election, self._leading, self._terms, self._transfer
         )
@@ -144,8 +148,8 @@ class Consensus(Actor):
                 self._restore(message)
             case Start():
                 self._start(message)
-            case ElectionTimeout() | ExpectPauses():
-                self._election_timer(message)
+            case ElectionTimeout() | ExpectPauses() | ConnectionClosed():
+                self._failure_detection(message)
             case HeartbeatDue() | AnswerOverdue():
                 self._replicator_event(message)
             case ReplaceMembers() | HandOver():
@@ -209,6 +213,8 @@ class Consensus(Actor):
                     self._election.handle_timeout()
             case PreVoteReply():
                 self._pre_vote_reply(message)
+            case LeaderLost():
+                self._fast_failover.handle_leader_lost(message)
             case Introduce():
                 self._disk_identity.handle_introduce(message)
             case Introduced():
@@ -266,6 +272,7 @@ class Consensus(Actor):
         if not self._follow(message):
             return
         self._requests.checked_leader_at = NEVER
+        self._fast_failover.note_append_entries(message)
         self._leader_commit_index = max(self._leader_commit_index, message.commit_index)
         committable = self._following.handle_append_entries(message)
         self._membership.adopt()
@@ -324,6 +331,7 @@ class Consensus(Actor):
         """
         if self._core.role is Role.LEADER:
             self._commit(self._leading.committable())
+            self._fast_failover.announce_first_commit()
             self._transfer.advance()
             self._leading.serve(self._requests.take_held(reads_only=self._transfer.is_in_progress))
             self._leading.reads.serve()
@@ -373,9 +381,13 @@ class Consensus(Actor):
 
     # --- time and disk -----------------------------------------------------------------------------------------
 
-    def _election_timer(self, message: ElectionTimeout | ExpectPauses) -> None:
+    def _failure_detection(self, message: ElectionTimeout | ExpectPauses | ConnectionClosed) -> None:
         if isinstance(message, ExpectPauses):
             self._timeouts.expects_pauses = message.is_on
+        elif isinstance(message, ConnectionClosed):
+            self._core.note_time(message.at)
+            self._fast_failover.handle_closed(message.peer)
+            self._serving.notify_store()
         else:
             self._election_timeout(message)
 
@@ -383,7 +395,7 @@ class Consensus(Actor):
         self._core.note_time(message.at)
         if message.epoch != self._core.timer_epoch:
             return
-        if self._timeouts.handle_timeout():
+        if not self._fast_failover.handle_timeout() and self._timeouts.handle_timeout():
             self._commit_and_serve()
         self._serving.notify_store()
 

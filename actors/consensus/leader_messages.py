@@ -1,5 +1,7 @@
 """Constructors for the messages that a leader sends to its followers and to their replicators."""
 
+from msgspec import UNSET
+
 from actors.consensus.core import Core
 from messages.entry import Entry
 from messages.ids import LogIndex, NodeId, Term
@@ -51,6 +53,7 @@ def append_entries(core: Core, peer: NodeId, entries: tuple[Entry, ...]) -> Appe
         commit_index=core.log.commit_index,
         at=core.now,
         quiet=False,
+        no_lease=core.settings.declares_no_lease or UNSET,
     )
 
 
@@ -67,4 +70,5 @@ def confirmation_request(core: Core, peer: NodeId) -> AppendEntries:
         commit_index=core.log.commit_index,
         at=core.now,
         quiet=False,
+        no_lease=core.settings.declares_no_lease or UNSET,
     )

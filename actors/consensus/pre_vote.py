@@ -13,7 +13,11 @@ class PreVoteElection(Election):
     """The latest term in which this replica lost a tie-break."""
 
     def _start(self) -> None:
-        self._core.become(Role.PRE_CANDIDATE, reason="election timeout")
+        self.start_pre_vote("election timeout")
+
+    def start_pre_vote(self, reason: str) -> None:
+        """Become a pre-candidate, and ask the other voters whether they would vote for this node."""
+        self._core.become(Role.PRE_CANDIDATE, reason=reason)
         self._core.leader = None
         self._new_ballot()
         self._count(self._core.me, granted=True)
@@ -62,7 +66,7 @@ class PreVoteElection(Election):
         )
         core.datagrams.send(reply)
         if core.role is Role.PRE_CANDIDATE and message.term == core.term and self.log_refusal(message) is not None:
-            self._retry_refused_pre_vote(message.src)
+            self.retry_refused_pre_vote(message.src)
         elif refusal is None and self._loses_tie_break(message):
             self._withdrew_in = core.term
             self.give_up("lost the tie-break")
@@ -89,10 +93,10 @@ class PreVoteElection(Election):
         is_tie = mine == (message.term, message.last_log_index, message.last_log_term)
         return is_tie and message.src > core.me and message.src in core.members.voting_peers
 
-    def _retry_refused_pre_vote(self, voter: NodeId) -> None:
+    def retry_refused_pre_vote(self, voter: NodeId) -> None:
         """Request a pre-vote from `voter` again if it refused one earlier.
 
-        Called when `voter` itself campaigns with a less up-to-date log: it has no leader either, so it would now agree.
+        Called when `voter` shows that it has lost the leader too, so that it may now agree.
         """
         if self._ballot.forget_refusal(voter):
             self._request_vote(voter)

@@ -59,6 +59,7 @@ _FROM_OUTSIDE: Final = frozenset(
         "Rerouted",
         "DiskWorking",
         "ExpectPauses",
+        "ConnectionClosed",
         "ConfirmUsers",
         "PeerFeatures",
         "TopologyChanged",

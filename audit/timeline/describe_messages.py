@@ -29,6 +29,7 @@ from messages.wire import (
     Introduce,
     Introduced,
     LeaderCheck,
+    LeaderLost,
     Outbound,
     PreVote,
     PreVoteReply,
@@ -132,11 +133,12 @@ _OfReplicas = (
     | InstallSnapshot
     | SnapshotReply
     | LeaderCheck
+    | LeaderLost
     | TimeoutNow
 )
 
 
-def _replicas_words(message: _OfReplicas) -> str:  # noqa: C901, PLR0911  # a case for each message
+def _replicas_words(message: _OfReplicas) -> str:  # noqa: C901, PLR0911, PLR0912  # a case for each message
     match message:
         case PreVote():
             log = _position(message.last_log_index, message.last_log_term)
@@ -144,6 +146,8 @@ def _replicas_words(message: _OfReplicas) -> str:  # noqa: C901, PLR0911  # a ca
         case RequestVote():
             wanted = " by transfer" if message.transfer is True else ""
             return f"t{message.term} log {_position(message.last_log_index, message.last_log_term)}{wanted}"
+        case LeaderLost():
+            return f"t{message.term} log {_position(message.last_log_index, message.last_log_term)}"
         case PreVoteReply():
             return f"t{message.term} for t{message.proposed} {_granted(granted=message.granted)}"
         case VoteReply():

@@ -35,6 +35,7 @@ EVENTS: Final = frozenset(
         "introduction.answered",
         "introduction.done",
         "introduction.refused",
+        "leader.disconnected",
         "leadership.kept",
         "leadership.not_held",
         "leadership.transferred",

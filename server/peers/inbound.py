@@ -104,6 +104,8 @@ class InboundConnections:
         """Callback that takes over the connection of a slow request: a backup, or a join by invitation."""
         self.closed: list[NodeId] = []
         """The peers whose connections have closed, until the owner clears the list."""
+        self.closed_by_peer: list[NodeId] = []
+        """Those of `closed` that ended or reset a connection themselves, and have no urgent one left."""
         self.payloads: list[bytes] = []
         """The payloads of the complete frames received, in order of arrival."""
 
@@ -138,10 +140,24 @@ class InboundConnections:
             except OSError:
                 size = 0
             if not size:
-                self._drop(connection)
+                self._handle_end(connection)
                 break
             self._receive(connection, bytes(self._view[:size]))
         return True
+
+    def _handle_end(self, connection: InboundConnection) -> None:
+        """Drop a connection that the peer has ended. A bulk connection may deliver its last messages after the urgent
+        one has ended, so its end is reported too.
+        """
+        was_open, sender = connection.stream.fileno() in self._by_fd, connection.sender
+        self._drop(connection)
+        if was_open and sender is not None and not self._connections_of(sender, "urgent"):
+            self.closed_by_peer.append(NodeId(sender.node))
+
+    def _connections_of(self, peer: PeerInfo, lane: str) -> list[InboundConnection]:
+        return [
+            each for each in self._by_fd.values() if each.lane == lane and each.sender and each.sender.node == peer.node
+        ]
 
     def sweep(self, at: Instant) -> None:
         """Close connections that have been silent for too long; their peers have reconnected or will do so."""
@@ -189,9 +205,8 @@ class InboundConnections:
 
     def _replace(self, sender: PeerInfo, lane: str) -> None:
         """Close the peer's earlier connection on this lane: a peer reconnects only after it has lost that one."""
-        for other in tuple(self._by_fd.values()):
-            if other.sender is not None and other.sender.node == sender.node and other.lane == lane:
-                self._drop(other)
+        for other in self._connections_of(sender, lane):
+            self._drop(other)
 
     def _duplicate_process(self, sender: PeerInfo, at: Instant) -> str | None:
         """Return an error text if another process is connected with the same node id and is still active."""

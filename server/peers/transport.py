@@ -116,6 +116,8 @@ class Network:
         self.clients: mailboxes.Address[Traffic] | None = None
         self.on_disconnected: Callable[[NodeId], None] = lambda _: None
         """Called on the core thread when a connection from a peer has closed."""
+        self.on_peer_closed: Callable[[NodeId], None] = lambda _: None
+        """Called on the core thread, after a peer's last message, when its side has ended its urgent connection."""
         self.on_health_report: Callable[[bytes], None] = lambda _: None
         """Called on the core thread with a peer's encoded health report."""
         self.listener: Final = listener
@@ -378,11 +380,11 @@ class Network:
 
     def look(self) -> bool:
         """Read a bounded amount of input without blocking; returns True if any is ready for `deliver`."""
-        return self._listener.poll(0)
+        return self._listener.poll(0) or bool(self._listener.inbound.closed)
 
     def wait(self) -> bool:
         """Block until input arrives, `wake` is called, or timeouts are due; returns True if there is input."""
-        return self._listener.poll(SWEEP_S)
+        return self._listener.poll(SWEEP_S) or bool(self._listener.inbound.closed)
 
     def deliver(self) -> None:
         """Deliver the input that was read: first peer messages to `read`, then client events to the gateway."""
@@ -391,6 +393,8 @@ class Network:
             stamps = tuple(map(stamp_of, payloads))
             self._clock.heard(stamps)
             self.read(Datagrams(payloads=payloads, at=now(), stamps=stamps))
+        while self._listener.inbound.closed_by_peer:
+            self.on_peer_closed(self._listener.inbound.closed_by_peer.pop())
         while self._listener.inbound.closed:
             self.on_disconnected(self._listener.inbound.closed.pop())
         if self._listener.serves_clients and (events := tuple(self.connections.events)):

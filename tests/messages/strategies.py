@@ -113,6 +113,7 @@ _PARTICULAR: dict[type, SearchStrategy[wire.Inbound]] = {
     wire.AppendEntries: appends(),
     wire.InstallSnapshot: snapshots(),
     wire.PreVote: vote_requests(wire.PreVote),
+    wire.LeaderLost: vote_requests(wire.LeaderLost),
     wire.RequestVote: st.one_of(
         vote_requests(wire.RequestVote),
         st.builds(replace, vote_requests(wire.RequestVote), transfer=st.booleans()),

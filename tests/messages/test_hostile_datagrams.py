@@ -28,6 +28,7 @@ from messages.wire import (
     Introduce,
     Introduced,
     LeaderCheck,
+    LeaderLost,
     PreVote,
     PreVoteReply,
     Put,
@@ -120,6 +121,7 @@ GOOD: Final[tuple[Decoded, ...]] = (
     ),
     LeaderCheck(src=PEER, dst=ME, leader=PEER, term=Term(3)),
     TimeoutNow(src=PEER, dst=ME, leader=PEER, term=Term(3)),
+    LeaderLost(src=PEER, dst=ME, leader=PEER, term=Term(3), last_log_index=LogIndex(7), last_log_term=Term(3)),
     Introduce(src=PEER, dst=ME, leader=PEER, disk=DiskId("d1")),
     Introduced(src=PEER, dst=ME, leader=PEER, disk=DiskId("d1"), known=True),
 )

@@ -140,10 +140,10 @@ ELECTIONS: Final = (
         name="pre-vote-begins-a-term",
         file="actors/consensus/pre_vote.py",
         right="""\
-        self._core.become(Role.PRE_CANDIDATE, reason="election timeout")
+        self._core.become(Role.PRE_CANDIDATE, reason=reason)
 """,
         wrong="""\
-        self._core.become(Role.PRE_CANDIDATE, reason="election timeout")
+        self._core.become(Role.PRE_CANDIDATE, reason=reason)
         self._core.begin_term(Term(self._core.term + 1), voted_for=None)
 """,
         bug="A pre-vote increments the term.",

@@ -115,3 +115,29 @@ def test_nodes_get_cluster_time_from_the_reports_of_their_peers(stage: Stage) ->
     told: list[TimeOfDay] = []
     one.network.timekeeper.tell_store = told.append
     stage.until(lambda: told and told[-1].has_majority and not told[-1].uncertainty_ms)
+
+
+def test_end_of_a_peer_is_reported_after_its_last_message(stage: Stage) -> None:
+    one, two = stage.cluster(2)
+    reports: list[tuple[NodeId, int]] = []
+    two.network.on_peer_closed = lambda node: reports.append((node, len(two.payloads())))
+    one.network.send(pre_vote(B))
+    stage.nodes.remove(one)
+    one.bound.close()
+    one.network.close()
+    stage.until(lambda: reports)
+    assert reports[0] == (A, 1)
+
+
+@pytest.mark.parametrize("closed", ["by this node", "bulk"])
+def test_connection_closed_locally_or_only_on_the_bulk_lane_is_not_reported(stage: Stage, closed: str) -> None:
+    one, two = stage.cluster(2)
+    disconnected: list[NodeId] = []
+    reported: list[NodeId] = []
+    two.network.on_disconnected, two.network.on_peer_closed = disconnected.append, reported.append
+    if closed == "bulk":
+        one.network._links["bulk"][B].close()
+    else:
+        two.network._listener.inbound.disconnect(lambda _: True)
+    stage.until(lambda: disconnected)
+    assert reported == []

@@ -1,0 +1,144 @@
+"""Fast failover: an election without the election timeout, when the connections from the leader close."""
+
+from typing import Final, NamedTuple
+
+from actors.consensus.core import Core
+from actors.consensus.leading import Leading
+from actors.consensus.pre_vote import PreVoteElection
+from actors.consensus.role import Role
+from messages.ids import NEVER, Instant, LogIndex, NodeId, Term
+from messages.wire import AppendEntries, LeaderLost
+
+_MARGIN_S: Final = 0.001
+"""Seconds by which a contact is backdated beyond the election timeout, so that rounding cannot leave it in force."""
+
+
+class _Rank(NamedTuple):
+    """A voter's place in the order of succession: the most up-to-date log first (Raft §5.4.1), then the highest id."""
+
+    last_log_term: Term
+    last_log_index: LogIndex
+    node: NodeId
+
+
+class _Report(NamedTuple):
+    """A peer's latest `LeaderLost`, and the time of its arrival."""
+
+    term: Term
+    rank: _Rank
+    at: Instant
+
+
+class FastFailover:
+    """Chooses one follower to campaign at once when a majority has lost its connections from the leader.
+
+    A follower whose connection closes stops refusing votes, and sends the end of its log to the other voters
+    (`LeaderLost`). The follower that ranks first starts an ordinary pre-vote. So the voters learn of a crash at the
+    same instant, but do not split the vote. A minority changes nothing, and continues with the next AppendEntries.
+
+    A closed connection does not prove that the leader has died. A leader with a lease relies on the refusal of votes,
+    so all this applies only to a term whose leader has declared that it uses none (`AppendEntries.no_lease`). The
+    leases of earlier terms had ended before that leader was elected.
+    """
+
+    def __init__(self, core: Core, election: PreVoteElection, leading: Leading) -> None:
+        self._core: Final = core
+        self._election: Final = election
+        self._leading: Final = leading
+        self._term_without_lease: Term | None = None
+        self._backdated_to = NEVER
+        """The value that the latest closed connection gave `Core.heard_at`. Any contact with a leader replaces it."""
+        self._timeout_since = NEVER
+        """The start of the ordinary election timeout, which still applies if no follower is chosen."""
+        self._reports: Final[dict[NodeId, _Report]] = {}
+        self._waiting_epoch: int | None = None
+        """The epoch of the timer that limits the wait for the reports of a minority."""
+        self._announced_term = Term(0)
+
+    def note_append_entries(self, message: AppendEntries) -> None:
+        """Record whether the leader of the current term has declared that it uses no lease."""
+        if message.no_lease is True:
+            self._term_without_lease = message.term
+
+    def handle_closed(self, peer: NodeId) -> None:
+        """Handle the end of the connection from `peer`. If that is the leader, report the loss to the other voters."""
+        core = self._core
+        if peer != core.leader or self._term_without_lease != core.term:
+            return
+        if not (core.members.is_voter and core.is_introduced) or core.is_disk_stalled:
+            return
+        core.audit.info("leader.disconnected", peer=peer, term=core.term)
+        self._timeout_since = max(core.heard_at, core.timer_since)
+        core.restart_election_timer(self._timeout_since)  # or a deadline from an earlier contact adds a candidate
+        expired = Instant(core.now - core.settings.election_timeout_min_ms / 1000 - _MARGIN_S)
+        core.heard_at = self._backdated_to = min(core.heard_at, expired)  # `has_live_leader` is now false
+        for voter in self._other_followers:
+            report = LeaderLost(
+                src=core.me,
+                dst=voter,
+                leader=peer,
+                term=core.term,
+                last_log_index=core.log.last_index,
+                last_log_term=core.log.last_term,
+            )
+            core.datagrams.send(report)
+        self._campaign_if_first(may_wait=True)
+
+    def handle_leader_lost(self, message: LeaderLost) -> None:
+        """Record another voter's report, which may arrive before this node's own connection closes."""
+        core = self._core
+        rank = _Rank(message.last_log_term, message.last_log_index, message.src)
+        self._reports[message.src] = _Report(message.term, rank, core.now)
+        if core.role is Role.PRE_CANDIDATE and message.term == core.term:
+            self._election.retry_refused_pre_vote(message.src)
+        self._campaign_if_first(may_wait=True)
+
+    def handle_timeout(self) -> bool:
+        """Return True if the election timer has only ended the wait for missing reports, and campaign without them."""
+        core = self._core
+        if self._waiting_epoch != core.timer_epoch:
+            return False
+        core.restart_election_timer(self._timeout_since)
+        self._campaign_if_first(may_wait=False)
+        return True
+
+    def _campaign_if_first(self, *, may_wait: bool) -> None:
+        """Start a pre-vote if a majority has lost the leader, and this node ranks first among them.
+
+        A voter that has not reported may rank higher and campaign too, so it gets `campaign_retry_ms` to report.
+        """
+        core = self._core
+        if core.leader is None or core.role is not Role.FOLLOWER or core.heard_at != self._backdated_to:
+            return
+        followers = self._other_followers
+        ranks = [report.rank for voter in followers if (report := self._recent_report(voter)) is not None]
+        mine = _Rank(core.log.last_term, core.log.last_index, core.me)
+        if len(ranks) + 1 < core.members.majority or any(rank > mine for rank in ranks):
+            return
+        if len(ranks) == len(followers) or not may_wait:
+            self._election.start_pre_vote("a majority lost the leader")
+        elif self._waiting_epoch != core.timer_epoch:
+            core.restart_election_timer_short()
+            self._waiting_epoch = core.timer_epoch
+
+    @property
+    def _other_followers(self) -> list[NodeId]:
+        return [voter for voter in self._core.members.voting_peers if voter != self._core.leader]
+
+    def _recent_report(self, voter: NodeId) -> _Report | None:
+        """Return a voter's report of this term, unless it is so old that the voter has reconnected or timed out."""
+        core, report = self._core, self._reports.get(voter)
+        if report is None or report.term != core.term:
+            return None
+        return report if (core.now - report.at) * 1000 < core.settings.election_timeout_min_ms else None
+
+    def announce_first_commit(self) -> None:
+        """On a new leader, send the commit index as soon as an entry of its term has committed.
+
+        The gateways hold their requests until they apply that entry, which would otherwise take a heartbeat interval.
+        """
+        core = self._core
+        if core.settings.fast_failover and self._announced_term != core.term and core.has_committed_in_term:
+            self._announced_term = core.term
+            for peer in core.peers:
+                self._leading.policy.send_heartbeat(peer)
