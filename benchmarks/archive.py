@@ -22,6 +22,7 @@ from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Nodes
 from benchmarks.support.throughput import Load
 from typed_raft.archive.files import segment_head
+from typed_raft.archive.local_store import LocalStore
 
 RATIO_MIN: Final = 0.9
 AGE_MAX_S: Final = 2.0
@@ -40,7 +41,8 @@ def rate_with_archiver(endpoint: RedisEndpoint, archiver: ArchiverProcess, ages_
 
     def sample() -> None:
         while not is_over.wait(0.3):
-            ages_s.append(time.time() - segment_head(max(archiver.directory.glob("*.segment"))).until_ms / 1000)
+            latest = [each for each in LocalStore(archiver.directory).files() if each.name.endswith(".segment")][-1]
+            ages_s.append(time.time() - segment_head(latest).until_ms / 1000)
 
     archiver.start()
     archiver.wait_until_complete(0)

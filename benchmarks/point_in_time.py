@@ -28,7 +28,7 @@ from kvstore.rdb.model import Key
 from server.backup.export import open_export
 from server.backup.image import open_image
 from server.backup.restore import RESTORED
-from typed_raft.archive.catalog import Catalog
+from typed_raft.archive.catalog import open_catalog
 from typed_raft.archive.times import time_text
 from typed_raft.command import main as typed_raft
 
@@ -190,7 +190,7 @@ def run(directory: Path, node_kills: int, archiver_kills: int, restores: int) ->
         with clients.running():
             flushed_s = inject_faults(nodes, archiver, clients, node_kills, archiver_kills)
             archiver.wait_until_complete(int(1000 * flushed_s))
-    first, *others = Catalog(archive).ranges()
+    first, *others = open_catalog(archive).ranges()
     wrong = ["the archive has a gap"] if others else []
     if typed_raft(["verify", str(archive)]):
         wrong.append("the archive is damaged")

@@ -38,7 +38,7 @@ from benchmarks.support.console_viewer import ConsoleViewer
 from benchmarks.support.nodes import ROOT, Endpoint, Node, NodeGroup, free_ports, until
 from benchmarks.support.resource_usage import Usage, growth
 from server.net.tls import CREDENTIALS_DIR
-from typed_raft.archive.catalog import Catalog
+from typed_raft.archive.catalog import Catalog, open_catalog
 from typed_raft.testing.proxy import LocalProxy
 
 PERIODS: Final = 6
@@ -181,7 +181,7 @@ def run(cluster: SecureCluster, directory: Path, seconds: float) -> Iterator[str
     print(f"{'scrapes':<26}{len(scrapes):>9,}\n{'console requests':<26}{viewer.requests:>9,}")
     yield from application.violations()
     yield from viewer.violations()
-    yield from archive_violations(Catalog(archiver.directory), keep_s, base_every_s)
+    yield from archive_violations(open_catalog(archiver.directory), keep_s, base_every_s)
     for name, output in outputs.items():
         yield from (f"{name} logged: {line}" for line in WARNING.findall(output))
     for name, value in cluster.counters().items():

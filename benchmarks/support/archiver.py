@@ -7,17 +7,18 @@ from typing import Final
 
 from benchmarks.support.nodes import until
 from server.backup.format import BackupError
-from typed_raft.archive.catalog import Catalog
+from typed_raft.archive.catalog import open_catalog
 from typed_raft.testing.process import NodeProcess
 from util.installation import child_environment
 
 
 class ArchiverProcess(NodeProcess):
-    """An archiver that writes to `directory`, and its log beside that. It ends with `close`, or with this process."""
+    """An archiver that writes to `url` or `directory`, and logs beside that. It ends with `close` or this process."""
 
-    def __init__(self, directory: Path, address: str, options: Sequence[str] = ()) -> None:
+    def __init__(self, directory: Path, address: str, options: Sequence[str] = (), *, url: str = "") -> None:
         super().__init__(directory)
-        self._arguments: Final = ("archive", address, str(directory), *options)
+        self.location: Final = url or str(directory)
+        self._arguments: Final = ("archive", address, self.location, *options)
 
     def start(self) -> None:
         """Start the archiver, without waiting for it."""
@@ -30,7 +31,7 @@ class ArchiverProcess(NodeProcess):
             if self.has_failed:
                 raise TimeoutError(f"The archiver has exited: {self.output}")
             with suppress(BackupError):
-                return any(each.times and each.times[1] >= unix_ms for each in Catalog(self.directory).ranges())
+                return any(each.times and each.times[1] >= unix_ms for each in open_catalog(self.location).ranges())
             return False
 
         until(is_complete, f"the archive {self.directory} is still behind", timeout_s)

@@ -1,5 +1,6 @@
 """The archiver: follows the committed log of a cluster, through any of its nodes, and writes it in segments."""
 
+import secrets
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -7,29 +8,38 @@ from contextlib import closing
 from itertools import count
 from typing import Final, Never
 
-import msgspec
-from msgspec import UNSET
-
-from kvstore.keyspace.records import GENERATION, is_transient
-from messages.entry import Entry, version_in
 from server.backup.format import BackupError
-from server.backup.log_protocol import Position
 from server.net.address import Address
 from server.net.errors import ClusterError
-from typed_raft.archive.bases import ArchiveOptions, BaseKeeper, Progress
+from typed_raft.archive.bases import BaseKeeper, Progress
 from typed_raft.archive.catalog import Catalog
-from typed_raft.archive.files import ArchivedEntry, Flush, SegmentHead, entry_rows, write_segment
-from typed_raft.archive.source import Fetched, LogSource
+from typed_raft.archive.files import entry_rows, is_stored, number_of, write_segment
+from typed_raft.archive.headers import Headers
+from typed_raft.archive.options import ArchiveOptions
+from typed_raft.archive.segment_builder import Labels, NewSegment, SegmentBuilder
+from typed_raft.archive.source import LogSource
+from typed_raft.archive.store import NameTakenError
+from typed_raft.archive.timeline import describe_step
 from typed_raft.archive.times import time_text
 from typed_raft.cli.client import AccessError
+from util.durations import duration_text
 from util.log_message import Level, LogMessage
-from util.version import VERSION
 
 INTERVAL_S: Final = 1.0
 """Interval in seconds at which new entries are fetched."""
 
 IDLE_SEGMENT_MS: Final = 10_000
-"""Interval at which an empty segment records that there was no write."""
+REMOTE_IDLE_SEGMENT_MS: Final = 300_000
+"""Interval at which an empty segment records that there was no write: in a directory, and where requests cost money."""
+
+STOP_TIMEOUT_S: Final = 8.0
+"""Maximum seconds for archiving the last writes after a signal. Docker kills a process after ten."""
+
+STALLED_S: Final = 1800.0
+"""Seconds without a write after which another archiver may have written the next segment, merged and deleted it."""
+
+REPLACED_READ: Final = 100
+"""Number of replaced segments that are read at the start, to detect a mixed copy."""
 
 MEMBERS_EVERY: Final = 10
 """Number of fetches after which the list of members is updated."""
@@ -42,50 +52,104 @@ REPEAT_LOG_S: Final = 600.0
 
 
 class WrongArchiveError(Exception):
-    """The archive belongs to another cluster or history; the message is for the user."""
+    """The archive belongs to another cluster, history or archiver; the message is for the user."""
 
 
 class Archiver:
-    """Writes one archive, whose directory the caller has locked."""
+    """Writes one archive. Raises BackupError if that cannot be read, or WrongArchiveError."""
 
     def __init__(self, options: ArchiveOptions, log: Callable[[str], None]) -> None:
-        catalog = Catalog(options.directory)
+        catalog = Catalog(Headers(options.store, REPLACED_READ))
         self._options: Final = options
-        self._log: Final = log
-        self._logged_at: Final[dict[str, float]] = {}
-        self.bases: Final = BaseKeeper(options, catalog, log)
-        self._cluster = catalog.cluster
+        self._place: Final = options.store.describe()
+        self._log: Final = _WithoutRepeats(log)
+        for problem in catalog.problems:
+            self._say("error", "archive.damaged", problem.text)
+        if catalog.is_mixed:
+            raise WrongArchiveError(f"{self._place} mixes the files of several archives; use a new directory.")
+        self.bases: Final = BaseKeeper(options, catalog, self._log)
+        self._origin = catalog.origin._replace(archive=catalog.origin.archive or secrets.token_hex(16))
         self._number = catalog.last_number
         self._latest = catalog.latest
-        """The header of the latest segment."""
-        self._since = catalog.chains[-1][0].head.after.index if catalog.chains else 0
+        """The header of the latest segment that is durable."""
+        self._builder: Final = SegmentBuilder(catalog.latest, catalog.last_number)
+        self._unwritten: NewSegment | None = None
+        self._has_failed = False
+        self._written_at = options.monotonic(), options.wall_clock()
+        self._since = catalog.chains[-1].segments[0].head.after.index if catalog.chains else 0
         """The entry since which the archived log has no gap."""
         self._members = self._latest.members if self._latest else ()
-        self._complete_ms = max((each.times[1] for each in catalog.ranges() if each.times), default=None)
+        self._complete_ms = next((times[1] for each in catalog.ranges()[::-1] if (times := each.times)), None)
         """The latest time up to which all writes can be restored, or else that of the first fetch."""
         self._compacted: Final[set[Address]] = set()
         """The nodes that no longer have the next entry."""
-        self._has_fetched = False
-        for problem in catalog.problems:
-            self._say("error", "archive.damaged", problem.text)
+        self._reading: tuple[int, float] | None = None
+        """The last cluster time that was read, and the monotonic time before that reading."""
+        self._is_stopping: Final = threading.Event()
+        self._has_last_writes = False
+        """True once everything that was acknowledged before the stop is durable."""
+        self._is_abandoned = False
+
+    # --- threads -----------------------------------------------------------------------------------------------
 
     def run(self) -> Never:
-        """Archive until interrupted. Raises WrongArchiveError, or ClusterError if the options seem to be wrong."""
-        threading.Thread(target=self.bases.run, name="bases", daemon=True).start()
-        attempts = 0
-        while True:
-            attempts += 1
+        """Archive until KeyboardInterrupt, and then store the last writes.
+
+        Raises WrongArchiveError, ClusterError if the options seem to be wrong, and whatever else ends a thread.
+        """
+        keep, every = duration_text(self._options.keep_s), duration_text(self._options.base_every_s)
+        text = f"Keeping the last {keep} restorable, with a base backup every {every}. Older files are deleted."
+        self._log(LogMessage("info", "archive.retention", text, keep_s=self._options.keep_s))
+        errors: list[Exception] = []
+        has_ended = threading.Event()
+
+        def start(name: str, work: Callable[[], None]) -> threading.Thread:
+            def guarded() -> None:
+                try:
+                    work()
+                except Exception as error:  # noqa: BLE001 - raised again on the main thread
+                    errors.append(error)
+                has_ended.set()
+
+            thread = threading.Thread(target=guarded, name=name, daemon=True)
+            thread.start()
+            return thread
+
+        bases = start("bases", self.bases.run)
+        try:
+            start("log", self._archive)  # not on this thread, where a signal could interrupt it halfway
+            while not has_ended.wait(INTERVAL_S):
+                pass
+            raise errors[0]
+        except KeyboardInterrupt:
+            self._is_stopping.set()
+            has_ended.wait(STOP_TIMEOUT_S)
+            self._log_stop()
+            raise
+        finally:
+            self._is_abandoned = True
+            self.bases.stop()
+            bases.join(INTERVAL_S)  # so that it removes an unfinished file
+
+    def _archive(self) -> None:
+        """Follow one node after another. After a stop, return once the last writes are stored, or no node replies."""
+        for attempt in count(1):
+            is_last = self._is_stopping.is_set()
             for address in self._addresses():
                 try:
                     with closing(LogSource(address, self._options.access)) as source:
-                        self._follow(source)
+                        if self._follow(source):
+                            return
+                    is_last = False
                 except ClusterError as error:
-                    if not self._has_fetched and isinstance(error, AccessError):
+                    if self._reading is None and isinstance(error, AccessError):
                         raise
-                    if self._cluster:
+                    if self._origin.cluster:
                         self._say("warning", "archive.node_failed", str(error))
-                    elif attempts >= FIRST_ATTEMPTS and address == self._options.addresses[-1]:
+                    elif attempt >= FIRST_ATTEMPTS and address == self._options.addresses[-1]:
                         raise
+            if (self._write() and is_last) or self._is_abandoned:  # the cluster may be gone for good
+                return
             time.sleep(RETRY_S)
 
     def _addresses(self) -> Iterator[Address]:
@@ -93,167 +157,169 @@ class Archiver:
         yield from self._options.addresses
         yield from (each for each in map(Address.parse, self._members) if each not in self._options.addresses)
 
-    def _follow(self, source: LogSource) -> None:
-        """Archive from one node until it lacks the next entry. Raises ClusterError if it fails."""
-        if self._cluster not in {"", source.cluster}:
-            text = f"{source.address} belongs to cluster {source.cluster[:8]}, but the archive to {self._cluster[:8]}"
-            if source.address in self._options.addresses:
-                raise WrongArchiveError(f"{text}; use a new directory instead of {self._options.directory}.")
-            raise ClusterError(f"{text}.")
-        self._cluster = source.cluster
+    def _follow(self, source: LogSource) -> bool:
+        """Archive from one node. Return True after a stop, and False if the node lacks the next entry."""
+        self._check_cluster(source)
         for number in count(1):
-            began = time.monotonic()
+            began, is_stopping = time.monotonic(), self._is_stopping.is_set()
             self._members = source.members
-            is_current = self.step(source)
-            if is_current is None:
-                return
+            may_wait = self.step(source, is_last=is_stopping)
+            if may_wait is None:
+                return False
+            if self._is_abandoned or (self._has_last_writes and self.bases.latest(self._since) is not None):
+                break
             if number == 1:
-                text = f"Archiving cluster {self._cluster[:8]} from {source.address} to {self._options.directory}."
+                text = f"Archiving cluster {source.cluster[:8]} from {source.address} to {self._place}."
                 self._log(LogMessage("info", "archive.following", text, address=str(source.address)))
             if number % MEMBERS_EVERY == 0:
                 source.update_members()
-            if is_current:
-                time.sleep(max(0.0, began + INTERVAL_S - time.monotonic()))
+            if may_wait and is_stopping:
+                time.sleep(RETRY_S)
+            elif may_wait:
+                self._is_stopping.wait(began + INTERVAL_S - time.monotonic())
+        return True
 
-    def step(self, source: LogSource) -> bool | None:
-        """Fetch and store the next entries. Return True if no more are waiting, and None to try another node."""
+    def _check_cluster(self, source: LogSource) -> None:
+        ours = self._origin.cluster
+        if ours not in {"", source.cluster}:
+            text = f"{source.address} belongs to cluster {source.cluster[:8]}, but the archive to {ours[:8]}"
+            if source.address in self._options.addresses:
+                raise WrongArchiveError(f"{text}; use a new directory instead of {self._place}.")
+            raise ClusterError(f"{text}.")
+
+    def _log_stop(self) -> None:
         latest = self._latest
-        fetched = source.fetch(None if latest is None else latest.end)
-        began = time.monotonic()
         if latest is None:
-            self._begin_chain(source, fetched)
+            self._say("warning", "archive.stopped", "Stopped before anything was archived.")
+            return
+        end = f"entry {latest.end.index}, as of {time_text(latest.until_ms)}"
+        if self.bases.latest(self._since) is None:
+            level: Level = "warning"
+            text = f"Stopped before a base backup was complete, so {end}, cannot be restored."
+        elif self._has_last_writes:
+            level, text = "info", f"Stopped. The archive has every write up to {end}."
+        else:
+            level, text = "warning", f"Stopped without the last writes, if there are any. The archive ends at {end}."
+        self._log(LogMessage(level, "archive.stopped", text, index=latest.end.index))
+
+    # --- one step ----------------------------------------------------------------------------------------------
+
+    def step(self, source: LogSource, *, is_last: bool = False) -> bool | None:
+        """Fetch and store the next entries. Return False if more are waiting, and None to try another node.
+
+        While a write fails, nothing more is requested from the cluster. `is_last` records even a short idle time.
+        """
+        self._origin = self._origin._replace(cluster=source.cluster)
+        if not self._write():
+            self._report(source)
+            return True
+        latest, began = self._latest, self._options.monotonic()
+        fetched = source.fetch(None if latest is None else latest.end)
+        self._reading = fetched.asked_ms, began
+        labels = Labels(*self._origin, self.bases.required(), self._members)
+        if latest is None:
+            self._unwritten = self._builder.begin_chain(fetched, began, labels)
         elif fetched.end.status == "diverged":
             raise WrongArchiveError(
-                f"{self._options.directory} is from another history of this cluster: {source.address} never had its "
+                f"{self._place} is from another history of this cluster: {source.address} never had its "
                 f"entry {latest.end.index}. If the nodes were put back to older copies, use a new directory."
             )
         elif fetched.end.status == "sent" or fetched.entries:
-            self._append(source, latest, fetched)
+            idle_ms = REMOTE_IDLE_SEGMENT_MS if self._options.store.is_remote else IDLE_SEGMENT_MS
+            idle_ms = 0 if is_last and not self._has_last_writes else idle_ms
+            self._unwritten = self._builder.append(fetched, (began, self._options.monotonic()), idle_ms, labels)
         elif source.address not in self._compacted:  # by the next attempt here, all other nodes were tried
             self._compacted.add(source.address)
             return None
         else:
-            self._begin_chain(source, fetched)
+            self._unwritten = self._builder.begin_chain(fetched, began, labels)
             text = (
                 f"No reachable node has entry {latest.end.index + 1} any more, so the archive has a gap after "
                 f"{time_text(latest.until_ms)}. Taking a new base backup."
             )
             self._log(LogMessage("warning", "archive.gap", text, after=latest.end.index))
-        self._has_fetched = True
         self._compacted.clear()
-        return self._report(source, fetched, int(1000 * (time.monotonic() - began)))
+        self._log_times()
+        is_written = self._write()
+        is_current = self._latest is not None and self._latest.end.index == fetched.end.latest.index
+        self._has_last_writes |= is_last and is_written and is_current
+        self._report(source, is_current=is_written and is_current)
+        return is_current or not is_written
 
-    def _begin_chain(self, source: LogSource, fetched: Fetched) -> None:
-        """Write an empty segment from which the log is archived anew."""
-        position = fetched.end.latest
-        head = SegmentHead(
-            release=VERSION,
-            cluster=source.cluster,
-            first=self._number + 1,
-            last=self._number + 1,
-            after=position,
-            end=position,
-            until_ms=fetched.asked_ms,
-            follows_gap=True,
-            bases=self.bases.required(fetched.asked_ms),
-            members=self._members,
-        )
-        self._write(source, head, [])
-        self._since = position.index
-
-    def _append(self, source: LogSource, latest: SegmentHead, fetched: Fetched) -> None:
-        entries, until_ms = _converted(fetched, latest.until_ms)
-        end = latest.end
-        if fetched.entries:
-            last = fetched.entries[-1]
-            end = Position(index=end.index + len(entries), term=last.term, unix_ms=_time_of(last))
-        if end.index == fetched.end.latest.index:
-            until_ms = max(until_ms, fetched.asked_ms)
-        bases = self.bases.required(fetched.asked_ms)
-        was_idle = latest.after.index == latest.end.index and bases == latest.bases
-        if was_idle and not entries and until_ms < latest.until_ms + IDLE_SEGMENT_MS:
+    def _log_times(self) -> None:
+        if self._unwritten is None:
             return
-        if any(entry.changes and not entry.has_time for entry in entries):
+        for step in self._unwritten.head.clock_steps:
+            text = f"{describe_step(step)} A time in between may have to be restored by index."
+            self._log(LogMessage("warning", "archive.clock_step", text, index=step.index))
+        if any(entry.changes and not entry.has_time for entry in self._unwritten.entries):
             text = (
                 "Some entries have no time, so they can be restored only by index. Entries have times once all nodes "
                 "run this release and 'typed-raft upgrade' was run, while the nodes' clocks agree."
             )
             self._say("warning", "archive.no_times", text)
-        head = msgspec.structs.replace(
-            latest,
-            release=VERSION,
-            first=self._number + 1,
-            last=self._number + 1,
-            after=latest.end,
-            end=end,
-            until_ms=until_ms,
-            follows_gap=False,
-            flushes=tuple(_flushes(entries, latest.end.index + 1)),
-            bases=bases,
-            members=self._members,
-        )
-        self._write(source, head, entries)
 
-    def _write(self, source: LogSource, head: SegmentHead, entries: list[ArchivedEntry]) -> None:
-        """Write a segment. While that fails, nothing more is requested from the cluster."""
-        began = time.monotonic()
-        while True:
+    def _write(self) -> bool:
+        """Try once to store the unwritten segment. Return True if there is none any more."""
+        if self._unwritten is None:
+            return True
+        (head, entries), store = self._unwritten, self._options.store
+        now = self._options.monotonic(), self._options.wall_clock()  # only the second counts a suspend
+        try:
+            is_stalled = any(new - old > STALLED_S for new, old in zip(now, self._written_at, strict=True))
+            if is_stalled and any((number_of(each.name) or 0) > head.last for each in store.files()):
+                raise self._second_archiver()
             try:
-                write_segment(self._options.directory, head, entry_rows(entries))
-            except BackupError as error:
-                self._say("error", "archive.write_failed", f"{error} Retrying every second.")
-            else:
-                self._latest, self._number = head, head.last
-                return
-            if self._number:  # pruning may free the disk
-                self._update_bases(source, head.until_ms + int(1000 * (time.monotonic() - began)))
-            time.sleep(INTERVAL_S)
+                write_segment(store, head, entry_rows(entries))
+            except NameTakenError:  # an earlier attempt may have succeeded despite its error
+                if not is_stored(store, head, entry_rows(entries)):
+                    raise self._second_archiver() from None
+        except BackupError as error:
+            self._say("error", "archive.write_failed", f"{error} Retrying every second.")
+            self._has_failed = True
+            return False
+        if self._has_failed:
+            self._log(LogMessage("info", "archive.write_resumed", f"Writing to {self._place} works again."))
+        self._latest, self._number, self._unwritten = head, head.last, None
+        self._written_at, self._has_failed = now, False
+        if head.follows_gap:
+            self._since = head.end.index
+        return True
 
-    def _report(self, source: LogSource, fetched: Fetched, elapsed_ms: int) -> bool:
-        """Tell the node the archive's age, and the base backups the progress. Return True if the log is current."""
+    def _second_archiver(self) -> WrongArchiveError:
+        return WrongArchiveError(f"Another archiver is writing to {self._place}; each needs a location of its own.")
+
+    def _report(self, source: LogSource, *, is_current: bool = False) -> None:
+        """Tell the node the archive's age, and the base backups the progress. Pruning may free a full disk."""
         latest = self._latest
-        assert latest is not None
-        is_current = latest.end.index == fetched.end.latest.index
-        self._update_bases(source, fetched.asked_ms)
+        if latest is None or self._reading is None:
+            return
+        asked_ms, read_at_s = self._reading
+        self.bases.update(Progress(source.address, self._origin, self._number, self._since, asked_ms, read_at_s))
         if self.bases.latest(self._since) is not None:
-            self._complete_ms = fetched.asked_ms if is_current else latest.until_ms
+            self._complete_ms = asked_ms if is_current else latest.until_ms
         elif self._complete_ms is None:
-            self._complete_ms = fetched.asked_ms
-        source.report_age(fetched.received_ms + elapsed_ms - self._complete_ms)
-        return is_current
-
-    def _update_bases(self, source: LogSource, now_ms: int) -> None:
-        self.bases.update(Progress(source.address, source.cluster, self._number, self._since, now_ms))
+            self._complete_ms = asked_ms
+        source.report_age(asked_ms + int(1000 * (self._options.monotonic() - read_at_s)) - self._complete_ms)
 
     def _say(self, level: Level, event: str, text: str) -> None:
-        """Log a message, unless the same was logged in the last `REPEAT_LOG_S`."""
-        now = time.monotonic()
-        for old in [each for each, at in self._logged_at.items() if now - at >= REPEAT_LOG_S]:
-            del self._logged_at[old]
-        if text not in self._logged_at:
-            self._logged_at[text] = now
-            self._log(LogMessage(level, event, text))
+        self._log(LogMessage(level, event, text))
 
 
-def _time_of(entry: Entry) -> int | None:
-    return None if entry.batch is UNSET or entry.batch.unix_ms is UNSET else entry.batch.unix_ms
+class _WithoutRepeats:
+    """A log that drops a warning or an error if it was logged in the last `REPEAT_LOG_S`."""
 
+    def __init__(self, log: Callable[[str], None]) -> None:
+        self._log: Final = log
+        self._lock: Final = threading.Lock()
+        self._logged_at: dict[str, float] = {}
 
-def _converted(fetched: Fetched, until_ms: int) -> tuple[list[ArchivedEntry], int]:
-    """Convert entries of which none was acknowledged by `until_ms`, and return that bound for those after them."""
-    entries: list[ArchivedEntry] = []
-    for entry in fetched.entries:
-        changes = [] if entry.batch is UNSET else [each for each in entry.batch.changes if not is_transient(each[0])]
-        unix_ms = _time_of(entry)
-        earliest_ms, latest_ms = (until_ms, fetched.received_ms) if unix_ms is None else (unix_ms, unix_ms)
-        entries.append(ArchivedEntry(entry.term, version_in((entry,)), earliest_ms, latest_ms, changes))
-        if unix_ms is not None:
-            until_ms = max(until_ms, unix_ms - 1)  # the next entry may have the same time
-    return entries, until_ms
-
-
-def _flushes(entries: list[ArchivedEntry], first: int) -> Iterator[Flush]:
-    for index, entry in enumerate(entries, first):
-        databases = sorted({int(name[len(GENERATION) :]) for name, _ in entry.changes if name.startswith(GENERATION)})
-        if databases:
-            yield Flush(index=index, unix_ms=entry.latest_ms, is_exact=entry.has_time, databases=tuple(databases))
+    def __call__(self, message: LogMessage) -> None:
+        with self._lock:
+            now = time.monotonic()
+            self._logged_at = {text: at for text, at in self._logged_at.items() if now - at < REPEAT_LOG_S}
+            if message in self._logged_at:
+                return
+            if message.level != "info":
+                self._logged_at[message] = now
+        self._log(message)

@@ -2,58 +2,36 @@
 missing.
 """
 
-from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Final, NamedTuple
 
-from server.backup.format import BackupError, BackupReader, Head
-from typed_raft.archive.files import (
-    BASE_NAME,
-    SEGMENT_NAME,
-    SegmentHead,
-    base_name,
-    open_file,
-    segment_head,
-    segment_name,
-)
-from typed_raft.archive.times import AtIndex, Target, parse_time
+from server.backup.format import BackupError
+from typed_raft.archive.files import Base, Segment, SegmentHead, base_name, number_of, segment_name
+from typed_raft.archive.headers import REPLACED_MAX, Headers, Problem, span_of
+from typed_raft.archive.locations import Location, store_at
+from typed_raft.archive.store import File
+from typed_raft.archive.timeline import Timeline
 
 
-class Base(NamedTuple):
-    """A base backup. All its entries were executed by `unix_ms`."""
+class Origin(NamedTuple):
+    """The IDs of the cluster and of the archive that a file belongs to."""
 
-    path: Path
-    number: int
-    head: Head
-    unix_ms: int
-
-
-class Segment(NamedTuple):
-    """A log segment."""
-
-    path: Path
-    head: SegmentHead
-
-
-class Problem(NamedTuple):
-    """A file that is missing or unusable. `number` is the number in its name, the last if there are two."""
-
-    number: int
-    text: str
+    cluster: str
+    archive: str
 
 
 @dataclass(frozen=True, slots=True)
-class Range:
-    """The states that can be restored from some base backups and the unbroken log after the first of them."""
+class Chain:
+    """Segments that continue each other, and the base backups within them, in log order. Either may be empty."""
 
+    origin: Origin
     bases: list[Base]
     segments: list[Segment]
 
     @property
     def first_index(self) -> int:
-        """The index of the earliest state."""
+        """The index of the earliest state that can be restored. There must be a base backup."""
         return self.bases[0].head.index
 
     @property
@@ -64,154 +42,163 @@ class Range:
     @property
     def times(self) -> tuple[int, int] | None:
         """The earliest and the latest time; None if the log ends before the first base backup was taken."""
-        until_ms = self.segments[-1].head.until_ms if self.segments else 0
-        return (self.bases[0].unix_ms, until_ms) if self.bases[0].unix_ms <= until_ms else None
+        if not self.segments:
+            return None
+        timeline = self.timeline()
+        first_ms, last_ms = max(self.bases[0].unix_ms, timeline.start_ms), timeline.end_ms
+        if first_ms > last_ms and timeline.steps:
+            first_ms = timeline.steps[-1].to_ms
+        return (first_ms, last_ms) if first_ms <= last_ms else None
 
     @property
     def number(self) -> int:
         """The highest number among its files."""
-        return max(self.bases[-1].number, self.segments[-1].head.last if self.segments else 0)
+        return max((*(each.number for each in self.bases), *(each.head.last for each in self.segments[-1:])))
 
-    def bases_for(self, target: Target) -> list[Base]:
-        """Return the base backups from which `target` can be reached, the latest first."""
-        if isinstance(target, AtIndex):
-            return [each for each in self.bases[::-1] if each.head.index <= target.index <= self.last_index]
-        times = self.times
-        return [each for each in self.bases[::-1] if times and each.unix_ms <= target.unix_ms <= times[1]]
+    def timeline(self, *, is_thorough: bool = False) -> Timeline:
+        """Return the times of its segments, of which there must be one. Raises BackupError if `is_thorough`."""
+        return Timeline(self.segments, self.bases[0].unix_ms if self.bases else None, is_thorough=is_thorough)
+
+    def bases_for(self, index: int) -> list[Base]:
+        """Return the base backups from which this index can be reached, the latest first."""
+        return [each for each in self.bases[::-1] if each.head.index <= index <= self.last_index]
 
 
 class Catalog:
-    """A reading of an archive's directory. Raises BackupError if that cannot be listed."""
+    """The archive that these headers describe. If they mix several, the attributes are those of the latest."""
 
-    def __init__(self, directory: Path) -> None:
-        self.directory: Final = directory
-        self.problems: Final[list[Problem]] = []
-        self.bases: list[Base] = []
-        self.segments: list[Segment] = []
-        """All readable segments in order, each merged one before those that it replaces."""
-        self._numbers: Final[list[tuple[int, int]]] = []
+    def __init__(self, headers: Headers) -> None:
+        self.headers: Final = headers
+        self.store: Final = headers.store
+        self.problems: Final = list(headers.problems)
+        self.foreign: Final[list[File]] = []
+        """The files that belong to another archive, or contradict the rest."""
+        self.is_mixed = False
+        self._spans: Final = sorted(filter(None, map(span_of, headers.files)))
         """The first and last number of every segment file, readable or not."""
-        self._base_numbers: Final[set[int]] = set()
-        self._read_headers()
-        self.cluster: Final = self._keep_one_cluster()
-        self.last_number: Final = max((last for _, last in self._numbers), default=0)
-        self.chains: Final = self._chains()
-        """The sequences of segments that continue each other, without those that a merged one replaces."""
+        self.last_number: Final = max((last for _, last in self._spans), default=0)
+        (origin, files), *others = _by_origin([*headers.segments, *headers.bases])
+        self.origin: Final = origin
+        self.bases: Final = [each for each in files if isinstance(each, Base)]
+        self.segments: Final = [each for each in files if isinstance(each, Segment)]
+        """The segments that were read, in order, each merged one before those that it replaces."""
+        self.logs: Final[list[list[Chain]]] = []
+        """The chains of each archive, in order. There is more than one only in a mixed copy."""
+        self._lone_bases: Final[list[Chain]] = []
+        self._add_logs(origin, files)
+        for other, its_files in others:
+            self._add_logs(other, its_files)
+            is_same = other.cluster == origin.cluster
+            self._note_foreign(
+                its_files, "another archive of this cluster" if is_same else f"another cluster, {other.cluster[:8]}"
+            )
+        self.chains: Final = self.logs[0]
         self.problems.extend(self._missing())
         self.problems.sort()
 
     @property
-    def is_empty(self) -> bool:
-        """True if the directory has no file of an archive."""
-        return not self._numbers and not self._base_numbers
-
-    @property
     def latest(self) -> SegmentHead | None:
         """The header of the latest readable segment."""
-        return self.chains[-1][-1].head if self.chains else None
+        return self.chains[-1].segments[-1].head if self.chains else None
 
-    def ranges(self) -> list[Range]:
-        """Return the ranges in log order. A base backup that no log continues is a range of one state."""
-        found: list[Range] = []
-        left = sorted(self.bases, key=lambda each: (each.head.index, each.number))
-        for chain in self.chains:
-            first, last = chain[0].head.after.index, chain[-1].head.end.index
-            if bases := [each for each in left if first <= each.head.index <= last]:
-                found.append(Range(bases, chain))
-                left = [each for each in left if not first <= each.head.index <= last]
-        found += (Range([each], []) for each in left)
+    def ranges(self) -> list[Chain]:
+        """Return the chains from which states can be restored, in log order. A base backup alone has one state."""
+        found = [*(each for chains in self.logs for each in chains if each.bases), *self._lone_bases]
         return sorted(found, key=lambda each: (each.last_index, each.number))
 
-    def _read_headers(self) -> None:
-        try:
-            names = sorted(path.name for path in self.directory.iterdir())
-        except OSError as error:
-            raise BackupError(f"Cannot read {self.directory}: {(error.strerror or str(error)).lower()}.") from None
-        for name in names:
-            if found := BASE_NAME.fullmatch(name):
-                self._read_base(self.directory / name, int(found[1]))
-            elif found := SEGMENT_NAME.fullmatch(name):
-                self._read_segment(self.directory / name, int(found[1]), int(found[2] or found[1]))
-        self.segments.sort(key=lambda each: (each.head.first, -each.head.last))
+    def _add_logs(self, origin: Origin, files: list[Base | Segment]) -> None:
+        bases = sorted((each for each in files if isinstance(each, Base)), key=lambda each: each.head.index)
+        segments, used = [each for each in files if isinstance(each, Segment)], set[File]()
+        while True:
+            sequences, segments = self._sequences(segments)
+            self.logs.append([])
+            for sequence in sequences:
+                first, last = sequence[0].head.after.index, sequence[-1].head.end.index
+                self.logs[-1].append(Chain(origin, [b for b in bases if first <= b.head.index <= last], sequence))
+                used.update(each.path for each in self.logs[-1][-1].bases)
+            if not segments:
+                break
+            self._note_foreign([*segments], "another archive than the segments with the same numbers")
+        self._lone_bases.extend(Chain(origin, [each], []) for each in bases if each.path not in used)
 
-    def _read_base(self, path: Path, number: int) -> None:
-        try:
-            with open_file(path) as file:
-                head = BackupReader(file, str(path)).head
-            self.bases.append(Base(path, number, head, parse_time(head.taken_at)))
-        except BackupError as error:
-            if not path.exists():
-                return  # a running archiver has just pruned it
-            self.problems.append(Problem(number, str(error)))
-        self._base_numbers.add(number)
-
-    def _read_segment(self, path: Path, first: int, last: int) -> None:
-        try:
-            head = segment_head(path)
-        except BackupError as error:
-            if not path.exists():
-                return
-            self.problems.append(Problem(last, str(error)))
-        else:
-            if (head.first, head.last) == (first, last):
-                self.segments.append(Segment(path, head))
+    def _sequences(self, segments: list[Segment]) -> tuple[list[list[Segment]], list[Segment]]:
+        """Return the sequences without the replaced segments, and those that do not fit their replacement."""
+        sequences: list[list[Segment]] = []
+        misfits: list[Segment] = []
+        for segment in segments:
+            head, before = segment.head, sequences[-1][-1].head if sequences else None
+            if before is None:
+                sequences.append([segment])
+            elif head.last <= before.last:
+                if not _is_within(head, before):
+                    misfits.append(segment)
+            elif _continues(head, before):
+                sequences[-1].append(segment)
             else:
-                self.problems.append(Problem(last, f"{path} has the content of {segment_name(head.first, head.last)}."))
-        self._numbers.append((first, last))
+                if head.first <= before.last + 1 and not head.follows_gap:
+                    self.problems.append(Problem(head.last, f"{segment.path} does not continue the segment before it."))
+                sequences.append([segment])
+        return sequences, misfits
 
-    def _keep_one_cluster(self) -> str:
-        """Return the ID of the cluster that wrote most files, and set the others aside as problems."""
-        files: list[Base | Segment] = [*self.segments, *self.bases]
-        counts = Counter(each.head.cluster for each in files)
-        cluster = max(counts, key=counts.__getitem__, default="")
-        for each in files:
-            if each.head.cluster != cluster:
-                number = each.number if isinstance(each, Base) else each.head.last
-                self.problems.append(Problem(number, f"{each.path} is from another cluster, {each.head.cluster[:8]}."))
-        self.bases = [each for each in self.bases if each.head.cluster == cluster]
-        self.segments = [each for each in self.segments if each.head.cluster == cluster]
-        return cluster
-
-    def _chains(self) -> list[list[Segment]]:
-        chains: list[list[Segment]] = []
-        for segment in self.segments:
-            head, before = segment.head, chains[-1][-1].head if chains else None
-            if before is not None and head.last <= before.last:
-                continue
-            if before is not None and _continues(head, before):
-                chains[-1].append(segment)
-                continue
-            if before is not None and head.first == before.last + 1 and not head.follows_gap:
-                self.problems.append(Problem(head.last, f"{segment.path} does not continue the segment before it."))
-            chains.append([segment])
-        return chains
+    def _note_foreign(self, files: list[Base | Segment], source: str) -> None:
+        self.is_mixed = True
+        self.foreign.extend(each.path for each in files)
+        subject = f"{files[0].path} is" if len(files) == 1 else f"{files[0].path} and {len(files) - 1:,} more files are"
+        self.problems.append(Problem(0, f"{subject} from {source}."))
 
     def _missing(self) -> Iterator[Problem]:
         """Find the files that the latest segment requires, and that do not exist."""
+        bases = {number_of(each.name) or 0 for each in self.headers.files if span_of(each) is None}
         required = self.latest.bases if self.latest else ()
         for number in required:
-            if number not in self._base_numbers:
-                yield Problem(number, f"{self.directory / base_name(number)} is missing.")
-        expected = min(required or self._base_numbers or (first for first, _ in self._numbers), default=0)
-        end = max((self.last_number, *self._base_numbers)) + 1  # a base backup is named after an existing segment
-        for first, last in (*sorted(self._numbers), (end, end)):
+            if number not in bases:
+                yield Problem(number, f"{self.store.describe(base_name(number))} is missing.")
+        expected = min(required or bases or (first for first, _ in self._spans), default=0)
+        end = max((self.last_number, *bases)) + 1  # a base backup is named after an existing segment
+        for first, last in (*self._spans, (end, end)):
             if 0 < expected < first:
-                path = self.directory / segment_name(expected, expected)
+                path = self.store.describe(segment_name(expected, expected))
                 others = f" to {segment_name(first - 1, first - 1)} are" if first - 1 > expected else " is"
                 yield Problem(first - 1, f"{path}{others} missing.")
             expected = max(expected, first, last + 1)
 
 
+def _by_origin(files: list[Base | Segment]) -> list[tuple[Origin, list[Base | Segment]]]:
+    """Group files, beginning with the archive whose log ends latest. There is always one group.
+
+    Files of 0.3.0 have no archive ID. If their cluster has only one, that archive is taken to continue them.
+    """
+    named = {Origin(each.head.cluster, each.head.archive) for each in files if each.head.archive}
+    groups: dict[Origin, list[Base | Segment]] = {}
+    for each in files:
+        origin = Origin(each.head.cluster, each.head.archive)
+        if not origin.archive and len(same := [other for other in named if other.cluster == origin.cluster]) == 1:
+            origin = same[0]
+        groups.setdefault(origin, []).append(each)
+
+    def end_ms(origin: Origin) -> int:
+        return max((each.head.until_ms for each in groups[origin] if isinstance(each, Segment)), default=0)
+
+    return [(each, groups[each]) for each in sorted(groups, key=end_ms, reverse=True)] or [(Origin("", ""), [])]
+
+
+def _is_within(head: SegmentHead, merged: SegmentHead) -> bool:
+    """Return True if a merged segment has all entries of one that it replaces."""
+    return merged.after.index <= head.after.index and head.end.index <= merged.end.index
+
+
 def _continues(head: SegmentHead, before: SegmentHead) -> bool:
     """Return True if no entry is missing between two segments. Merged segments from different copies may overlap."""
     if head.first <= before.last:
-        return head.after.index <= before.end.index <= head.end.index
+        return before.after.index <= head.after.index <= before.end.index <= head.end.index
+    if head.first > before.last + 1 and head.since_ms is not None and head.since_ms < before.until_ms:
+        return False  # the missing segments have recorded a clock step
     return head.after == before.end and not head.follows_gap
 
 
-def open_catalog(directory: Path) -> Catalog:
-    """Read an existing archive. Raises BackupError if the directory is none."""
-    catalog = Catalog(directory)
-    if catalog.is_empty:
-        raise BackupError(f"{directory} is not an archive: it has no file written by 'typed-raft archive'.")
-    return catalog
+def open_catalog(location: Location, replaced_max: int | None = REPLACED_MAX) -> Catalog:
+    """Read an existing archive. Raises BackupError if the location has none."""
+    headers = Headers(store_at(location), replaced_max)
+    if not headers.files:
+        raise BackupError(f"{location} is not an archive: it has no file written by 'typed-raft archive'.")
+    return Catalog(headers)

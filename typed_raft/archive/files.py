@@ -2,16 +2,14 @@
 
 import re
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
-from pathlib import Path
-from typing import BinaryIO, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import msgspec
 
 from messages.snapshot import Change
-from server.backup.format import BackupError, BackupReader, BlockReader, Row, encode_blocks
+from server.backup.format import BackupError, BackupReader, BlockReader, Head, Row, encode_blocks
 from server.backup.log_protocol import Position
-from typed_raft.cli.backup import open_output
+from typed_raft.archive.store import File, FileStore
 
 BASE_NAME: Final = re.compile(r"base-([0-9]{10})\.backup")
 SEGMENT_NAME: Final = re.compile(r"log-([0-9]{10})(?:-([0-9]{10}))?\.segment")
@@ -30,6 +28,23 @@ class Flush(msgspec.Struct, frozen=True, kw_only=True):
     is_exact: bool = True
     """False if the entry has no time. `unix_ms` is then the time by which it had been executed."""
     databases: tuple[int, ...]
+
+
+class ClockStep(msgspec.Struct, frozen=True, kw_only=True):
+    """A jump of cluster time after the entry `index`: the last time that was read before it, and the first after it."""
+
+    index: int
+    from_ms: int
+    to_ms: int
+    number: int
+    """The number of the segment in which the step was first recorded."""
+
+
+class BaseHead(Head, frozen=True, kw_only=True):
+    """The header of a base backup."""
+
+    archive: str = ""
+    """As in `SegmentHead`."""
 
 
 class SegmentHead(msgspec.Struct, frozen=True, kw_only=True):
@@ -51,6 +66,11 @@ class SegmentHead(msgspec.Struct, frozen=True, kw_only=True):
     """The numbers of the base backups that the archive must have. Earlier files are being pruned."""
     members: tuple[str, ...] = ()
     """The nodes' addresses, so that a restarted archiver can fail over."""
+    archive: str = ""
+    """The archive's random ID, which tells its files from those of another in the same copy. Empty in 0.3.0."""
+    since_ms: int | None = None
+    """A cluster time by which all entries up to `after` were executed. None in 0.3.0, which recorded no clock steps."""
+    clock_steps: tuple[ClockStep, ...] = ()
 
 
 class ArchivedEntry(NamedTuple):
@@ -71,9 +91,31 @@ class ArchivedEntry(NamedTuple):
         return self.earliest_ms == self.latest_ms
 
 
+class Base(NamedTuple):
+    """A base backup. All its entries were executed by `unix_ms`."""
+
+    path: File
+    number: int
+    head: BaseHead
+    unix_ms: int
+
+
+class Segment(NamedTuple):
+    """A log segment."""
+
+    path: File
+    head: SegmentHead
+
+
 def base_name(number: int) -> str:
     """Return the name of the base backup that was begun when segment `number` was the latest."""
     return f"base-{number:010}.backup"
+
+
+def number_of(name: str) -> int | None:
+    """Return the last number in the name of an archive's file, or None for any other name."""
+    found = BASE_NAME.fullmatch(name) or SEGMENT_NAME.fullmatch(name)
+    return None if found is None else int(found[found.lastindex or 1])
 
 
 def segment_name(first: int, last: int) -> str:
@@ -92,54 +134,66 @@ def entry_rows(entries: Iterable[ArchivedEntry]) -> Iterator[Row]:
                 yield _PUT + name.encode("latin-1"), content.encode("latin-1")
 
 
-def write_segment(directory: Path, head: SegmentHead, rows: Iterable[Row]) -> None:
+def segment_pieces(head: SegmentHead, rows: Iterable[Row]) -> Iterator[bytes]:
+    """Encode a segment."""
+    return encode_blocks(_SEGMENT, head, rows)
+
+
+def write_segment(store: FileStore, head: SegmentHead, rows: Iterable[Row]) -> None:
     """Write a segment, which gets its name once it is complete and durable. Raises BackupError."""
-    with open_output(directory / segment_name(head.first, head.last), "the log") as write:
-        for piece in encode_blocks(_SEGMENT, head, rows):
+    with store.create(segment_name(head.first, head.last), "the log") as write:
+        for piece in segment_pieces(head, rows):
             write(piece)
 
 
-@contextmanager
-def open_file(path: Path) -> Iterator[BinaryIO]:
-    """Open a file for reading. An OSError within the block becomes a BackupError that names the file."""
-    try:
-        with path.open("rb") as file:
-            yield file
-    except OSError as error:
-        raise BackupError(f"Cannot read {path}: {(error.strerror or str(error)).lower()}.") from None
+def is_stored(store: FileStore, head: SegmentHead, rows: Iterable[Row]) -> bool:
+    """Return True if the existing segment of this name has exactly this content. Raises BackupError."""
+    with store.open(segment_name(head.first, head.last)) as file:
+        return all(file.read(len(piece)) == piece for piece in segment_pieces(head, rows))
 
 
-def segment_head(path: Path) -> SegmentHead:
+def segment_head(path: File) -> SegmentHead:
     """Read only the header of a segment. Raises BackupError."""
-    with open_file(path) as file:
+    with path.store.open(path.name, only_start=True) as file:
         return BlockReader(_SEGMENT, SegmentHead, file, str(path)).head
 
 
-def segment_rows(path: Path) -> Iterator[Row]:
+def base_head(path: File) -> BaseHead:
+    """Read only the header of a base backup. Raises BackupError."""
+    with path.store.open(path.name, only_start=True) as file:
+        return BlockReader("backup", BaseHead, file, str(path)).head
+
+
+def segment_rows(path: File) -> Iterator[Row]:
     """Yield the verified rows of a segment. Raises BackupError."""
-    with open_file(path) as file:
+    with path.store.open(path.name) as file:
         yield from BlockReader(_SEGMENT, SegmentHead, file, str(path)).rows()
 
 
-def base_rows(path: Path) -> Iterator[Row]:
+def base_rows(path: File) -> Iterator[Row]:
     """Yield the verified rows of a base backup. Raises BackupError."""
-    with open_file(path) as file:
+    with path.store.open(path.name) as file:
         yield from BackupReader(file, str(path)).rows()
 
 
-def read_entries(path: Path, head: SegmentHead) -> list[ArchivedEntry]:
-    """Read and verify a whole segment. Raises BackupError."""
-    entries: list[ArchivedEntry] = []
-    try:
-        for name, content in segment_rows(path):
-            if name == _ENTRY:
+def read_entries(path: File, head: SegmentHead) -> Iterator[ArchivedEntry]:
+    """Yield the entries of a segment. Each is whole and verified, even if a later one raises BackupError."""
+    entry, count = None, 0
+    for name, content in segment_rows(path):
+        if name == _ENTRY:
+            if entry is not None:
+                yield entry
+            try:
                 term, version, earliest_ms, latest_ms = map(int, content.split())
-                entries.append(ArchivedEntry(term, version, earliest_ms, latest_ms, []))
-            else:
-                text = content.decode("latin-1") if name.startswith(_PUT) else None
-                entries[-1].changes.append((name[1:].decode("latin-1"), text))
-    except (ValueError, IndexError):
-        raise BackupError(f"{path} is damaged: an entry is malformed.") from None
-    if len(entries) != head.end.index - head.after.index:
+            except ValueError:
+                raise BackupError(f"{path} is damaged: an entry is malformed.") from None
+            entry, count = ArchivedEntry(term, version, earliest_ms, latest_ms, []), count + 1
+        elif entry is None:
+            raise BackupError(f"{path} is damaged: an entry is malformed.")
+        else:
+            text = content.decode("latin-1") if name.startswith(_PUT) else None
+            entry.changes.append((name[1:].decode("latin-1"), text))
+    if count != head.end.index - head.after.index:
         raise BackupError(f"{path} is damaged: its entries do not match its header.")
-    return entries
+    if entry is not None:
+        yield entry

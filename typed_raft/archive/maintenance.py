@@ -1,16 +1,19 @@
-"""Housekeeping of an archive: merges small segments, and deletes the files that are no longer needed.
+"""Housekeeping of an archive: merges small segments, and finds the files that are no longer needed.
 
 A file is deleted only some time after it was superseded, so that a copy in progress still finds all that it listed.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from bisect import bisect_left
+from collections.abc import Iterator, Sequence
 from itertools import chain
 from typing import Final
 
 import msgspec
 
-from typed_raft.archive.catalog import Base, Catalog, Segment
-from typed_raft.archive.files import BASE_NAME, SEGMENT_NAME, segment_rows, write_segment
+from typed_raft.archive.catalog import Catalog
+from typed_raft.archive.files import Segment, number_of, segment_rows, write_segment
+from typed_raft.archive.headers import span_of
+from typed_raft.archive.store import File
 
 GRACE_S: Final = 3600
 """Seconds for which a superseded file is kept."""
@@ -20,44 +23,43 @@ MERGED_BYTES: Final = 32_000_000
 """The size below which segments are merged, and the size at which a merged one is complete."""
 
 
-def oldest_needed(bases: Iterable[Base], since_ms: int) -> int:
-    """Return the number of the latest base backup from which all states since `since_ms` can be restored, or 0."""
-    return max((each.number for each in bases if each.unix_ms <= since_ms), default=0)
+def expired(catalog: Catalog, oldest: int) -> list[File]:
+    """Return the files before the base backup with the number `oldest`, damaged ones too, base backups first."""
+    return [each for each in catalog.headers.files if (number_of(each.name) or 0) < oldest]
 
 
-def prune(catalog: Catalog, oldest: int) -> None:
-    """Delete the files before the base backup with the number `oldest`, damaged ones too. Raises OSError."""
-    for path in sorted(catalog.directory.iterdir()):
-        found = BASE_NAME.fullmatch(path.name) or SEGMENT_NAME.fullmatch(path.name)
-        if found and int(found[found.lastindex or 1]) < oldest:
-            path.unlink(missing_ok=True)
-
-
-def delete_replaced(catalog: Catalog, merged_before_s: float) -> None:
-    """Delete the segments that one replaces which was written before this Unix time. Raises OSError."""
-    replaced_up_to = 0
-    for path, head in catalog.segments:
-        if head.last <= replaced_up_to:
-            path.unlink(missing_ok=True)
-        elif head.first < head.last and path.stat().st_mtime < merged_before_s:
-            replaced_up_to = head.last
+def replaced(catalog: Catalog, merged_before_ms: int) -> Iterator[tuple[Segment, list[File]]]:
+    """Yield each merged segment that was written before this Unix time, with the files that it replaces, if any."""
+    spans = sorted((span, each) for each in catalog.headers.files if (span := span_of(each)))
+    firsts = [first for (first, _), _ in spans]
+    for merged in (segment for each in catalog.chains for segment in each.segments):
+        path, head = merged
+        within = spans[bisect_left(firsts, head.first) : bisect_left(firsts, head.last + 1)]
+        files = [each for (_, last), each in within if last <= head.last and each.name != path.name]
+        if files and path.modified_ms < merged_before_ms:
+            yield merged, files
 
 
 def mergeable(catalog: Catalog) -> Iterator[list[Segment]]:
-    """Yield the groups of small consecutive segments that have not been merged. Raises OSError."""
-    for segments in catalog.chains:
+    """Yield the groups of small consecutive segments that have not been merged."""
+    for each_chain in catalog.chains:
         groups: list[list[Segment]] = []
         total = 0
-        for each in segments:
-            size = each.path.stat().st_size
-            if each.head.first < each.head.last or size >= SMALL_BYTES:
+        for each in each_chain.segments:
+            if each.head.first < each.head.last or each.path.size >= SMALL_BYTES:
                 continue
-            if not groups or groups[-1][-1].head.last + 1 != each.head.first or total >= MERGED_BYTES:
+            if not groups or total >= MERGED_BYTES or not _is_next(each, groups[-1][-1]):
                 groups.append([])
                 total = 0
             groups[-1].append(each)
-            total += size
+            total += each.path.size
         yield from (group for group in groups if len(group) > 1)
+
+
+def _is_next(segment: Segment, before: Segment) -> bool:
+    """Return True for the next number, unless only one is from 0.3.0, whose times are read differently."""
+    is_alike = (segment.head.since_ms is None) == (before.head.since_ms is None)
+    return is_alike and segment.head.first == before.head.last + 1
 
 
 def merge(group: Sequence[Segment]) -> None:
@@ -67,7 +69,9 @@ def merge(group: Sequence[Segment]) -> None:
         group[-1].head,
         first=first.first,
         after=first.after,
+        since_ms=first.since_ms,
         follows_gap=first.follows_gap,
         flushes=tuple(flush for each in group for flush in each.head.flushes),
+        clock_steps=tuple(step for each in group for step in each.head.clock_steps),
     )
-    write_segment(group[0].path.parent, head, chain.from_iterable(segment_rows(each.path) for each in group))
+    write_segment(group[0].path.store, head, chain.from_iterable(segment_rows(each.path) for each in group))

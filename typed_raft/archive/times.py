@@ -1,6 +1,7 @@
 """Times and restore targets as users read and write them."""
 
 import re
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Final, TypeAlias
@@ -11,6 +12,14 @@ _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _MILLISECOND: Final = timedelta(milliseconds=1)
 _EXAMPLE: Final = "2026-12-26T09:41:00Z"
 _UNIX_EXAMPLE: Final = "@1798278060"
+
+_TIME: Final = re.compile(
+    r"""(?P<date> \d{4} -? (?: \d\d -? \d\d | W\d\d -? \d ) )
+    (?: [T_\ -] (?P<clock> \d\d (?: (?P<colon>:?) \d\d (?: (?P=colon) \d\d (?: [.,] \d+ )? )? )? ) )?
+    \ * (?P<zone> Z | UTC | (?: \+ (?:0\d|1[0-4]) | - (?:0\d|1[0-2]) ) (?: :? [0-5]\d )? )?""",
+    re.ASCII | re.VERBOSE,
+)
+"""ISO 8601 without fractions of hours and minutes, which Python would read as fractions of a second."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,10 +62,11 @@ def parse_target(text: str) -> Target:
 
 def parse_time(text: str) -> int:
     """Parse an ISO 8601 time with a zone to Unix milliseconds, rounded down. Raises BackupError."""
-    try:
-        time = datetime.fromisoformat(re.sub(r" +(?=[Z+-])", "", text.upper().replace("UTC", "Z")))
-        if time.tzinfo is None:
+    if found := _TIME.fullmatch(text.upper()):
+        clock, zone = found["clock"], found["zone"]
+        if not clock or not zone or (len(clock) == 2 and zone.startswith("-")):  # 09-10 is more likely 09:10
             raise BackupError(f"{text!r} has no time zone: add Z for UTC, as in {_EXAMPLE}, or an offset like +01:00.")
-        return (time.astimezone(UTC) - _EPOCH) // _MILLISECOND
-    except (ValueError, OverflowError):
-        raise BackupError(f"{text!r} is neither a log index nor a time like {_EXAMPLE} or {_UNIX_EXAMPLE}.") from None
+        with suppress(ValueError, OverflowError):
+            time = datetime.fromisoformat(f"{found['date']}T{clock}{zone.replace('UTC', 'Z')}")
+            return (time.astimezone(UTC) - _EPOCH) // _MILLISECOND
+    raise BackupError(f"{text!r} is neither a log index nor a time like {_EXAMPLE} or {_UNIX_EXAMPLE}.")

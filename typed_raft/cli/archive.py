@@ -2,7 +2,7 @@
 
 import argparse
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 from typing import Final
 
@@ -14,28 +14,33 @@ from storage.errors import WrongDirectoryError
 from storage.lock import Lock
 from storage.schema import LOCK, PRIVATE, sync
 from typed_raft.archive.archiver import Archiver, WrongArchiveError
-from typed_raft.archive.bases import ArchiveOptions
-from typed_raft.archive.files import BASE_NAME, SEGMENT_NAME
-from typed_raft.cli.backup import UNFINISHED
-from typed_raft.cli.configuration import has_address, parse_settings, positional_words
+from typed_raft.archive.files import number_of
+from typed_raft.archive.local_store import UNFINISHED, LocalStore
+from typed_raft.archive.locations import S3_HELP, store_at
+from typed_raft.archive.options import ArchiveOptions
+from typed_raft.archive.store import FileStore
+from typed_raft.cli.configuration import has_address, parse_settings, positional_words, unknown_variables
 from typed_raft.cli.status import access_from, add_access
 from util.durations import seconds_of
 from util.exit_codes import REFUSED, exit_code_of
 from util.log_message import LogMessage
 
-EPILOG: Final = """\
-The user needs all permissions, as for 'typed-raft backup'. A TIME is like 90s, 10m, 12h or 7d.
+EPILOG: Final = f"""\
+The user needs all permissions, as for 'typed-raft backup'. A TIME is like 90s, 10m, 12h or 7d;
+m is minutes.
+{S3_HELP}
 
 Every option can also be a key in the --config file (keep = "30d") or a variable (TYPED_RAFT_KEEP=30d); the arguments
 are `address` and `archive`. Flags override variables, which override the file.
 
+On SIGTERM or Ctrl-C, the archiver first stores the writes that were acknowledged until then.
 'typed-raft catalog' lists what the archive can restore, and 'typed-raft verify' checks its files.
 """
 
 
 def main(arguments: list[str]) -> int:
     """Run `archive` until a signal stops it. Exit code 2, with a message, if the options or the directory are wrong."""
-    return exit_code_of(lambda: _run(*_parse(arguments)), ClusterError)
+    return exit_code_of(lambda: _run(*_parse(arguments)), ClusterError, BackupError)
 
 
 def _parse(arguments: list[str]) -> tuple[argparse.Namespace, ArchiveOptions]:
@@ -48,7 +53,7 @@ def _parse(arguments: list[str]) -> tuple[argparse.Namespace, ArchiveOptions]:
         parser.error("give a node's HOST:PORT and the archive's DIR")
     addresses = tuple(dict.fromkeys(Address.parse(each) for each in parsed.address.strip(" ,").split(",")))
     return parsed, ArchiveOptions(
-        directory=parsed.archive,
+        store=store_at(parsed.archive),
         addresses=addresses,
         access=access_from(parsed),
         keep_s=parsed.keep,
@@ -73,9 +78,8 @@ def _parser(*, is_address_set: bool = False) -> argparse.ArgumentParser:
     )
     for name in ("archive", "address") if is_address_set else ("address", "archive"):
         if name == "archive":
-            parser.add_argument(
-                name, metavar="DIR", type=Path, nargs="?", help="new directory, or this cluster's archive"
-            )
+            text = "directory or s3://BUCKET/PREFIX: a new one, or this cluster's archive"
+            parser.add_argument(name, metavar="DIR", nargs="?", help=text)
         else:
             text = "node to read from, preferably a follower; the archiver fails over to the other members"
             parser.add_argument(name, metavar="HOST:PORT,...", nargs="?", help=text)
@@ -97,7 +101,12 @@ def _parser(*, is_address_set: bool = False) -> argparse.ArgumentParser:
 
 def _duration(text: str) -> int:
     """Parse a duration in seconds. The unit is required, since `--keep 7` would otherwise delete nearly everything."""
-    text = text.strip().lower()
+    text = text.strip()
+    if text.endswith("M") and text[:-1].isdecimal():
+        raise argparse.ArgumentTypeError(
+            f"{text!r} could mean months or minutes: write {31 * int(text[:-1])}d or {text.lower()}"
+        )
+    text = text.lower()
     seconds = None if text.isdigit() else seconds_of(text)
     if not seconds:
         raise argparse.ArgumentTypeError(f"{text!r} is not a positive time with a unit, like 90s, 10m, 12h or 7d")
@@ -106,12 +115,22 @@ def _duration(text: str) -> int:
 
 def _run(parsed: argparse.Namespace, options: ArchiveOptions) -> int:
     with process_log(parsed.log_format) as log:
+        for remark in unknown_variables(_parser()):
+            log.say(LogMessage("warning", "archive.notice", remark))
         try:
-            with _locked(options.directory):
+            with _prepared(options.store):
                 Archiver(options, log.say).run()
         except (BackupError, ClusterError, WrongArchiveError) as error:
             log.say(LogMessage("error", "archive.failed", str(error)))
     return REFUSED
+
+
+def _prepared(store: FileStore) -> AbstractContextManager[None]:
+    """Check the location, and lock a directory. In a bucket, conditional writes keep a second archiver out."""
+    if isinstance(store, LocalStore):
+        return _locked(store.directory)
+    _require_archive(store)
+    return nullcontext()
 
 
 @contextmanager
@@ -121,12 +140,10 @@ def _locked(directory: Path) -> Iterator[None]:
         if not directory.exists():
             directory.mkdir(PRIVATE, parents=True)
             sync(directory.absolute().parent)
-        names = {path.name for path in directory.iterdir() if path.suffix != UNFINISHED} - {"lost+found", LOCK}
-        if names and not any(map(_is_archived, names)):
-            raise BackupError(f"{directory} is neither empty nor an archive; use a new directory.")
+        _require_archive(LocalStore(directory))
         lock = Lock(directory, "archiver")
         for path in directory.glob(f"*.*{UNFINISHED}"):
-            if _is_archived(path.name.rsplit(".", 2)[0]):
+            if number_of(path.name.rsplit(".", 2)[0]) is not None:
                 path.unlink()
     except WrongDirectoryError as error:
         raise BackupError(str(error)) from None
@@ -138,5 +155,7 @@ def _locked(directory: Path) -> Iterator[None]:
         lock.release()
 
 
-def _is_archived(name: str) -> bool:
-    return bool(BASE_NAME.fullmatch(name) or SEGMENT_NAME.fullmatch(name))
+def _require_archive(store: FileStore) -> None:
+    names = {each.name for each in store.files() if not each.name.endswith(UNFINISHED)} - {"lost+found", LOCK}
+    if names and all(number_of(name) is None for name in names):
+        raise BackupError(f"{store.describe()} is neither empty nor an archive; use a new directory.")

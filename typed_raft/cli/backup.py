@@ -2,15 +2,13 @@
 
 import argparse
 import os
-import secrets
 import socket
 import ssl
 import sys
 from collections import deque
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, closing, contextmanager, suppress
-from pathlib import Path
-from typing import BinaryIO, Final, TypeAlias
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, closing, contextmanager
+from typing import Final
 
 import hiredis
 
@@ -21,22 +19,16 @@ from server.net.errors import ClusterError
 from server.net.hello import IS_PROXY, NO_ACCESS, BackupReady, BackupRequest, Refusal, exchange_hello
 from server.net.tls import describe_tls_error
 from server.peers.dialer import connect_to
-from storage.schema import sync
+from typed_raft.archive.locations import S3_HELP, Location, file_at
+from typed_raft.archive.store import Write
 from typed_raft.cli.client import Access, AccessError, NodeClient, tls_context
 from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.status import access_from, add_access
 from util.exit_codes import exit_code_of
-from util.systems import full_sync, is_posix
 from util.text_files import STANDARD_STREAM
 
-UNFINISHED: Final = ".part"
 IDLE_TIMEOUT_S: Final = 30.0
 NICENESS: Final = 5
-
-SYNC_BYTES: Final = 1_000_000
-"""Maximum unsynced bytes. A large fsync would stall other users of the disk, such as a node."""
-
-Write: TypeAlias = Callable[[bytes], object]
 
 
 def main(arguments: list[str]) -> int:
@@ -58,17 +50,17 @@ def _parser() -> argparse.ArgumentParser:
         prog="typed-raft backup",
         description="Write a point-in-time backup of a running cluster to a file. Clients are served meanwhile; back "
         "up from a follower to affect them least.",
-        epilog="Use 'typed-raft restore' to create a new cluster from the backup.",
+        epilog=f"Use 'typed-raft restore' to create a new cluster from the backup. {S3_HELP}",
     )
     parser.add_argument("address", metavar="HOST:PORT", help="node to back up from")
     parser.add_argument(
-        "file", metavar="FILE", type=Path, help="backup file to create, which must not exist; - for stdout"
+        "file", metavar="FILE", help="file or s3://BUCKET/KEY to create, which must not exist; - for stdout"
     )
     add_access(parser)
     return parser
 
 
-def report_output(path: Path, summary: str) -> None:
+def report_output(path: Location, summary: str) -> None:
     """Print what was written to `path`; on standard error if standard output has the data."""
     if str(path) == STANDARD_STREAM:
         sys.stderr.write(f"Wrote {summary}\n")
@@ -84,7 +76,7 @@ def describe_backup(head: Head, keys: KeyCounter, size: int) -> str:
     )
 
 
-def fetch(address: Address, access: Access, path: Path) -> tuple[Head, KeyCounter, int]:
+def fetch(address: Address, access: Access, path: Location) -> tuple[Head, KeyCounter, int]:
     """Download a backup to `path`, and return its header, key count and size in bytes.
 
     The data is verified as it arrives, and gets its final name only when complete. Raises ClusterError or BackupError.
@@ -95,37 +87,14 @@ def fetch(address: Address, access: Access, path: Path) -> tuple[Head, KeyCounte
     return reader.head, keys, reader.bytes
 
 
-def open_output(path: Path, subject: str, *, is_binary: bool = True) -> AbstractContextManager[Write]:
-    """Open a new private file, or standard output for `-`. `subject` names the data in errors. Raises BackupError."""
+def open_output(path: Location, subject: str, *, is_binary: bool = True) -> AbstractContextManager[Write]:
+    """Open a new file or object, or standard output for `-`. `subject` names the data in errors. Raises BackupError."""
     if str(path) != STANDARD_STREAM:
-        return _file_output(path, subject)
+        store, name = file_at(path)
+        return store.create(name, subject)
     if is_binary and sys.stdout.isatty():
         raise BackupError(f"Cannot show {subject}, which is binary; redirect standard output to a file or a pipe.")
     return _standard_output(subject)
-
-
-@contextmanager
-def _file_output(path: Path, subject: str) -> Iterator[Write]:
-    """Yield a function that writes to a file, which gets its name only if the block ends without an error."""
-    if path.exists():
-        raise BackupError(f"{path} already exists; choose a new file name.")
-    # A name of its own: the remains of a killed backup do not block the next one.
-    part = path.with_name(f"{path.name}.{secrets.token_hex(4)}{UNFINISHED}")
-    try:
-        with _create_private(part) as file:
-            yield _SyncingWriter(file).write
-            file.flush()
-            full_sync(file.fileno())
-        part.rename(path)
-        if is_posix():  # Windows cannot open a directory
-            sync(path.absolute().parent)
-    except OSError as error:
-        if error.filename is not None:
-            raise BackupError(f"Cannot write {path}: {(error.strerror or '').lower()}.") from None
-        raise BackupError(f"Cannot copy {subject} to {path}: {error.strerror or error}.") from None
-    finally:
-        with suppress(OSError):
-            part.unlink()
 
 
 @contextmanager
@@ -155,29 +124,6 @@ def open_backup(address: Address, access: Access, keep: Write | None = None) -> 
     with request_backup(address, access) as (stream, _), stream.makefile("rb") as source:
         stream.sendall(b"\n")
         yield BackupReader(source, f"The backup from {address}", keep)
-
-
-class _SyncingWriter:
-    """A file writer that syncs every `SYNC_BYTES`, since one large sync at the end would stall other users of
-    the disk.
-    """
-
-    def __init__(self, file: BinaryIO) -> None:
-        self._file: Final = file
-        self._waiting = 0
-
-    def write(self, data: bytes) -> None:
-        """Append `data`, and sync if enough has accumulated."""
-        self._file.write(data)
-        self._waiting += len(data)
-        if self._waiting >= SYNC_BYTES:
-            self._waiting = 0
-            os.fsync(self._file.fileno())
-
-
-def _create_private(path: Path) -> BinaryIO:
-    """Create a new file that only its owner can read, since it will contain client data."""
-    return open(path, "xb", opener=lambda name, flags: os.open(name, flags, 0o600))
 
 
 @contextmanager

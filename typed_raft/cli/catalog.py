@@ -4,20 +4,24 @@ import argparse
 import sys
 from collections import deque
 from collections.abc import Iterator
-from pathlib import Path
+from typing import Final
 
 import msgspec
 
 from server.backup.format import BackupError
 from server.backup.key_count import KeyCounter
-from typed_raft.archive.catalog import Catalog, Range, open_catalog
-from typed_raft.archive.files import Flush, base_rows, open_file, read_entries
+from typed_raft.archive.catalog import Catalog, Chain, open_catalog
+from typed_raft.archive.files import ClockStep, Flush, base_rows, read_entries
+from typed_raft.archive.locations import S3_HELP, is_archive, open_backup_file, open_input
+from typed_raft.archive.store import MissingFileError, UnavailableError
+from typed_raft.archive.timeline import describe_step
 from typed_raft.archive.times import time_text
 from typed_raft.cli.backup import describe_backup
-from typed_raft.cli.restore import open_backup_file
 from util.exit_codes import exit_code_of
 from util.tables import aligned
-from util.text_files import STANDARD_STREAM
+
+MISLEADING_STEP_MS: Final = 5000
+"""Size from which `verify` fails for a step that 0.3.0 did not record. A slow commit looks like a smaller one."""
 
 
 class RangeRow(msgspec.Struct, frozen=True, kw_only=True):
@@ -41,6 +45,14 @@ class FlushRow(msgspec.Struct, frozen=True, kw_only=True):
     until: int | None
 
 
+class StepRow(msgspec.Struct, frozen=True, kw_only=True):
+    """A jump of the cluster's clock after the entry `index`."""
+
+    index: int
+    from_time: str
+    to_time: str
+
+
 class Listing(msgspec.Struct, frozen=True, kw_only=True):
     """The output of `catalog --json`."""
 
@@ -48,6 +60,7 @@ class Listing(msgspec.Struct, frozen=True, kw_only=True):
     ranges: list[RangeRow]
     flushes: list[FlushRow]
     problems: list[str]
+    clock_steps: list[StepRow]
 
 
 def catalog(arguments: list[str]) -> int:
@@ -56,9 +69,9 @@ def catalog(arguments: list[str]) -> int:
         prog="typed-raft catalog",
         description="List the times and log entries to which an archive can be restored, and its flushes: FLUSHALL, "
         "FLUSHDB and SWAPDB.",
-        epilog="Only the files' headers are read; 'typed-raft verify' reads everything.",
+        epilog=f"Only the files' headers are read; 'typed-raft verify' reads everything. {S3_HELP}",
     )
-    parser.add_argument("archive", metavar="DIR", type=Path, help="directory written by 'typed-raft archive'")
+    parser.add_argument("archive", metavar="DIR", help="directory or s3://BUCKET/PREFIX of an archive")
     parser.add_argument("--json", action="store_true", help="print one line of JSON")
     parsed = parser.parse_args(arguments)
 
@@ -73,16 +86,21 @@ def catalog(arguments: list[str]) -> int:
 
 def _listing(found: Catalog) -> Listing:
     ranges = found.ranges()
-    flushes = {flush.index: flush for chain in found.chains for each in chain for flush in each.head.flushes}
+    flushes = {flush.index: flush for chain in found.chains for each in chain.segments for flush in each.head.flushes}
     return Listing(
-        cluster=found.cluster,
+        cluster=found.origin.cluster,
         ranges=[*map(_range_row, ranges)],
         flushes=[_flush_row(flush, ranges) for flush in flushes.values()],
         problems=[problem.text for problem in found.problems],
+        clock_steps=[_step_row(step) for each in found.chains for step in each.timeline().steps],
     )
 
 
-def _range_row(each: Range) -> RangeRow:
+def _step_row(step: ClockStep) -> StepRow:
+    return StepRow(index=step.index, from_time=time_text(step.from_ms), to_time=time_text(step.to_ms))
+
+
+def _range_row(each: Chain) -> RangeRow:
     first, last = (None, None) if each.times is None else map(time_text, each.times)
     return RangeRow(
         first_index=each.first_index,
@@ -93,7 +111,7 @@ def _range_row(each: Range) -> RangeRow:
     )
 
 
-def _flush_row(flush: Flush, ranges: list[Range]) -> FlushRow:
+def _flush_row(flush: Flush, ranges: list[Chain]) -> FlushRow:
     before = flush.index - 1
     return FlushRow(
         index=flush.index,
@@ -107,6 +125,9 @@ def _flush_row(flush: Flush, ranges: list[Range]) -> FlushRow:
 def _lines(listing: Listing) -> Iterator[str]:
     yield f"Archive of cluster {listing.cluster[:8]}"
     yield from _range_lines(listing.ranges)
+    if listing.clock_steps:
+        steps = ((each.from_time, each.to_time, str(each.index)) for each in listing.clock_steps)
+        yield from ("", *aligned([("clock jumped from", "to", "after entry"), *steps]))
     if not listing.flushes:
         yield "No flushes."
         return
@@ -140,23 +161,25 @@ def verify(arguments: list[str]) -> int:
     """Run `verify`. Exit code 0 if all is intact, 1 if something is damaged or missing, 2 if nothing can be read."""
     parser = argparse.ArgumentParser(
         prog="typed-raft verify",
-        description="Read a backup or all files of an archive, and check their checksums and that none is missing. "
-        "Nothing is changed, and the archiver may be running.",
-        epilog="Exit code: 0 if all is intact, 1 if something is damaged or missing, 2 if PATH cannot be read.",
+        description="Read a backup or all files of an archive, and check their checksums, that none is missing or "
+        "from another archive, and that the times are in order. Nothing is changed, and the archiver may be running.",
+        epilog="Exit code: 0 if all is intact, 1 if something is damaged or missing, 2 if PATH cannot be read. "
+        + S3_HELP,
     )
-    parser.add_argument("path", metavar="PATH", type=Path, help="directory of an archive, or backup file (- for stdin)")
-    path: Path = parser.parse_args(arguments).path
-    return exit_code_of(lambda: _verify_archive(path) if path.is_dir() else _verify_backup(path), BackupError)
+    parser.add_argument("path", metavar="PATH", help="archive or backup: a path, an s3:// URL, or - for stdin")
+    path: str = parser.parse_args(arguments).path
+    return exit_code_of(lambda: _verify_archive(path) if is_archive(path) else _verify_backup(path), BackupError)
 
 
-def _verify_backup(path: Path) -> int:
-    if str(path) != STANDARD_STREAM:
-        with open_file(path):
-            pass  # a file that cannot be opened is not a damaged one
+def _verify_backup(path: str) -> int:
+    with open_input(path):
+        pass  # a file that cannot be opened is not a damaged one
     try:
         with open_backup_file(path) as reader:
             keys = KeyCounter()
             deque(keys.among(reader.rows()), maxlen=0)
+    except UnavailableError:
+        raise
     except BackupError as error:
         sys.stdout.write(f"{error}\n")
         return 1
@@ -164,24 +187,37 @@ def _verify_backup(path: Path) -> int:
     return 0
 
 
-def _verify_archive(directory: Path) -> int:
-    found = open_catalog(directory)
+def _verify_archive(location: str) -> int:
+    found = open_catalog(location, replaced_max=None)
     problems = [*(problem.text for problem in found.problems), *_damaged_files(found)]
+    if found.is_mixed:
+        problems += ["These files do not belong with the others:", *sorted(f"  {each.name}" for each in found.foreign)]
     if not problems and not found.ranges():
-        problems.append(f"{directory} has no complete base backup.")
-    if problems:
-        sys.stdout.writelines(f"{text}\n" for text in problems)
-        return 1
-    sys.stdout.write(f"{directory} is intact: {len(found.bases) + len(found.segments):,} files.\n")
-    sys.stdout.writelines(f"{line}\n" for line in _range_lines([*map(_range_row, found.ranges())]))
-    return 0
+        problems.append(f"{location} has no complete base backup.")
+    timelines = [each.timeline(is_thorough=True) for each in found.chains]
+    if any(step.from_ms - step.to_ms >= MISLEADING_STEP_MS for each in timelines for step in each.unrecorded):
+        problems.append(
+            f"{location} was written by release 0.3.0 across a clock step, so some of its headers have wrong times. "
+            "That release may restore old data for a time near the step or after it. This one restores such a time "
+            "correctly or refuses it; every index is safe."
+        )
+    lines = problems or [
+        f"{location} is intact: {len(found.bases) + len(found.segments):,} files.",
+        *_range_lines([*map(_range_row, found.ranges())]),
+    ]
+    lines = [*lines, *(describe_step(step) for each in timelines for step in each.steps)]
+    sys.stdout.writelines(f"{line}\n" for line in lines)
+    return 1 if problems else 0
 
 
 def _damaged_files(found: Catalog) -> Iterator[str]:
-    """Read every file whole. One that a running archiver has deleted since the listing is no problem."""
+    """Read every file whole."""
     for path, head in (*((each.path, None) for each in found.bases), *found.segments):
         try:
             deque(base_rows(path) if head is None else read_entries(path, head), maxlen=0)
+        except MissingFileError:
+            pass  # a running archiver has deleted it since the listing
+        except UnavailableError:
+            raise
         except BackupError as error:
-            if path.exists():
-                yield str(error)
+            yield str(error)

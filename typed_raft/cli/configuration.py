@@ -239,7 +239,7 @@ def _converted(setting: Setting, text: str, action: argparse.Action) -> object:
         text = text.lower()
         if text not in action.choices:
             raise ClusterError(f"{text!r} is not one of {', '.join(action.choices)}")
-    elif action.metavar in {"DIR", "FILE"} and text != STANDARD_STREAM:
+    elif action.metavar in {"DIR", "FILE"} and text != STANDARD_STREAM and "://" not in text:
         text = str(setting.base / os.path.expanduser(text))  # noqa: PTH111  # Path's method raises for an unknown user
         try:
             os.fsencode(text)
@@ -253,7 +253,8 @@ def _converted(setting: Setting, text: str, action: argparse.Action) -> object:
         for each in filter(str.strip, text.split(",")):
             Address.parse(each)
     elif action.metavar in {"TIME", "MB"}:
-        text = re.sub(r"(?<=[0-9]) (?=[a-z])", "", text.lower())
+        may_be_months = action.metavar == "TIME" and text.endswith("M")  # the option's own parser refuses that
+        text = re.sub(r"(?<=[0-9]) (?=[a-zM])", "", text if may_be_months else text.lower())
     return action.type(text) if callable(action.type) else text
 
 

@@ -1,7 +1,8 @@
 """An archiver and one node's real storage, connected without sockets or threads, in virtual time."""
 
 import io
-from contextlib import contextmanager
+import os
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 from msgspec import UNSET
@@ -24,7 +25,8 @@ from storage import SqliteStorage
 from storage.rows import entry_from
 from typed_raft.archive import bases
 from typed_raft.archive.archiver import Archiver
-from typed_raft.archive.bases import ArchiveOptions
+from typed_raft.archive.local_store import LocalStore
+from typed_raft.archive.options import ArchiveOptions
 from typed_raft.archive.replay import recover_state
 from typed_raft.archive.source import Fetched
 from typed_raft.cli.client import Access
@@ -45,12 +47,22 @@ class Node:
         self.applied = AppliedState()
         self.states = {}
         self.now_ms, self.term = START_MS, 0
+        self.error_ms = 0
+        """The sum of the steps of its clock, `now_ms`."""
         self.ages_ms = []
         self.elect()
 
     @property
     def position(self) -> LogPosition:
         return LogPosition(index=self.applied.last_applied, term=self.applied.last_term)
+
+    @property
+    def true_s(self) -> float:
+        return (self.now_ms - self.error_ms) / 1000
+
+    def step_clock(self, seconds: float) -> None:
+        self.now_ms += round(1000 * seconds)
+        self.error_ms += round(1000 * seconds)
 
     def elect(self) -> None:
         self.term += 1
@@ -84,7 +96,7 @@ class Node:
     def fetch(self, after) -> Fetched:
         *parts, end = LogSender(self.storage.stored_log).reply(after, self.position)
         entries = [entry_from(row) for part in parts if isinstance(part, LogRows) for row in part.rows]
-        return Fetched(entries, end, self.now_ms, self.now_ms + 5)
+        return Fetched(entries, end, self.now_ms, self.now_ms)
 
     def report_age(self, age_ms: int) -> None:
         self.ages_ms.append(age_ms)
@@ -95,6 +107,33 @@ class Node:
         yield BackupReader(io.BytesIO(data), "The backup")
 
 
+class TimedDirectory(LocalStore):
+    """A directory whose files get their modification time from `clock`."""
+
+    def __init__(self, directory: Path, clock) -> None:
+        super().__init__(directory)
+        self._clock = clock
+
+    @contextmanager
+    def create(self, name, subject):
+        with super().create(name, subject) as write:
+            yield write
+        os.utime(self.directory / name, (self._clock(),) * 2)
+
+
+def connect(monkeypatch, node) -> None:
+    """Make base backups come from `node()`."""
+    monkeypatch.setattr(bases, "open_backup", lambda *arguments: node().open_backup(*arguments))
+    monkeypatch.setattr(bases, "NodeClient", lambda *_: io.BytesIO())
+    monkeypatch.setattr(bases, "cluster_time_ms", lambda *_: node().now_ms)
+
+
+def records_of(state) -> dict[str, str]:
+    with closing(state.records()):
+        records = {name.decode("latin-1"): content.decode("latin-1") for name, content in state.rows()}
+    return {name: content for name, content in records.items() if not name.startswith(TERM)}
+
+
 class Rig:
     """A node and its archive, which has a base backup."""
 
@@ -103,16 +142,24 @@ class Rig:
         self.archive = directory / "archive"
         self.archive.mkdir()
         self.log, self.warnings = [], []
+        self.wall_error_s = 0
+        """The error of the clock of the archiver's machine."""
         self.options = ArchiveOptions(
-            directory=self.archive, addresses=(Node.address,), access=Access(), keep_s=keep_s, base_every_s=base_every_s
+            store=TimedDirectory(self.archive, self.wall_clock),
+            addresses=(Node.address,),
+            access=Access(),
+            keep_s=keep_s,
+            base_every_s=base_every_s,
+            monotonic=lambda: self.node.true_s,
+            wall_clock=self.wall_clock,
         )
-        monkeypatch.setattr(bases, "open_backup", self.node.open_backup)
-        monkeypatch.setattr(bases, "NodeClient", lambda *_: io.BytesIO())
-        monkeypatch.setattr(bases, "cluster_time_ms", lambda *_: self.node.now_ms)
-        monkeypatch.setattr(bases, "PAUSE_FACTOR", 0)
+        connect(monkeypatch, lambda: self.node)
         self.restart()
         self.tick()
         self.tick()
+
+    def wall_clock(self) -> float:
+        return self.node.true_s + self.wall_error_s
 
     def restart(self) -> None:
         self.archiver = Archiver(self.options, self.log.append)
@@ -126,9 +173,7 @@ class Rig:
             self.archiver.bases.step()
 
     def state(self, target=None) -> dict[str, str]:
-        rows = recover_state(self.archive, target, self.warnings.append).rows()
-        records = {name.decode("latin-1"): content.decode("latin-1") for name, content in rows}
-        return {name: content for name, content in records.items() if not name.startswith(TERM)}
+        return records_of(recover_state(self.archive, target, self.warnings.append))
 
     def files(self, pattern: str = "*") -> list[Path]:
         return sorted(self.archive.glob(pattern))

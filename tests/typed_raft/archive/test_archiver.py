@@ -15,8 +15,7 @@ from server.net.errors import ClusterError
 from tests.typed_raft.archive.rig import Node
 from typed_raft.archive import archiver, bases
 from typed_raft.archive.archiver import WrongArchiveError
-from typed_raft.archive.catalog import Catalog
-from typed_raft.archive.files import segment_head
+from typed_raft.archive.catalog import open_catalog
 from typed_raft.archive.times import AtIndex, AtTime
 from typed_raft.command import main
 
@@ -59,7 +58,7 @@ def test_archiver_tries_another_node_before_it_records_a_gap(rig, tmp_path) -> N
     assert rig.archiver.step(rig.node) is None
     assert rig.archiver.step(other) is True
     other.storage.close()
-    assert (len(Catalog(rig.archive).ranges()), rig.state()) == (1, other.states[2])
+    assert (len(open_catalog(rig.archive).ranges()), rig.state()) == (1, other.states[2])
 
 
 def test_archive_age_counts_from_the_last_restorable_moment(rig) -> None:
@@ -92,9 +91,12 @@ def test_archiver_retries_a_full_disk_without_asking_the_cluster_again(rig, monk
         write(*arguments)
 
     monkeypatch.setattr(archiver, "write_segment", write_when_free)
-    monkeypatch.setattr(archiver, "INTERVAL_S", 0)
-    rig.tick()
-    assert (len(set(attempts)), rig.events().count("archive.write_failed")) == (1, 1)
+    fetch, fetches = rig.node.fetch, []
+    monkeypatch.setattr(rig.node, "fetch", lambda after: fetches.append(len(attempts)) or fetch(after))
+    for _ in range(4):
+        rig.tick()
+    assert (fetches, rig.events().count("archive.write_failed")) == ([0, 4], 1)
+    assert rig.node.ages_ms[-2] >= 3000
     assert rig.state() == rig.node.states[last]
 
 
@@ -103,7 +105,7 @@ def test_failed_base_backup_leaves_no_file_and_is_not_retried_at_once(rig, monke
         raise ClusterError("db1:7001 closed the connection.")
 
     monkeypatch.setattr(bases, "cluster_time_ms", fail)
-    monkeypatch.setattr(rig.archiver.bases, "_retry_s", 3600)
+    monkeypatch.setattr(rig.archiver.bases, "_retry_s", 7200)
     rig.tick(3600)
     rig.tick(3600)
     assert (len(rig.files("base-*")), rig.events().count("archive.base_failed")) == (1, 1)
@@ -124,7 +126,7 @@ def test_archiver_keeps_merged_segments_for_an_hour_and_never_changes_a_file(rig
     rig.restart()
     rig.tick(0)
     assert [path.name for path in before if path.exists()] == ["base-0000000001.backup"]
-    assert [flush.index for flush in segment_head(merged).flushes] == [5]
+    assert [flush.index for flush in open_catalog(rig.archive).segments[0].head.flushes] == [5]
     assert all(rig.state(AtIndex(index)) == state for index, state in rig.node.states.items())
 
 
@@ -139,9 +141,9 @@ def test_archive_pruning_keeps_the_whole_retention_period_restorable_and_any_cop
         copy.mkdir()
         for path in filter(lambda each: each.exists(), listed):  # a copy that listed the files 20 s earlier
             shutil.copy(path, copy)
-        assert Catalog(copy).problems == Catalog(rig.archive).problems == []
+        assert open_catalog(copy).problems == open_catalog(rig.archive).problems == []
         assert len(rig.files("base-*")) <= 6
-    (kept,) = Catalog(rig.archive).ranges()
+    (kept,) = open_catalog(rig.archive).ranges()
     assert rig.node.now_ms - 400_000 < kept.times[0] <= rig.node.now_ms - 100_000
     assert kept.segments[0].head.last >= kept.bases[0].number
     assert all(rig.state(AtIndex(index)) == rig.node.states[index] for index in range(kept.first_index, max(times) + 1))

@@ -61,7 +61,8 @@ def test_archiver_works_with_tls_an_acl_user_and_a_configuration_file(node, tmp_
         assert f"is in use by process {archiver.pid}, archiver" in capfd.readouterr().err
         client.execute_command("ACL SETUSER ann resetkeys")
         until(lambda: "user ann does not have access to all data" in archiver.output, "the archiver still reads")
-    assert json.loads(archiver.output.splitlines()[0])["event"] == "archive.following"
+    events = [json.loads(line)["event"] for line in archiver.output.splitlines()]
+    assert events[:2] == ["archive.retention", "archive.following"]
     assert archiver.directory.stat().st_mode & 0o777 == 0o700
     assert main(["export", str(archiver.directory), str(tmp_path / "keys.rdb")]) == 0
     assert "1 string" in capfd.readouterr().out

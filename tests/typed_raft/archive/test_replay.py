@@ -147,7 +147,7 @@ def test_restore_refuses_a_time_near_a_log_entry_without_a_timestamp(rig, capsys
     assert rig.state(AtIndex(before)) == node.states[before]
     assert rig.state(AtTime(node.now_ms)) == node.states[flush]
     assert main(["catalog", str(rig.archive)]) == 0
-    assert f"before {time_text(known_ms + 5105)}  {flush} " in capsys.readouterr().out
+    assert f"before {time_text(known_ms + 5100)}  {flush} " in capsys.readouterr().out
 
 
 def test_restore_refuses_archived_data_of_a_newer_release(rig, monkeypatch) -> None:

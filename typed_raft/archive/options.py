@@ -1,0 +1,22 @@
+"""What an archiver is given: its options, and the clocks of its machine."""
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from server.net.address import Address
+from typed_raft.archive.store import FileStore
+from typed_raft.cli.client import Access
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ArchiveOptions:
+    """The options of `typed-raft archive`. The clocks return seconds."""
+
+    store: FileStore
+    addresses: tuple[Address, ...]
+    access: Access
+    keep_s: int
+    base_every_s: int
+    monotonic: Callable[[], float] = time.monotonic
+    wall_clock: Callable[[], float] = time.time
