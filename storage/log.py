@@ -114,13 +114,9 @@ class Log:
             first = _drop(connection, durable.first_index, first, max(_DROPPED_PAGES, 2 * new))
         return first, sum(len(write or "") for _, _, write, _ in rows)
 
-    def first_needed(self, durable: State) -> LogIndex:
-        """Return the index before which stored entries are both compacted and covered by the durable snapshot."""
-        return min(self._first, LogIndex(durable.snapshot_index + 1))
-
-    def drop_stored(self, connection: sqlite3.Connection, durable: State) -> LogIndex:
-        """Delete some of the stored entries before `first_needed`, and return the database's new first index."""
-        return _drop(connection, durable.first_index, self.first_needed(durable), _DROPPED_PAGES)
+    def drop_stored(self, connection: sqlite3.Connection, durable: State, first: LogIndex) -> LogIndex:
+        """Delete some of the stored entries before `first`, and return the database's new first index."""
+        return _drop(connection, durable.first_index, first, _DROPPED_PAGES)
 
     def committed(self) -> None:
         """Clear the buffer after the transaction has committed."""

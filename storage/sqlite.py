@@ -1,8 +1,11 @@
 """The Storage port on SQLite. Synced data survives a crash or a power failure."""
 
+import sqlite3
 import threading
 from collections.abc import Collection, Iterator
+from contextlib import contextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Final, Self
 
@@ -20,6 +23,7 @@ from storage.load import load_durable_state
 from storage.log import Log
 from storage.migrate_records import migrate_records_table
 from storage.opening import Connect, OpenDirectory, connect_for_writing, open_directory
+from storage.retention import Retention
 from storage.row_reader import RowReader
 from storage.rows import State
 from storage.schema import VERSION
@@ -47,6 +51,7 @@ class SqliteStorage:
         self._transactions: Final = Transactions(place)
         migrate_records_table(place, self._transactions)
         self._stored: Final = RowReader(place.connection, place.directory)
+        self.retention: Final = Retention(place.connection, place.directory)
         self._log: Final = Log(self._stored, place.state, place.term_runs)
         self._staging: Final = Staging(place.connection)
         self._snapshot: Final = Snapshot(self._stored, place.state, self._staging)
@@ -58,6 +63,7 @@ class SqliteStorage:
         self.stored_log: Final = StoredLog(place.connection, self._lock, lambda: self._transactions.durable)
         self._is_dirty = False
         self._has_staged = False
+        self._hides_compacted = False
         self._entries_committed = 0
         self._snapshot_delay = 0
         """Number of transactions left before deferred snapshot changes are retried."""
@@ -108,6 +114,17 @@ class SqliteStorage:
         """Number of log entries that this process has made durable."""
         return self._entries_committed
 
+    def begin_retention(self, *, hides_compacted: bool) -> None:
+        """Prepare for the entries that `retention` holds since an earlier run. Call it before `restored`.
+
+        With `hides_compacted`, the log that Raft sees begins after the snapshot. Raises StorageError.
+        """
+        with self._measuring():
+            self.retention.measure(self._transactions.durable)
+        self._hides_compacted = hides_compacted
+        if hides_compacted:
+            self._log.drop(LogIndex(self._snapshot.index + 1))
+
     def restored(self, chunk: int = 1000, *, whole_log: bool = True) -> Iterator[RestoredChunk | Restored]:
         """Yield the durable state, verified, in parts of at most `chunk` records or entries. Raises DamageError.
 
@@ -117,6 +134,7 @@ class SqliteStorage:
         state, preloaded, self._preloaded = self._transactions.durable, self._preloaded, None
         if state.snapshot_index != self._place.state.snapshot_index:
             preloaded = None
+        whole_log &= not self._hides_compacted
         return load_durable_state(
             self._stored, state, self._identity.disk, chunk, whole_log=whole_log, preloaded=preloaded
         )
@@ -257,6 +275,7 @@ class SqliteStorage:
             try:
                 transactions.commit(self._drop_compacted, shrinks=True)
             except DiskFullError:
+                self.retention.release_all()
                 return False
             if not (self._can_drop or transactions.can_shrink()):
                 transactions.checkpoint()  # only this truncates the file
@@ -264,11 +283,29 @@ class SqliteStorage:
 
     @property
     def _can_drop(self) -> bool:
-        return self._transactions.durable.first_index < self._log.first_needed(self._transactions.durable)
+        return self._transactions.durable.first_index < self._first_needed()
+
+    def _first_needed(self) -> LogIndex:
+        """Return the index before which stored entries are compacted, not retained, and in the durable snapshot."""
+        return min(self._first_kept(), LogIndex(self._transactions.durable.snapshot_index + 1))
+
+    def _first_kept(self) -> LogIndex:
+        """Return the first index of the log, or an earlier one that is retained. Raises StorageError."""
+        if self._snapshot.is_replaced:
+            return self._log.first
+        with self._measuring():
+            return self.retention.first_kept(self._log.first, self._transactions.durable)
+
+    @contextmanager
+    def _measuring(self) -> Iterator[None]:
+        try:
+            yield
+        except (sqlite3.Error, OSError) as error:
+            raise StorageError(f"the log in {self._place.directory} cannot be measured: {error}") from error
 
     def _drop_compacted(self) -> tuple[State, int]:
         durable = self._transactions.durable
-        first = self._log.drop_stored(self._connection, durable)
+        first = self._log.drop_stored(self._connection, durable, self._first_needed())
         return replace(durable, first_index=first, transactions=durable.transactions + 1), 0
 
     def close(self) -> None:
@@ -281,6 +318,7 @@ class SqliteStorage:
             try:
                 self._commit_all()
             except DiskFullError:
+                self.retention.release_all()
                 if not self._snapshot_can_wait or not is_out_of_space(self._place.directory):
                     raise
                 self._snapshot_delay = SNAPSHOT_RETRY_TRANSACTIONS
@@ -297,9 +335,10 @@ class SqliteStorage:
 
     def _commit_all(self) -> None:
         transactions = self._transactions
-        shrinks = self._log.first > transactions.durable.first_index
+        first = self._first_kept()
+        shrinks = first > transactions.durable.first_index
         removes = shrinks or self._log.is_truncated(transactions.durable) or self._snapshot.has_changed
-        transactions.commit(self._write, shrinks=shrinks, removes=removes)
+        transactions.commit(partial(self._write, first), shrinks=shrinks, removes=removes)
         self._log_is_durable()
         self._snapshot.committed(RecordsChecksum(transactions.durable.records, transactions.durable.records_checksum))
         self._snapshot_delay = 0
@@ -324,9 +363,9 @@ class SqliteStorage:
         )
         return state, written
 
-    def _write(self) -> tuple[State, int]:
+    def _write(self, first_kept: LogIndex) -> tuple[State, int]:
         """Write the log, snapshot and identity. Return the new state row and the approximate bytes written."""
-        first, written = self._log.write(self._connection, self._transactions.durable, self._log.first)
+        first, written = self._log.write(self._connection, self._transactions.durable, first_kept)
         total, written_of_snapshot = self._snapshot.write(self._connection)
         self._write_identity()
         return self._state(first, total), written + written_of_snapshot

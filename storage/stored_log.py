@@ -31,6 +31,11 @@ class StoredLog:
         self._lock: Final = lock
         self._durable: Final = durable
 
+    @property
+    def first_index(self) -> LogIndex:
+        """The index of the first stored entry."""
+        return self._durable().first_index
+
     def term_at(self, index: LogIndex) -> Term | None:
         """Return the term of a stored or compacted entry; None if the log ends before it."""
         with self._reading() as state:

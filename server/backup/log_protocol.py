@@ -1,7 +1,7 @@
 """The protocol by which the archiver reads the committed log, after a `BackupRequest` with `log`.
 
 Each message is a frame of MessagePack. The archiver sends a `LogRequest`, and the node replies with any number of
-`LogRows` and one `LogEnd`. The node keeps nothing for an archiver, so a slow one cannot hold back log compaction.
+`LogRows` and one `LogEnd`. An `ArchiveAge` tells the cluster which entries it need no longer keep (`archivers.py`).
 """
 
 import socket
@@ -14,7 +14,10 @@ from server.net.errors import ClusterError
 from server.net.streams import LENGTH_BYTES, SLICE_BYTES, frame
 from storage.rows import EntryRow
 
-REQUEST_BYTES_MAX: Final = 1024
+REQUEST_BYTES_MAX: Final = 4096
+LOCATION_BYTES_MAX: Final = 500
+"""Maximum length of a location. With it, a request stays within the 1,024 bytes that release 0.3.0 accepts."""
+
 REPLY_BYTES_MAX: Final = 2**30
 
 T = TypeVar("T")
@@ -35,10 +38,53 @@ class LogRequest(msgspec.Struct, frozen=True, kw_only=True, tag="log"):
     after: Position | None
 
 
+class Stored(msgspec.Struct, frozen=True, kw_only=True):
+    """The last entry that is durable in the archive `id`. `location` is its path or URL, for people."""
+
+    id: Annotated[str, msgspec.Meta(min_length=1, max_length=64)]
+    location: Annotated[str, msgspec.Meta(max_length=LOCATION_BYTES_MAX)]
+    index: Count
+
+
+class KnownArchiver(Stored, frozen=True, kw_only=True):
+    """A cluster's record of an archiver. `revision` counts its returns after it was forgotten."""
+
+    revision: Count = 0
+    is_forgotten: bool = False
+
+
+class ArchiverTable(msgspec.Struct, frozen=True, kw_only=True):
+    """The records of all archivers. `age_resets` counts the commands to forget, each of which voids the known age."""
+
+    archivers: tuple[KnownArchiver, ...] = ()
+    age_resets: Count = 0
+
+    @property
+    def known(self) -> tuple[KnownArchiver, ...]:
+        """The archivers that are not forgotten."""
+        return tuple(each for each in self.archivers if not each.is_forgotten)
+
+
+class ArchiverRequest(msgspec.Struct, frozen=True, kw_only=True, tag="archivers"):
+    """Request for an `ArchiverList`, after forgetting the archive's age and the archivers with the IDs `forget`."""
+
+    forget: tuple[str, ...] | None = None
+
+
+class ArchiverList(msgspec.Struct, frozen=True, kw_only=True, tag="archivers"):
+    """The known archivers, and the first stored and the last applied entry of the node."""
+
+    archivers: tuple[KnownArchiver, ...]
+    first_index: Count
+    last_index: Count
+
+
 class ArchiveAge(msgspec.Struct, frozen=True, kw_only=True, tag="age"):
     """Notice that the archive has all writes up to `age_ms` milliseconds ago. It has no reply."""
 
     age_ms: Count
+    stored: Stored | None = None
+    """None from an archiver of release 0.3.0, for which no entries are kept."""
 
 
 class LogRows(msgspec.Struct, frozen=True, kw_only=True, tag="rows"):
@@ -65,7 +111,7 @@ class LogRefusal(msgspec.Struct, frozen=True, kw_only=True, tag="refusal"):
 
 
 Request: TypeAlias = LogRequest | ArchiveAge
-Reply: TypeAlias = LogRows | LogEnd | LogRefusal
+Reply: TypeAlias = LogRows | LogEnd | LogRefusal | ArchiverList
 
 _requests: Final[msgspec.msgpack.Decoder[Request]] = msgspec.msgpack.Decoder(Request)
 _replies: Final[msgspec.msgpack.Decoder[Reply]] = msgspec.msgpack.Decoder(Reply)

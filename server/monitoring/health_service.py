@@ -16,6 +16,7 @@ from kvstore.keyspace.memory_limit import limit_of
 from kvstore.keyspace.records import DATABASES
 from messages.ids import Instant, NodeId
 from messages.members import Configuration, Member
+from server.backup.archivers import Archivers
 from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, ClusterView, Observed, assess
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.health import NodeChecker, NodeHealth, NodeSample
@@ -69,6 +70,8 @@ class HealthService:
         """Returns the digests of this node's replicated classes."""
         self.archived_at: Callable[[], Instant | None] = lambda: None
         """Returns the instant up to which an archiver has told this node that it has all writes."""
+        self.archivers: Archivers | None = None
+        self._age_resets = 0
         self._heard_archived_at: float | None = None
         """The latest such instant of any member. It is not passed on, since each hop would make it later."""
         self._is_stopping = False
@@ -151,6 +154,16 @@ class HealthService:
         if node in self._reports:
             self.history.count(self._reports[node], self._contact_at[node], report, at)
         self._reports[node], self._contact_at[node] = report, at
+        self._store_archive(report, at)
+
+    def _store_archive(self, report: NodeReport, at: Instant) -> None:
+        """Merge a report's archivers and its archive's age, unless that age was forgotten since."""
+        if self.archivers is not None and report.archivers is not None:
+            self.archivers.merge(report.archivers)
+            if (resets := self.archivers.table.age_resets) != self._age_resets:
+                self._age_resets, self._heard_archived_at = resets, None
+            if report.archivers.age_resets < resets:
+                return
         if report.archive_age_s is not None:
             archived_at = at - report.archive_age_s
             self._heard_archived_at = max(archived_at, self._heard_archived_at or archived_at)
@@ -191,6 +204,7 @@ class HealthService:
     def _own_report(self, sample: NodeSample) -> NodeReport:
         sources, health = self._sources, self._checker.check(sample)
         keyspace, counts = sources.serving.store.records.keyspace, sources.serving.gateway.stats.counts()
+        archivers = None if self.archivers is None else self.archivers.table  # before the age, which it may void
         validity, archived_at = sources.certificate(), self.archived_at()
         return NodeReport(
             node=self._me.node,
@@ -203,6 +217,7 @@ class HealthService:
             lag=health.lag,
             lags=dict(sample.raft.lags),
             archive_age_s=None if archived_at is None else max(0, math.ceil(sample.at - archived_at)),
+            archivers=archivers,
             classes=dict(self.classes()),
             usage=Usage(
                 keys=sum(keyspace.database(db).count for db in range(DATABASES)),

@@ -9,6 +9,7 @@ from typing import Annotated, Final, TypeAlias
 import msgspec
 
 from messages.ids import WireNodeId
+from server.backup.log_protocol import ArchiverTable
 
 RAFT: Final = "raft"
 """The section of INFO that `typed-raft status` reads."""
@@ -74,6 +75,8 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     """On the leader, the number of its entries that each peer has not acknowledged."""
     archive_age_s: Count | None = None
     """The archive's age in seconds, from an archiver's own reports to this node; None if there was none."""
+    archivers: ArchiverTable | None = None
+    """The archivers for which the node keeps its log; None from release 0.3.0."""
     classes: dict[str, str] = {}
     """The digest of the code of each class in `--objects`, by class name."""
     usage: Usage = Usage()

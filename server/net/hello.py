@@ -141,6 +141,8 @@ class BackupReady(msgspec.Struct, frozen=True, kw_only=True, tag="ready"):
 
     node: str = ""
     """The node's ID, if it accepts a request with `log`. Release 0.2.0 ignores that field, and omits this one."""
+    knows_archivers: bool = False
+    """True if the node keeps its log for archivers, and accepts an `ArchiverRequest`."""
 
 
 class MemberInfo(msgspec.Struct, frozen=True, kw_only=True):

@@ -8,7 +8,16 @@ from typing import Final, NamedTuple
 
 from messages.entry import Entry
 from server.backup import log_protocol
-from server.backup.log_protocol import ArchiveAge, LogEnd, LogRefusal, LogRequest, LogRows, Position
+from server.backup.log_protocol import (
+    LOCATION_BYTES_MAX,
+    ArchiveAge,
+    LogEnd,
+    LogRefusal,
+    LogRequest,
+    LogRows,
+    Position,
+    Stored,
+)
 from server.net.address import Address
 from server.net.errors import ClusterError
 from storage.rows import entry_from
@@ -77,14 +86,18 @@ class LogSource:
                     if entry is None or after is None or row[0] != after.index + len(entries) + 1:
                         raise ClusterError(f"{self.address} sent a damaged entry {row[0]}.")
                     entries.append(entry)
-        if isinstance(reply, LogRefusal):
-            raise ClusterError(f"{self.address} refused to send its log: {reply.reason}.")
+        if not isinstance(reply, LogEnd):
+            reason = reply.reason if isinstance(reply, LogRefusal) else "unexpected reply"
+            raise ClusterError(f"{self.address} refused to send its log: {reason}.")
         return Fetched(entries, reply, asked_ms, asked_ms + 1 + math.ceil(1000 * (time.monotonic() - began)))
 
-    def report_age(self, age_ms: int) -> None:
-        """Tell the node how far the archive is behind, for the cluster's health."""
+    def report_age(self, age_ms: int, stored: Stored | None = None) -> None:
+        """Tell the cluster how far the archive is behind, for its health, and after which entry to keep its log."""
+        if stored is not None:
+            location = stored.location.encode(errors="replace")[-LOCATION_BYTES_MAX:].decode(errors="ignore")
+            stored = Stored(id=stored.id, location=location, index=stored.index)
         with self._naming_errors():
-            log_protocol.send(self._stream, ArchiveAge(age_ms=max(0, age_ms)))
+            log_protocol.send(self._stream, ArchiveAge(age_ms=max(0, age_ms), stored=stored))
 
     @contextmanager
     def _naming_errors(self) -> Iterator[None]:

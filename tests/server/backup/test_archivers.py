@@ -1,0 +1,125 @@
+"""The table of known archivers: it converges on all nodes, survives restarts, and can forget."""
+
+import random
+from collections import deque
+
+import pytest
+
+from server.backup.archivers import FILE, KNOWN_MAX, Archivers
+from server.backup.log_protocol import Stored
+from server.net.errors import ClusterError
+from storage.retention import Release
+from tests.sizes import sized
+
+
+class Node:
+    """One node's table. It also stands in for the storage's `Retention`."""
+
+    def __init__(self, directory, bytes_max=10**6) -> None:
+        directory.mkdir(exist_ok=True)
+        self.directory, self.bytes_max, self.log, self.releases = directory, bytes_max, [], deque()
+        self.restart()
+
+    def restart(self, cluster="c") -> None:
+        self.archivers = Archivers(self.directory, cluster, self, self.bytes_max, self.log.append)
+
+    def hold(self, firsts, _bytes_max) -> None:
+        self.held = sorted(firsts)
+
+    def report(self, index, name="a") -> None:
+        self.archivers.report(Stored(id=name, location=f"/backups/{name}", index=index))
+        self.archivers.step()
+
+    def hear(self, other) -> None:
+        self.archivers.merge(other.archivers.table)
+        self.archivers.step()
+
+    def events(self) -> list[str]:
+        return [each.event for each in self.log]
+
+
+@pytest.fixture
+def nodes(tmp_path):
+    return [Node(tmp_path / name) for name in "123"]
+
+
+def test_node_holds_entries_for_an_archiver_that_reports_to_another_also_after_a_restart(nodes) -> None:
+    nodes[0].report(7)
+    nodes[1].hear(nodes[0])
+    nodes[2].hear(nodes[1])
+    nodes[2].held = None
+    nodes[2].restart()
+    assert [node.held for node in nodes] == [[8]] * 3
+
+
+def test_node_that_was_down_does_not_bring_back_a_forgotten_archiver(nodes) -> None:
+    first, down, _ = nodes
+    first.report(7)
+    down.hear(first)
+    down.report(9)
+    first.archivers.forget(["a"])
+    first.restart()
+    first.hear(down)
+    down.hear(first)
+    assert first.held == down.held == []
+    assert down.events() == ["archiver.known", "archiver.forgotten"]
+
+
+def test_forgotten_archiver_that_reports_is_known_again(nodes) -> None:
+    nodes[0].report(7)
+    nodes[0].archivers.forget(["a"])
+    nodes[1].hear(nodes[0])
+    nodes[1].report(7)
+    nodes[0].hear(nodes[1])
+    assert nodes[0].held == [8]
+
+
+@pytest.mark.parametrize("seed", range(sized(25)))
+def test_tables_converge_and_stay_bounded(nodes, seed) -> None:
+    chance = random.Random(seed)
+    for index in range(100):
+        node, name = chance.choice(nodes), str(chance.randrange(3 if seed % 2 else 60))
+        action = chance.randrange(5)
+        if action < 2:
+            node.archivers.report(Stored(id=name, location="", index=index))
+        elif action == 2:
+            node.archivers.forget([name])
+        else:
+            node.archivers.merge(chance.choice(nodes).archivers.table)
+    for node, other in [(node, other) for node in nodes for other in nodes] * 3:
+        node.archivers.merge(other.archivers.table)
+    assert nodes[0].archivers.table == nodes[1].archivers.table == nodes[2].archivers.table
+    assert len(nodes[0].archivers.table.known) <= KNOWN_MAX
+
+
+def test_dropped_entries_are_logged_once_with_the_remedy(nodes) -> None:
+    for index in 7, 8:
+        nodes[0].report(index)
+        nodes[0].releases.append(Release(index + 1, "limit"))
+        nodes[0].archivers.step()
+    assert nodes[0].events() == ["archiver.known", "archiver.log_dropped"]
+    assert all(text in nodes[0].log[-1] for text in ("/backups/a", "--archive-log", "--forget a"))
+
+
+def test_damaged_or_foreign_file_does_not_stop_the_node(nodes) -> None:
+    nodes[0].report(7)
+    nodes[0].restart(cluster="another")
+    assert nodes[0].held == []
+    (nodes[0].directory / FILE).write_bytes(b"\xff{")
+    nodes[0].restart()
+    assert nodes[0].events()[-1] == "archiver.file_failed"
+
+
+def test_unwritable_file_fails_the_command_to_forget_but_not_the_retention(nodes) -> None:
+    (nodes[0].directory / FILE).mkdir()
+    nodes[0].report(7)
+    assert nodes[0].held == [8]
+    with pytest.raises(ClusterError, match="cannot write"):
+        nodes[0].archivers.forget(["a"])
+
+
+def test_node_with_a_bound_of_zero_holds_nothing_but_passes_the_table_on(nodes, tmp_path) -> None:
+    node = Node(tmp_path / "none", bytes_max=0)
+    node.report(7)
+    nodes[0].hear(node)
+    assert (node.held, nodes[0].held) == ([], [8])
