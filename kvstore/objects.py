@@ -18,6 +18,9 @@ MAP_SEPARATOR: Final = "/"
 PLAIN_FIELDS: Final = ""
 """The `field` of a read or write that refers to the hash of the plain fields."""
 
+KEYS_METHOD: Final = "__keys__"
+"""The query that returns the suffixes of all keys that an object of a class can have, for `typed-raft import`."""
+
 RAISED: Final = "RAISED"
 NO_METHOD: Final = "NOMETHOD"
 ABORTED: Final = "ABORTED"

@@ -9,14 +9,15 @@ from contextlib import closing, contextmanager
 from typing import Final
 
 from kvstore.execution.conversion import value_of
-from kvstore.execution.glob import matcher
 from kvstore.keyspace import records
 from kvstore.keyspace.records import DATABASES, FIELD_EXPIRIES, HASH, STRING
+from kvstore.objects import KEY_PREFIX
 from kvstore.rdb.model import Key, Library, Value
 from kvstore.rdb.packed import AMBIGUOUS_LENGTHS
 from kvstore.rdb.primitives import VERSION
 from kvstore.rdb.writer import FIELD_TTL_VERSION
 from server.backup.format import Row
+from server.backup.selection import Selection
 from server.backup.sorted_records import SortedRecords
 
 
@@ -28,18 +29,23 @@ class Export:
         self._generations: Final = {int(db): int(number) for db, number in self._under(records.GENERATION)}
         self.counts: Final[Counter[str]] = Counter()
         """The number of keys of each type, and of libraries, that `contents` has yielded."""
+        self.position = 0
+        """The number of keys and libraries that the latest `contents` has passed, selected or not."""
         self.has_ambiguous_streams = False
         """True if `contents` has yielded a stream that old and new servers encode differently."""
 
     def contents(self, pattern: str | None = None) -> Iterator[Key | Library]:
-        """Yield the libraries, then the keys, ordered by database and name; or only the keys that match a glob."""
-        matches = matcher("*" if pattern is None else pattern)
+        """Yield the libraries, then the keys, ordered by database and name; or only the keys that a glob selects."""
+        selection = None if pattern is None else Selection(pattern, self._object_keys())
+        self.position = 0
         for _, content in self._under(records.LIBRARY) if pattern is None else ():
             self.counts["library"] += 1
+            self.position += 1
             yield Library(content)
         for db in range(DATABASES):
             for name, content in self._under(records.prefix(db, self._generations.get(db, 0))):
-                if not matches(name):
+                self.position += 1
+                if selection is not None and not selection.has(db, name):
                     continue
                 value = self._value(db, content)
                 self.counts[value.type] += 1
@@ -63,6 +69,11 @@ class Export:
             ):
                 return FIELD_TTL_VERSION
         return VERSION
+
+    def _object_keys(self) -> Iterator[tuple[int, str]]:
+        for db in range(DATABASES):
+            for rest, _ in self._under(records.prefix(db, self._generations.get(db, 0)) + KEY_PREFIX):
+                yield db, KEY_PREFIX + rest
 
     def _value(self, db: int, content: str) -> Value:
         code, data = content[0], content[records.data_start(content) :]

@@ -25,6 +25,11 @@ def describe_key(db: int, name: str) -> str:
     return f"key {quoted(name)}{f' in database {db}' if db else ''}"
 
 
+def describe_object(db: int, key: str) -> str:
+    """Name a replicated object in a message, by its key."""
+    return "object" + describe_key(db, key).removeprefix("key")
+
+
 def _escaped(character: str) -> str:
     if character in '"\\\n\r\t':
         return json.dumps(character)[1:-1]

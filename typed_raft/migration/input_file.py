@@ -10,13 +10,14 @@ from kvstore.rdb.model import Key, Library
 from kvstore.rdb.primitives import Source
 from kvstore.rdb.reader import read_auxiliary_fields, read_file
 from server.backup.format import MAGIC
+from server.backup.selection import Selection
 from typed_raft.migration.errors import InputError
 from typed_raft.migration.jsonl import LineReader
 
 _USE_REDIS: Final = "let Redis load it, and import the running server or the RDB file that SAVE writes"
 
 _OTHER_FORMATS: Final = {
-    MAGIC: "a backup; use 'typed-raft restore'",
+    MAGIC: "a backup, which cannot be imported from a pipe; give its path, or use 'typed-raft restore'",
     b"\x1f\x8b": "compressed; unpack it first, or pipe it through 'gunzip -c' and give - as the source",
     b"PK\x03\x04": "a ZIP archive; unpack it first",
     b"*": f"an append-only file; {_USE_REDIS}",
@@ -50,8 +51,17 @@ class InputFile:
         """The number of bytes that the current pass has read."""
         return self._file.tell()
 
-    def contents(self) -> Iterator[Key | Library]:
-        """Start a pass over the keys and libraries. Reading them, or their values, may raise RdbError or InputError."""
+    def contents(self, pattern: str | None = None) -> Iterator[Key | Library]:
+        """Start a pass over the keys and libraries, or over the keys that a glob selects.
+
+        Reading them, or their values, may raise RdbError or InputError.
+        """
+        if pattern is None:
+            return self._all()
+        selection = Selection(pattern, ((each.db, each.name) for each in self._all() if isinstance(each, Key)))
+        return (each for each in self._all() if isinstance(each, Key) and selection.has(each.db, each.name))
+
+    def _all(self) -> Iterator[Key | Library]:
         self._file.seek(0)
         if self._is_rdb:
             self._check_complete()

@@ -33,7 +33,7 @@ def write_batch(target: Target, batch: Batch, *, replaces: bool) -> None:
     if plain and target.ask(db, [_set_all(plain, replaces=replaces)])[0] in (1, "OK"):
         keys = [key for key in keys if not _is_plain(key)]
     taken = []
-    for key, reply in zip(keys, target.ask(db, [_set(key, replaces=replaces) for key in keys]), strict=True):
+    for key, reply in zip(keys, target.ask(db, [set_command(key, replaces=replaces) for key in keys]), strict=True):
         if reply is None or (isinstance(reply, ReplyError) and str(reply).startswith("BUSYKEY")):
             taken.append(key)
         elif reply != "OK":
@@ -45,9 +45,9 @@ def write_batch(target: Target, batch: Batch, *, replaces: bool) -> None:
 def check_permissions(target: Target, part: Batch | LargeKey, *, replaces: bool) -> None:
     """Raise RefusedError unless the user may write these keys. The commands are queued in MULTI, and discarded."""
     if isinstance(part, Batch):
-        db, named = part.db, [(key, _set(key, replaces=replaces)) for key in part.keys]
+        db, named = part.db, [(key, set_command(key, replaces=replaces)) for key in part.keys]
     else:
-        db, named = part.key.db, [(part.key, command) for command in _Staging(target, part.key).samples(replaces)]
+        db, named = part.key.db, [(part.key, command) for command in Staging(target, part.key).samples(replaces)]
 
     def attempt() -> list[object]:
         check_replies(target.ask_once([("MULTI",)]), "the check of permissions")
@@ -62,33 +62,16 @@ def check_permissions(target: Target, part: Batch | LargeKey, *, replaces: bool)
 
 def write_large(target: Target, large: LargeKey, *, replaces: bool) -> None:
     """Write a large key under its staging name, then rename it."""
-    staging = _Staging(target, large.key)
+    staging = Staging(target, large.key)
     try:
-        if large.key.value.stream is None:
-            staging.begin(None)
-            staging.add_all(large.chunks)
-        else:
-            _stage_stream(staging, large.chunks, large.key.value.stream)
+        staging.build(large.chunks)
         staging.finish(replaces=replaces)
     except (RefusedError, KeyboardInterrupt):
         staging.abandon()
         raise
 
 
-def _stage_stream(staging: "_Staging", chunks: Iterable[list[Item]], state: StreamState) -> None:
-    """Write the groups first, as only RESTORE can. The input has them last, so the entries wait in a file."""
-    with tempfile.TemporaryFile() as file:
-        file.writelines(msgspec.json.encode(chunk) + b"\n" for chunk in chunks)
-        file.seek(0)
-        staging.begin(Value("stream", [], StreamState(groups=state.groups)))
-        staging.add_all(map(_CHUNK.decode, file))
-    deleted = min(state.max_deleted_id, state.last_id, key=split_id)
-    staging.run(
-        [("XSETID", staging.name, state.last_id, "ENTRIESADDED", str(state.entries_added), "MAXDELETEDID", deleted)]
-    )
-
-
-class _Staging:
+class Staging:
     """The temporary key in which a large value is built.
 
     Every step is a transaction that watches this key, so a request that was given up cannot take effect later.
@@ -108,12 +91,39 @@ class _Staging:
         """Return commands that need the same permissions as writing the key."""
         return [("DEL", self.name), self._size_command, *self._add([("0", "0", "0")]), *self._rename(replaces)]
 
-    def begin(self, value: Value | None) -> None:
+    def build(self, chunks: Iterable[list[Item]]) -> None:
+        """Write the value, and check its size."""
+        if self._key.value.stream is None:
+            self._begin(None)
+            self._add_all(chunks)
+        else:
+            self._build_stream(chunks, self._key.value.stream)
+        if (size := self._target.ask(self._key.db, [self._size_command])[0]) not in self._sizes:
+            raise RefusedError(
+                f"The {describe_key(self._key.db, self._key.name)} got {size} of its {self._count} members: the source "
+                "has duplicates, or another client has interfered."
+            )
+
+    @property
+    def _sizes(self) -> range:
+        return range(self._count - self._expiring, self._count + 1)
+
+    def _build_stream(self, chunks: Iterable[list[Item]], state: StreamState) -> None:
+        """Write the groups first, as only RESTORE can. The input has them last, so the entries wait in a file."""
+        with tempfile.TemporaryFile() as file:
+            file.writelines(msgspec.json.encode(chunk) + b"\n" for chunk in chunks)
+            file.seek(0)
+            self._begin(Value("stream", [], StreamState(groups=state.groups)))
+            self._add_all(map(_CHUNK.decode, file))
+        added, deleted = str(state.entries_added), min(state.max_deleted_id, state.last_id, key=split_id)
+        self.run([("XSETID", self.name, state.last_id, "ENTRIESADDED", added, "MAXDELETEDID", deleted)])
+
+    def _begin(self, value: Value | None) -> None:
         """Remove what an earlier import has left, and start with `value` if one is given."""
         start = [] if value is None else [("RESTORE", self.name, "0", encode_payload(value, FIELD_TTL_VERSION))]
         self.run([("DEL", self.name), *start])
 
-    def add_all(self, chunks: Iterable[list[Item]]) -> None:
+    def _add_all(self, chunks: Iterable[list[Item]]) -> None:
         """Add each chunk once, even if the outcome of a request is unknown."""
         for chunk in chunks:
             is_appended = self._type in {"list", "stream"}
@@ -122,20 +132,14 @@ class _Staging:
             self._expiring += sum(len(item) == 3 for item in chunk) if self._type == "hash" else 0
 
     def finish(self, *, replaces: bool) -> None:
-        """Check the size of the value, and give it its name and its expiry time."""
+        """Give the value its name and its expiry time."""
         db, name = self._key.db, self._key.name
-        sizes = range(self._count - self._expiring, self._count + 1)
-        if (size := self._target.ask(db, [self._size_command])[0]) not in sizes:
-            raise RefusedError(
-                f"The {describe_key(db, name)} got {size} of its {self._count} members: the source has duplicates, or "
-                "another client has interfered."
-            )
         replies = self.run(self._rename(replaces), checks=False)
         if replies[-1] == 0:
             raise _conflict(self._key)
         # The staging key is missing if an earlier attempt has renamed it, or if it has expired.
         is_expired = self._key.expires_at_ms is not None and self._key.expires_at_ms <= self._target.now_ms() + 1000
-        if not is_expired and self._target.ask(db, [(self._size_command[0], name)])[0] not in sizes:
+        if not is_expired and self._target.ask(db, [(self._size_command[0], name)])[0] not in self._sizes:
             check_replies(replies, describe_key(db, name))
 
     def abandon(self) -> None:
@@ -193,7 +197,8 @@ def _set_all(keys: list[Key], *, replaces: bool) -> Command:
     return words
 
 
-def _set(key: Key, *, replaces: bool) -> Command:
+def set_command(key: Key, *, replaces: bool) -> Command:
+    """Return the command that writes a small key."""
     if key.value.type == "string":
         ((data,),) = key.value.items
         expiry = () if key.expires_at_ms is None else ("PXAT", str(key.expires_at_ms))

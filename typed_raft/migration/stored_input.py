@@ -1,0 +1,25 @@
+"""The input of an import from an archive or a backup."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from kvstore.rdb.model import Key, Library
+from server.backup.export import Export
+
+
+class StoredInput:
+    """Offers what `InputFile` does, but `size` and `position` count keys. `name` is for messages."""
+
+    def __init__(self, export: Export, name: str) -> None:
+        self._export: Final = export
+        self.name: Final = name
+        self.size: Final = export.count()
+
+    @property
+    def position(self) -> int:
+        """The number of keys and libraries that the current pass has read."""
+        return self._export.position
+
+    def contents(self, pattern: str | None = None) -> Iterator[Key | Library]:
+        """Start a pass over the keys and libraries, or over the keys that a glob selects."""
+        return self._export.contents(pattern)
