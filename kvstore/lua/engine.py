@@ -165,11 +165,13 @@ class Engine:
             reply, stopped, steps = self._run(
                 digest, function, table(tuple(keys)), table(tuple(arguments)), protocol, seed, full_memory, *limits
             )
-        except BaseException:
+        except BaseException as error:
             self._unbind()
-            self._finish()
+            reply, (stopped, steps) = None, self._finish()
             self._reset()
-            raise
+            if not isinstance(error, MemoryError):
+                raise
+            stopped = stopped or "memory"  # the script left too little for the code that runs it
         finally:
             self._execute_command, self._arguments = _no_script_running, ()
             self._unbind()

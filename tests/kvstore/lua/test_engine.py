@@ -345,3 +345,14 @@ def test_script_that_runs_out_of_memory_while_compiling_is_not_a_syntax_error() 
     script, chunk = "return loadstring(ARGV[1])()", "local a " + "a={} " * 190_000 + "return 1"
     assert run(script, chunk).stopped == "memory"
     assert run(script, chunk, full_memory=True).reply == ":1\r\n"
+
+
+@pytest.mark.parametrize("ending", ["local s = string.rep('x', 3e6)", "error(out)", "return out"])
+def test_script_that_ends_at_any_distance_from_its_memory_limit_gets_a_result(ending, monkeypatch) -> None:
+    script = f"local out = {{}} for i = 1, 20 do out[i] = {{redis.call('two'), ARGV[1] .. i}} end {ending}"
+    engine, outcomes = Engine("7.2.4"), set()
+    for allowance in range(0, 40_000, 37):
+        monkeypatch.setattr("kvstore.lua.engine.FIRST_ATTEMPT_BYTES_MAX", allowance)
+        outcomes.add(run(script, str(allowance), engine=engine).stopped)
+    assert {"memory"} <= outcomes <= {"memory", None}
+    assert run("return #KEYS + #ARGV", engine=engine, full_memory=True).reply == ":0\r\n"
