@@ -65,20 +65,23 @@ _OWN_CGROUPS: Final = Path("/proc/self/cgroup")
 _CGROUPS: Final = Path("/sys/fs/cgroup")
 
 
+_BASE_BYTES: Final = 100_000_000
 _SHARE: Final = (2, 5)
-"""Fraction of the memory that data may use. A node that installs a snapshot briefly holds all records twice, and
-clients need buffers.
+"""The sizing rule: a node needs `_BASE_BYTES` for itself and its clients, and data may use this fraction of the rest.
+A node that installs a snapshot briefly holds all records twice.
 """
+_LIMIT_BYTES_MIN: Final = 10_000_000
+"""The default on a machine that is too small for the rule."""
 
 
 def memory_limit() -> int:
-    """Return the default memory limit for data in bytes: 40% of the cgroup's limit or of the machine's memory."""
+    """Return the default memory limit for data in bytes: the most that fits the cgroup's or the machine's memory."""
     available = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     for path in _limit_files():
         if (text := _read(path)).isdigit():
             available = min(available, int(text))
     part, whole = _SHARE
-    return available * part // whole
+    return max((available - _BASE_BYTES) * part // whole, _LIMIT_BYTES_MIN)
 
 
 def _limit_files() -> Iterator[Path]:

@@ -12,16 +12,17 @@ V1 = "memory.limit_in_bytes"
 @pytest.mark.parametrize(
     ("own", "limits", "expected"),
     [
-        ("0::/", {"memory.max": "1000000000"}, 400_000_000),
+        ("0::/", {"memory.max": "1000000000"}, 360_000_000),
         ("0::/", {"memory.max": "max"}, None),
+        ("0::/", {"memory.max": "64000000"}, 10_000_000),
         ("", {}, None),
-        ("", {f"memory/{V1}": "500000000"}, 200_000_000),
+        ("", {f"memory/{V1}": "500000000"}, 160_000_000),
         ("4:memory:/", {f"memory/{V1}": "9223372036854771712"}, None),
-        ("0::/a.slice/b.service", {"a.slice/b.service/memory.max": "100000000"}, 40_000_000),
-        ("0::/a/b", {"a/b/memory.max": "200000000", "a/memory.max": "100000000"}, 40_000_000),
-        ("0::/a/b", {"a/other/memory.max": "100000000"}, None),
-        ("5:cpu:/c\n4:blkio,memory:/a/b\n0::/c", {f"memory/a/{V1}": "100000000"}, 40_000_000),
-        ("4:memory:/docker/not-mounted", {f"memory/{V1}": "100000000"}, 40_000_000),
+        ("0::/a.slice/b.service", {"a.slice/b.service/memory.max": "200000000"}, 40_000_000),
+        ("0::/a/b", {"a/b/memory.max": "300000000", "a/memory.max": "200000000"}, 40_000_000),
+        ("0::/a/b", {"a/other/memory.max": "200000000"}, None),
+        ("5:cpu:/c\n4:blkio,memory:/a/b\n0::/c", {f"memory/a/{V1}": "200000000"}, 40_000_000),
+        ("4:memory:/docker/not-mounted", {f"memory/{V1}": "200000000"}, 40_000_000),
     ],
 )
 def test_memory_limit_is_the_cgroup_limit_if_there_is_one(
