@@ -6,6 +6,7 @@ Only a node with that option imports this module, and with it the HTTP server, t
 import ipaddress
 import signal
 import socket
+from collections.abc import Collection
 from typing import Final
 
 from kvstore.commands.admin.acl_users import DEFAULT
@@ -28,7 +29,7 @@ class MetricsEndpoint:
     default user may run `INFO` without one. Otherwise it requires a user who may run `INFO`.
     """
 
-    def __init__(self, listener: socket.socket, protection: CredentialProvider) -> None:
+    def __init__(self, listener: socket.socket, protection: CredentialProvider, hosts: Collection[str] = ()) -> None:
         self._protection: Final = protection
         self._bound: Final = listener.getsockname()
         self._users: Users | None = None
@@ -38,6 +39,7 @@ class MetricsEndpoint:
             guard=BasicAuth(self._admit),
             is_open=self._is_open,
             knows_users=lambda: self._users is not None and self._users.are_known,
+            hosts=hosts,
         )
         self.update_tls()
         # The thread inherits the mask. It must never take a signal that the main thread waits for.

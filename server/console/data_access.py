@@ -87,7 +87,10 @@ class DataAccess:
             raise ConsoleError("Pages of other origins may not read data.", HTTPStatus.FORBIDDEN)
         has_password = request.login is not None and not self._users.admits(_user(request), secrets.token_hex(16))
         if not (has_password or request.is_local):
-            text = "Without a password, data is served only on loopback. Log in as a user that has one."
+            text = (
+                "Without a password, data is served only on loopback, and not through a reverse proxy. "
+                "Log in as a user that has one."
+            )
             raise ConsoleError(text, HTTPStatus.FORBIDDEN)
 
     @contextmanager

@@ -4,15 +4,17 @@ Connections are limited, and unauthenticated ones are evicted first, so idle con
 """
 
 import contextlib
+import io
 import ipaddress
 import logging
 import socket
 import ssl
 import sys
 import threading
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from http import HTTPStatus
+from http.client import LineTooLong
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from socketserver import BaseServer
 from typing import Final, TypeAlias
@@ -87,6 +89,12 @@ class ConnectionSlots:
 IDLE_TIMEOUT_S: Final = 10.0
 """Seconds after which a connection that neither sends nor reads is closed."""
 
+HEAD_BYTES_MAX: Final = 32 * 1024
+"""Maximum size of a request's line and headers together."""
+
+_FORWARDING_HEADERS: Final = ("forwarded", "via", "x-forwarded-", "x-real-ip")
+"""Prefixes of the headers that reverse proxies add."""
+
 SHUTDOWN_POLL_S: Final = 0.5
 
 _LOG: Final = logging.getLogger("request.failed")
@@ -110,7 +118,7 @@ class Request:
     login: tuple[str, str] | None = None
     """The user name and password that were sent. They are unchecked if the endpoint needs no login."""
     is_local: bool = False
-    """True if the endpoint listens on loopback only, and the `Host` header rules out DNS rebinding."""
+    """True if the endpoint listens on loopback only, and nothing suggests a reverse proxy or DNS rebinding."""
 
     def header(self, name: str) -> str:
         """Return a header's value; empty if it is absent."""
@@ -145,6 +153,7 @@ class MetricsServer:
 
     With a `guard`, requests need authentication unless `is_open`, which is evaluated per request. Until `knows_users`
     is true, all requests are rejected, except for `PROBES`. Without routes, the node is starting: live, but not ready.
+    A request without authentication must name the host by an IP address, as `localhost`, or by one of `hosts`.
     """
 
     def __init__(
@@ -156,9 +165,10 @@ class MetricsServer:
         guard: BasicAuth | None = None,
         is_open: IsOpen = lambda: False,
         knows_users: Callable[[], bool] = lambda: True,
+        hosts: Collection[str] = (),
     ) -> None:
         self._server: Final = _Server(listener, routes, context, guard, is_open)
-        self._server.knows_users = knows_users
+        self._server.knows_users, self._server.hosts = knows_users, hosts
         self._thread: Final = threading.Thread(
             target=self._server.serve_forever, args=(SHUTDOWN_POLL_S,), name="metrics", daemon=True
         )
@@ -184,6 +194,7 @@ class MetricsServer:
 class _Server(ThreadingHTTPServer):
     daemon_threads = True
     knows_users: Callable[[], bool]
+    hosts: Collection[str]
 
     def __init__(
         self,
@@ -241,6 +252,21 @@ class _Server(ThreadingHTTPServer):
             _LOG.exception("Cannot serve a metrics request: unexpected error.")
 
 
+class _HeadReader(io.BufferedReader):
+    """The input of one request. `http.server` alone would accept 100 headers of 64 kB each."""
+
+    _left = HEAD_BYTES_MAX
+
+    def readline(self, size: int | None = -1, /) -> bytes:
+        """Read a line of the head. Raises `LineTooLong` beyond `HEAD_BYTES_MAX` in all, whatever `size` is."""
+        del size
+        line = super().readline(self._left + 1)
+        self._left -= len(line)
+        if self._left < 0:
+            raise LineTooLong("the head of the request")
+        return line
+
+
 class _Handler(BaseHTTPRequestHandler):
     server_version = "typed-raft"
     sys_version = ""
@@ -250,6 +276,16 @@ class _Handler(BaseHTTPRequestHandler):
         self._slots: Final = server.slots
         self._access: Final = server
         super().__init__(request, client_address, server)
+
+    def handle(self) -> None:
+        """Serve one request, or refuse it as soon as its head is too large."""
+        self.rfile.close()
+        self.rfile = _HeadReader(self.connection.makefile("rb", buffering=0))
+        try:
+            self.handle_one_request()
+        except LineTooLong:  # in the request line; `http.server` itself replies to one in the headers
+            self.requestline = self.request_version = self.command = ""
+            self.send_error(HTTPStatus.REQUEST_URI_TOO_LONG)
 
     def do_GET(self) -> None:
         """Check access, and send the response of the requested route."""
@@ -285,9 +321,21 @@ class _Handler(BaseHTTPRequestHandler):
             headers={name.lower(): value for name, value in self.headers.items()},
             query=dict(parse_qsl(query, encoding="latin-1")),
             login=credentials_in(self.headers.get("Authorization", "")),
-            is_local=self._access.is_on_loopback and _is_ip_or_localhost(self.headers.get("Host", "")),
+            is_local=self._is_local(),
         )
         return _respond(route, request)
+
+    def _is_local(self) -> bool:
+        """Return True if the request seems to come from this machine. nginx adds no header, but speaks HTTP/1.0."""
+        is_forwarded = any(name.lower().startswith(_FORWARDING_HEADERS) for name in self.headers)
+        is_direct = not is_forwarded and self.request_version == "HTTP/1.1"
+        return self._access.is_on_loopback and is_direct and is_loopback(self._host())
+
+    def _host(self) -> str:
+        """Return the `Host` header in lower case, without its port."""
+        host = self.headers.get("Host", "")
+        name, _, port = host.rpartition(":")
+        return (name if port.isdigit() else host).strip("[]").lower().removesuffix(".")
 
     def _probe(self, path: str, refusal: Response) -> Response:
         """Respond with a probe's status code, and with the reason why there are no details.
@@ -314,9 +362,10 @@ class _Handler(BaseHTTPRequestHandler):
     def _login_refusal(self) -> Response | None:
         guard = None if self._access.is_open() else self._access.guard
         if guard is None:
-            if _is_ip_or_localhost(self.headers.get("Host", "")):
+            if _is_ip_or_localhost(host := self._host()) or host in self._access.hosts:
                 return None
-            return Response(body=b"Invalid Host header: use an IP address or localhost.\n", status=HTTPStatus.FORBIDDEN)
+            text = b"Invalid Host header: use an IP address or localhost, or allow the name with --metrics-hosts.\n"
+            return Response(body=text, status=HTTPStatus.FORBIDDEN)
         try:
             if guard.admits(self.headers.get("Authorization", "")):
                 return None
@@ -343,14 +392,13 @@ def _respond(route: Route, request: Request) -> Response:
         return Response(body=f"{error}\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)
 
 
-def _is_ip_or_localhost(host: str) -> bool:
-    """Return True if the `Host` header is an IP address or `localhost`.
+def _is_ip_or_localhost(name: str) -> bool:
+    """Return True if a host name is an IP address or `localhost`.
 
     This prevents DNS rebinding, where a foreign web page points its own host name at loopback to read this endpoint.
     """
-    name = host.rpartition(":")[0] if host.rpartition(":")[2].isdigit() else host
     try:
-        ipaddress.ip_address(name.strip("[]"))
+        ipaddress.ip_address(name)
     except ValueError:
         return name == "localhost"
     return True

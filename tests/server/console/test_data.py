@@ -107,7 +107,8 @@ def test_web_console_gives_no_data_to_a_page_of_another_origin(console, path) ->
 def test_web_console_gives_data_to_a_user_without_a_password_only_on_loopback(console) -> None:
     assert console.get("keys", "guest")[0] == 200
     assert console.get("keys", "guest", Host="rebound.example")[0] == 403
-    assert console.get("keys", "app", Host="db1.example")[0] == 200
+    assert console.get("keys", "guest", Forwarded="for=192.0.2.1")[0] == 403
+    assert console.get("keys", "app", Host="db1.example", Forwarded="for=192.0.2.1")[0] == 200
 
 
 def test_web_console_api_returns_only_the_permitted_keys_to_a_restricted_user(console) -> None:

@@ -192,3 +192,45 @@ def test_active_http_request_is_kept_and_a_new_one_closed_at_the_limit(serve, mo
             served.ask()
         over.set()
         assert first.result() == (200, b"at last")
+
+
+def test_http_server_accepts_only_the_allowed_host_names_without_a_login(serve) -> None:
+    served = serve(hosts=("ops.example",))
+    hosts = ("ops.example", "OPS.example.:443", "localhost", "evil.ops.example", "ops.example.evil")
+    assert [served.ask(Host=host)[0] for host in hosts] == [200, 200, 200, 403, 403]
+
+
+def exchange(served: PageServer, data: bytes) -> bytes:
+    with socket.create_connection(("127.0.0.1", served.port), timeout=60) as stream, stream.makefile("rb") as replies:
+        stream.sendall(data)
+        return replies.read()
+
+
+@pytest.mark.parametrize(
+    ("head", "is_local"),
+    [
+        ("HTTP/1.1\r\nHost: 127.0.0.1:9101", True),
+        ("HTTP/1.1\r\nHost: [::1]:9101", True),
+        ("HTTP/1.1\r\nHost: localhost", True),
+        ("HTTP/1.0\r\nHost: 127.0.0.1:9101", False),
+        ("HTTP/1.1\r\nHost: 192.0.2.1", False),
+        ("HTTP/1.1\r\nHost: ops.example", False),
+        *(
+            (f"HTTP/1.1\r\nHost: localhost\r\n{name}: x", False)
+            for name in ("Forwarded", "X-Forwarded-For", "x-forwarded-host", "X-Real-IP", "Via")
+        ),
+    ],
+)
+def test_request_through_a_reverse_proxy_is_not_local(serve, head, is_local) -> None:
+    served = serve(routes={"/": lambda request: Response(body=b"%r" % request.is_local)}, hosts=("ops.example",))
+    assert exchange(served, f"GET / {head}\r\n\r\n".encode()).endswith(b"\r\n%r" % is_local)
+
+
+@pytest.mark.parametrize(
+    ("start", "filler", "status"),
+    [(b"GET /", b"x", b" 414 "), (b"GET /page HTTP/1.1\r\n", b"Cookie: " + b"x" * 1000 + b"\r\n", b" 431 ")],
+)
+def test_http_server_refuses_a_large_request_head_before_its_end(serve, start, filler, status) -> None:
+    served, size = serve(), http_server.HEAD_BYTES_MAX + 1
+    assert status in exchange(served, (start + filler * size)[:size]).splitlines()[0]
+    assert served.ask(Cookie="x" * (size - 1000)) == (200, b"seen")
