@@ -206,6 +206,13 @@ class NodeInfo:
         """Return True if the client has sent `CLIENT NO-EVICT ON`."""
         return self.serving.gateway.stats.is_no_evict(connection)
 
+    def is_authenticated(self, connection: int) -> bool:
+        """Return True if the client has logged in, or needs no login."""
+        gateway = self.serving.gateway
+        return gateway.users.are_known and (
+            gateway.stats.is_authenticated(connection) or gateway.users.allows_anonymous
+        )
+
     def unix_time(self) -> float:
         """Return this machine's wall-clock time in seconds."""
         return time.time()

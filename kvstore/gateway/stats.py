@@ -61,6 +61,11 @@ class ClientStats:
         session = self._sessions.get(connection)
         return session is not None and session.is_no_evict
 
+    def is_authenticated(self, connection: int) -> bool:
+        """Return True if the client has a session, and has logged in or needs no login."""
+        session = self._sessions.get(connection)
+        return session is not None and session.is_authenticated
+
     @property
     def newest(self) -> LogIndex:
         """The leader's applied index at its latest reply. The log up to it includes all that the leader has shown to

@@ -13,7 +13,7 @@ SHORT_REPLY_MAX: Final = 64 * 1024
 """Maximum size of a reply, in bytes, that lets the window of requests in flight grow; a longer one resets it to 1."""
 
 QUEUED_REQUESTS_MAX: Final = 100_000
-"""Number of queued requests at which reading pauses even if the client is blocked or is not reading its replies."""
+"""Number of queued requests at which reading pauses even if the client is blocked."""
 
 _DOUBLINGS_MAX: Final = 16
 """Maximum number of times that the reply to one batch of requests doubles the window."""
@@ -45,7 +45,7 @@ class Backpressure:
     def should_pause_reading(self, queued: int, *, is_blocking: bool) -> bool:
         """Return True if the socket should not be read while `queued` requests, at least one, wait to start.
 
-        Up to `QUEUED_REQUESTS_MAX`, reading continues in two cases. A client with too much unread output may be sending
-        its whole pipeline before it reads, so a pause would deadlock. A blocked client is read to notice a disconnect.
+        A blocked client is read up to `QUEUED_REQUESTS_MAX`, to notice a disconnect. A client that sends a whole
+        pipeline before it reads causes no deadlock: `server.net.clients` keeps its input unparsed during the pause.
         """
-        return (self.unread_bytes < UNREAD_MAX and not is_blocking) or queued >= QUEUED_REQUESTS_MAX
+        return not is_blocking or queued >= QUEUED_REQUESTS_MAX

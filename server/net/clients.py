@@ -3,10 +3,11 @@
 import contextlib
 import socket
 import ssl
+from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import count
-from typing import Final, Literal, TypeAlias
+from typing import Final, TypeAlias
 
 from structlog.typing import FilteringBoundLogger
 
@@ -17,6 +18,7 @@ from messages.ids import Instant
 from server.net.hello import MAGIC, TLS_FIRST_BYTE
 from server.net.poller import READ, WRITE, Poller, poller
 from server.net.streams import SLICE_BYTES, WOULD_BLOCK, Outbox, local_address, remote_address
+from util.log_message import LogMessage
 
 UNIDENTIFIED_MAX: Final = 64
 """Maximum number of connections accepted beyond the client limit. Peers share the port with clients, and can be told
@@ -32,6 +34,23 @@ CLIENTS_PER_POLL: Final = 512
 
 LINGER_S: Final = 5.0
 """Maximum time in seconds that a closing connection stays open for an inactive client to read its last replies."""
+
+STALLED_S: Final = 10.0
+"""Seconds without reading a reply after which a client is disconnected, if no more of its pipeline can be buffered."""
+
+LOGIN_SLICE_BYTES: Final = 2048
+"""Maximum input that is parsed at a time before a client's login. Parsed, short words take 50 times their size."""
+
+_SEPARATOR_BYTES: Final = 100
+"""Upper estimate of the memory that a space or a line break in the input costs: it may begin a word or a request."""
+
+_REASONS: Final = {
+    "unread": "it does not read its replies",
+    "unanswered": "the clients' incomplete and unanswered requests have reached their limit",
+    "pipeline": "it sends requests without reading replies, and the buffer for pipelines is full; use shorter ones",
+    "unauthenticated": "the clients that have not logged in have reached their memory limit",
+}
+_LOGGED_PER_SWEEP: Final = 3
 
 NON_CLIENT_FIRST_BYTES: Final = (MAGIC[0], TLS_FIRST_BYTE)
 """First bytes that no Redis client sends: those of a peer's hello and of a TLS handshake."""
@@ -50,12 +69,18 @@ class ClientLimits:
     - `unread_total_bytes_max`: limit of all output buffers together, which one reply may exceed. The client with the
       largest buffer is then disconnected.
     - `unanswered_total_bytes_max`: the same for input, which consists of incomplete and unanswered requests.
+    - `backlog_total_bytes_max`: limit of the unparsed input of all clients that send a long pipeline before they read.
+      Reading then stops, and the client with the most is disconnected unless it reads within `STALLED_S`.
+    - `unauthenticated_total_bytes_max`: limit of the estimated memory for all that clients have sent before their
+      logins. The client with the most is then disconnected.
     """
 
     clients_max: int = 10_000
     unread_bytes_max: int = 64 * 1024 * 1024
     unread_total_bytes_max: int = 256 * 1024 * 1024
     unanswered_total_bytes_max: int = 512 * 1024 * 1024
+    backlog_total_bytes_max: int = 256 * 1024 * 1024
+    unauthenticated_total_bytes_max: int = 64 * 1024 * 1024
     idle_s: float = 0.0
     """Idle timeout in seconds, after which a client is disconnected; 0 disables it."""
 
@@ -73,9 +98,13 @@ class ClientConnection:
     """The state of one client socket. Its `number` is 0 until the client has sent its first bytes."""
 
     __slots__ = (
+        "backlog",
+        "backlog_bytes",
+        "is_authenticated",
         "is_closing",
         "is_half_closed",
         "is_paused",
+        "is_reading",
         "last_active",
         "number",
         "outbox",
@@ -90,7 +119,12 @@ class ClientConnection:
         self.last_active = at
         self.number = 0
         self.outbox: Outbox | None = None
-        self.is_paused = False
+        self.backlog: deque[bytes] | None = None
+        """Input that was read, and that the gateway gets piece by piece while it has not paused the connection."""
+        self.backlog_bytes = 0
+        self.is_authenticated = self.is_paused = False
+        self.is_reading = True
+        """True while the socket is polled for input."""
         self.is_half_closed = False
         """True once the client has closed its sending side."""
         self.is_closing = False
@@ -108,6 +142,9 @@ class ClientConnections:
     A connection is reported when its first bytes arrive. It ends either by `close`, after which it produces no more
     events, or with a `Disconnected` event, after which data sent to it is dropped. A connection from another node is
     passed to `hand_over`, with its first bytes. After a half-close, replies are still sent until `close`.
+
+    A paused connection is still read while its session waits for the client to read replies. Many clients send a whole
+    pipeline first, so both sides would otherwise wait for ever. That input stays unparsed, in the client's backlog.
     """
 
     def __init__(
@@ -116,6 +153,7 @@ class ClientConnections:
         limits: ClientLimits,
         hand_over: Callable[[socket.socket, bytes, Instant], None],
         audit: FilteringBoundLogger,
+        log: Callable[[str], None],
     ) -> None:
         self.poller: Final[Poller] = poller()
         self.events: list[Event] = []
@@ -123,6 +161,12 @@ class ClientConnections:
         self.clients_max: Final = limits.affordable_clients()
         self.is_no_evict: Callable[[int], bool] = lambda _: False
         """A predicate for the connections that are closed last at the limits for all clients together."""
+        self.is_authenticated: Callable[[int], bool] = lambda _: True
+        """A predicate for the connections that have logged in, or need no login."""
+        self._unauthenticated: Final[dict[ClientConnection, int]] = {}
+        """The estimated memory for the input of each client that has not logged in."""
+        self._unauthenticated_bytes = self._backlog_bytes = self._logged = 0
+        self._log: Final = log
         self._accepted = self._rejected = self._evicted = self._input_bytes = self._output_bytes = 0
         self._unread_bytes = 0
         """Total size in bytes of the output buffers of clients that read slowly or not at all."""
@@ -160,11 +204,14 @@ class ClientConnections:
             client = self._by_fd.get(fd)
             if client is None:
                 continue
-            client.last_active = at
+            client.last_active, was_reading = at, client.is_reading
             if ready & WRITE and client.outbox is not None:
                 self._flush(client, client.outbox)
             if ready & ~WRITE and fd in self._by_fd:
-                self._receive(client, at)
+                if was_reading:
+                    self._receive(client, at)
+                else:  # a hangup or an error
+                    self._drop(client)
 
     def send(self, connection: int, data: bytes) -> None:
         """Send or buffer `data` in order. A client that exceeds its output buffer limit is disconnected."""
@@ -173,6 +220,8 @@ class ClientConnections:
             return
         self._unanswered_bytes -= client.unanswered
         client.unanswered = 0
+        if not client.is_authenticated:
+            self._check_login(client)
         if not data:
             return
         client.sent += len(data)
@@ -181,15 +230,19 @@ class ClientConnections:
             self._send_now(client, data)
             self._notify_drained(client)
         elif client.outbox.size + len(data) > self._limits.unread_bytes_max:
-            self._drop_over_limit(client, "unread")
+            self._drop_over_limit(client, "unread", client.outbox.size)
         else:
             self._buffer_output(client.outbox, data)
+            if not client.is_reading and connection in self._by_number:
+                self._update_polling(client)
 
     def close(self, connection: int) -> None:
         """Close the connection once its buffered output has been sent."""
         client = self._by_number.pop(connection, None)
         if client is not None and client.successor is not None and client.outbox is None:
             self._unanswered_bytes -= client.unanswered
+            self._unauthenticated_bytes -= self._unauthenticated.pop(client, 0)
+            self._forget_input(client)
             del self._by_fd[client.stream.fileno()]
             self.poller.unregister(client.stream.fileno())
             client.successor(client.stream)
@@ -204,9 +257,12 @@ class ClientConnections:
     def set_paused(self, connection: int, paused: bool) -> None:
         """Apply backpressure: pause reading from the client's socket if `paused`, or else resume."""
         client = self._by_number.get(connection)
-        if client is not None and client.is_paused != paused:
+        if client is not None and (client.is_paused != paused or (client.backlog and not paused)):
             client.is_paused = paused
-            self._update_polling(client)
+            if client.backlog and not paused:
+                self._take_backlog(client, client.backlog)
+            if connection in self._by_number:
+                self._update_polling(client)
 
     def state(self, connection: int) -> SocketState:
         """Return the state of a client's socket. Any thread may call this."""
@@ -216,16 +272,16 @@ class ClientConnections:
         outbox = client.outbox
         return SocketState(
             fd=client.stream.fileno(),
-            input_bytes=client.unanswered,
+            input_bytes=client.unanswered + client.backlog_bytes,
             output_chunks=0 if outbox is None else outbox.chunk_count,
             output_bytes=0 if outbox is None else outbox.size,
-            events=("" if client.is_paused or client.is_half_closed else "r") + ("" if outbox is None else "w"),
+            events=("r" if client.is_reading else "") + ("" if outbox is None else "w"),
         )
 
     @property
     def buffered_bytes(self) -> int:
         """The size of all clients' unanswered input and unsent output."""
-        return self._unanswered_bytes + self._unread_bytes
+        return self._unanswered_bytes + self._backlog_bytes + self._unread_bytes
 
     def totals(self) -> dict[str, int]:
         """Return the counters since the start, as fields of INFO."""
@@ -238,11 +294,17 @@ class ClientConnections:
         }
 
     def sweep(self, at: Instant) -> None:
-        """Drop connections that have exceeded the idle timeout, and closing ones that have exceeded `LINGER_S`."""
-        idle_s = self._limits.idle_s or float("inf")
+        """Drop connections that have exceeded the idle timeout, `LINGER_S` or `STALLED_S`."""
+        idle_s, self._logged = self._limits.idle_s or float("inf"), 0
+        if self._backlog_bytes >= self._limits.backlog_total_bytes_max:
+            stalled = [each for each in self._by_fd.values() if each.backlog and at - each.last_active > STALLED_S]
+            if (most := max(stalled, key=lambda each: each.backlog_bytes, default=None)) is not None:
+                self._drop_over_limit(most, "pipeline", most.backlog_bytes)
         for client in tuple(self._by_fd.values()):
             if at - client.last_active > (LINGER_S if client.is_closing and not client.is_half_closed else idle_s):
                 self._drop(client)
+            elif not client.is_reading and client.outbox is not None:
+                self._update_polling(client)  # other clients may have made room for its backlog
 
     def close_all(self) -> None:
         """Close all connections at once, and the poller."""
@@ -251,9 +313,6 @@ class ClientConnections:
         self.poller.close()
 
     def _receive(self, client: ClientConnection, at: Instant) -> None:
-        if client.is_paused or client.is_half_closed:
-            self._drop(client)  # it is not polled for input, so this is a hangup or an error
-            return
         try:
             size = client.stream.recv_into(self._buffer)
         except WOULD_BLOCK:
@@ -265,8 +324,7 @@ class ClientConnections:
             self._end_input(client)
         elif client.number:
             if not client.is_closing:
-                self.events.append(Received(connection=client.number, data=self._view[:size].tobytes()))
-                self._count_input(client, size)
+                self._accept_input(client, self._view[:size].tobytes())
         else:
             self._identify(client, bytes(self._view[:size]), at)
 
@@ -280,16 +338,71 @@ class ClientConnections:
             return
         client.is_half_closed = True
         self._update_polling(client)
-        if not client.is_closing:
+        if not client.is_closing and not client.backlog:
             self.events.append(Disconnected(connection=client.number, half_closed=True))
 
-    def _count_input(self, client: ClientConnection, size: int) -> None:
-        """Count received bytes against the total input limit; above it, drop the client with the most input."""
-        client.unanswered += size
-        self._unanswered_bytes += size
-        self._input_bytes += size
+    def _accept_input(self, client: ClientConnection, data: bytes) -> None:
+        """Pass input to the gateway, or add it to the client's backlog."""
+        self._input_bytes += len(data)
+        step = RECEIVE_BYTES if client.is_authenticated or self._check_login(client) else LOGIN_SLICE_BYTES
+        now, later = (b"", data) if client.is_paused or client.backlog else (data[:step], data[step:])
+        if later:
+            client.backlog = client.backlog or deque()
+            if client.backlog and len(client.backlog[-1]) + len(later) <= LOGIN_SLICE_BYTES:
+                client.backlog[-1] += later  # tiny pieces would take many times their size
+            else:
+                client.backlog.extend(later[start : start + step] for start in range(0, len(later), step))
+            client.backlog_bytes += len(later)
+            self._backlog_bytes += len(later)
+            self._update_polling(client)
+        if now:
+            self._deliver(client, now)
+        if later and not client.is_authenticated:
+            self._charge_unauthenticated(client, len(later))
+
+    def _take_backlog(self, client: ClientConnection, backlog: deque[bytes]) -> None:
+        """Pass the next piece of the backlog to the gateway, and after the last one the end of the input, if any."""
+        data = backlog.popleft()
+        client.backlog_bytes -= len(data)
+        self._backlog_bytes -= len(data)
+        self._deliver(client, data)
+        if not backlog and client.is_half_closed and client.number in self._by_number:
+            self.events.append(Disconnected(connection=client.number, half_closed=True))
+
+    def _deliver(self, client: ClientConnection, data: bytes) -> None:
+        """Queue input for the gateway. Above the total input limit, drop the client with the most input."""
+        self.events.append(Received(connection=client.number, data=data))
+        client.unanswered += len(data)
+        self._unanswered_bytes += len(data)
         if self._unanswered_bytes > self._limits.unanswered_total_bytes_max:
-            self._drop_over_limit(self._largest(lambda each: each.unanswered), "unanswered")
+            most = self._largest(lambda each: each.unanswered)
+            self._drop_over_limit(most, "unanswered", most.unanswered)
+        if not client.is_authenticated:
+            separators = sum(map(data.count, b" \t\n\v\f")) + data.count(b"\r") - data.count(b"\r\n")
+            self._charge_unauthenticated(client, len(data) + _SEPARATOR_BYTES * separators)
+
+    def _check_login(self, client: ClientConnection) -> bool:
+        """Return True, and lift the limits before a login, if the client has logged in."""
+        client.is_authenticated = self.is_authenticated(client.number)
+        if client.is_authenticated:
+            self._unauthenticated_bytes -= self._unauthenticated.pop(client, 0)
+        return client.is_authenticated
+
+    def _charge_unauthenticated(self, client: ClientConnection, size: int) -> None:
+        """Count memory for a client before its login. That covers its replies too, which are short."""
+        if client.number not in self._by_number:
+            return
+        charged = self._unauthenticated
+        charged[client] = charged.get(client, 0) + size
+        self._unauthenticated_bytes += size
+        while self._unauthenticated_bytes > self._limits.unauthenticated_total_bytes_max:
+            most = max(charged, key=charged.__getitem__)
+            if not self._check_login(most):
+                self._drop_over_limit(most, "unauthenticated", charged[most])
+
+    def _forget_input(self, client: ClientConnection) -> None:
+        self._backlog_bytes -= client.backlog_bytes
+        client.backlog, client.backlog_bytes = None, 0
 
     def _notify_drained(self, client: ClientConnection) -> None:
         """Queue an empty `Received` event once the output has drained, to resume a session paused by backpressure."""
@@ -314,10 +427,9 @@ class ClientConnections:
             return
         self._by_number[client.number] = client
         self._accepted += 1
-        self._input_bytes += len(data)
         remote, local = remote_address(client.stream), local_address(client.stream)
         self.events.append(Connected(connection=client.number, address=remote, local_address=local))
-        self.events.append(Received(connection=client.number, data=data))
+        self._accept_input(client, data)
 
     def _send_now(self, client: ClientConnection, data: bytes) -> None:
         """Send as much as the socket accepts, and buffer the rest. TLS requires that a retry passes the same slice."""
@@ -338,8 +450,8 @@ class ClientConnections:
         outbox.put(data)
         self._unread_bytes += len(data)
         if self._unread_bytes > self._limits.unread_total_bytes_max:
-            most = self._largest(lambda each: 0 if each.outbox is None else each.outbox.size)
-            self._drop_over_limit(most, "unread")
+            most = self._largest(_unread_bytes)
+            self._drop_over_limit(most, "unread", _unread_bytes(most))
 
     def _largest(self, size: Callable[[ClientConnection], int]) -> ClientConnection:
         """Return the client with the largest buffer. One with NO-EVICT is spared while another has a large buffer."""
@@ -348,10 +460,14 @@ class ClientConnections:
             key=lambda each: (size(each) > RECEIVE_BYTES and not self.is_no_evict(each.number), size(each)),
         )
 
-    def _drop_over_limit(self, client: ClientConnection, reason: Literal["unread", "unanswered"]) -> None:
+    def _drop_over_limit(self, client: ClientConnection, reason: str, size: int) -> None:
         self._evicted += 1
-        size = client.unanswered if reason == "unanswered" else 0 if client.outbox is None else client.outbox.size
         self._audit.warning("client.closed", connection=client.number, reason=reason, bytes=size)
+        self._logged += 1
+        if self._logged <= _LOGGED_PER_SWEEP:
+            peer = remote_address(client.stream)
+            text = f"Disconnected {peer}, which held {size} bytes: {_REASONS[reason]}."
+            self._log(LogMessage("warning", "client.evicted", text, client=peer, reason=reason))
         self._drop(client)
 
     def _flush(self, client: ClientConnection, outbox: Outbox) -> None:
@@ -368,14 +484,17 @@ class ClientConnections:
                 self._shut_down(client)
 
     def _update_polling(self, client: ClientConnection) -> None:
-        reading = 0 if client.is_paused or client.is_half_closed else READ
+        is_stalled = client.outbox is not None and client.sent >= UNREAD_MAX
+        may_buffer = is_stalled and self._backlog_bytes < self._limits.backlog_total_bytes_max
+        client.is_reading = not client.is_half_closed and (may_buffer or not (client.is_paused or client.backlog))
+        reading = READ if client.is_reading else 0
         self.poller.modify(client.stream.fileno(), reading | (WRITE if client.outbox is not None else 0))
 
     def _begin_close(self, client: ClientConnection) -> None:
         """Start a graceful close. Further input is read and discarded: a reset would destroy the last replies."""
-        client.is_closing = True
-        if client.is_paused:
-            client.is_paused = False
+        client.is_closing, client.is_paused = True, False
+        self._forget_input(client)
+        if not client.is_reading:
             self._update_polling(client)
         if client.outbox is None:
             self._shut_down(client)
@@ -398,7 +517,13 @@ class ClientConnections:
         if client.outbox is not None:
             self._unread_bytes -= client.outbox.size
         self._unanswered_bytes -= client.unanswered
+        self._unauthenticated_bytes -= self._unauthenticated.pop(client, 0)
+        self._forget_input(client)
         self.poller.unregister(fd)
         client.stream.close()
         if self._by_number.pop(client.number, None) is not None:
             self.events.append(Disconnected(connection=client.number))
+
+
+def _unread_bytes(client: ClientConnection) -> int:
+    return 0 if client.outbox is None else client.outbox.size

@@ -43,6 +43,9 @@ RESTART_TIMEOUT_S: Final = 1.0
 This is needed because a machine that lost power has not closed its connections.
 """
 
+PENDING_HELLOS_MAX: Final = 32
+"""Maximum number of connections with an incomplete hello. Beyond it, the oldest is closed; a peer's arrives at once."""
+
 LOGGED_REFUSALS_MAX: Final = 100
 """Maximum number of distinct refusal reasons that are logged."""
 
@@ -125,6 +128,8 @@ class InboundConnections:
         connection = self._by_fd[stream.fileno()] = InboundConnection(stream, at, self._bytes_max)
         self._poller.register(stream.fileno(), READ)
         self._receive(connection, data)
+        for pending in [each for each in self._by_fd.values() if each.sender is None][:-PENDING_HELLOS_MAX]:
+            self._drop(pending)
 
     def read(self, fd: int, at: Instant) -> bool:
         """Read at most one slice from the connection `fd`; returns False if `fd` is not an inbound peer connection."""

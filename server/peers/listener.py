@@ -55,7 +55,7 @@ class Listener:
             log=log,
             owner=(lambda _: None) if tls is None else tls.owner,
         )
-        self.clients: Final = ClientConnections(limits=limits, hand_over=self.inbound.add, audit=audit)
+        self.clients: Final = ClientConnections(limits=limits, hand_over=self.inbound.add, audit=audit, log=log)
         self._handshakes: Final = None if tls is None else TlsHandshaker(tls.accepting, self._waker.wake)
         on_accept = self.clients.add if self._handshakes is None else self._handshakes.add
         self._acceptor: Final = Acceptor(listener, self._poller, on_accept, audit, self._has_room)

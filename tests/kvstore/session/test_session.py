@@ -118,14 +118,13 @@ def test_client_setinfo_validates_and_stores_the_library_name() -> None:
 
 
 def test_large_unread_reply_holds_back_further_requests() -> None:
-    """The session keeps reading, because many clients send all their requests before they read any reply."""
     connection = session()
     connection.receive(request("GET", "a"))
     assert len(connection.calls()) == 1
     connection.answer(0, "v" * UNREAD_MAX)
     assert len(connection.outgoing()) == UNREAD_MAX
     connection.receive(request("GET", "b") * 3)
-    assert (connection.calls(), connection.should_pause_reading) == ([], False)
+    assert (connection.calls(), connection.should_pause_reading) == ([], True)
     connection.receive(b"")
     ((number, _),) = connection.calls()
     connection.answer(number, "+short\r\n")

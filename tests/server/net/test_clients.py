@@ -1,6 +1,7 @@
 """Limits that protect a node, and its other clients, from a client."""
 
 import resource
+import select
 import socket
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -12,8 +13,9 @@ from actors.runtime.clock import now
 from kvstore.session.backpressure import UNREAD_MAX
 from messages.gateway import Connected, Disconnected, Received
 from messages.ids import Instant
-from server.net.clients import LINGER_S, TOO_MANY_CLIENTS, UNIDENTIFIED_MAX, ClientLimits
-from server.net.hello import BootstrapRequest, encode_hello
+from server.net.clients import LINGER_S, LOGIN_SLICE_BYTES, STALLED_S, TOO_MANY_CLIENTS, UNIDENTIFIED_MAX, ClientLimits
+from server.net.hello import MAGIC, BootstrapRequest, encode_hello
+from server.peers.inbound import PENDING_HELLOS_MAX
 from tests.server.stage import Node, Stage
 
 
@@ -277,3 +279,73 @@ def test_a_client_that_has_closed_both_sides_is_dropped_at_its_first_reply(stage
     stage.until(lambda: gone(node))
     node.network.connections.send(1, b"+PONG\r\n")
     stage.until(lambda: Disconnected(connection=1) in node.events())
+
+
+def stalled(stage: Stage, node: Node) -> socket.socket:
+    """Return a client whose session has paused, because it has too many unread replies."""
+    number = len(connected(node)) + 1
+    stream = client(stage, node, b"first")
+    stage.until(lambda: number in connected(node))
+    node.network.connections.set_paused(number, True)
+    node.network.connections.send(number, b"x" * 3 * UNREAD_MAX)
+    return stream
+
+
+def test_pipeline_of_a_client_that_does_not_read_yet_is_buffered_and_delivered_in_order(stage: Stage) -> None:
+    node, pipeline = stage.alone(), b"".join(b"GET %d\r\n" % number for number in range(1_000_000))
+    stream, connections = stalled(stage, node), node.network.connections
+    with ThreadPoolExecutor() as pool:
+        sending = pool.submit(lambda: (stream.sendall(pipeline), stream.shutdown(socket.SHUT_WR)))
+        stage.until(lambda: sending.done() and "r" not in connections.state(1).events)
+    assert (received(node, 1), gone(node), connections.state(1).input_bytes) == (b"first", [], len(pipeline))
+    stage.until(lambda: connections.set_paused(1, False) or gone(node))
+    assert received(node, 1) == b"first" + pipeline
+    assert node.events()[-1] == Disconnected(connection=1, half_closed=True)
+
+
+def test_stalled_client_with_the_longest_pipeline_is_closed_at_the_limit_with_a_log_line(stage: Stage) -> None:
+    node = stage.alone(ClientLimits(backlog_total_bytes_max=100_000))
+    short, long, connections = stalled(stage, node), stalled(stage, node), node.network.connections
+    short.sendall(b"x" * 1000)
+    stage.until(lambda: connections.state(1).input_bytes == 1000)
+    long.sendall(b"x" * 100_000)
+    stage.until(lambda: "r" not in connections.state(2).events)
+    short.sendall(b"x" * 1000)
+    stage.until(lambda: "r" not in connections.state(1).events)
+    connections.sweep(Instant(now() + STALLED_S + 1))
+    node.turn()
+    assert (gone(node), connections.state(1).events) == ([2], "rw")
+    assert "use shorter ones" in node.said[-1]
+
+
+def test_input_before_a_login_is_delivered_in_small_pieces(stage: Stage) -> None:
+    node = stage.alone()
+    connections, data = node.network.connections, b"a\n" * 10_000
+    connections.is_authenticated = lambda _: False
+    client(stage, node, data)
+    stage.until(lambda: connected(node))
+    assert received(node, 1) == data[:LOGIN_SLICE_BYTES]
+    stage.until(lambda: connections.set_paused(1, False) or received(node, 1) == data)
+
+
+def test_clients_without_a_login_share_a_memory_limit_that_spares_the_others(stage: Stage) -> None:
+    node = stage.alone(ClientLimits(unauthenticated_total_bytes_max=200_000))
+    logins = set()
+    node.network.connections.is_authenticated = logins.__contains__
+    for number, said in enumerate((b"a\n" * 1000, b"AUTH secret\r\n", b"a\n" * 900, b"a " * 800, b"a\n" * 700), 1):
+        client(stage, node, said)
+        stage.until(lambda number=number: number in connected(node))
+        logins.add(1)
+    node.turn()
+    assert (gone(node), [event["reason"] for event in node.audit.events("client.closed")]) == ([3], ["unauthenticated"])
+
+
+def test_connections_with_an_incomplete_hello_are_closed_beyond_their_limit(stage: Stage) -> None:
+    node = stage.alone()
+    streams = [client(stage, node, MAGIC) for _ in range(PENDING_HELLOS_MAX + 5)]
+
+    def closed() -> int:
+        return len(select.select(streams, [], [], 0)[0])
+
+    stage.until(lambda: closed() >= 5)
+    assert closed() == 5
