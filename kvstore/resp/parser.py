@@ -1,6 +1,7 @@
 """An incremental parser of client requests: RESP arrays, and inline commands as typed into telnet."""
 
 import re
+from collections.abc import Collection
 from dataclasses import dataclass
 from itertools import chain
 from typing import Final, TypeAlias
@@ -21,6 +22,9 @@ _INLINE_PART: Final = re.compile(
 _ESCAPE: Final = re.compile(r"\\(?:x(?P<code>[0-9a-fA-F]{2})|(?P<character>.))", re.DOTALL)
 Request: TypeAlias = list[str]
 """A command name followed by its arguments; never empty."""
+_WORD_BYTES: Final = 72
+_REQUEST_BYTES: Final = 120
+"""Estimated memory of a parsed argument beyond its characters, and of a request beyond its arguments."""
 _LINE_MAX: Final = 64 * 1024
 """Maximum length in bytes of an inline command or a length header."""
 _SHORT_MAX: Final = 512
@@ -63,6 +67,12 @@ UNAUTHENTICATED_LIMITS: Final = Limits(arguments_max=10, argument_bytes_max=16 *
 """The request limits before a client has authenticated, as in Redis."""
 
 
+def memory_of(requests: Collection[Request]) -> int:
+    """Return the estimated memory of parsed requests, in bytes."""
+    characters = sum(map(len, chain.from_iterable(requests)))
+    return characters + _WORD_BYTES * sum(map(len, requests)) + _REQUEST_BYTES * len(requests)
+
+
 class RequestParser:
     """The request parser of one connection: it buffers received bytes and returns the complete requests.
 
@@ -71,6 +81,11 @@ class RequestParser:
     """
 
     def __init__(self) -> None:
+        self._reader = _new_reader()
+        self.reset()
+
+    def reset(self) -> None:
+        """Discard an incomplete request."""
         self._buffer = bytearray()
         self._arguments: Request = []
         self._missing = 0
@@ -78,7 +93,11 @@ class RequestParser:
         self._size: int | None = None
         """The length in bytes of the next argument, once its header has been read."""
         self._bytes = 0
-        self._reader = _new_reader()
+
+    @property
+    def buffered_bytes(self) -> int:
+        """The estimated memory of the incomplete request."""
+        return len(self._buffer) + self._bytes - (self._size or 0) + _WORD_BYTES * len(self._arguments)
 
     def receive(self, data: bytes, limits: Limits) -> list[Request]:
         """Consume received bytes and return the complete requests. A `ProtocolError` carries the earlier ones in

@@ -24,6 +24,7 @@ from typed_raft.cli.status import access_from, add_access
 from typed_raft.proxy.clients import Client, Clients, ProxySettings
 from typed_raft.proxy.listeners import listen_unix
 from typed_raft.proxy.monitoring import serve_metrics
+from typed_raft.proxy.tls_acceptor import TlsAcceptor, use_small_tls_buffers
 from typed_raft.proxy.watcher import Watcher
 from util.log_message import LogMessage
 from util.log_stream import open_standard_streams
@@ -38,7 +39,6 @@ TIMEOUT_MS_MAX: Final = 150_000
 DRAIN_S: Final = 10.0
 CLIENTS_MAX: Final = 10_000
 RESERVED_FILES: Final = 64
-TLS_HANDSHAKE_S: Final = 10.0
 
 _OPEN_CLUSTER: Final = "DENIED the proxy is reachable from other machines, and the cluster has no password"
 _EPILOG: Final = """\
@@ -131,7 +131,7 @@ def main(arguments: list[str]) -> int:
 
 async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitStack) -> None:
     loop, stop = asyncio.get_running_loop(), asyncio.Event()
-    loop.set_exception_handler(lambda _, context: _on_error(context, log))
+    use_small_tls_buffers()
     for number in (signal.SIGINT, *(each for each in TERMINATING if signal.getsignal(each) != signal.SIG_IGN)):
         loop.add_signal_handler(number, stop.set)
     given, access = addresses(parsed.nodes), access_from(parsed)
@@ -148,6 +148,7 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
         timeout_s=parsed.timeout / 1000, clients_max=_clients_max(), buffers_bytes_max=parsed.buffers, node_tls=node_tls
     )
     clients = Clients(nodes, limits, log.say, lambda: _denial(watcher) if is_exposed else "")
+    loop.set_exception_handler(lambda _, context: _on_error(context, clients))
 
     tcp = None if address is None else listen(address, address, option="--listen")
     unix = None if parsed.socket is None else listen_unix(parsed.socket, parsed.socket_mode)
@@ -181,17 +182,15 @@ def _counted(clients: Clients) -> str:
 
 async def _serve(
     clients: Clients, tcp: socket.socket | None, tls: Tls | None, unix: socket.socket | None
-) -> list[asyncio.Server]:
-    loop, servers = asyncio.get_running_loop(), []
+) -> list[asyncio.Server | TlsAcceptor]:
+    loop, servers = asyncio.get_running_loop(), list[asyncio.Server | TlsAcceptor]()
     if tcp is not None:
         tcp.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         tcp.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # accepted sockets inherit both
-        context, handshake_s = (None, None) if tls is None else (tls.accepting, TLS_HANDSHAKE_S)
-        servers.append(
-            await loop.create_server(
-                lambda: Client(clients), sock=tcp, backlog=BACKLOG, ssl=context, ssl_handshake_timeout=handshake_s
-            )
-        )
+        if tls is None:
+            servers.append(await loop.create_server(lambda: Client(clients), sock=tcp, backlog=BACKLOG))
+        else:
+            servers.append(TlsAcceptor(tcp, tls.accepting, clients))
     if unix is not None:
         servers.append(await loop.create_unix_server(lambda: Client(clients), sock=unix, backlog=BACKLOG))
     return servers
@@ -229,8 +228,8 @@ def _as_bytes(text: str) -> str:
     return text.encode(errors="surrogateescape").decode("latin-1")
 
 
-def _on_error(context: dict[str, object], log: Log) -> None:
-    """Stop after a bug, as a node does. A failed socket or TLS handshake concerns only one client."""
+def _on_error(context: dict[str, object], clients: Clients) -> None:
+    """Log an error in a connection's callback, which ends only that connection. A failed socket is not worth a line."""
     error = context.get("exception")
     if isinstance(error, BaseException) and not isinstance(error, OSError):
-        log.fail(error)
+        clients.report(error)

@@ -1,34 +1,39 @@
-"""The proxy's client connections: parses their requests, and bounds their number and their buffers."""
+"""The proxy's client connections: passes on their requests, and bounds their number and their buffers."""
 
 import asyncio
 import ssl
-from collections import deque
+import traceback
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Final, Never
 
 from kvstore.client.commands import ATTACH, kind_of, refusal
 from kvstore.client.nodes import Address, NodeList
 from kvstore.client.turns import Turns
-from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, RequestParser
+from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Request
 from server.net.hello import IS_PROXY, MAGIC, Refusal, encode_hello
-from typed_raft.proxy.driver import Driver, with_small_reads
+from typed_raft.proxy.client_input import ClientInput
+from typed_raft.proxy.driver import READ_BYTES, Driver, with_small_reads
 from util.log_message import LogMessage
 
 QUEUED_BYTES: Final = 2**20
-"""Size of a client's unanswered requests at which its socket is not read, while its requests make progress."""
-QUEUED_BYTES_MAX: Final = 64 * 2**20
-"""That size for a client that is blocked or reads no replies. It may send a whole pipeline before it reads."""
+"""Memory of a client's unanswered requests above which no more of its input is parsed."""
+LOGIN_SLICE_BYTES: Final = 1024
+"""Maximum input that is parsed at a time before a client's login."""
+STALLED_TICKS: Final = 100
+"""Ticks without a reply after which a client is disconnected, if it does not read and no more input can be buffered."""
 UNREAD_BYTES: Final = 2**20
 """Size of a client's unread replies at which nothing more is read from its node."""
-REQUEST_OVERHEAD_BYTES: Final = 300
-"""Estimated memory of a parsed request, beyond its encoded size."""
 LINGER_S: Final = 5.0
 """Seconds for which input is discarded after a protocol error. A client that is reset would not read the error."""
 FREEING_S: Final = 1.0
 """Seconds after which a stopping proxy no longer waits for a node only to free sessions. They expire anyway."""
+REJECTED_S: Final = 1.0
+"""Seconds after which a rejected connection is dropped. With TLS, closing it would wait 30 s for the client."""
 TICK_S: Final = 0.1
+CHECK_TICKS: Final = 10
 TIMED_OUT_TICKS: Final = 4
 """Ticks without progress after which a client that disconnects counts as timed out. Ticks are counted instead of
 seconds, so that a proxy that was short of processor time does not mistake a client that sends and leaves for one.
@@ -37,13 +42,7 @@ WARNINGS_MAX: Final = 10
 WARNINGS_TICKS: Final = 100
 """Maximum number of warnings about single clients, per that number of ticks. An outage hits all clients at once."""
 
-_LIMITS: Final = Limits()
-_REFUSED: Final = {
-    "cluster": "ERR This instance has cluster support disabled",
-    "sentinel": "ERR unknown command 'SENTINEL': connect to the proxy as to a single Redis",
-}
-"""Commands whose replies would lead a client past the proxy."""
-_REFUSED_INITIALS: Final = frozenset("cCsS")
+_LONG_PIPELINE: Final = "it sends requests without reading replies; use shorter pipelines, or raise --buffers"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -101,9 +100,22 @@ class Clients:
                     self._log(LogMessage("warning", "client.omitted", f"Omitted {omitted} warnings about clients."))
                 self._warnings = 0
             if self.nodes.current != address:
-                for client in tuple(self.open):
-                    client.stop_trying(address)
+                self._for_each(partial(Client.stop_trying, address=address))
                 address = self.nodes.current
+            if not self.ticks % CHECK_TICKS:
+                self._for_each(Client.check)
+
+    def _for_each(self, act: Callable[["Client"], None]) -> None:
+        for client in tuple(self.open):
+            try:
+                act(client)
+            except Exception as error:  # noqa: BLE001  # it ends only this client
+                client.fail(error)
+
+    def report(self, error: BaseException, peer: str = "a client") -> None:
+        """Log an unexpected error in one connection."""
+        text = f"Disconnected {peer} after an unexpected error: {error!r}"
+        self.warn("client.error", text, client=peer, exception="".join(traceback.format_exception(error)))
 
     def warn(self, event: str, text: str, **fields: str) -> None:
         """Log a warning about one client, unless there have been many of late."""
@@ -112,18 +124,28 @@ class Clients:
             self._log(LogMessage("warning", event, text, **fields))
 
     def resize(self, change: int) -> None:
-        """Note a change of a client's buffers. Above the limit for all, disconnect the client with the largest."""
+        """Note a change of a client's buffers. Above the limit for all, disconnect the client with the largest.
+
+        Clients that have not logged in go first, if together they hold a quarter of the limit.
+        """
         self.buffered_bytes += change
         if change > 0 and self.buffered_bytes > self.settings.buffers_bytes_max:
-            largest = max(self.open, key=lambda client: client.buffered_bytes)
-            self.counters.evicted += 1
-            text = f"Disconnected {largest.peer}, which held {largest.buffered_bytes} bytes: --buffers is reached."
-            self.warn("client.evicted", text, client=largest.peer)
-            largest.abort()
+            anonymous = [client for client in self.open if not client.is_authenticated]
+            are_many = sum(client.buffered_bytes for client in anonymous) > self.settings.buffers_bytes_max // 4
+            largest = max(anonymous if are_many else self.open, key=lambda client: client.buffered_bytes)
+            self.evict(largest, "--buffers is reached")
+
+    def evict(self, client: "Client", reason: str) -> None:
+        """Disconnect a client to free its buffers."""
+        self.counters.evicted += 1
+        text = f"Disconnected {client.peer}, which held {client.buffered_bytes} bytes: {reason}."
+        self.warn("client.evicted", text, client=client.peer)
+        client.abort()
 
     def remove(self, client: "Client") -> None:
         """Forget a client that has finished."""
         self.open.discard(client)
+        self.buffered_bytes, client.buffered_bytes = self.buffered_bytes - client.buffered_bytes, 0
         if self.is_draining and not self.open:
             self._drained.set()
 
@@ -135,8 +157,7 @@ class Clients:
         while self.open:
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._drained.wait(), FREEING_S)
-            for client in tuple(self.open):
-                client.leave_session()
+            self._for_each(Client.leave_session)
 
 
 class Client(asyncio.Protocol):
@@ -148,17 +169,22 @@ class Client(asyncio.Protocol):
         self._driver: Final = Driver(self, clients.nodes, clients.settings.node_tls, clients.settings.timeout_s)
         self._core: Final = self._driver.core
         self._core.turns = clients.turns, self._driver.wake
-        self._parser = RequestParser()
+        self._input: Final = ClientInput()
         self._transport: asyncio.Transport
         self.peer = ""
-        self._chunks: Final[deque[tuple[int, int]]] = deque()
-        """The sizes of the reads that are still in memory, each after the number of requests that frees it."""
-        self._queued_bytes = self.buffered_bytes = 0
+        self.buffered_bytes = 0
         self._failovers = self._recovered = 0
         self._is_reading = self._is_connected = True
-        self._is_ended = self._lingers = False
+        self._is_ended = self._lingers = self._has_input = self._will_parse = False
+        self._has_left = False
+        """True after the end of the client's input. Its backlog is still executed."""
         self._answered = self._active_at = 0
         """The number of replies, and the tick of the last one or of the last input."""
+
+    @property
+    def is_authenticated(self) -> bool:
+        """True if a node has accepted the client's login, or needs none."""
+        return self._core.is_authenticated
 
     # --- the client's socket -----------------------------------------------------------------------------------
 
@@ -171,42 +197,58 @@ class Client(asyncio.Protocol):
         is_full = len(clients.open) >= clients.settings.clients_max
         if error := "ERR max number of clients reached" if is_full else clients.denial():
             self._counters.rejected += 1
-            self._is_ended = True
+            self._is_ended, self._is_connected = True, False
             self._transport.write(f"-{error}\r\n".encode())
             self._transport.close()
+            asyncio.get_running_loop().call_later(REJECTED_S, self._drop_socket)
         else:
             self._counters.connections += 1
             clients.open.add(self)
             self._transport.set_write_buffer_limits(UNREAD_BYTES)
+            if hasattr(transport, "set_read_buffer_limits"):  # TLS would read 256 kB ahead, also during a pause
+                transport.set_read_buffer_limits(READ_BYTES // 2)
             self.on_progress()
 
     def data_received(self, data: bytes) -> None:
         """Parse requests, and pass them to the client's session."""
         if self._is_ended:
             return
-        if not (self._core.submitted or self._chunks) and data.startswith(MAGIC):
+        if not self._has_input and data.startswith(MAGIC):
             self._refuse_hello()
             return
-        error = ""
-        try:
-            requests = self._parser.receive(data, _LIMITS)
-        except ProtocolError as failure:
-            requests, error = failure.found, str(failure)
-        for position, request in enumerate(requests):
-            if request[0][:1] in _REFUSED_INITIALS and len(request[0]) > 6 and request[0].lower() in _REFUSED:
-                requests[position] = refusal(_REFUSED[request[0].lower()])
-        self._counters.requests += len(requests)
-        size = len(data) + REQUEST_OVERHEAD_BYTES * len(requests)
-        self._chunks.append((self._core.submitted + max(len(requests), 1), size))
-        self._queued_bytes += size
-        self._active_at = self._clients.ticks
-        self._driver.submit(requests)
-        if error:
-            self._reject(error)
+        self._has_input, self._active_at = True, self._clients.ticks
+        self._input.add(data)
+        self._parse()
 
-    def _reject(self, error: str) -> None:
+    def _parse(self) -> None:
+        """Pass the next piece of the backlog to the session, if the session can take it."""
+        if not self._may_parse():
+            self.on_progress()
+            return
+        requests, error = self._input.parse(READ_BYTES if self._core.is_authenticated else LOGIN_SLICE_BYTES)
+        self._counters.requests += len(requests)
+        if error:
+            self._reject(requests, error)
+        else:
+            self._driver.submit(requests)
+
+    def _continue_parsing(self) -> None:
+        self._will_parse = False
+        self._parse()
+
+    def _may_parse(self) -> bool:
+        """Return True if the backlog may be parsed now. After the login, a single request is parsed to its end."""
+        if not self._input.backlog_bytes or self._driver.is_paused:
+            return False
+        if self._core.is_authenticated:
+            return self._input.parsed_bytes <= QUEUED_BYTES or not self._core.requests
+        return self._input.parsed_bytes <= UNAUTHENTICATED_LIMITS.request_bytes_max
+
+    def _reject(self, requests: list[Request], error: str) -> None:
+        """End the input with the valid `requests`, and then a protocol error."""
         self._is_ended = self._lingers = True
-        self._driver.submit([refusal(f"ERR Protocol error: {error}")])
+        self._input.discard()
+        self._driver.submit([*requests, refusal(f"ERR Protocol error: {error}")])
         self._driver.end()
 
     def _refuse_hello(self) -> None:
@@ -235,9 +277,10 @@ class Client(asyncio.Protocol):
         It may resend them itself. That is a new request: another client can send the same words for its own reasons.
         """
         clients, core = self._clients, self._core
-        if self._is_ended or core.is_blocked or clients.ticks - self._active_at < TIMED_OUT_TICKS:
-            return self._end()
-        if not self._driver.is_paused and any(kind_of(request) in {"write", "exec"} for request in core.requests):
+        has_waited = clients.ticks - self._active_at >= TIMED_OUT_TICKS and not self._driver.is_paused
+        is_waiting = has_waited and not (self._is_ended or self._has_left or core.is_blocked)
+        self._has_left = True
+        if is_waiting and any(kind_of(request) in {"write", "exec"} for request in core.requests):
             self._counters.timed_out += 1
             text = (
                 f"{self.peer} disconnected while its write waited; if it resends the write, that may execute twice. "
@@ -245,7 +288,19 @@ class Client(asyncio.Protocol):
             )
             clients.warn("client.timed_out", text, client=self.peer)
             core.withdraw()
-        return self._end()
+            self._end()
+        self.on_progress()
+
+    def check(self) -> None:
+        """Disconnect the client if it and the proxy each wait for the other to read, or if no client may be served."""
+        clients = self._clients
+        if self._driver.is_paused and not self._is_reading and clients.ticks - self._active_at > STALLED_TICKS:
+            clients.evict(self, _LONG_PIPELINE)
+        elif not self._is_ended and (denial := clients.denial()):
+            clients.warn("client.failed", f"Disconnecting {self.peer}: {denial}.", client=self.peer, reason=denial)
+            self._end()
+        elif self._core.is_done:  # possibly after an error, which skips the usual report
+            self.on_progress()
 
     def stop_trying(self, address: Address) -> None:
         """Move a new connection on from a node that another connection has seen fail."""
@@ -267,16 +322,28 @@ class Client(asyncio.Protocol):
 
     def abort(self) -> None:
         """Drop the connection and its buffers. Requests that have not started are not executed."""
-        self._is_ended, self._is_connected, self._parser = True, False, RequestParser()
-        self._chunks.clear()
-        self._queued_bytes = 0
-        self._transport.abort()
+        self._is_ended, self._is_connected = True, False
+        self._input.discard()
+        self._drop_socket()
         self._core.abandon()
         self._driver.end()
+
+    def fail(self, error: Exception) -> None:
+        """End the client after an unexpected error."""
+        if self in self._clients.open:
+            self._clients.report(error, self.peer)
+            self._clients.remove(self)
+            with suppress(Exception):  # the same error again
+                self.abort()
+
+    def _drop_socket(self) -> None:
+        with suppress(AttributeError):  # a TLS transport that was closed twice has no connection any more
+            self._transport.abort()
 
     def _end(self) -> None:
         if not self._is_ended:
             self._is_ended = True
+            self._input.discard()
             self._driver.end()
 
     # --- the session -------------------------------------------------------------------------------------------
@@ -293,7 +360,10 @@ class Client(asyncio.Protocol):
             text = f"Disconnected {self.peer}: {reason}."
             self._clients.warn("client.failed", text, client=self.peer, reason=reason)
         self._is_ended = True
-        if self._lingers and not self._transport.is_closing():
+        self._input.discard()
+        if self._transport.is_closing():
+            return
+        if self._lingers:
             self._transport.resume_reading()
             if self._transport.can_write_eof():
                 with suppress(OSError):  # the client is gone
@@ -303,43 +373,62 @@ class Client(asyncio.Protocol):
             self._transport.close()
 
     def on_progress(self) -> None:
-        """Update the buffer sizes and the counters, and apply backpressure."""
-        core, chunks = self._core, self._chunks
+        """Update the buffer sizes and the counters, and apply backpressure. An error here ends only this client."""
+        try:
+            self._update()
+        except Exception as error:  # noqa: BLE001  # the caller may be working for another client
+            self.fail(error)
+
+    def _update(self) -> None:
+        core, held = self._core, self._input
         waiting = len(core.requests)
         if (answered := core.submitted - waiting) != self._answered:
             self._answered, self._active_at = answered, self._clients.ticks
-        while chunks and chunks[0][0] <= answered:
-            self._queued_bytes -= chunks.popleft()[1]
+            held.release(answered)
         if core.failovers != self._failovers or core.recovered != self._recovered:
             self._counters.failovers += core.failovers - self._failovers
             self._counters.recovered += core.recovered - self._recovered
             self._failovers, self._recovered = core.failovers, core.recovered
-        if self._queued_bytes > UNAUTHENTICATED_LIMITS.request_bytes_max or not self._is_reading:
-            self._limit_input(waiting)
-        if self._clients.is_draining and (not waiting or core.is_blocked) and not core.is_in_transaction:
+        if held.backlog_bytes or not (self._is_reading and core.is_authenticated):
+            self._limit_input()
+        if self._has_left and (core.is_blocked or not held.backlog_bytes):
             self._end()
-        is_gone = core.is_done and not self._is_connected
-        size = self._queued_bytes + core.buffered_bytes + self._is_connected * self._transport.get_write_buffer_size()
-        change, self.buffered_bytes = (0 if is_gone else size) - self.buffered_bytes, 0 if is_gone else size
+        is_busy = (waiting or held.backlog_bytes) and not core.is_blocked
+        if self._clients.is_draining and not (is_busy or core.is_in_transaction):
+            self._end()
+        if core.is_done and not self._is_connected:
+            self._clients.remove(self)
+            return
+        size = held.backlog_bytes + held.parsed_bytes + core.buffered_bytes + self._unsent_bytes()
+        change, self.buffered_bytes = size - self.buffered_bytes, size
         if change:
             self._clients.resize(change)
-        if is_gone:
-            self._clients.remove(self)
 
-    def _limit_input(self, waiting: int) -> None:
-        """Pause or continue reading. A single request is always read to its end, unless its client needs a login."""
-        core = self._core
-        if not core.is_authenticated:
-            limit = UNAUTHENTICATED_LIMITS.request_bytes_max
-        else:
-            limit = QUEUED_BYTES_MAX if self._driver.is_paused or core.is_blocked else QUEUED_BYTES
-        is_over = self._queued_bytes > limit
-        if is_over and not waiting and not core.is_authenticated and not self._is_ended:
+    def _unsent_bytes(self) -> int:
+        try:
+            return self._transport.get_write_buffer_size() if self._is_connected else 0
+        except AttributeError:  # a TLS transport drops its buffers before it reports the end of the connection
+            return 0
+
+    def _limit_input(self) -> None:
+        """Continue parsing the backlog, and pause or continue reading.
+
+        A client that is blocked, or reads no replies, is read up to half of `--buffers`. Many clients send a whole
+        pipeline before they read, so both sides would otherwise wait for ever.
+        """
+        core, held, loop = self._core, self._input, asyncio.get_running_loop()
+        is_over = held.parsed_bytes > UNAUTHENTICATED_LIMITS.request_bytes_max
+        if is_over and not (core.is_authenticated or core.requests or self._is_ended):
             if core.is_attached:
-                self._reject("unauthenticated bulk length")
+                self._reject([], "unauthenticated bulk length")
             else:
                 self._driver.submit([ATTACH])  # to learn whether a login is needed
-        should_read = self._lingers or not is_over or (core.is_authenticated and not waiting)
+        if not self._will_parse and self._may_parse():
+            self._will_parse = True
+            loop.call_soon(self._continue_parsing)
+        may_buffer = core.is_authenticated and (self._driver.is_paused or core.is_blocked)
+        backlog_max = self._clients.settings.buffers_bytes_max // 2 if may_buffer else 0
+        should_read = held.backlog_bytes <= backlog_max
         if should_read != self._is_reading and not self._transport.is_closing():
             self._is_reading = should_read
             (self._transport.resume_reading if should_read else self._transport.pause_reading)()

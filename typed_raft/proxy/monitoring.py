@@ -3,6 +3,7 @@
 import asyncio
 import socket
 import threading
+from collections.abc import Collection
 from http import HTTPStatus
 from typing import Final
 
@@ -16,7 +17,7 @@ from util.version import VERSION
 LIVE_WITHIN_S: Final = 2.0
 
 
-def serve_metrics(listener: socket.socket, clients: Clients, watcher: Watcher) -> None:
+def serve_metrics(listener: socket.socket, clients: Clients, watcher: Watcher, hosts: Collection[str] = ()) -> None:
     """Serve `/livez`, `/readyz` and `/metrics` on a thread of their own. Call this in the proxy's event loop."""
     loop = asyncio.get_running_loop()
     exposition = Exposition(lambda: _metrics(clients, watcher), {"version": VERSION})
@@ -31,7 +32,7 @@ def serve_metrics(listener: socket.socket, clients: Clients, watcher: Watcher) -
         return Response(body=body, kind=kind)
 
     routes = {"/livez": live, "/readyz": lambda _: _probe(_trouble(clients, watcher)), "/metrics": metrics}
-    MetricsServer(listener, routes).start()
+    MetricsServer(listener, routes, hosts=hosts).start()
 
 
 def _trouble(clients: Clients, watcher: Watcher) -> str:

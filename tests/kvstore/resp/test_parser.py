@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, Request, RequestParser
+from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, Request, RequestParser, memory_of
 from tests.kvstore.commands.reference import request
 
 LIMITS = Limits()
@@ -133,3 +133,16 @@ def test_long_value_arriving_in_small_pieces_is_not_reparsed_repeatedly() -> Non
         [["SET", "key", value]],
         "",
     )
+
+
+@pytest.mark.parametrize("word", ["ab", "x" * 20, "x" * 5000])
+@pytest.mark.parametrize("per_request", [1, 3, 2000])
+def test_estimated_memory_of_parsed_and_incomplete_requests_is_close_to_the_real_one(word, per_request) -> None:
+    data, parser = (request(*[word] * per_request) * (4000 // per_request))[:-3], RequestParser()
+    tracemalloc.start()
+    try:
+        requests = parser.receive(data, Limits())
+        used = tracemalloc.get_traced_memory()[0]
+    finally:
+        tracemalloc.stop()
+    assert 0.9 * used < memory_of(requests) + parser.buffered_bytes < 1.7 * used

@@ -144,7 +144,7 @@ def test_proxy_closes_a_client_that_never_reads_at_the_buffer_limit_and_serves_t
         store.set("page", "x" * 100_000)
         with socket.create_connection((proxy.host, proxy.port), HANG_S) as stream, pytest.raises(ConnectionError):
             stream.sendall(b"GET page\r\n" * 5_000_000)
-        assert (store.strlen("page"), "--buffers is reached" in proxy.log) == (100_000, True)
+        assert (store.strlen("page"), "--buffers" in proxy.log) == (100_000, True)
 
 
 def test_every_metric_of_the_proxy_is_documented(single) -> None:

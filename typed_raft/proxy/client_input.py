@@ -1,0 +1,80 @@
+"""The input of one client of the proxy, from its socket until its replies, and the memory that it takes."""
+
+from collections import deque
+from typing import Final
+
+from kvstore.client.commands import refusal
+from kvstore.resp.parser import Limits, ProtocolError, Request, RequestParser, memory_of
+
+_SMALL_BYTES: Final = 4096
+"""Size up to which reads are joined in the backlog, where tiny pieces would take many times their size."""
+
+_LIMITS: Final = Limits()
+_REFUSED: Final = {
+    "cluster": "ERR This instance has cluster support disabled",
+    "sentinel": "ERR unknown command 'SENTINEL': connect to the proxy as to a single Redis",
+}
+"""Commands whose replies would lead a client past the proxy."""
+_REFUSED_INITIALS: Final = frozenset("cCsS")
+
+
+class ClientInput:
+    """A backlog of unparsed bytes, and the size of the parsed requests that have no reply yet.
+
+    Parsed requests take 5 to 100 times the memory of their bytes, so input is parsed only shortly before its turn.
+    """
+
+    def __init__(self) -> None:
+        self._backlog: Final[deque[bytes]] = deque()
+        self.backlog_bytes = 0
+        self._parser: Final = RequestParser()
+        self._incomplete_bytes = 0
+        self._groups: Final[deque[tuple[int, int]]] = deque()
+        """The memory of the requests that were parsed together, each after the number of replies that frees it."""
+        self.parsed_bytes = 0
+        """The estimated memory of the unanswered requests, including an incomplete one."""
+        self.count = 0
+        """The number of requests that were parsed."""
+
+    def add(self, data: bytes) -> None:
+        """Append bytes to the backlog."""
+        if self._backlog and len(self._backlog[-1]) + len(data) <= _SMALL_BYTES:
+            self._backlog[-1] += data
+        else:
+            self._backlog.append(data)
+        self.backlog_bytes += len(data)
+
+    def parse(self, bytes_max: int) -> tuple[list[Request], str]:
+        """Parse the start of the backlog. Return the complete requests, and the protocol error after them, if any."""
+        data, error = self._backlog.popleft(), ""
+        if len(data) > bytes_max:
+            self._backlog.appendleft(data[bytes_max:])
+            data = data[:bytes_max]
+        self.backlog_bytes -= len(data)
+        try:
+            requests = self._parser.receive(data, _LIMITS)
+        except ProtocolError as failure:
+            requests, error = failure.found, str(failure)
+        for position, request in enumerate(requests):
+            if request[0][:1] in _REFUSED_INITIALS and len(request[0]) > 6 and request[0].lower() in _REFUSED:
+                requests[position] = refusal(_REFUSED[request[0].lower()])
+        incomplete_bytes = self._parser.buffered_bytes
+        self.parsed_bytes += incomplete_bytes - self._incomplete_bytes
+        self._incomplete_bytes = incomplete_bytes
+        if requests:
+            self.count += len(requests)
+            self._groups.append((self.count, size := memory_of(requests)))
+            self.parsed_bytes += size
+        return requests, error
+
+    def release(self, answered: int) -> None:
+        """Stop counting the first `answered` requests of the connection."""
+        while self._groups and self._groups[0][0] <= answered:
+            self.parsed_bytes -= self._groups.popleft()[1]
+
+    def discard(self) -> None:
+        """Free the backlog and an incomplete request."""
+        self._backlog.clear()
+        self._parser.reset()
+        self.parsed_bytes -= self._incomplete_bytes
+        self.backlog_bytes = self._incomplete_bytes = 0

@@ -1,0 +1,105 @@
+"""The proxy's TLS listener, which bounds the number and the memory of connections before their handshake has ended."""
+
+import asyncio
+import socket
+import ssl
+from asyncio import sslproto
+from collections import deque
+from contextlib import suppress
+from typing import Final
+
+from typed_raft.proxy.clients import Client, Clients
+
+HANDSHAKE_S: Final = 10.0
+"""Seconds that a client has to begin its handshake, and again to finish it."""
+HANDSHAKES_MAX: Final = 256
+"""Maximum number of handshakes in progress. A client can make OpenSSL hold about 200 kB for one."""
+WAITING_MIN: Final = 16
+"""Number of connections that may wait for a handshake at the limit of clients, to be told of that limit."""
+ACCEPTS_PER_POLL: Final = 100
+RETRY_S: Final = 1.0
+RECORD_BYTES: Final = 16 * 1024
+
+
+def use_small_tls_buffers() -> None:
+    """Give each TLS connection of this process a read buffer of one record. asyncio's default is 256 kB."""
+    sslproto.SSLProtocol.max_size = RECORD_BYTES  # asyncio has no public setting
+
+
+class TlsAcceptor:
+    """Accepts connections until `close`. A connection takes no buffers before its first bytes and its turn.
+
+    Connections that wait count towards the limit of clients. At that limit, the oldest silent one is closed.
+    """
+
+    def __init__(self, listener: socket.socket, context: ssl.SSLContext, clients: Clients) -> None:
+        self._loop: Final = asyncio.get_running_loop()
+        self._listener: Final = listener
+        self._context: Final = context
+        self._clients: Final = clients
+        self._silent: Final[dict[socket.socket, asyncio.TimerHandle]] = {}
+        """The connections that have sent nothing, oldest first, with their timeouts."""
+        self._queued: Final[deque[socket.socket]] = deque()
+        self._handshakes: Final[set[asyncio.Task[None]]] = set()
+        listener.setblocking(False)
+        self._listen()
+
+    def close(self) -> None:
+        """Stop listening, and close the connections whose handshake has not started."""
+        self._loop.remove_reader(self._listener)
+        self._listener.close()
+        for stream in tuple(self._silent):
+            self._close_silent(stream)
+        while self._queued:
+            self._queued.pop().close()
+
+    def _listen(self) -> None:
+        if self._listener.fileno() >= 0:
+            self._loop.add_reader(self._listener, self._accept)
+
+    def _accept(self) -> None:
+        for _ in range(ACCEPTS_PER_POLL):
+            try:
+                stream, _address = self._listener.accept()
+            except BlockingIOError:
+                return
+            except ConnectionError:
+                continue
+            except OSError:  # usually too many open files, so a retry now would fail
+                self._loop.remove_reader(self._listener)
+                self._loop.call_later(RETRY_S, self._listen)
+                return
+            self._silent[stream] = self._loop.call_later(HANDSHAKE_S, self._close_silent, stream)
+            self._loop.add_reader(stream, self._on_first_bytes, stream)
+            free = self._clients.settings.clients_max - len(self._clients.open) - len(self._handshakes)
+            if len(self._silent) + len(self._queued) > max(free, WAITING_MIN):
+                self._close_silent(next(iter(self._silent)))
+                return  # the others may have sent their first bytes by now
+
+    def _stop_waiting(self, stream: socket.socket) -> None:
+        self._silent.pop(stream).cancel()
+        self._loop.remove_reader(stream)
+
+    def _close_silent(self, stream: socket.socket) -> None:
+        self._stop_waiting(stream)
+        stream.close()
+
+    def _on_first_bytes(self, stream: socket.socket) -> None:
+        self._stop_waiting(stream)
+        self._queued.append(stream)
+        self._start_handshakes()
+
+    def _start_handshakes(self) -> None:
+        while self._queued and len(self._handshakes) < HANDSHAKES_MAX:
+            self._handshakes.add(task := self._loop.create_task(self._handshake(self._queued.popleft())))
+            task.add_done_callback(self._on_handshake_end)
+
+    def _on_handshake_end(self, task: asyncio.Task[None]) -> None:
+        self._handshakes.remove(task)
+        self._start_handshakes()
+
+    async def _handshake(self, stream: socket.socket) -> None:
+        with suppress(OSError):  # asyncio has closed the connection
+            await self._loop.connect_accepted_socket(
+                lambda: Client(self._clients), stream, ssl=self._context, ssl_handshake_timeout=HANDSHAKE_S
+            )
