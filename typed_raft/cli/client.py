@@ -9,6 +9,8 @@ from typing import Final
 
 import hiredis
 
+from kvstore.client.commands import local_error
+from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, identity_in_info
 from kvstore.commands.admin.acl_users import DEFAULT, UNCONFIRMED
 from server.net.address import Address
 from server.net.errors import ClusterError
@@ -117,6 +119,19 @@ class NodeClient:
         except OSError as error:
             raise ClusterError(f"No reply from {self._address}: {error.strerror or error}.") from None
         return [self._next_reply() for _ in commands]
+
+    def is_proxy(self) -> bool:
+        """Return True if the address is that of a `typed-raft proxy`, which keeps `SESSION` for itself."""
+        return str(self.ask(*ASK_IDENTITY)) == local_error(ASK_IDENTITY)
+
+    def cluster_id(self) -> str:
+        """Return the cluster's ID; empty at a proxy or a node of release 0.3.0 if the user may not run `INFO`."""
+        if isinstance(reply := self.ask(*ASK_IDENTITY), str):
+            return reply.partition(" ")[0]
+        if str(reply).startswith("UNAVAILABLE"):
+            raise ClusterError(f"{self._address}: {reply}.")
+        identity = identity_in_info(str(self.ask(*ASK_INFO)).encode(errors="replace"))
+        return "" if identity is None else identity.id
 
     def _next_reply(self) -> object:
         try:

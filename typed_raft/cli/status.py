@@ -48,6 +48,8 @@ class NodeStatus:
     trouble: str = ""
     is_unconfirmed: bool = False
     """True if the node is running, but rejects logins until a leader has confirmed that its ACL users are current."""
+    other_cluster: str = ""
+    """The ID of the cluster that runs at the node's address, if that is not the node's own."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -88,7 +90,7 @@ def _parser() -> argparse.ArgumentParser:
         description="Show the leader, each node's progress, and whether the cluster is available.",
         epilog="Exit code: 0 if the cluster is available through this node, 1 if not, 2 if the node cannot be queried.",
     )
-    parser.add_argument("address", metavar="HOST:PORT", help="address of any node")
+    parser.add_argument("address", metavar="HOST:PORT", help="address of any node, or of a proxy")
     parser.add_argument("--json", action="store_true", help="print one line of JSON")
     parser.add_argument(
         "--watch",
@@ -140,7 +142,7 @@ def status_of(address: Address, access: Access) -> ClusterStatus:
     """
     try:
         with closing(NodeClient(address, access)) as client:
-            size = client.ask("DBSIZE")
+            is_proxy, size = client.is_proxy(), client.ask("DBSIZE")
             try:
                 facts = node_info(client)  # after the read, so that a lost leader has been detected
             except ClusterError:  # a node that has just lost its majority closes its connections once
@@ -152,13 +154,14 @@ def status_of(address: Address, access: Access) -> ClusterStatus:
     # A user that may not read is refused only after its login was confirmed, which takes a majority, too.
     serves = not isinstance(size, hiredis.ReplyError) or (str(size).startswith("NOPERM") and not facts.get("missing"))
     places = dict(each.split("=", 1) for each in facts["members"].split(","))
-    places[facts["node"]] = str(address)
+    if not is_proxy:
+        places[facts["node"]] = str(address)
     health = health_in(facts)
     return ClusterStatus(
         cluster=facts["cluster"],
         leader=facts["leader"],
         serves=serves,
-        nodes=_nodes(places, access, health),
+        nodes=_nodes(facts["cluster"], places, access, health),
         missing="" if serves else facts.get("missing", ""),
         clocks_ahead_ms=_clocks(facts.get("clocks_ahead_ms", "")),
         health=health,
@@ -170,12 +173,14 @@ def health_in(facts: Mapping[str, str]) -> ClusterHealth | None:
     return msgspec.json.decode(facts["report"], type=ClusterHealth) if "report" in facts else None
 
 
-def _nodes(places: Mapping[str, str], access: Access, health: ClusterHealth | None) -> tuple[NodeStatus, ...]:
+def _nodes(
+    cluster: str, places: Mapping[str, str], access: Access, health: ClusterHealth | None
+) -> tuple[NodeStatus, ...]:
     """Query all members at once, so that a frozen one delays no other."""
     found: dict[str, NodeStatus] = {}
 
     def query(node: str) -> None:
-        found[node] = _node(node, places[node], access)
+        found[node] = _node(cluster, node, places[node], access)
 
     threads = {node: threading.Thread(target=query, args=(node,), daemon=True) for node in sorted(places)}
     for thread in threads.values():
@@ -206,7 +211,7 @@ def node_info(client: NodeClient) -> dict[str, str]:
     return facts
 
 
-def _node(node: str, place: str, access: Access) -> NodeStatus:
+def _node(cluster: str, node: str, place: str, access: Access) -> NodeStatus:
     try:
         with closing(NodeClient(Address.parse(place), access)) as client:
             facts: Mapping[str, str] = node_info(client)
@@ -214,6 +219,9 @@ def _node(node: str, place: str, access: Access) -> NodeStatus:
         return NodeStatus(
             node=node, address=place, trouble=str(error), is_unconfirmed=isinstance(error, UnconfirmedError)
         )
+    if (other := facts["cluster"]) != cluster:
+        trouble = f"{place} belongs to cluster {other[:8]}, not to cluster {cluster[:8]}."
+        return NodeStatus(node=node, address=place, trouble=trouble, other_cluster=other)
     return NodeStatus(
         node=node,
         address=place,
@@ -236,7 +244,8 @@ def _table(status: ClusterStatus, *, is_protected: bool = False) -> str:
     addresses = [Address.parse(node.address) for node in status.nodes]
     hint = [failover_hint(addresses, is_protected=is_protected)] if len(addresses) > 1 and status.serves else []
     heading = f"cluster {status.cluster[:8]}: {leader}, {serves}"
-    return "\n".join((heading, *aligned(rows), *health_lines(status.health), *clocks, *hint, ""))
+    strangers = (node.trouble for node in status.nodes if node.other_cluster)
+    return "\n".join((heading, *aligned(rows), *strangers, *health_lines(status.health), *clocks, *hint, ""))
 
 
 def health_lines(health: ClusterHealth | None) -> tuple[str, ...]:

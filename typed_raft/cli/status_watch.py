@@ -2,7 +2,7 @@
 
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
@@ -11,6 +11,7 @@ from typing import Final, Never
 
 import msgspec
 
+from kvstore.client.identity import ClusterIdentity, KnownCluster
 from server.monitoring.cluster_health import ClusterHealth, MemberHealth, duration_text, size_text
 from server.monitoring.history import Rates
 from server.net.address import Address
@@ -44,25 +45,34 @@ class Overview:
     health: ClusterHealth
     traffic: Rates
     at: float
+    ancestors: tuple[str, ...] = ()
+
+    @property
+    def identity(self) -> ClusterIdentity:
+        """The node's cluster."""
+        return ClusterIdentity(self.health.cluster, self.ancestors)
 
 
 def read_overview(address: Address, access: Access) -> Overview:
     """Query one node. Raises ClusterError."""
     with closing(NodeClient(address, access)) as client:
-        reply = client.ask("INFO", "health")
+        reply = client.ask("INFO", "raft", "health")
     if not isinstance(reply, str):
         raise ClusterError(f"The node rejected INFO: {reply}.")
     facts = dict(line.split(":", 1) for line in reply.splitlines() if ":" in line)
     if "report" not in facts:
         raise ClusterError(f"{address} reports no health: --watch needs a release after 0.2.0.")
     health = msgspec.json.decode(facts["report"], type=ClusterHealth)
-    return Overview(health=health, traffic=msgspec.json.decode(facts["traffic"], type=Rates), at=time.time())
+    traffic = msgspec.json.decode(facts["traffic"], type=Rates)
+    ancestors = tuple(filter(None, facts.get("ancestors", "").split(",")))
+    return Overview(health=health, traffic=traffic, at=time.time(), ancestors=ancestors)
 
 
 class Poller:
     """Keeps the `latest` overview. It moves to another member if a node fails, or sees no available cluster.
 
-    Raises ClusterError if the first node cannot be queried.
+    Like a client, it keeps to one cluster, but follows a restore or a recovery. Raises ClusterError if the first node
+    cannot be queried.
     """
 
     def __init__(self, first: Address, read: Callable[[Address], Overview]) -> None:
@@ -70,7 +80,11 @@ class Poller:
         self._first = self._current = first
         self._queries: Final[dict[Address, Future[Overview]]] = {}
         self.latest = read(first)
-        self._first_node: Final = self.latest.health.node
+        self._first_node = self.latest.health.node
+        self._cluster: Final = KnownCluster()
+        self._cluster.adopt(self.latest.identity)
+        self.notes: list[str] = []
+        """Lines about the replacement of the cluster, and about other clusters seen in the latest `poll`."""
         self.is_stale = False
         """True if no node replied in the latest `poll`."""
 
@@ -79,16 +93,34 @@ class Poller:
         members = self.latest.health.members
         addresses = (self._first if each.node == self._first_node else Address.parse(each.address) for each in members)
         replies: dict[Address, Overview] = {}
-        for address in dict.fromkeys((self._current, *addresses)):
+        others: dict[Address, Overview] = {}
+        for address in dict.fromkeys((self._current, *addresses, self._first)):
             with suppress(ClusterError, TimeoutError):
                 reply = self._ask(address)
-                if reply.health.cluster == self.latest.health.cluster:
-                    replies[address] = reply
-                    if reply.health.available:
-                        break
+                (replies if reply.health.cluster == self._cluster.id else others)[address] = reply
+                if address in replies and reply.health.available:
+                    break
+        else:
+            replies = self._replacement(others) or replies
         self.is_stale = not replies
         if replies:
             self._current, self.latest = max(replies.items(), key=lambda each: each[1].health.available)
+            self._cluster.adopt(self.latest.identity)
+        own = self._cluster.id
+        self.notes = [f"The {self._cluster.change}."] if self._cluster.replacements else []
+        self.notes += (
+            f"{address} belongs to cluster {each.health.cluster[:8]}, not to cluster {own[:8]}."
+            for address, each in others.items()
+            if each.health.cluster != own
+        )
+
+    def _replacement(self, others: dict[Address, Overview]) -> dict[Address, Overview]:
+        """Return the reply of an available cluster that may replace the present one, if there is one."""
+        for address, reply in others.items():
+            if reply.health.available and not self._cluster.objection(reply.identity):
+                self._first_node = reply.health.node if address == self._first else ""
+                return {address: reply}
+        return {}
 
     def _ask(self, address: Address) -> Overview:
         """Query a node on another thread. A frozen node is skipped while its previous query is unanswered."""
@@ -119,10 +151,15 @@ def watch_health(address: Address, access: Access, *, as_json: bool) -> Never:
 
 @contextmanager
 def _json_lines() -> Iterator[Callable[[Poller], object]]:
-    """Print each health as a line of JSON, and `null` while no node replies."""
-    yield lambda poller: sys.stdout.write(
-        f"{msgspec.json.encode(None if poller.is_stale else poller.latest.health).decode()}\n"
-    )
+    """Print each health as a line of JSON, and `null` while no node replies. New notes go to stderr."""
+    shown: list[str] = []
+
+    def show(poller: Poller) -> None:
+        sys.stderr.writelines(f"{note}\n" for note in poller.notes if note not in shown)
+        shown[:] = poller.notes
+        sys.stdout.write(f"{msgspec.json.encode(None if poller.is_stale else poller.latest.health).decode()}\n")
+
+    yield show
 
 
 @contextmanager
@@ -134,10 +171,10 @@ def _changes() -> Iterator[Callable[[Poller], object]]:
         nonlocal shown
         health = poller.latest.health
         states = [(each.node, each.role, each.state) for each in health.members]
-        current = poller.is_stale, health.reason, states, [each.kind for each in health.problems]
+        current = poller.is_stale, poller.notes, health.reason, states, [each.kind for each in health.problems]
         if current != shown:
             shown = current
-            sys.stdout.write(f"{overview_text(poller.latest, is_stale=poller.is_stale)}\n\n")
+            sys.stdout.write(f"{overview_text(poller.latest, poller.notes, is_stale=poller.is_stale)}\n\n")
 
     yield show
 
@@ -149,7 +186,7 @@ def _screen() -> Iterator[Callable[[Poller], object]]:
     from rich.text import Text  # noqa: PLC0415  # likewise
 
     def show(poller: Poller) -> None:
-        text = Text(overview_text(poller.latest, is_stale=poller.is_stale))
+        text = Text(overview_text(poller.latest, poller.notes, is_stale=poller.is_stale))
         text.highlight_regex(r"\AAvailable|(?<=  )healthy", "green")
         text.highlight_regex(r"(?<=  )(catching up|no leader|stopping)", "yellow")
         text.highlight_regex(r"\AUn\w+|(?<=  )(unreachable|disk full|disk stalled|expired)", "red")
@@ -160,7 +197,7 @@ def _screen() -> Iterator[Callable[[Poller], object]]:
         yield show
 
 
-def overview_text(overview: Overview, *, is_stale: bool = False) -> str:
+def overview_text(overview: Overview, notes: Sequence[str] = (), *, is_stale: bool = False) -> str:
     """Format the verdict, the members and the traffic."""
     health, traffic = overview.health, overview.traffic
     when = time.strftime("%H:%M:%S", time.localtime(overview.at))
@@ -177,7 +214,7 @@ def overview_text(overview: Overview, *, is_stale: bool = False) -> str:
         figures.append(f"archive {duration_text(health.archive_age_s)} behind")
     source = f"Cluster {health.cluster[:8]} in term {health.term}, as seen by node {health.node} at {when}."
     problems = (each.text for each in health.problems)
-    return as_text("\n".join((verdict, *problems, "", *aligned(rows), "", f"{', '.join(figures)}.", source)))
+    return as_text("\n".join((verdict, *notes, *problems, "", *aligned(rows), "", f"{', '.join(figures)}.", source)))
 
 
 def _row(member: MemberHealth) -> tuple[str, ...]:

@@ -28,7 +28,10 @@ class Target:
         self._addresses = [address]
         self._client: NodeClient | None = NodeClient(address, access, is_binary=True)
         self._db = 0
+        self._stranger = ""
+        """The latest report of another cluster at one of the addresses."""
         try:
+            self._cluster: Final = self._client.cluster_id()
             info, clock = self._client.ask_all([("INFO", "raft", "memory"), ("TIME",)])
         except ClusterError:
             self.close()
@@ -58,7 +61,8 @@ class Target:
                 self.close()
                 end = end or time.monotonic() + timeout_s
                 if time.monotonic() >= end:
-                    raise RefusedError(f"The cluster was unavailable for {timeout_s:.0f} s: {error}") from None
+                    cause = f"{error}{'' if str(error) in self._stranger else self._stranger}"
+                    raise RefusedError(f"The cluster was unavailable for {timeout_s:.0f} s: {cause}") from None
                 self._addresses.append(self._addresses.pop(0))
                 time.sleep(RETRY_S)
 
@@ -74,6 +78,11 @@ class Target:
     def _select(self, db: int) -> None:
         if self._client is None:
             self._client, self._db = NodeClient(self._addresses[0], self.access, is_binary=True), 0
+            found = self._client.cluster_id()
+            if found and self._cluster not in {"", found}:  # a restored cluster too may lack the keys written so far
+                text = f"{self._addresses[0]} belongs to cluster {found[:8]}, not to cluster {self._cluster[:8]}."
+                self._stranger = f" {text}"
+                raise ClusterError(text)
         if db != self._db:
             check_replies(self.ask_once([("SELECT", str(db))]), f"database {db}")
             self._db = db

@@ -14,6 +14,7 @@ class Node:
 
     serves = True
     killed: str | None = None
+    foreign: str | None = None
     more = ""
     refuses = False
 
@@ -30,11 +31,15 @@ class Node:
         if self.refuses:
             return hiredis.ReplyError("NOPERM this user has no permissions to run the 'info' command")
         leader = "0003" if not (self.killed and self.waited) else "0001" if self.serves else ""
+        cluster = "f0f0f0f0f0" if self.node == self.foreign else "c1c1c1c1c1"
         members = ",".join(f"{node}={place}" for node, place in NODES.items())
         return (
-            f"typed_raft_version:1\r\ncluster:c1c1c1c1c1\r\nnode:{self.node}\r\nterm:1\r\nleader:{leader}\r\n"
+            f"typed_raft_version:1\r\ncluster:{cluster}\r\nnode:{self.node}\r\nterm:1\r\nleader:{leader}\r\n"
             f"applied_index:9\r\nmembers:{members}\r\n{self.more}"
         )
+
+    def is_proxy(self) -> bool:
+        return False
 
     def close(self) -> None:
         pass
@@ -76,3 +81,9 @@ def test_status_command_reports_clock_skew(said) -> None:
         "The clock of node 0002 is 3.1 s ahead of that of the queried node.",
         "The clock of node 0003 is 1.5 s behind that of the queried node.",
     ]
+
+
+def test_status_does_not_show_a_node_of_another_cluster_as_a_member(said) -> None:
+    _, lines = said(foreign="0002")
+    assert lines[3].split() == ["0002", NODES["0002"], "unreachable"]
+    assert f"{NODES['0002']} belongs to cluster f0f0f0f0, not to cluster c1c1c1c1." in lines

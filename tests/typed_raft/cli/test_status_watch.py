@@ -16,7 +16,7 @@ TRAFFIC = Rates(requests_per_s=1234.4, failed=0, p50_ms=1.5, p99_ms=20)
 
 
 class Nodes:
-    """Stands for three nodes, `db1` to `db3`. `faults` maps a host to `killed`, `frozen`, `cut off` or `foreign`."""
+    """Three nodes, `db1` to `db3`. `faults` maps a host to `killed`, `frozen`, `cut off`, `foreign` or `restored`."""
 
     def __init__(self) -> None:
         self.faults, self.asked, self.thawed = {}, [], threading.Event()
@@ -30,9 +30,9 @@ class Nodes:
             self.thawed.wait()
         health = health_of(missing="no quorum" if fault == "cut off" else "")
         health = msgspec.structs.replace(
-            health, node=f"000{address.host[-1]}", cluster="x" if fault == "foreign" else "c"
+            health, node=f"000{address.host[-1]}", cluster={"foreign": "x", "restored": "r"}.get(fault, "c")
         )
-        return Overview(health=health, traffic=TRAFFIC, at=0)
+        return Overview(health=health, traffic=TRAFFIC, at=0, ancestors=("c",) * (fault == "restored"))
 
 
 @pytest.fixture
@@ -80,3 +80,16 @@ def test_status_watch_prints_to_a_pipe_only_when_the_health_changes(monkeypatch,
     ]
     assert " ".join(lines[3].split()) == "0001 db1:7001 leader healthy 0 0 s ago 1.0 MB of 1.0 GB 100 GB"
     assert "1,234 requests per second, median latency 1.5 ms, 99% 20.0 ms, 0 failed." in lines
+
+
+def test_status_watch_names_both_clusters_and_follows_a_restored_one_only_if_its_own_is_unavailable(nodes) -> None:
+    poller = Poller(Address.parse("db1:7001"), nodes.read)
+    nodes.faults = {"db1": "foreign", "db2": "restored"}
+    poller.poll()
+    stranger = "db1:7001 belongs to cluster x, not to cluster"
+    assert (poller.latest.health.node, poller.notes[0]) == ("0003", f"{stranger} c.")
+    nodes.faults["db3"] = "cut off"
+    poller.poll()
+    lines = overview_text(poller.latest, poller.notes).splitlines()
+    assert (poller.latest.health.cluster, lines[2]) == ("r", f"{stranger} r.")
+    assert lines[1].startswith("The cluster c was replaced by cluster r")

@@ -56,13 +56,13 @@ class Cluster:
     def __init__(self) -> None:
         self.ours, self.records, self.said = Ours(), {}, []
         self.requests, self.fault_at, self.fault, self.executes = 0, -1, ClusterError("lost"), True
-        self.memory = ""
+        self.memory, self.id = "", "first"
         apply = self.ours.keyspace.apply
         self.ours.keyspace.apply = lambda changes: (self.records.update(changes), apply(changes))
 
     def connect(self, *_, **__) -> SimpleNamespace:
         self.ours.session = Session(id=1, node=StubNode())
-        return SimpleNamespace(ask_all=self._ask_all, close=lambda: None)
+        return SimpleNamespace(ask_all=self._ask_all, close=lambda: None, cluster_id=lambda: self.id)
 
     def _ask_all(self, commands) -> list[object]:
         if commands and commands[0][0] == "INFO":
@@ -115,6 +115,16 @@ def test_import_writes_data_once_whichever_request_has_an_unknown_outcome(new_cl
         if cluster.requests < number:
             break
     assert number > 40
+
+
+def test_import_does_not_continue_in_another_cluster_after_a_lost_connection(new_cluster):
+    cluster = new_cluster()
+    connection = target.Target(Address(host="node", port=1), Access())
+    connection.close()
+    cluster.id = "second"
+    with pytest.raises(RefusedError, match="node:1 belongs to cluster second, not to cluster first"):
+        connection.retry(0, lambda: connection.ask_once([("SET", "a", "1")]), timeout_s=0)
+    assert not cluster.records
 
 
 @pytest.mark.sweep
