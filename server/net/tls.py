@@ -91,14 +91,16 @@ class Tls:
     """A node's TLS contexts for outbound and inbound connections; thread-safe.
 
     In a cluster that identifies nodes by their keys, `owner` maps a certificate to a disk id, and `trusts`, which the
-    node's `Network` sets, checks that the disk id is a member's.
+    node's `Network` sets, checks that the disk id is a member's. With `only_accepts`, the certificate serves only
+    clients, so it need not allow client authentication.
     """
 
-    def __init__(self, directory: Path, owner: DiskIdReader | None = None) -> None:
+    def __init__(self, directory: Path, owner: DiskIdReader | None = None, *, only_accepts: bool = False) -> None:
+        self._only_accepts: Final = only_accepts
         self._directory: Final = directory
         self._owner: Final = owner
         self.trusts: Callable[[str], bool] = lambda _: True
-        self._newest = _contexts(directory)
+        self._newest = _contexts(directory, only_accepts=only_accepts)
         self.validity = self._read_validity()
         """The validity of the certificate in use."""
         self.accepting: Final = self._newest[1]
@@ -106,7 +108,7 @@ class Tls:
 
     def reload(self) -> None:
         """Reload the files for future connections. On ClusterError, the previous certificate stays in use."""
-        self._newest = _contexts(self._directory)
+        self._newest = _contexts(self._directory, only_accepts=self._only_accepts)
         self.validity = self._read_validity()
 
     def _read_validity(self) -> Validity | None:
@@ -148,7 +150,7 @@ def tls_from(directory: Path, owner: DiskIdReader | None = None) -> Tls:
     return Tls(directory, owner)
 
 
-def _contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
+def _contexts(directory: Path, *, only_accepts: bool) -> tuple[ssl.SSLContext, ssl.SSLContext]:
     """Build and test the client and the server context, in that order; raises ClusterError."""
     files = tls_files(directory)
     try:
@@ -158,6 +160,8 @@ def _contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
         accepting = _context(files, ssl.PROTOCOL_TLS_SERVER)
     except OSError as error:
         raise ClusterError(f"Cannot read {error.filename or directory}: {(error.strerror or '').lower()}.") from None
+    if only_accepts:
+        accepting.verify_mode = ssl.CERT_NONE
     try:
         _handshake_with_self(dialling, accepting)
     except ssl.SSLError as error:

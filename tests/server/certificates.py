@@ -34,6 +34,7 @@ class Authority:
         *,
         is_authority: bool,
         names: tuple[str, ...] = (),
+        usages: tuple[x509.ObjectIdentifier, ...] = (),
     ) -> bytes:
         now = datetime.now(UTC)
         builder = x509.CertificateBuilder(
@@ -51,17 +52,19 @@ class Authority:
             builder = builder.add_extension(key_usage(signs=True), critical=True)
         if names:
             builder = builder.add_extension(x509.SubjectAlternativeName(map(x509.DNSName, names)), critical=False)
+        if usages:
+            builder = builder.add_extension(x509.ExtendedKeyUsage(usages), critical=False)
         return builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
     def directory(
-        self, path: Path, since: timedelta = DAY, until: timedelta = DAY, names: tuple[str, ...] = ()
+        self, path: Path, since: timedelta = DAY, until: timedelta = DAY, names: tuple[str, ...] = (), usages=()
     ) -> Path:
         """Write a certificate valid from `since` ago until `until` from now, its key, and the CA certificate."""
         key = ec.generate_private_key(ec.SECP256R1())
         path.mkdir()
         (path / "authority.pem").write_bytes(self._certificate)
         (path / "node.pem").write_bytes(
-            self._signed(_name("node"), key.public_key(), since, until, is_authority=False, names=names)
+            self._signed(_name("node"), key.public_key(), since, until, is_authority=False, names=names, usages=usages)
         )
         (path / "node.key").write_bytes(
             key.private_bytes(

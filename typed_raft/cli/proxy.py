@@ -15,14 +15,14 @@ from server.log import Log, process_log
 from server.net.address import Address
 from server.net.bind import BACKLOG, is_loopback, listen
 from server.net.errors import ClusterError
-from server.net.tls import Tls, tls_from
+from server.net.tls import Tls
 from server.security.cert_renewal import CertificateReloader
 from typed_raft.cli.client import tls_context
 from typed_raft.cli.configuration import parse_settings, unknown_variables, with_origins
 from typed_raft.cli.start_options import addresses, megabytes, milliseconds
 from typed_raft.cli.status import access_from, add_access
 from typed_raft.proxy.clients import Client, Clients, ProxySettings
-from typed_raft.proxy.listeners import listen_unix
+from typed_raft.proxy.listeners import UnixListener
 from typed_raft.proxy.monitoring import serve_metrics
 from typed_raft.proxy.tls_acceptor import TlsAcceptor, use_small_tls_buffers
 from typed_raft.proxy.watcher import Watcher
@@ -151,9 +151,9 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
     loop.set_exception_handler(lambda _, context: _on_error(context, clients))
 
     tcp = None if address is None else listen(address, address, option="--listen")
-    unix = None if parsed.socket is None else listen_unix(parsed.socket, parsed.socket_mode)
+    unix = None if parsed.socket is None else UnixListener(parsed.socket, parsed.socket_mode)
     if unix is not None:
-        cleanup.callback(parsed.socket.unlink, missing_ok=True)
+        cleanup.callback(unix.remove_file)
     if parsed.metrics:
         serve_metrics(listen(Address.parse(parsed.metrics), option="--metrics"), clients, watcher)
     tasks = [asyncio.create_task(watcher.run()), asyncio.create_task(clients.run())]
@@ -161,12 +161,14 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
         task.add_done_callback(lambda ended: ended.cancelled() or log.fail(ended.exception() or AssertionError()))
     if is_exposed:
         await watcher.has_checked.wait()
-    servers = await _serve(clients, tcp, tls, unix)
+    servers = await _serve(clients, tcp, tls, None if unix is None else unix.socket)
     places = " and ".join(str(each) for each in (address, parsed.socket) if each is not None)
     log.say(LogMessage("info", "proxy.listening", f"typed-raft {VERSION} proxy serves clients at {places}."))
 
     await stop.wait()
     log.say(LogMessage("info", "proxy.stopping", f"Stopping: finishing the requests of {_counted(clients)}."))
+    if unix is not None:
+        unix.remove_file()
     for server in servers:
         server.close()
     try:
@@ -204,7 +206,7 @@ def _listener_tls(folder: Path | None, exposed: Address | None, log: Log) -> Tls
                 "directory with certificates, or use an address such as 127.0.0.1."
             )
         return None
-    tls = tls_from(folder)
+    tls = Tls(folder, only_accepts=True)
     CertificateReloader(folder, tls, log.say).start()
     return tls
 
