@@ -5,12 +5,14 @@ import math
 import socket
 import ssl
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Final, Protocol, cast
 
 from kvstore.client.connection import REPLY_TIMEOUT_S, ResumableConnection, Session
 from kvstore.client.link import UNTRUSTED
 from kvstore.client.nodes import Address, NodeList
 from kvstore.resp.parser import Request
+from typed_raft.proxy.resolver import RESOLVER, connect_by_name
 
 READ_BYTES: Final = 64 * 1024
 
@@ -51,6 +53,7 @@ class Driver:
         self.deliver: Final[Callable[[bytes], None]] = application.deliver
         self.close: Final[Callable[[str], None]] = application.close
         self._tls: Final = tls
+        self._nodes: Final = nodes
         self._socket: _NodeSocket | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at = math.inf
@@ -102,6 +105,7 @@ class Driver:
 
     def connect(self, address: Address, /) -> None:
         """Start connecting to a node."""
+        RESOLVER.prefetch(self._nodes.addresses)
         self._socket = _NodeSocket(self, address, self._tls)
 
     def send(self, data: bytes, /) -> None:
@@ -166,7 +170,7 @@ class _NodeSocket(asyncio.Protocol):
 
     async def _connect(self, address: Address, tls: ssl.SSLContext | None) -> None:
         try:
-            await asyncio.get_running_loop().create_connection(lambda: self, *address, ssl=tls)
+            await connect_by_name(partial(asyncio.get_running_loop().create_connection, lambda: self), address, tls)
         except (OSError, UnicodeError) as error:
             self._report(describe(error))
 

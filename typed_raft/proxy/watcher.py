@@ -4,18 +4,22 @@ import asyncio
 import ssl
 from collections import deque
 from collections.abc import Callable
+from contextlib import closing, suppress
 from typing import Final, Never
 
 from kvstore.client.frames import ReplySplitter, encode, text_of
-from kvstore.client.nodes import Address, NodeList, address_text
+from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, identity_in, identity_in_info
+from kvstore.client.nodes import SURVEY_S, Address, NodeList, address_text
 from kvstore.resp import notices
 from server.net.tls_handshake import ONLY_TLS
 from typed_raft.proxy.driver import describe
+from typed_raft.proxy.resolver import RESOLVER, connect_by_name
 from util.log_message import Level, LogMessage
 
 CHECK_INTERVAL_S: Final = 1.0
 CHECK_TIMEOUT_S: Final = 4.0
 RETRY_PAUSE_S: Final = 0.1
+SURVEY_INTERVAL_S: Final = 10.0
 
 _NO_SESSIONS: Final = (
     "The cluster has no client sessions: some node runs a release before 0.3.0. Until all are upgraded, a write that "
@@ -45,9 +49,15 @@ class Watcher:
         self.has_checked: Final = asyncio.Event()
         """Set once a node was reached, or all have failed."""
         self._said: Final[dict[str, str]] = {}
+        nodes.cluster.on_replaced = lambda text: log(LogMessage("warning", "cluster.replaced", text))
 
     async def run(self) -> Never:
-        """Check one node after another, for as long as the proxy runs."""
+        """Check the nodes, for as long as the proxy runs."""
+        await asyncio.gather(self._check_current(), self._survey())
+        raise AssertionError("the checks have ended")
+
+    async def _check_current(self) -> Never:
+        """Check one node after another."""
         loop, reasons = asyncio.get_running_loop(), dict[Address, str]()
         while True:
             address = self._nodes.current
@@ -62,12 +72,43 @@ class Watcher:
                     self.has_checked.set()
                 await asyncio.sleep(RETRY_PAUSE_S)
 
+    async def _survey(self) -> Never:
+        """Log the given addresses at which another cluster serves."""
+        nodes = self._nodes
+        while True:
+            await asyncio.sleep(SURVEY_INTERVAL_S)
+            RESOLVER.prefetch(nodes.addresses)
+            others = [each for each in nodes.given if each != nodes.current]
+            for address, found in zip(others, await self._identities(others, CHECK_TIMEOUT_S), strict=True):
+                name, own = address_text(address), nodes.cluster.id
+                if found is not None and own not in {"", found.id}:
+                    text = f"{name} belongs to cluster {found.id[:8]}, not to cluster {own[:8]}, so it is not used."
+                    self._say(name, "warning", "node.wrong_cluster", text)
+                elif found is not None:
+                    self._said.pop(name, None)
+
+    async def _identities(self, addresses: list[Address], timeout_s: float) -> list[ClusterIdentity | None]:
+        """Return the cluster that serves at each address. A node without a majority serves none."""
+
+        async def ask(address: Address) -> ClusterIdentity | None:
+            with suppress(OSError, ValueError, _UnfitError):
+                async with asyncio.timeout(timeout_s):
+                    with closing(await self._connect(address)) as node:
+                        await node.attach()
+                        return identity_in(await node.call(*ASK_IDENTITY))
+            return None
+
+        return await asyncio.gather(*map(ask, addresses))
+
+    async def _connect(self, address: Address) -> "_Node":
+        return _Node(*await connect_by_name(asyncio.open_connection, address, self._tls), self._nodes)
+
     async def _follow(self, address: Address, on_success: Callable[[], None]) -> None:
         """Check a node until it fails or is no longer the current one."""
         async with asyncio.timeout(CHECK_TIMEOUT_S):
-            node = _Node(*await asyncio.open_connection(*address, ssl=self._tls), self._nodes)
+            node = await self._connect(address)
         try:
-            await self._greet(node)
+            await self._greet(node, address)
             while address == self._nodes.current:
                 on_success()
                 self.trouble = ""
@@ -82,20 +123,37 @@ class Watcher:
         finally:
             node.close()
 
-    async def _greet(self, node: "_Node") -> None:
+    async def _greet(self, node: "_Node", address: Address) -> None:
         await node.attach()
+        identity = identity_in(await node.call(*ASK_IDENTITY))
+        if identity is not None and (objection := self._nodes.cluster.objection(identity)):
+            raise _UnfitError(objection)  # before it gets the password
         request = ("SESSION", "NODES") if node.is_attached else ("PING",)
         reply = await node.call(*request)
-        self.needs_password = reply.startswith(b"-NOAUTH")
-        if self._login is not None and self.needs_password:
+        needs_password = reply.startswith(b"-NOAUTH")
+        if self._login is not None and needs_password:
             if (reply := await node.call("AUTH", *self._login))[:1] == b"-":
                 text = f"The cluster rejected the proxy's own login: {text_of(reply)} Check --user and --password-file."
                 self._say("login", "warning", "login.failed", text)
             else:
                 reply = await node.call(*request)
-        if node.is_attached and reply[:1] == b"$":
-            self._nodes.learn(text_of(reply))
         await node.check()
+        members = text_of(reply) if node.is_attached and reply[:1] == b"$" else ""
+        if identity := identity or identity_in_info(await node.call(*ASK_INFO)):
+            await self._admit(address, identity, members)
+        self.needs_password = needs_password
+        if members:
+            self._nodes.learn(members)
+        RESOLVER.prefetch(self._nodes.addresses)
+
+    async def _admit(self, address: Address, identity: ClusterIdentity, members: str) -> None:
+        """Adopt the cluster of a node, or raise `_UnfitError`."""
+        others = self._nodes.to_survey(address, identity, members)
+        for other, found in zip(others, await self._identities(others, SURVEY_S), strict=True):
+            if conflict := self._nodes.note_survey(other, found, identity):
+                raise _UnfitError(conflict)
+        if objection := self._nodes.admit(address, identity):
+            raise _UnfitError(objection)
 
     def _say(self, subject: str, level: Level, event: str, text: str) -> None:
         """Log a line, unless it is the last one on its subject."""
