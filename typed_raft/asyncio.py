@@ -12,7 +12,7 @@ from typed_raft.client.asyncio_connection import Client, connect
 from typed_raft.client.blocks import Blocks
 from typed_raft.client.ephemeral import Registration
 from typed_raft.client.errors import LockLostError
-from typed_raft.client.failover import time_limit
+from typed_raft.client.failover import Cluster, time_limit
 from typed_raft.client.feed import Leader, LeaderFeed, PrefixFeed, read_leader
 from typed_raft.client.lock import Contender, Waiter, process_name, read_waiters
 from typed_raft.client.mirror import Update
@@ -72,7 +72,8 @@ class _Tasks:
         if not isinstance(store, Client):
             raise TypeError("store must be a client from typed_raft.asyncio.connect().")
         self._store: Final = store
-        self.node_count: Final = len(store.connection_pool.connection_kwargs["nodes"].addresses)
+        self._nodes: Final[Cluster] = store.connection_pool.connection_kwargs["nodes"]
+        self.node_count: Final = len(self._nodes.addresses)
 
     def registry(self) -> Registry:
         self._store.before_close = _release_on_close
@@ -84,9 +85,12 @@ class _Tasks:
     def random(self) -> float:
         return random.SystemRandom().random()
 
+    def replacements(self) -> int:
+        return self._nodes.cluster.replacements
+
     async def execute(self, *command: Word, timeout_s: float = math.inf) -> Any:  # noqa: ANN401  # any reply
         with time_limit(timeout_s):
-            return await self._store.execute_command(*command, NEVER_DECODE=True)  # type: ignore[no-untyped-call]  # redis-py
+            return await self._store.execute_command(*command, NEVER_DECODE=True)
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)

@@ -65,6 +65,8 @@ class Contender(Renewed):
         self._valid_s: Final = ttl_s * (1 - CLOCK_DRIFT) - CLOCK_ERROR_S
         """The time from sending a successful request during which no other contender can hold the lock."""
         self._valid_until: float | None = None
+        self._replacements = 0
+        """The runtime's count from before the lease was granted. A restored cluster may not know of the lease."""
         self._place_s = ttl_s
         """The TTL of the place in the queue, which is longer in a long queue."""
         self._wait_until = math.inf
@@ -82,9 +84,13 @@ class Contender(Renewed):
         """The time for which the lock is certain to be held, by the local clock; 0 once it is lost or released."""
         if self._valid_until is None or self.is_inherited:
             return 0
-        if (remaining_s := self._valid_until - self._runtime.now()) <= 0:
+        if (remaining_s := self._valid_until - self._runtime.now()) <= 0 or self._is_replaced:
             self.end()  # final, even if a renewal is about to succeed
         return 0 if self._is_ended else remaining_s
+
+    @property
+    def _is_replaced(self) -> bool:
+        return self._replacements != self._runtime.replacements()
 
     def end(self, *, is_released: bool = False) -> None:
         """Stop the waiting and the renewals."""
@@ -222,7 +228,7 @@ class Contender(Renewed):
 
     async def _enter(self, timeout_s: float) -> float:
         """Join the queue or keep the place in it; return the seconds until the predecessor expires, if there is one."""
-        sent_at = self._runtime.now()
+        sent_at, self._replacements = self._runtime.now(), self._runtime.replacements()
         self._unanswered += 1
         try:
             if self._is_ended:  # checked after counting, so that a release either prevents this request or undoes it
@@ -237,6 +243,8 @@ class Contender(Renewed):
             raise
         self.token, self._place_s = int(token), place_ms / 1000
         self._unanswered -= 1
+        if self._is_replaced:
+            raise UnavailableError("the cluster was replaced during the request")
         if predecessor_ms >= 0:
             return (int(predecessor_ms) + 1) / 1000
         if self._runtime.now() < sent_at + self._valid_s and not self._is_ended:
@@ -270,7 +278,7 @@ class Contender(Renewed):
             failures.clear()
             pause_s = self._until_renewal_s()
         has_expired = not is_held or self._runtime.now() >= (self._valid_until or 0)
-        if has_expired and (self._is_lost or not self._is_released):
+        if (has_expired or self._is_replaced) and (self._is_lost or not self._is_released):
             log.warning("%s", self._loss())
         if has_expired and not self._is_released:
             self._registry.discard(self)

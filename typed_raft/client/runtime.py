@@ -30,6 +30,9 @@ class Runtime(Protocol):
     def random(self) -> float:
         """Return a random number between 0 and 1."""
 
+    def replacements(self) -> int:
+        """Return the number of times that the client has followed its cluster to a restored or recovered one."""
+
     async def execute(self, *command: Word, timeout_s: float = ...) -> Any:  # noqa: ANN401  # any reply
         """Send a command once, and return its undecoded reply. `timeout_s` excludes the time that it may block."""
 

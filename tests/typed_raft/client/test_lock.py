@@ -239,3 +239,16 @@ async def test_lock_waiter_that_renews_too_late_keeps_its_place_unless_its_turn_
     assert not first.done()
     await holder.release()
     assert (await first).token > holder.token
+
+
+@virtual
+async def test_lease_is_lost_when_its_client_follows_a_restored_cluster_that_still_has_the_lock(server, caplog):
+    client = VirtualClient(server)
+    holder, waiter = await acquire(client), await waiting(client)
+    client.replaced += 1
+    assert await holder.wait_lost(0)
+    with pytest.raises(LockLostError):
+        await holder.exit(None)
+    successor = await asyncio.wait_for(waiter, 1)
+    assert not await successor.wait_lost(3 * TTL_S)
+    assert "was lost" in caplog.text

@@ -104,6 +104,10 @@ class VirtualClient(_Tasks):
     def __init__(self, server: Server, fault=lambda: None) -> None:
         self.server, self.fault, self.requests = server, fault, 0
         self._registry = Registry(self)
+        self.replaced = 0
+
+    def replacements(self) -> int:
+        return self.replaced
 
     def registry(self) -> Registry:
         return self._registry
