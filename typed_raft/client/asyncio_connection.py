@@ -3,6 +3,7 @@
 import asyncio
 import os
 import ssl
+import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from contextlib import suppress
 from typing import Any, Final, cast
@@ -13,6 +14,7 @@ from kvstore.client.connection import REPLY_TIMEOUT_S
 from kvstore.resp.parser import Request
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, Stream, time_limit
+from typed_raft.client.options import check_connection
 from typed_raft.proxy.driver import Driver
 
 # ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
@@ -104,6 +106,7 @@ class _Connection(redis.asyncio.Connection):
     def __init__(self, *, nodes: Cluster, **options: Any) -> None:
         super().__init__(**options)
         self._cluster = nodes
+        self.mutex = asyncio.Lock()
 
     @property
     def has_session(self) -> bool:
@@ -127,7 +130,8 @@ class _Connection(redis.asyncio.Connection):
 
     async def _connect(self) -> None:
         keepalive: Any = self.socket_keepalive_options if self.socket_keepalive else None
-        self._writer = _AsyncStream(self._cluster, self._connection_arguments().get("ssl"), keepalive)
+        tls = self.ssl_context.get() if isinstance(self, redis.asyncio.SSLConnection) else None
+        self._writer = _AsyncStream(self._cluster, tls, keepalive)
         self._reader = self._writer.reader
 
     async def _stream(self) -> _AsyncStream:
@@ -166,6 +170,14 @@ class _Pool(redis.asyncio.ConnectionPool):
     _pid = 0
     """The process in which `_at_shutdown` was started."""
 
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._made: Final[weakref.WeakSet[Any]] = weakref.WeakSet()
+
+    def make_connection(self) -> Any:
+        self._made.add(connection := super().make_connection())
+        return connection
+
     async def ensure_connection(self, connection: Any) -> None:
         if self._pid != os.getpid():
             if self._pid:
@@ -199,14 +211,15 @@ class _Pool(redis.asyncio.ConnectionPool):
     async def _free_sessions(self, *, includes_used: bool) -> None:
         """Disconnect the connections except one, which then closes the sessions of all."""
         spare = self.connection_kwargs["nodes"].spare_sessions
-        connections: list[Any] = [*self._available_connections, *(self._in_use_connections if includes_used else ())]
+        connections = list(self._made)
         if not (spare or any(each.has_session for each in connections)):
             return
         with suppress(redis.RedisError), time_limit(FREEING_TIMEOUT_S):
             last: Any = self.get_available_connection()  # without the pool's lock, which a connecting task may hold
             try:
-                for connection in connections:
-                    if connection is not last and (includes_used or connection not in self._in_use_connections):
+                await super().disconnect(inuse_connections=False)
+                for connection in connections if includes_used else ():
+                    if connection is not last:
                         await connection.disconnect(nowait=True)
                 await last.disconnect_if_unusable()
                 await last.free_sessions()
@@ -244,9 +257,14 @@ class Client(redis.asyncio.Redis):
         finally:
             await super().aclose(close_connection_pool)
 
-    async def _send_command_parse_response(self, conn: Any, *arguments: Any, **options: Any) -> Any:
-        await conn.disconnect_if_unusable()  # the connection of `client()` does not pass through the pool
-        return await super()._send_command_parse_response(conn, *arguments, **options)
+    async def execute_command(self, *arguments: Any, **options: Any) -> Any:
+        """Send a command, and return its reply."""
+        if not self.single_connection_client:
+            return await super().execute_command(*arguments, **options)
+        connection: Any = (await self.initialize()).connection
+        async with connection.mutex:  # the connection of `client()` does not pass through the pool
+            await connection.disconnect_if_unusable()
+            return await super().execute_command(*arguments, **options)
 
     def pipeline(self, transaction: bool = True, shard_hint: str | None = None) -> redis.asyncio.client.Pipeline:
         """Return a pipeline whose errors describe the outcome of all its commands."""
@@ -266,4 +284,6 @@ def connect(
     """Return an asyncio client of redis-py that behaves like the one from `typed_raft.connect`."""
     options = Cluster(addresses, timeout_s, failover_timeout_s).pool_options(options, is_tls=ssl)
     kind = _TlsConnection if ssl else _Connection
-    return Client.from_pool(_Pool(kind, username=username, password=password, **options))
+    pool = _Pool(kind, username=username, password=password, **options)
+    check_connection(kind, pool.connection_kwargs)
+    return Client.from_pool(pool)

@@ -10,7 +10,6 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from pathlib import Path
 from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
@@ -28,6 +27,8 @@ from typed_raft.client.errors import (
     UnknownReplyError,
     UntrustedNodesError,
 )
+from typed_raft.client.options import check_options
+from typed_raft.client.runtime import log
 
 Addresses: TypeAlias = str | Iterable[str | Address]
 
@@ -36,11 +37,6 @@ RETRY_PAUSE_S: Final = 0.1
 FREEING_TIMEOUT_S: Final = 0.25
 """Maximum wait for each reply while a closing client frees its sessions. Those that remain expire."""
 
-_REFUSED_OPTIONS: Final = {
-    **dict.fromkeys(("host", "port", "unix_socket_path", "connection_pool"), "pass the nodes as addresses"),
-    **dict.fromkeys(("retry", "retry_on_error", "retry_on_timeout"), "a resent write could execute twice"),
-    **dict.fromkeys(("socket_timeout", "socket_connect_timeout"), "use timeout_s and failover_timeout_s"),
-}
 _LIMITS: Final = Limits()
 _SUBSCRIBING: Final = frozenset({"MONITOR", "monitor"} | {name for name, kind in KINDS.items() if kind == "subscribe"})
 
@@ -81,6 +77,7 @@ class Cluster(NodeList):
         if not (timeout_s > 0 and failover_timeout_s > 0):
             raise ValueError("timeout_s and failover_timeout_s must be positive.")
         super().__init__(given)
+        self.cluster.on_replaced = log.warning
         self.timeout_s: Final = timeout_s
         self.failover_timeout_s: Final = failover_timeout_s
         self._spare_sessions: Final[dict[int, list[Session]]] = {}
@@ -92,14 +89,7 @@ class Cluster(NodeList):
 
     def pool_options(self, options: dict[str, Any], *, is_tls: bool) -> dict[str, Any]:
         """Return the arguments of a connection pool, given the user's options for redis-py."""
-        for name, reason in _REFUSED_OPTIONS.items():
-            if name in options:
-                raise TypeError(f"connect() does not take {name}: {reason}.")
-        if not is_tls and (names := [name for name in options if name.startswith("ssl_")]):
-            raise TypeError(f"connect() takes {', '.join(names)} only together with ssl=True.")
-        for name in ("ssl_ca_certs", "ssl_certfile", "ssl_keyfile"):
-            if options.get(name) is not None:
-                Path(options[name]).open("rb").close()  # or an unreadable file would look like an unreachable cluster
+        check_options(options, is_tls=is_tls)
         host, port = self.current
         # Each waiter for a lock occupies a connection, so a full pool would stop the holder's renewals.
         defaults = {"max_connections": 2**31, "socket_keepalive": True}

@@ -18,7 +18,9 @@ from kvstore.client.connection import REPLY_TIMEOUT_S
 from kvstore.client.nodes import Address
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, time_limit
+from typed_raft.client.options import check_connection
 from typed_raft.client.sync_stream import SyncStream
+from typed_raft.proxy.resolver import RESOLVER
 
 # ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
 # mypy: allow-untyped-calls
@@ -29,12 +31,30 @@ async def sleep(seconds: float) -> None:
     time.sleep(seconds)
 
 
+class _Resolving(redis.Connection):
+    """The TCP layer of a connection. It is below the TLS layer, which needs the host's name."""
+
+    def _connect(self) -> Any:
+        name = self.host
+        *others, last = RESOLVER.resolve(name, self.socket_connect_timeout or 0)
+        try:
+            for ip in others:
+                self.host = ip
+                with suppress(OSError):
+                    return super()._connect()
+            self.host = last
+            return super()._connect()
+        finally:
+            self.host = name
+
+
 class _Connection(redis.Connection):
     _sock: Any
 
     def __init__(self, *, nodes: Cluster, **options: Any) -> None:
         super().__init__(**options)
         self._cluster = nodes
+        self.mutex = threading.RLock()
 
     @property
     def has_session(self) -> bool:
@@ -60,6 +80,7 @@ class _Connection(redis.Connection):
 
     def _open_socket(self, address: Address, timeout_s: float) -> socket.socket:
         """Connect to a node with redis-py's options for TCP and TLS."""
+        RESOLVER.prefetch(self._cluster.addresses)
         self.host, self.port = address
         self.socket_timeout = self.socket_connect_timeout = min(timeout_s, 3600)
         try:
@@ -102,7 +123,11 @@ class _Connection(redis.Connection):
         return reply
 
 
-class _TlsConnection(_Connection, redis.SSLConnection):
+class _PlainConnection(_Connection, _Resolving):
+    pass
+
+
+class _TlsConnection(_Connection, redis.SSLConnection, _Resolving):
     pass
 
 
@@ -112,9 +137,14 @@ class _Pool(redis.ConnectionPool):
         # a request from a signal handler would deadlock, or keep a lock that a thread of the parent process holds.
         if getattr(self, "pid", None) != os.getpid():
             self._lock = threading.RLock()
+        self._made: list[Any] = []
         super().reset()
         _pools.add(self)
         _free_sessions_on_exit_of_worker(os.getpid())
+
+    def make_connection(self) -> Any:
+        self._made.append(connection := super().make_connection())
+        return connection
 
     def release(self, connection: Any) -> None:
         connection.disconnect_if_unusable()
@@ -128,16 +158,15 @@ class _Pool(redis.ConnectionPool):
 
     def free_sessions(self, *, includes_used: bool) -> None:
         """Disconnect the connections except one, which then closes the sessions of all."""
-        self._checkpid()
         spare = self.connection_kwargs["nodes"].spare_sessions
-        used: list[Any] = list(self._in_use_connections) if includes_used else []
-        if not (spare or any(each.has_session for each in (*used, *self._available_connections))):
+        connections = self._made.copy()
+        if self.pid != os.getpid() or not (spare or any(each.has_session for each in connections)):
             return
         with suppress(redis.RedisError), time_limit(FREEING_TIMEOUT_S):
             last: Any = self.get_connection()
             try:
                 super().disconnect(inuse_connections=False)
-                for connection in used:
+                for connection in connections if includes_used else ():
                     if connection is not last:
                         connection.disconnect()
                 last.free_sessions()
@@ -152,8 +181,7 @@ _pools: Final[weakref.WeakSet[_Pool]] = weakref.WeakSet()
 @atexit.register  # before the hook that releases leases, so it runs after that one
 def _free_sessions_on_exit() -> None:
     for pool in list(_pools):
-        if pool.pid == os.getpid():
-            pool.free_sessions(includes_used=False)
+        pool.free_sessions(includes_used=False)
 
 
 @cache
@@ -192,9 +220,14 @@ class Client(redis.Redis):
         finally:
             super().close()
 
-    def _send_command_parse_response(self, conn: Any, *arguments: Any, **options: Any) -> Any:
-        conn.disconnect_if_unusable()  # the connection of `client()` does not pass through the pool
-        return super()._send_command_parse_response(conn, *arguments, **options)
+    def execute_command(self, *arguments: Any, **options: Any) -> Any:
+        """Send a command, and return its reply."""
+        connection: Any = self.connection
+        if connection is None:
+            return super().execute_command(*arguments, **options)
+        with connection.mutex:  # the connection of `client()` does not pass through the pool
+            connection.disconnect_if_unusable()
+            return super().execute_command(*arguments, **options)
 
     def pipeline(self, transaction: bool = True, shard_hint: Any = None) -> redis.client.Pipeline:
         """Return a pipeline whose errors describe the outcome of all its commands."""
@@ -221,5 +254,7 @@ def connect(
     redis-py, such as `decode_responses`, `db` and `ssl_ca_certs`.
     """
     options = Cluster(addresses, timeout_s, failover_timeout_s).pool_options(options, is_tls=ssl)
-    kind = _TlsConnection if ssl else _Connection
-    return Client.from_pool(_Pool(kind, username=username, password=password, **options))
+    kind = _TlsConnection if ssl else _PlainConnection
+    pool = _Pool(kind, username=username, password=password, **options)
+    check_connection(kind, pool.connection_kwargs)
+    return Client.from_pool(pool)
