@@ -2,7 +2,6 @@
 
 import argparse
 import os
-import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
@@ -15,11 +14,12 @@ from server.backup.export import Export, open_export
 from server.backup.format import BackupError
 from server.net.address import Address
 from server.net.errors import ClusterError
+from typed_raft.archive.locations import S3_HELP, is_archive, is_url, open_backup_file
 from typed_raft.archive.times import Target
 from typed_raft.cli.backup import NICENESS, open_backup, open_output, report_output
 from typed_raft.cli.configuration import has_address, parse_client_arguments
 from typed_raft.cli.progress import ProgressBar
-from typed_raft.cli.restore import add_until, check_until, open_backup_file, read_archive
+from typed_raft.cli.restore import add_until, check_until, read_archive
 from typed_raft.cli.status import access_from, add_access
 from typed_raft.migration.jsonl import encode_lines
 from typed_raft.migration.summary import describe_counts
@@ -34,8 +34,8 @@ def main(arguments: list[str]) -> int:
     """Run `export`. Exit code 0 once the file is complete and durable; 2, with a message, on failure."""
     parser = _parser()
     parsed = parse_client_arguments(parser, arguments, or_path=True)
-    check_until(parser, Path(parsed.address) if _is_path(parsed.address) else None, parsed.until)
-    format_ = parsed.format or ("jsonl" if parsed.file.suffix.lower() in {".jsonl", ".ndjson"} else "rdb")
+    check_until(parser, parsed.address if _is_path(parsed.address) else None, parsed.until)
+    format_ = parsed.format or ("jsonl" if Path(parsed.file).suffix.lower() in {".jsonl", ".ndjson"} else "rdb")
     if hasattr(os, "nice"):
         os.nice(NICENESS)  # a node on this machine has priority
 
@@ -43,12 +43,10 @@ def main(arguments: list[str]) -> int:
         with ExitStack() as stack:
             subject = f"the export from {parsed.address}"
             write = stack.enter_context(open_output(parsed.file, subject, is_binary=format_ != "jsonl"))
-            progress = ProgressBar()
-            if str(parsed.file) != STANDARD_STREAM or not sys.stdout.isatty():
-                stack.enter_context(progress)
+            progress = stack.enter_context(ProgressBar(shares_terminal=parsed.file == STANDARD_STREAM))
             export, moment = stack.enter_context(_open_source(parsed, progress))
             version = _VERSIONS.get(format_) or (export.rdb_version() if format_ == "rdb" else None)
-            contents = export.contents(None if parsed.match is None else os.fsencode(parsed.match).decode("latin-1"))
+            contents = export.contents(parsed.match)
             contents = progress.counting("Writing keys", contents, export.count() if parsed.match is None else None)
             for piece in encode_lines(contents) if version is None else encode_file(contents, version):
                 write(piece)
@@ -61,14 +59,14 @@ def main(arguments: list[str]) -> int:
 
 def _is_path(source: str) -> bool:
     """Return True if the source is an archive or a backup. Anything else is taken for an address."""
-    return not has_address([source]) and (os.sep in source or Path(source).exists())
+    return not has_address([source]) and (os.sep in source or is_url(source) or Path(source).exists())
 
 
 @contextmanager
 def _open_source(parsed: argparse.Namespace, progress: ProgressBar) -> Iterator[tuple[Export, str]]:
     """Yield the data of a node, an archive or a backup, and its last entry as a text."""
     if _is_path(parsed.address):
-        with open_stored(Path(parsed.address), parsed.until, progress) as found:
+        with open_stored(parsed.address, parsed.until, progress) as found:
             yield found
         return
     address = Address.parse(parsed.address)
@@ -81,15 +79,15 @@ def _open_source(parsed: argparse.Namespace, progress: ProgressBar) -> Iterator[
 
 
 @contextmanager
-def open_stored(path: Path, until: Target | None, progress: ProgressBar) -> Iterator[tuple[Export, str]]:
+def open_stored(location: str, until: Target | None, progress: ProgressBar) -> Iterator[tuple[Export, str]]:
     """Yield the data of an archive or a backup, and its last entry as a text. Raises BackupError."""
-    if until is not None or path.is_dir():
-        state = read_archive(path, until, progress)
+    if until is not None or is_archive(location):
+        state = read_archive(location, until, progress)
         with closing(state.records()) as records:
             yield Export(records), f"{state.index}{state.moment}"
         return
     with ExitStack() as stack:
-        with open_backup_file(path) as backup:
+        with open_backup_file(location) as backup:
             export = stack.enter_context(open_export(progress.counting(_READING, backup.rows())))
         yield export, str(backup.head.index)
 
@@ -102,22 +100,38 @@ def _readers(export: Export, version: int | None) -> str:
     return servers
 
 
+def add_match(parser: argparse.ArgumentParser) -> None:
+    """Add the option that selects keys. Its value has one character per byte, like a key."""
+    parser.add_argument(
+        "--match",
+        metavar="PATTERN",
+        type=lambda text: os.fsencode(text).decode("latin-1"),
+        help="only the keys that match, as in SCAN, in all databases, and no libraries; a replicated object is "
+        "selected whole if its name or one of its keys matches",
+    )
+
+
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="typed-raft export",
         description="Write the keys and function libraries of a cluster, as of one moment, to a file. Clients "
         "are served meanwhile. The data is sorted in a temporary file under $TMPDIR.",
-        epilog="'typed-raft import' reads every format. Users are not exported; 'typed-raft backup' includes them.",
+        epilog="'typed-raft import' reads every format. Users are not exported; 'typed-raft backup' includes them. "
+        + S3_HELP,
     )
-    parser.add_argument("address", metavar="SOURCE", help="HOST:PORT of a node, or the path of an archive or a backup")
-    parser.add_argument("file", metavar="FILE", type=Path, help="file to create, which must not exist; - for stdout")
+    parser.add_argument(
+        "address", metavar="SOURCE", help="HOST:PORT of a node, or an archive or a backup: a path or s3://BUCKET/KEY"
+    )
+    parser.add_argument(
+        "file", metavar="FILE", help="file or s3:// object to create, which must not exist; - for stdout"
+    )
     parser.add_argument(
         "--format",
         choices=("rdb", *_VERSIONS, "jsonl"),
         help="rdb for the oldest Redis that can hold the data; an RDB file for a newer server; or jsonl for people "
         "and scripts (default: jsonl if FILE ends in .jsonl or .ndjson, otherwise rdb)",
     )
-    parser.add_argument("--match", metavar="PATTERN", help="only the keys that match, as in SCAN; no libraries")
+    add_match(parser)
     add_until(parser)
     add_access(parser)
     return parser

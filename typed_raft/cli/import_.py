@@ -1,4 +1,4 @@
-"""`typed-raft import`: copy the keys of an RDB file, a JSON Lines file or a running Redis into a cluster."""
+"""`typed-raft import`: copy keys into a cluster, from an archive, a backup, an export, an RDB file or Redis."""
 
 import argparse
 import os
@@ -6,22 +6,27 @@ import re
 import shutil
 import sys
 import tempfile
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager
+from collections.abc import Callable
+from contextlib import ExitStack, closing
 from dataclasses import replace
 from pathlib import Path
 from typing import BinaryIO, Final
 
 from kvstore.rdb.primitives import RdbError
+from server.backup.format import BLOCK_BYTES, MAGIC, BackupError
 from server.net.address import Address
 from server.net.errors import ClusterError
+from typed_raft.archive.locations import S3_HELP, is_archive, is_url, open_input
 from typed_raft.cli.configuration import parse_client_arguments
+from typed_raft.cli.export import add_match, open_stored
 from typed_raft.cli.progress import ProgressBar
+from typed_raft.cli.restore import add_until, check_until
 from typed_raft.cli.status import access_from, add_access, read_password
 from typed_raft.migration.errors import InputError, RefusedError
 from typed_raft.migration.importer import Importer
 from typed_raft.migration.input_file import InputFile
 from typed_raft.migration.redis_source import URL, RedisSource, download, hide_password, parse_url
+from typed_raft.migration.stored_input import StoredInput
 from typed_raft.migration.summary import describe_counts
 from typed_raft.migration.target import Target
 from util.exit_codes import exit_code_of
@@ -39,11 +44,14 @@ def main(arguments: list[str]) -> int:
     parser = _parser()
     parsed = parse_client_arguments(parser, [urls.get(each, each) for each in arguments], is_address_last=True)
     url = next((each for each, hidden in urls.items() if hidden == parsed.source and URL.match(each)), None)
+    if url is not None and url.lower().startswith("s3://"):
+        parsed.source, url = url, None
+    check_until(parser, parsed.source if url is None else None, parsed.until)
     if url is None and any(value for name, value in vars(parsed).items() if name.startswith("source_")):
         parser.error("the --source-* options need a URL as SOURCE, such as redis://HOST:PORT")
     if parsed.source == STANDARD_STREAM == str(parsed.password_file):
         parser.error("standard input cannot supply both SOURCE and --password-file")
-    return exit_code_of(lambda: _run(parsed, url), ClusterError, InputError)
+    return exit_code_of(lambda: _run(parsed, url), ClusterError, InputError, BackupError)
 
 
 def _has_password(argument: str) -> bool:
@@ -57,30 +65,42 @@ def _run(parsed: argparse.Namespace, url: str | None) -> int:
     if _SERVER_ADDRESS.fullmatch(parsed.source) and not os.path.lexists(parsed.source):
         raise InputError(f"There is no file {parsed.source}; for a running server, use redis://{parsed.source}.")
     with closing(Target(address, access_from(parsed))) as target, ExitStack() as files:
-        source = _open(parsed.source, files) if server is None else _download(server, files)
+        source = _open_source(parsed, files) if server is None else _download(server, files)
         target.close()  # it may have been idle for long
-        importer = Importer(target, replaces=parsed.replace, skips_unsupported=parsed.skip_unsupported, say=_say)
+        is_stored = isinstance(source, StoredInput)
+        lists = parsed.dry_run and (is_stored or parsed.match is not None)
+        importer = Importer(
+            target,
+            replaces=parsed.replace or parsed.until is not None,
+            skips_unsupported=parsed.skip_unsupported,
+            say=_say,
+            on_change=_list if lists else (lambda _: None) if is_stored else None,
+        )
         state = _NOTHING_WRITTEN
         try:
-            with _progress("Checking", source.size, lambda: source.position) as advance:
-                importer.check(source.contents(), advance)
+            with ProgressBar(shares_terminal=lists) as progress:
+                importer.check(source.contents(parsed.match), _advancing(progress, "Checking", source))
             if not parsed.dry_run:
                 state = _INCOMPLETE
-                with _progress("Importing", source.size, lambda: source.position) as advance:
-                    importer.write(source.contents(), advance)
+                with ProgressBar() as progress:
+                    importer.write(source.contents(parsed.match), _advancing(progress, "Importing", source))
         except RefusedError as error:
             _say(f"{error}\n{state}")
             return 1
         except RdbError as error:
             raise InputError(f"Cannot read {source.name}: {error}.\n{state}") from None
-        except InputError as error:
+        except (InputError, BackupError) as error:
             raise InputError(f"{error}\n{state}") from None
+        except BrokenPipeError:  # the reader of a dry run's list has exited
+            raise
         except OSError as error:
             raise InputError(f"Cannot import {source.name}: {error.strerror or error}.\n{state}") from None
         except KeyboardInterrupt:
             _say(state)
             raise
-    sys.stdout.write(_summary(importer, is_dry_run=parsed.dry_run))
+    sys.stdout.write(
+        _summary(importer, source.origin if isinstance(source, StoredInput) else "", is_dry_run=parsed.dry_run)
+    )
     return 0
 
 
@@ -95,6 +115,33 @@ def _server(parsed: argparse.Namespace, url: str) -> RedisSource:
         certificate=parsed.source_cert,
         key=parsed.source_key,
     )
+
+
+def _open_source(parsed: argparse.Namespace, files: ExitStack) -> InputFile | StoredInput:
+    """Open a file, an S3 object, an archive or a backup."""
+    location: str = parsed.source
+    if parsed.until is not None or is_archive(location) or _is_backup(location):
+        with ProgressBar() as progress:
+            export, moment = files.enter_context(open_stored(location, parsed.until, progress))
+        return StoredInput(export, location, moment)
+    if not is_url(location):
+        return _open(location, files)
+    try:
+        file = files.enter_context(tempfile.TemporaryFile())  # noqa: SIM115 - `files` closes it
+        with open_input(location) as remote, ProgressBar() as progress:
+            while data := remote.read(BLOCK_BYTES):
+                file.write(data)
+                progress.show("Downloading", file.tell(), None, is_bytes=True)
+        return InputFile(file, location)
+    except OSError as error:
+        raise InputError(f"Cannot copy {location} to a temporary file: {error.strerror or error}.") from None
+
+
+def _is_backup(location: str) -> bool:
+    if not is_url(location) and (location == STANDARD_STREAM or not os.path.isfile(location)):  # noqa: PTH113 - never raises
+        return False
+    with open_input(location) as file:
+        return file.read(len(MAGIC)) == MAGIC
 
 
 def _open(path: str, files: ExitStack) -> InputFile:
@@ -117,28 +164,30 @@ def _download(server: RedisSource, files: ExitStack) -> InputFile:
         file = files.enter_context(tempfile.TemporaryFile())  # noqa: SIM115 - `files` closes it
     except OSError as error:
         raise InputError(f"Cannot create a temporary file: {error.strerror}.") from None
-    with _progress("Downloading", None, file.tell) as advance:
-        download(server, file, _say, advance)
+    with ProgressBar() as progress:
+        download(server, file, _say, lambda: progress.show("Downloading", file.tell(), None, is_bytes=True))
     if server.db is not None:
         _say(f"Importing only database {server.db}, which the URL names.")
     return InputFile(file, f"the data of {server.address}", server.db)
 
 
-@contextmanager
-def _progress(title: str, total: int | None, position: Callable[[], int]) -> Iterator[Callable[[], None]]:
-    """Show a progress bar if standard error is a terminal, and yield a function that updates it."""
-    with ProgressBar() as progress:
-        yield lambda: progress.show(title, position(), total, is_bytes=True)
+def _advancing(progress: ProgressBar, title: str, source: InputFile | StoredInput) -> Callable[[], None]:
+    return lambda: progress.show(title, source.position, source.size, is_bytes=isinstance(source, InputFile))
+
+
+def _list(change: str) -> None:
+    sys.stdout.write(f"{change}\n")
 
 
 def _say(line: str) -> None:
     sys.stderr.write(f"{line}\n")
 
 
-def _summary(importer: Importer, *, is_dry_run: bool) -> str:
-    lines = [f"{'Would import' if is_dry_run else 'Imported'} {describe_counts(importer.counts)}."]
+def _summary(importer: Importer, origin: str, *, is_dry_run: bool) -> str:
+    lines = [f"{'Would import' if is_dry_run else 'Imported'} {describe_counts(importer.counts)}{origin}."]
     notes = {
         "Of these, already in the cluster": importer.unchanged,
+        f"{'To be deleted' if is_dry_run else 'Deleted'} from replaced objects": importer.surplus,
         "Left out as unsupported": importer.unsupported,
         "Left out as expired or empty": importer.expired,
     }
@@ -149,24 +198,37 @@ def _summary(importer: Importer, *, is_dry_run: bool) -> str:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="typed-raft import",
-        description="Copy keys and function libraries from Redis 5 to 8.8, Valkey up to 9.1, or an export into a "
-        "running cluster. Everything is checked before the first write. After an interruption, run the same command "
+        description="Copy keys and function libraries from Redis 5 to 8.8, Valkey up to 9.1, an export, a backup or an "
+        "archive into a running cluster. Each key, and each replicated object, changes atomically. With --until, this "
+        "undoes a mistake: the keys of that moment overwrite the current ones, and newer keys stay. "
+        "Everything is checked before the first write. After an interruption, run the same command "
         "again. A pipe or a server's data is first copied to a temporary file under $TMPDIR.",
         epilog="A running server is read as a snapshot if it allows SYNC, and otherwise key by key, which is not a "
         "snapshot. Later writes are not copied. Exit code: 1 if the import is refused or incomplete, 2 if the source "
-        "or the node is unusable.",
+        "or the node is unusable. " + S3_HELP,
     )
     parser.add_argument(
         "source",
         metavar="SOURCE",
-        help="RDB or JSON Lines file; - for stdin; or redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], rediss:// for TLS",
+        help="RDB or JSON Lines file, backup or archive, as a path or as s3://BUCKET/KEY; - for stdin; or "
+        "redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], rediss:// for TLS",
     )
     parser.add_argument("address", metavar="HOST:PORT", help="any node; the other members are discovered from it")
-    parser.add_argument("--replace", action="store_true", help="overwrite keys that exist with another value or TTL")
+    add_until(parser)
+    add_match(parser)
+    parser.add_argument(
+        "--replace",
+        action="store_true",
+        help="overwrite keys and objects that exist with another value or TTL; --until implies it",
+    )
     parser.add_argument(
         "--skip-unsupported", action="store_true", help="leave out keys of other types, or above a limit"
     )
-    parser.add_argument("--dry-run", action="store_true", help="check everything, and write nothing")
+    parser.add_argument(
+        "--dry-run",
+        action="store_true",
+        help="check everything, and write nothing; for an archive, a backup or --match, list each change",
+    )
     add_access(parser)
     group = parser.add_argument_group("options for a running source")
     for name, text in {

@@ -17,8 +17,9 @@ _T = TypeVar("_T")
 class ProgressBar:
     """One line that shows the current step of a command, and disappears at the end."""
 
-    def __init__(self) -> None:
-        self._is_shown: Final = sys.stderr.isatty()
+    def __init__(self, *, shares_terminal: bool = False) -> None:
+        """With `shares_terminal`, the command writes to standard output meanwhile; a terminal then shows only that."""
+        self._is_shown: Final = sys.stderr.isatty() and not (shares_terminal and sys.stdout.isatty())
         self._display: Final = Progress(
             TextColumn("{task.description}"),
             BarColumn(),

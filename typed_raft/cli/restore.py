@@ -3,15 +3,12 @@
 import argparse
 import sys
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from typing import Final
 
 from messages.ids import LogIndex, Term
-from messages.versions import NEWEST
 from server.backup.ancestry import cluster_of, descending_from
-from server.backup.format import BackupError, BackupReader
+from server.backup.format import BackupError
 from server.backup.image import LogPosition, without_transient
 from server.backup.key_count import KeyCounter
 from server.backup.restore import RESTORED, restore_into
@@ -19,6 +16,7 @@ from server.backup.salvage import open_newest_image
 from server.net.errors import ClusterError
 from server.peers.identity import FILE
 from storage import StorageError
+from typed_raft.archive.locations import S3_HELP, is_archive, is_url, open_backup_file
 from typed_raft.archive.replay import recover_state
 from typed_raft.archive.state import RecoveredState
 from typed_raft.archive.times import Target, parse_target
@@ -55,6 +53,8 @@ def main(arguments: list[str]) -> int:
     parsed = parser.parse_intermixed_args(arguments)
     if (parsed.file is None) != bool(parsed.old):
         parser.error("give either a backup FILE or --from")
+    if is_url(str(parsed.directory).replace(":/", "://", 1)):
+        parser.error("DIR must be a local directory")
     check_until(parser, parsed.file, parsed.until)
 
     def do() -> int:
@@ -70,15 +70,14 @@ def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="typed-raft restore",
         description="Create a data directory for a node of a new cluster, from a backup, an archive or stopped nodes.",
-        epilog=EPILOG,
+        epilog=EPILOG + S3_HELP,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument(
         "file",
         metavar="FILE",
-        type=Path,
         nargs="?",
-        help="backup file (- for stdin), or the directory of an archive",
+        help="backup (- for stdin) or archive, as a path or as s3://BUCKET/KEY",
     )
     parser.add_argument("directory", metavar="DIR", type=Path, help="new or empty directory, for 'typed-raft start'")
     parser.add_argument(
@@ -118,38 +117,19 @@ def add_until(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def check_until(parser: argparse.ArgumentParser, source: Path | None, until: Target | None) -> None:
+def check_until(parser: argparse.ArgumentParser, source: str | None, until: Target | None) -> None:
     """Exit with a usage error if `--until` is given for something that has only one state."""
-    if until is not None and (source is None or source.is_file() or str(source) == STANDARD_STREAM):
+    if until is not None and (source is None or Path(source).is_file() or source == STANDARD_STREAM):
         parser.error("--until needs the directory of an archive")
 
 
 def read_archive(
-    directory: Path, until: Target | None, progress: ProgressBar, scratch: Path | None = None
+    location: str, until: Target | None, progress: ProgressBar, scratch: Path | None = None
 ) -> RecoveredState:
     """Rebuild a state of an archive, and print its other problems as warnings. Raises BackupError."""
     return recover_state(
-        directory, until, lambda text: sys.stderr.write(f"Warning: {text}\n"), scratch=scratch, progress=progress
+        location, until, lambda text: sys.stderr.write(f"Warning: {text}\n"), scratch=scratch, progress=progress
     )
-
-
-@contextmanager
-def open_backup_file(path: Path) -> Iterator[BackupReader]:
-    """Read a backup that this release understands from a file, or from standard input for `-`. Raises BackupError."""
-    is_piped = str(path) == STANDARD_STREAM
-    name = "Standard input" if is_piped else str(path)
-    try:
-        with nullcontext(sys.stdin.buffer) if is_piped else path.open("rb") as file:
-            reader = BackupReader(file, name)
-            if reader.head.version > NEWEST:
-                raise BackupError(
-                    f"{name} was written by release {reader.head.release}; restore it with that release or a newer one."
-                )
-            yield reader
-    except OSError as error:
-        if isinstance(error, StorageError):
-            raise
-        raise BackupError(f"Cannot read {path}: {(error.strerror or str(error)).lower()}.") from None
 
 
 def _restore(parsed: argparse.Namespace, progress: ProgressBar) -> str:
@@ -169,7 +149,7 @@ def _restore(parsed: argparse.Namespace, progress: ProgressBar) -> str:
             rows = progress.counting(_WRITING, keys.among(image.rows))
             restore_into(directory, image.last, descending_from(cluster_of(parsed.old), rows), image.version)
         return f"Restored {keys} from node {image.identity.replica}. {start}"
-    if parsed.until is not None or parsed.file.is_dir():
+    if parsed.until is not None or is_archive(parsed.file):
         scratch = next(each for each in (directory, *directory.absolute().parents) if each.is_dir())
         state = read_archive(parsed.file, parsed.until, progress, scratch)
         rows = progress.counting(_WRITING, keys.among(state.rows()), state.records().count())

@@ -1,0 +1,135 @@
+"""`typed-raft import` from an archive or a backup, into a real node."""
+
+import threading
+import time
+from contextlib import closing
+
+import pytest
+
+import typed_raft
+from benchmarks.support.archiver import ArchiverProcess
+from typed_raft import Map, Replicated, command, query
+from typed_raft.archive.replay import recover_state
+from typed_raft.command import main
+from typed_raft.testing import LocalCluster
+
+pytestmark = pytest.mark.processes
+
+
+class Shop(Replicated):
+    orders: Map[int, str]
+    invoices: Map[int, str]
+    complaints: Map[int, str]
+    count: int = 0
+
+    @command
+    def place(self, customer: str, how_many: int) -> None:
+        for _ in range(how_many):
+            self.count += 1
+            self.orders[self.count] = self.invoices[self.count] = customer
+
+    @command
+    def complain(self) -> None:
+        self.complaints[self.count] = self.orders.get(self.count, "")
+
+    @query
+    def is_consistent(self) -> bool:
+        orders = dict(self.orders.items())
+        has_complained = all(orders.get(number, "") == each for number, each in self.complaints.items())
+        return has_complained and orders == dict(self.invoices.items()) and len(orders) == self.count
+
+
+@pytest.fixture(scope="module")
+def archived(tmp_path_factory):
+    """A client, the node's address, its archive, and the options that select the archive's newest entry."""
+    archive = tmp_path_factory.mktemp("undo") / "archive"
+    with (
+        LocalCluster(1, objects=[Shop], options=["--script-time-limit", "30s"]) as cluster,
+        typed_raft.connect(cluster.addresses, decode_responses=True) as store,
+    ):
+        with closing(ArchiverProcess(archive, cluster.addresses[0])) as archiver:
+            archiver.start()
+            Shop.open(store, "main").place("ann", 2500)
+            store.mset({"user:1": "ann", "user:2": "bob", "other": "1"})
+            archiver.wait_until_complete(int(1000 * time.time()) + 1)
+        yield store, cluster.addresses[0], archive, ["--until", str(recover_state(archive, None, print).index)]
+
+
+@pytest.fixture
+def undo(archived, capsys):
+    """A function that imports the archived state, and returns the lines of the output."""
+    store, address, archive, until = archived
+    store.flushall()
+
+    def run(*options: str) -> list[str]:
+        assert main(["import", str(archive), address, *until, *options]) == 0
+        return capsys.readouterr().out.splitlines()
+
+    return run
+
+
+def test_undo_keeps_an_object_consistent_while_the_application_runs(archived, undo) -> None:
+    shop, done, verdicts = Shop.open(archived[0], "main"), threading.Event(), []
+
+    def application() -> None:
+        while not done.is_set():
+            shop.place("bob", 1)
+            shop.complain()
+            verdicts.append(shop.is_consistent())
+
+    (thread := threading.Thread(target=application)).start()
+    try:
+        undo()
+    finally:
+        done.set()
+        thread.join()
+    assert {*verdicts, shop.is_consistent()} == {True}
+    assert shop.count >= 2500
+
+
+def test_dry_run_lists_what_the_undo_then_changes(archived, undo) -> None:
+    store = archived[0]
+    undo()
+    store.mset({"user:1": "wrong", "user:3": "new", "other": "2"})
+    store.delete("user:2")
+    *changes, summary = undo("--match", "user:*", "--dry-run")
+    assert sorted(changes) == ['create key "user:2"', 'replace key "user:1"']
+    assert summary.startswith("Would import 2 keys (2 string), up to entry ")
+    assert store.get("user:1") == "wrong"
+    undo("--match", "user:*")
+    assert store.mget("user:1", "user:2", "user:3", "other") == ["ann", "bob", "new", "2"]
+
+
+def test_match_of_one_map_selects_its_whole_object_in_import_and_export(archived, undo, tmp_path) -> None:
+    store, address, archive, _ = archived
+    undo("--match", "*/orders")
+    keys = set(store.keys())
+    assert Shop.open(store, "main").is_consistent()
+    assert "object:Shop:main/invoices" in keys
+    assert "other" not in keys
+    for number, (exported, imported) in enumerate([(["--match", "*/orders"], []), ([], ["--match", "*/orders"])]):
+        store.flushall()
+        assert main(["export", str(archive), str(tmp_path / f"{number}.jsonl"), *exported]) == 0
+        assert main(["import", str(tmp_path / f"{number}.jsonl"), address, *imported]) == 0
+        assert set(store.keys()) == keys
+
+
+def test_backup_is_imported_but_overwrites_only_on_request(archived, undo, tmp_path, capsys) -> None:
+    store, address, _, until = archived
+    undo()
+    backup = str(tmp_path / "monday.backup")
+    assert main(["backup", address, backup]) == 0
+    store.set("other", "2")
+    assert (main(["import", backup, address]), store.get("other")) == (1, "2")
+    assert (main(["import", backup, address, "--replace"]), store.get("other")) == (0, "1")
+    with pytest.raises(SystemExit):
+        main(["import", backup, address, *until])
+    assert "--until needs" in capsys.readouterr().err
+
+
+def test_undo_to_a_state_that_the_archive_lacks_writes_nothing(archived, capsys) -> None:
+    store, address, archive, _ = archived
+    store.flushall()
+    assert main(["import", str(archive), address, "--until", "99999999"]) == 2
+    assert "does not have the state" in capsys.readouterr().err
+    assert store.dbsize() == 0
