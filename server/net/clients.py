@@ -44,6 +44,11 @@ LOGIN_SLICE_BYTES: Final = 2048
 _SEPARATOR_BYTES: Final = 100
 """Upper estimate of the memory that a space or a line break in the input costs: it may begin a word or a request."""
 
+_REFUND_BYTES_MAX: Final = 8192
+"""Maximum memory that stops counting when a client without a login has all its replies. Health checks can thus repeat
+for ever. After more input, much of it could still be held as an incomplete request.
+"""
+
 _REASONS: Final = {
     "unread": "it does not read its replies",
     "unanswered": "the clients' incomplete and unanswered requests have reached their limit",
@@ -108,6 +113,7 @@ class ClientConnection:
         "last_active",
         "number",
         "outbox",
+        "refundable",
         "sent",
         "stream",
         "successor",
@@ -122,6 +128,8 @@ class ClientConnection:
         self.backlog: deque[bytes] | None = None
         """Input that was read, and that the gateway gets piece by piece while it has not paused the connection."""
         self.backlog_bytes = 0
+        self.refundable = 0
+        """The memory that was counted for the client before its login, since it last had all its replies."""
         self.is_authenticated = self.is_paused = False
         self.is_reading = True
         """True while the socket is polled for input."""
@@ -257,7 +265,11 @@ class ClientConnections:
     def set_paused(self, connection: int, paused: bool) -> None:
         """Apply backpressure: pause reading from the client's socket if `paused`, or else resume."""
         client = self._by_number.get(connection)
-        if client is not None and (client.is_paused != paused or (client.backlog and not paused)):
+        if client is None:
+            return
+        if client.refundable and not (paused or client.unanswered or client.backlog or client.outbox is not None):
+            self._refund(client)
+        if client.is_paused != paused or (client.backlog and not paused):
             client.is_paused = paused
             if client.backlog and not paused:
                 self._take_backlog(client, client.backlog)
@@ -394,11 +406,18 @@ class ClientConnections:
             return
         charged = self._unauthenticated
         charged[client] = charged.get(client, 0) + size
+        client.refundable += size
         self._unauthenticated_bytes += size
         while self._unauthenticated_bytes > self._limits.unauthenticated_total_bytes_max:
             most = max(charged, key=charged.__getitem__)
             if not self._check_login(most):
                 self._drop_over_limit(most, "unauthenticated", charged[most])
+
+    def _refund(self, client: ClientConnection) -> None:
+        size, client.refundable = client.refundable, 0
+        if size <= _REFUND_BYTES_MAX and client in self._unauthenticated:
+            self._unauthenticated[client] -= size
+            self._unauthenticated_bytes -= size
 
     def _forget_input(self, client: ClientConnection) -> None:
         self._backlog_bytes -= client.backlog_bytes

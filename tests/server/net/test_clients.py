@@ -340,6 +340,18 @@ def test_clients_without_a_login_share_a_memory_limit_that_spares_the_others(sta
     assert (gone(node), [event["reason"] for event in node.audit.events("client.closed")]) == ([3], ["unauthenticated"])
 
 
+def test_health_check_without_a_login_never_reaches_the_memory_limit(stage: Stage) -> None:
+    node = stage.alone(ClientLimits(unauthenticated_total_bytes_max=1000))
+    connections, stream = node.network.connections, client(stage, node)
+    connections.is_authenticated = lambda _: False
+    for count in range(1, 50):
+        stage.until(lambda count=count: len(received(node, 1)) == 6 * count or gone(node))
+        connections.send(1, b"-NOAUTH\r\n")
+        connections.set_paused(1, False)
+        stream.sendall(b"PING\r\n")
+    assert gone(node) == []
+
+
 def test_connections_with_an_incomplete_hello_are_closed_beyond_their_limit(stage: Stage) -> None:
     node = stage.alone()
     streams = [client(stage, node, MAGIC) for _ in range(PENDING_HELLOS_MAX + 5)]
