@@ -144,6 +144,7 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
     node_tls = None if access.authority is None else tls_context(access.authority)
     login = None if access.password is None else (_as_bytes(access.user), _as_bytes(access.password))
     watcher = Watcher(nodes, node_tls, login, log.say)
+    watcher.follows_password = is_exposed
     limits = ProxySettings(
         timeout_s=parsed.timeout / 1000, clients_max=_clients_max(), buffers_bytes_max=parsed.buffers, node_tls=node_tls
     )

@@ -4,7 +4,7 @@ import asyncio
 import ssl
 from collections import deque
 from collections.abc import Callable
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from typing import Final, Never
 
 from kvstore.client.frames import ReplySplitter, encode, text_of
@@ -45,6 +45,8 @@ class Watcher:
         """The reason why the proxy is not ready; empty if it is."""
         self.needs_password: bool | None = None
         """True if the cluster rejects clients without a password; None until a node was reached."""
+        self.follows_password = False
+        """Set to check `needs_password` every second, instead of once for each node."""
         self.has_sessions = True
         self.has_checked: Final = asyncio.Event()
         """Set once a node was reached, or all have failed."""
@@ -107,8 +109,12 @@ class Watcher:
         """Check a node until it fails or is no longer the current one."""
         async with asyncio.timeout(CHECK_TIMEOUT_S):
             node = await self._connect(address)
-        try:
+        with closing(node), ExitStack() as resources:
             await self._greet(node, address)
+            anonymous = None
+            if self.follows_password:
+                async with asyncio.timeout(CHECK_TIMEOUT_S):
+                    anonymous = resources.enter_context(closing(await self._connect(address)))
             while address == self._nodes.current:
                 on_success()
                 self.trouble = ""
@@ -120,8 +126,9 @@ class Watcher:
                 self.has_checked.set()
                 await asyncio.sleep(CHECK_INTERVAL_S)
                 await node.check()
-        finally:
-            node.close()
+                if anonymous is not None:
+                    await anonymous.call("RESET")  # a connection keeps its login when the password changes
+                    self.needs_password = (await anonymous.call("PING")).startswith(b"-NOAUTH")
 
     async def _greet(self, node: "_Node", address: Address) -> None:
         await node.attach()

@@ -4,6 +4,7 @@ import os
 import re
 import signal
 import socket
+import ssl
 import threading
 import time
 import urllib.error
@@ -219,6 +220,28 @@ def test_proxy_passes_logins_through_over_tls_and_its_own_password_grants_client
             assert ann.incr("ann:n") == 1
             with pytest.raises(redis.exceptions.NoPermissionError):
                 ann.incr("bob:n")
+
+
+def test_exposed_proxy_serves_clients_only_while_the_cluster_has_a_password(tmp_path) -> None:
+    certificates, (port, metrics) = Authority().directory(tmp_path / "tls", names=("localhost",)), free_ports(2)
+    listen = ("--listen", f"127.1:{port}")  # loopback, in a spelling that the proxy takes for another address
+    options = (*listen, "--listen-tls", str(certificates), "--metrics", f"127.0.0.1:{metrics}")
+    context = ssl.create_default_context(cafile=certificates / "authority.pem")
+
+    def dial():
+        return context.wrap_socket(socket.create_connection(("127.0.0.1", port), HANG_S), server_hostname="localhost")
+
+    with LocalCluster(1) as cluster, LocalProxy(cluster.addresses, options), client_of(cluster.nodes[0]) as admin:
+        assert "has no password" in get(metrics, "/readyz")[1]
+        admin.execute_command("ACL SETUSER default >secret")
+        wait_until(lambda: get(metrics, "/readyz")[0] == 200)
+        with dial() as early:
+            early.sendall(b"GET a\r\n")
+            assert early.recv(100).startswith(b"-NOAUTH")
+            admin.execute_command("ACL SETUSER default nopass")
+            assert early.recv(100) == b""
+        with dial() as late:
+            assert late.recv(100).startswith(b"-DENIED")
 
 
 def test_proxy_refuses_a_large_request_before_the_login() -> None:
