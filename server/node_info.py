@@ -225,6 +225,12 @@ class NodeInfo:
             self._missing = now(), self.administration.missing() or self.monitor.health.disk_outage
         return self._missing[1]
 
+    def is_down(self, node: NodeId) -> bool:
+        """Return True if a majority does not reach the member `node`, and no large command may explain its silence."""
+        network = self.network
+        may_be_paused = network.activity.may_pause or network.router.may_be_paused(node)
+        return node in network.silent() and not may_be_paused and not self.administration.missing()
+
     def manage(self, words: tuple[str, ...]) -> str:
         """Execute a `RAFT` subcommand (membership or invitation), and return the reply as JSON."""
         return self._on_loop(lambda: self._manage(words))

@@ -72,10 +72,11 @@ class Attachment:
 
     # --- requests ----------------------------------------------------------------------------------------------
 
-    def reply(self, blocks_s: float = 0.0) -> Steps[bytes]:
+    def reply(self, blocks_s: float = 0.0, *, may_block: bool = False) -> Steps[bytes]:
         """Wait for the next reply for as long as the node shows that it is running."""
         link = self._link
-        return link.next_frame(self.silence_s if link.has_notices else self._reply_timeout_s + blocks_s)
+        silence_s = self.silence_s if link.has_notices else self._reply_timeout_s + blocks_s
+        return link.next_frame(silence_s, may_block=may_block)
 
     def call(self, request: Request) -> Steps[bytes]:
         """Send a request that may be repeated, and return its reply."""
@@ -114,6 +115,7 @@ class Attachment:
             self._admit()
             if members[:1] == b"$":
                 nodes.learn(addresses)
+                nodes.note_advertised(link.address, addresses)
         if self._replacements is None:
             self._replacements = nodes.cluster.replacements
 

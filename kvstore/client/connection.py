@@ -18,6 +18,7 @@ from kvstore.client.frames import split_array, text_of
 from kvstore.client.link import Link, NodeLostError, Steps, Transport, check_outage
 from kvstore.client.nodes import Address, NodeList
 from kvstore.client.turns import Turns, Wake
+from kvstore.client.witnesses import Ask
 from kvstore.resp import errors, notices
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
@@ -93,6 +94,8 @@ class ResumableConnection:
     the connection is closed. A cluster without sessions is used as a plain Redis connection would use it, except that
     reads are repeated. There, a reply may take `reply_timeout_s`, and a lost write gets `UNKNOWN`.
 
+    With `ask`, the connection leaves a node as soon as another says that it is down (`kvstore.client.witnesses`).
+
     The connections of one pool share `spare_sessions`: one that is abandoned or gives up leaves its session there for
     the next. Such a connection is cheap to replace, so it also gives up as soon as a write without a session is lost.
     """
@@ -106,10 +109,11 @@ class ResumableConnection:
         timeout_s: float,
         reply_timeout_s: float = REPLY_TIMEOUT_S,
         spare_sessions: list[Session] | None = None,
+        ask: Ask | None = None,
     ) -> None:
         self._transport: Final = transport
         self._nodes: Final = nodes
-        self._link: Final = Link(transport, nodes, now)
+        self._link: Final = Link(transport, nodes, now, ask)
         self._output: Final[list[bytes]] = []
         self._node: Final = Attachment(self._link, nodes, self._output.append, timeout_s, reply_timeout_s)
         self._state: Final = self._node.state
@@ -144,6 +148,11 @@ class ResumableConnection:
     def deadline(self) -> float:
         """The time for the next `tick`; infinite if none is needed."""
         return min(self._link.deadline, self._expires_at) if self.requests else self._link.deadline
+
+    @property
+    def connect_deadline(self) -> float:
+        """The time until which a driver may block to connect. Unlike `deadline`, it ignores questions to witnesses."""
+        return min(self._link.fails_at, self._expires_at) if self.requests else self._link.fails_at
 
     @property
     def address(self) -> Address | None:
@@ -492,7 +501,7 @@ class ResumableConnection:
 
     def _next_reply(self, blocks_s: float = 0.0, *, may_be_outage: bool = True) -> Steps[bytes]:
         while True:
-            frame = yield from self._node.reply(blocks_s)
+            frame = yield from self._node.reply(blocks_s, may_block=self.is_blocked)
             if not (self._state.is_monitoring and frame[:1] == b"+" and frame[1:2].isdigit()):
                 return check_outage(frame) if may_be_outage else frame
             self._output.append(frame)

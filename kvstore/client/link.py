@@ -10,6 +10,7 @@ from typing import Final, Literal, Protocol, TypeAlias, TypeVar
 
 from kvstore.client.frames import ReplySplitter, encode, text_of
 from kvstore.client.nodes import Address, NodeList
+from kvstore.client.witnesses import Ask, next_question_at
 from kvstore.resp import notices
 from kvstore.resp.parser import Request
 
@@ -67,12 +68,15 @@ class NodeLostError(Exception):
 class Link:
     """The connection to the current node. Notices are handled here, and pub/sub messages go to `on_message`."""
 
-    def __init__(self, transport: Transport, nodes: NodeList, now: float) -> None:
+    def __init__(self, transport: Transport, nodes: NodeList, now: float, ask: Ask | None = None) -> None:
+        self._ask: Final = ask
         self._transport: Final = transport
         self._nodes: Final = nodes
         self.now = self.heard_at = self.sent_at = now
         self.deadline = math.inf
         """The time at which the waiting generator must run again, even without an event."""
+        self.fails_at = math.inf
+        """The time at which the latest wait for a reply ends with a failure, unless the node sends something."""
         self.address: Address | None = None
         """The node's address; None while the link is closed."""
         self.has_notices = False
@@ -156,15 +160,44 @@ class Link:
         else:
             self.on_other_notice(notice)
 
-    def next_frame(self, silence_s: float, until: float = math.inf) -> Steps[bytes]:
-        """Wait for the next reply, at most `until` that time, and while the node is silent for under `silence_s`."""
+    def next_frame(self, silence_s: float, until: float = math.inf, *, may_block: bool = False) -> Steps[bytes]:
+        """Wait for the next reply, at most `until` that time, and while the node is silent for under `silence_s`.
+
+        The wait also ends if a witness says that the node is down. A command that `may_block` is expected to take long,
+        so for it only silence is a reason to ask.
+        """
+        began_at = asked_at = self.now
         while (frame := self.poll()) is None:
-            self.deadline = math.inf if self.is_paused else min(self.heard_at + silence_s + self._sending_s, until)
+            self.fails_at = math.inf if self.is_paused else min(self.heard_at + silence_s + self._sending_s, until)
+            self.deadline = self.fails_at
             if self.now >= self.deadline:
                 cause: Cause = "silent" if self.now < until else "unknown"
                 raise NodeLostError(cause, "no reply in time")
+            if self._may_leave_early:
+                asked_at = self._consult_witness(began_at, asked_at, may_block=may_block)
             yield
         return frame
+
+    @property
+    def _may_leave_early(self) -> bool:
+        """True if a write in flight has a session, so that leaving a node that might recover costs no error."""
+        has_sessions = self.has_notices and self.now >= self._nodes.has_no_sessions_until
+        return self._ask is not None and has_sessions and not self.is_paused
+
+    def _consult_witness(self, began_at: float, asked_at: float, *, may_block: bool) -> float:
+        """Raise `NodeLostError` if the node is down, and ask if that is due. Return the time of the latest question."""
+        assert self.address is not None and self._ask is not None  # noqa: PT018  # only for mypy
+        witnesses, now = self._nodes.witnesses, self.now
+        if witnesses.is_down(self.address, began_at, now):
+            raise NodeLostError("silent", "no reply, and another node cannot reach it")
+        due_since = math.inf if may_block else began_at
+        due = next_question_at(due_since, self.heard_at, asked_at)
+        if now >= due:
+            asked_at, due = now, next_question_at(due_since, self.heard_at, now)
+            if (question := witnesses.question(self.address, self._nodes.candidates(now), now)) is not None:
+                self._ask(question)
+        self.deadline = min(self.deadline, due)
+        return asked_at
 
     def sleep(self, seconds: float) -> Steps[None]:
         """Wait for a time."""

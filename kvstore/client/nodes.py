@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from typing import Final, TypeAlias
 
 from kvstore.client.identity import ClusterIdentity, KnownCluster
+from kvstore.client.witnesses import Witnesses
 
 Address: TypeAlias = tuple[str, int]
 
@@ -40,6 +41,7 @@ class NodeList:
         self._failed_at: Final[dict[Address, float]] = {}
         self._failed_since_contact: Final[set[Address]] = set()
         self.cluster: Final = KnownCluster()
+        self.witnesses: Final = Witnesses()
         self._surveyed: Final[dict[Address, str]] = {}
         """The cluster ID at a given address; empty if it did not serve, or did not tell."""
         self._silent_at: Final[dict[Address, float]] = {}
@@ -49,6 +51,11 @@ class NodeList:
     def learn(self, reported: str) -> None:
         """Adopt the members' addresses, given as `host:port` and separated by spaces."""
         self.addresses = tuple(dict.fromkeys((*self.given, *_parse(reported))))
+
+    def note_advertised(self, address: Address, members: str) -> None:
+        """Note the advertised address of the node at `address`, which is the last in its own list of `members`."""
+        for advertised in _parse(members)[-1:]:
+            self.witnesses.advertised[address] = advertised
 
     def to_survey(self, address: Address, identity: ClusterIdentity, members: str) -> list[Address]:
         """Return the given addresses to ask for their cluster, before that of the node at `address` becomes the first.

@@ -12,6 +12,7 @@ from typing import Final
 from kvstore.execution.errors import CommandError
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
+from messages.ids import NodeId
 from messages.topology import NodeAddress, Topology, TopologyChanged
 
 SERVICE: Final = "typed-raft"
@@ -98,6 +99,11 @@ class Discovery:
         """Return the members' addresses. This node's is last: a client that fails over has usually used it."""
         nodes = () if self._topology is None else (*self._topology.others, self._topology.me)
         return tuple(f"[{each.host}]:{each.port}" if ":" in each.host else f"{each.host}:{each.port}" for each in nodes)
+
+    def peer_at(self, host: str, port: str) -> NodeId | None:
+        """Return the ID of the other member that advertises this address; None if there is none."""
+        others = () if self._topology is None else self._topology.others
+        return next((each.node for each in others if (each.host, str(each.port)) == (host, port)), None)
 
     def check_healthy(self) -> None:
         """Raise `UNAVAILABLE` if this node has no majority, or is stopping."""

@@ -30,6 +30,11 @@ def _cluster(asking: Connection, _: tuple[str, ...]) -> str:
     return replies.bulk(" ".join((cluster, *asking.node.ancestors())) if cluster else "")
 
 
+def _down(asking: Connection, arguments: tuple[str, ...]) -> str:
+    node = asking.discovery.peer_at(arguments[2], arguments[3])
+    return replies.integer(int(node is not None and asking.node.is_down(node)))
+
+
 def _help(_: Connection, arguments: tuple[str, ...]) -> str:
     return introspection.help_(arguments[0])
 
@@ -105,6 +110,7 @@ LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "sentinel|slaves": lambda *_: replies.array([]),
     "session|attach": _attach,
     "session|cluster": _cluster,
+    "session|down": _down,
     "session|nodes": lambda asking, _: replies.bulk(" ".join(asking.discovery.addresses())),
     "slowlog|get": diagnostics.slowlog_get,
     "slowlog|len": diagnostics.slowlog_len,

@@ -3,6 +3,8 @@
 from collections.abc import Mapping
 from typing import NamedTuple, Protocol
 
+from messages.ids import NodeId
+
 
 class SocketState(NamedTuple):
     """A client's socket and its buffers. `input_bytes` were received since the last reply; the output is unsent."""
@@ -41,6 +43,9 @@ class NodePort(Protocol):
 
     def missing(self) -> str:
         """Return a text that names the unreachable nodes if they prevent a majority; otherwise an empty string."""
+
+    def is_down(self, node: NodeId) -> bool:
+        """Return True if this node has a majority that does not reach the member `node`, so its clients should move."""
 
     def manage(self, words: tuple[str, ...]) -> str:
         """Run a cluster administration request and return its outcome as JSON; `words` are the arguments after RAFT."""
@@ -83,6 +88,11 @@ class StubNode:
     def missing(self) -> str:
         """Report no unreachable nodes."""
         return ""
+
+    def is_down(self, node: NodeId) -> bool:
+        """Report every member as reachable."""
+        del node
+        return False
 
     def manage(self, words: tuple[str, ...]) -> str:
         """Ignore the administration request, and return an empty JSON object."""

@@ -517,7 +517,7 @@ class Session:
         connection = self._connection
         try:
             command = find(arguments)
-            if command.name == "session|attach":  # the client needs notices while its login is being confirmed
+            if command.name in {"session|attach", "session|down"}:  # clients need both while there is no leader
                 return command
             if (
                 not connection.is_confirmed

@@ -117,6 +117,11 @@ class RelayRouter:
         self._reports[NodeId(report.node)] = at, report
         return report
 
+    def may_be_paused(self, node: NodeId) -> bool:
+        """Return True if the peer's latest report announced work that may stall its whole process."""
+        entry = self._reports.get(node)
+        return entry is not None and entry[1].may_pause
+
     def is_new(self, report: ReachabilityReport) -> bool:
         """Return True if the latest update did not know the report's sender, nomination or candidacy."""
         known = self.heard.get(report.node)

@@ -17,6 +17,7 @@ import redis
 from kvstore.client.connection import ResumableConnection
 from kvstore.client.frames import ReplySplitter
 from kvstore.client.nodes import Address
+from kvstore.client.witnesses import Question
 from kvstore.resp.parser import Request
 from typed_raft.client.failover import Cluster, Stream
 from typed_raft.proxy.driver import describe
@@ -24,6 +25,8 @@ from typed_raft.proxy.driver import describe
 _READ_BYTES: Final = 65_536
 _WAIT_S_MAX: Final = 1.0
 """Maximum seconds of one wait. A stream without a socket notices only then that another thread has closed it."""
+_WITNESS_TIMEOUT_S: Final = 0.1
+"""Maximum seconds of each step of a question to a witness. It is short, because the node's reply waits meanwhile."""
 _WOULD_BLOCK: Final = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 _Selector: Final = getattr(selectors, "PollSelector", selectors.SelectSelector)  # these need no file descriptor
 
@@ -73,6 +76,7 @@ class SyncStream(Stream):
         super().__init__(cluster)
         self._opener: Final = opener
         self._sockets: Final = _Sockets(self._on_output, self._on_end)
+        self._questions: Final[deque[Question]] = deque(maxlen=1)
         self.core = ResumableConnection(
             self._sockets,
             cluster,
@@ -80,6 +84,7 @@ class SyncStream(Stream):
             timeout_s=cluster.failover_timeout_s,
             reply_timeout_s=cluster.timeout_s,
             spare_sessions=cluster.spare_sessions,
+            ask=self._questions.append,
         )
         self._input: Final[deque[tuple[list[Request], float]]] = deque()
         self._output: Final[deque[memoryview]] = deque()
@@ -215,6 +220,8 @@ class SyncStream(Stream):
                 core.submit(requests, time.monotonic(), limit_s)
             elif sockets.wanted is not None:
                 self._connect(sockets.wanted)
+            elif self._questions:
+                self._ask_witness(self._questions.pop())
             elif not (sockets.unsent and self._write()):
                 # A subscriber finds its next node now, because the time limit would run on while it does not read.
                 end = math.inf if self.is_subscriber and core.is_in_outage else until
@@ -227,15 +234,29 @@ class SyncStream(Stream):
         sockets = self._sockets
         sockets.wanted = None
         try:
-            sockets.node = self._opener(address, max(self.core.deadline - time.monotonic(), 0.001))
+            sockets.node = self._opener(address, max(self.core.connect_deadline - time.monotonic(), 0.001))
         except (OSError, UnicodeError, redis.ConnectionError) as error:
-            if (now := time.monotonic()) >= self.core.deadline:
+            if (now := time.monotonic()) >= self.core.connect_deadline:
                 self.core.tick(now)  # the node counts as silent, so the next attempts get more time
             else:
                 self.core.disconnected(describe(error), now)
         else:
             sockets.node.setblocking(False)
             self.core.received(b"", time.monotonic())  # the time of the handshake was no silence
+
+    def _ask_witness(self, question: Question) -> None:
+        reply, self._is_intact = b"", True
+        with (
+            suppress(OSError, UnicodeError, redis.RedisError),
+            self._opener(question.witness, _WITNESS_TIMEOUT_S) as witness,
+        ):
+            witness.settimeout(_WITNESS_TIMEOUT_S)
+            witness.sendall(question.request)
+            reply = witness.recv(_READ_BYTES)
+        self._is_intact = False
+        self._cluster.witnesses.note_reply(question, reply, time.monotonic())
+        if not self._read():  # a reply that has arrived meanwhile comes first
+            self.core.tick(time.monotonic())
 
     def _write(self) -> bool:
         """Send what the socket takes, and return True unless it is full."""

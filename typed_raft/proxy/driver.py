@@ -11,10 +11,12 @@ from typing import Final, Protocol, cast
 from kvstore.client.connection import REPLY_TIMEOUT_S, ResumableConnection, Session
 from kvstore.client.link import UNTRUSTED
 from kvstore.client.nodes import Address, NodeList
+from kvstore.client.witnesses import Question
 from kvstore.resp.parser import Request
 from typed_raft.proxy.resolver import RESOLVER, connect_by_name
 
 READ_BYTES: Final = 64 * 1024
+WITNESS_TIMEOUT_S: Final = 0.5
 
 
 class Application(Protocol):
@@ -65,6 +67,7 @@ class Driver:
             timeout_s=timeout_s,
             reply_timeout_s=reply_timeout_s,
             spare_sessions=spare_sessions,
+            ask=self._ask,
         )
 
     @property
@@ -119,6 +122,13 @@ class Driver:
             self._socket.abort()
             self._socket = None
 
+    def _ask(self, question: Question) -> None:
+        def on_reply(reply: bytes) -> None:
+            self._nodes.witnesses.note_reply(question, reply, self._loop.time())
+            self.wake()
+
+        _WitnessCall(question, self._tls, on_reply)
+
     # --- events ------------------------------------------------------------------------------------------------
 
     def on_data(self, data: bytes) -> None:
@@ -154,11 +164,32 @@ class Driver:
         self._application.on_progress()
 
 
+class _WitnessCall:
+    """One question to a witness, on a connection of its own. `on_reply` gets empty bytes if the witness fails."""
+
+    keepalive: Mapping[int, int | bytes] | None = None
+    is_paused = False
+
+    def __init__(self, question: Question, tls: ssl.SSLContext | None, on_reply: Callable[[bytes], None]) -> None:
+        self._on_reply: Final = on_reply
+        self._timer: Final = asyncio.get_running_loop().call_later(WITNESS_TIMEOUT_S, self.on_data, b"")
+        self._socket: Final = _NodeSocket(self, question.witness, tls)
+        self._socket.write(question.request)
+
+    def on_data(self, data: bytes) -> None:
+        self._timer.cancel()
+        self._socket.abort()
+        self._on_reply(data)
+
+    def on_loss(self, _reason: str) -> None:
+        self.on_data(b"")
+
+
 class _NodeSocket(asyncio.Protocol):
     """One connection to a node. It reports nothing after `abort`."""
 
-    def __init__(self, driver: Driver, address: Address, tls: ssl.SSLContext | None) -> None:
-        self._driver: Driver | None = driver
+    def __init__(self, driver: Driver | _WitnessCall, address: Address, tls: ssl.SSLContext | None) -> None:
+        self._driver: Driver | _WitnessCall | None = driver
         self._transport: asyncio.Transport | None = None
         self._unsent: Final[list[bytes]] = []
         self._connecting: Final = asyncio.ensure_future(self._connect(address, tls))

@@ -143,6 +143,7 @@ _SUBCOMMANDS: Final = (
     Command("session|attach", 2, f"{_FLAGS} no_auth", "7.0.0", "Make this connection receive notices about its node"),
     Command("session|close", 3, _FLAGS, "7.0.0", "Free a session", close, may_write=True, needs=SESSIONS, usage="<id>"),
     Command("session|cluster", 2, f"{_FLAGS} no_auth", "7.0.0", "Get the IDs of the cluster and of its ancestors"),
+    Command("session|down", 4, f"{_FLAGS} no_auth", "7.0.0", "Check if a member is unreachable", usage="<host> <port>"),
     Command(
         "session|messages", -2, _FLAGS, "7.0.0", "Get missed pub/sub messages, and a position", usage="[<position>]"
     ),

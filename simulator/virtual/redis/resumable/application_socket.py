@@ -12,6 +12,7 @@ from typing import Final
 from kvstore.client.connection import ResumableConnection
 from kvstore.client.frames import ReplySplitter
 from kvstore.client.nodes import Address, NodeList
+from kvstore.client.witnesses import Question
 from kvstore.resp.parser import Limits, RequestParser
 from messages.ids import NodeId
 from simulator.virtual.redis.resumable.cluster_view import ClusterView
@@ -32,6 +33,7 @@ The client doubles its wait for a silent node, so it may have just begun a wait 
 POISON: Final = "poison"
 """A key that crashes a node, as far as this connection can tell: the node resets it, and refuses it for a while."""
 _CRASHED_S: Final = 3.0
+_ANSWER_S_MAX: Final = 0.5
 _SILENT_S: Final = 1.2
 """Seconds within which a healthy node sends something to a waiting client, however slowly that client reads."""
 _RUN: Final = re.compile(rb"\*\d+\r\n\$7\r\nSESSION\r\n\$3\r\nRUN\r\n\$\d+\r\n(\S+)\r\n\$\d+\r\n(\d+)\r\n")
@@ -49,6 +51,7 @@ class Surroundings:
     """True if the leaders' times differ so much that a session may expire while it is in use."""
     is_upgraded: bool
     """True if the cluster starts with a release that has no sessions."""
+    asks_witnesses: bool
 
 
 class ApplicationSocket:
@@ -66,7 +69,14 @@ class ApplicationSocket:
         self._on_data: Final = on_data
         self._pause_s: Final = pause_s
         self._parser: Final = RequestParser()
-        self.core: Final = ResumableConnection(_Transport(self), nodes, self._clients.now, timeout_s=shared.timeout_s)
+        self._nodes: Final = nodes
+        self.core: Final = ResumableConnection(
+            _Transport(self),
+            nodes,
+            self._clients.now,
+            timeout_s=shared.timeout_s,
+            ask=self._ask if shared.asks_witnesses else None,
+        )
         self.link: FaultyLink | None = None
         self._splitter = ReplySplitter()
         self._timer_at = math.inf
@@ -180,6 +190,16 @@ class ApplicationSocket:
         """Note that the connection to the node was refused, reset or closed."""
         self._interruptions += self.link is not None and self.link.node is not None
         self._event(partial(self.core.disconnected, "connection reset"))
+
+    def _ask(self, question: Question) -> None:
+        """Answer a question as the witness would. The answer may be outdated by the time that it arrives."""
+        is_down = self._shared.view.is_down(NodeId(question.suspect[0]), NodeId(question.witness[0]))
+
+        def reply() -> None:
+            self._nodes.witnesses.note_reply(question, b":%d\r\n" % is_down, self._clients.now)
+            self._event(self.core.tick)
+
+        self._clients.later(_ANSWER_S_MAX * self._shared.faults.rng.random() ** 3, reply)
 
     def _event(self, handle: Callable[[float], None]) -> None:
         core, now = self.core, self._clients.now

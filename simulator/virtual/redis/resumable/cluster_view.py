@@ -18,6 +18,8 @@ PORT: Final = 1
 POLL_INTERVAL_S: Final = 0.1
 _DOWN_AFTER_S: Final = 1.0
 """Seconds without a majority after which a node tells its gateway, as `server.failover` does on a real node."""
+_REPORTED_AFTER_S: Final = 0.4
+"""Seconds after which the other nodes know that a node is frozen or cut off."""
 
 
 class ClusterView:
@@ -59,6 +61,14 @@ class ClusterView:
         if state is None or state != self._state:
             self.available_since = math.inf if state is None else world.now
         self._state = state
+
+    def is_down(self, suspect: NodeId, witness: NodeId) -> bool:
+        """Return the answer of `witness` to `SESSION DOWN`: True if it has a majority, and `suspect` has had none."""
+        nodes, since = self._world.machines.nodes, self._world.now - _REPORTED_AFTER_S
+        had_majority = [
+            name in nodes and self._had_majority_at.get(nodes[name], 0) > since for name in (suspect, witness)
+        ]
+        return had_majority == [False, True]
 
     def _is_undisturbed(self) -> bool:
         world = self._world

@@ -40,6 +40,7 @@ class ResumablePool:
             timeout_s=config.redis.timeout_s,
             has_clock_jumps=config.redis.dates_apart_s > TTL_MS / 2000 or config.virtual.date_back_s > 0,
             is_upgraded=config.is_upgraded,
+            asks_witnesses=bool(world.settings.fast_failover),
         )
         addresses = [(str(name), PORT) for name in world.run.cluster.replicas]
         self._node_lists: Final = [NodeList(addresses[at:] + addresses[:at]) for at in range(len(addresses))]
