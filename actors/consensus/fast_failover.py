@@ -54,6 +54,10 @@ class FastFailover:
         self._waiting_epoch: int | None = None
         """The epoch of the timer that limits the wait for the reports of a minority."""
         self._announced_term = Term(0)
+        self._first_index = LogIndex(0)
+        """The index of the first entry of `_announced_term`."""
+        self._uninformed: tuple[NodeId, ...] = ()
+        """The followers that have not been told that this entry is committed."""
 
     def note_append_entries(self, message: AppendEntries) -> None:
         """Record whether the leader of the current term has declared that it uses no lease."""
@@ -133,12 +137,21 @@ class FastFailover:
         return report if (core.now - report.at) * 1000 < core.settings.election_timeout_min_ms else None
 
     def announce_first_commit(self) -> None:
-        """On a new leader, send the commit index as soon as an entry of its term has committed.
+        """On a new leader, send each follower the commit index as soon as it has a committed entry of this term.
 
         The gateways hold their requests until they apply that entry, which would otherwise take a heartbeat interval.
         """
-        core = self._core
+        core, leading = self._core, self._leading
         if core.settings.fast_failover and self._announced_term != core.term and core.has_committed_in_term:
-            self._announced_term = core.term
-            for peer in core.peers:
-                self._leading.policy.send_heartbeat(peer)
+            self._announced_term, self._first_index = (
+                core.term,
+                core.log.terms.first_index_of_run(core.log.commit_index),
+            )
+            self._uninformed = core.peers
+        if self._announced_term != core.term:
+            return
+        for peer in self._uninformed:
+            if peer in core.peers and leading.followers.match_index(peer) >= self._first_index:
+                self._uninformed = tuple(each for each in self._uninformed if each != peer)
+                leading.policy.notify_replicators()  # a heartbeat commits only up to the replicator's match index
+                leading.policy.send_heartbeat(peer)

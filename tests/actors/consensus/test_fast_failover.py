@@ -170,9 +170,9 @@ def test_leader_declares_no_lease_only_if_it_uses_none(fast_failover: int, lease
     assert [each.no_lease for each in replica.says(AppendEntries)] == [declared]
 
 
-def test_new_leader_sends_its_first_commit_index_at_once_and_only_once() -> None:
+def test_new_leader_sends_its_first_commit_index_once_to_each_follower_that_has_the_entry() -> None:
     replica = leader(settings=FAST)
     forget(replica)
-    replica.hears(accepted(B, term=1, match=1, at=replica.now))
-    replica.hears(accepted(C, term=1, match=1, at=replica.now))
-    assert [[each.commit_index for each in replica.told(peer, Heartbeat)] for peer in (B, C)] == [[1], [1]]
+    for sender, informed in ((B, [B]), (B, []), (C, [C])):
+        replica.hears(accepted(sender, term=1, match=1, at=replica.now))
+        assert [peer for peer in (B, C) for each in replica.told(peer, Heartbeat) if each.commit_index == 1] == informed
