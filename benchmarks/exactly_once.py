@@ -1,33 +1,37 @@
 """Exactly-once execution for unmodified clients, while the node that they use fails.
 
-Three nodes run in network namespaces, with TLS and a password. Each fault hits the node in use, which is the leader in
+The nodes run in network namespaces, with TLS and a password. Each fault hits the node in use, which is the leader in
 every other round, and lasts until all clients have continued. The parts are:
 
-    proxy        redis-py, ioredis, go-redis and redis-rb count through `typed-raft proxy`, with default settings
+    proxy        redis-py, ioredis, go-redis, redis-rb and GLIDE count through the proxy, with default settings
     connect      `typed_raft.connect` counts, with threads and with asyncio
     celery       Celery runs 3,000 tasks through the proxy during 30 kills, and none is submitted again
     subscriber   a subscriber gets 10,000 messages through the proxy, during the faults
+    failover     redis-py through the proxy and `connect` count together, and their node is the leader in every round
+    etcd         for comparison, the time from a kill of etcd's leader to the next write, with its default settings
 
 The exit code is 1 after any error, and if anything was lost, repeated or reordered. A client that is not installed is
-skipped. ioredis and Celery are taken from a directory outside the project:
+skipped. ioredis, GLIDE and Celery are taken from a directory outside the project:
 
     npm install --prefix DIR ioredis
-    python -m venv DIR/venv && DIR/venv/bin/pip install celery redis packaging
+    python -m venv DIR/venv && DIR/venv/bin/pip install celery redis packaging valkey-glide
 """
 
 import argparse
 import json
 import os
+import shutil
 import signal
 import sys
 import tempfile
 import time
 from collections import defaultdict
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
+from statistics import median
 from threading import Semaphore
 from typing import Final, TypeAlias
 
@@ -37,21 +41,22 @@ from redis.retry import Retry
 
 from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.counting import DIRECT, INSTALLATION, THROUGH_PROXY, Counter, command_of, counter
+from benchmarks.support.etcd import Etcd
 from benchmarks.support.failover_clients import running
 from benchmarks.support.namespaces import create_certificates, machines, namespaces_available, run_in_namespaces
 from benchmarks.support.node_faults import FAULTS, RESTART_ALL, NodeFaults
 from benchmarks.support.nodes import Node, Nodes, until
 from typed_raft.testing import LocalProxy
 
-PARTS: Final = ("proxy", "connect", "celery", "subscriber")
+PARTS: Final = ("proxy", "connect", "celery", "subscriber", "failover", "etcd")
 ALL_FAULTS: Final = (*FAULTS, RESTART_ALL)
 TASKS: Final = 3000
 KILLS: Final = 30
 MESSAGES: Final = 10_000
 STUCK_S: Final = 60.0
 
-_Waits: TypeAlias = dict[tuple[str, str], float]
-"""The longest wait in seconds, by client and fault."""
+_Waits: TypeAlias = dict[tuple[str, str], list[float]]
+"""The longest wait of each round in seconds, by client and fault."""
 
 USER: Final = "application"
 _RIGHTS: Final = ("~count:*", "&numbers", "+@connection", "+info", "+incr", "+incrby", "+publish", "+subscribe")
@@ -79,7 +84,7 @@ class Trial:
     def __init__(self, options: argparse.Namespace, directory: Path, stack: ExitStack) -> None:
         self._options: Final = options
         self._directory: Final = directory
-        links = stack.enter_context(machines(directory))
+        links = stack.enter_context(machines(directory, [f"db{each + 1}" for each in range(options.nodes)]))
         self._node_authority: Final = str(links.endpoints[0].access["ssl_ca_certs"])
         os.environ["SSL_CERT_FILE"] = self._node_authority  # redis-py would load the system's CAs for each poll
         self._nodes: Final = stack.enter_context(Nodes(directory, links.endpoints))
@@ -117,9 +122,10 @@ class Trial:
         with self._connect() as client:
             return self._node_at(client.info("raft")["address"])
 
-    def _plan(self) -> list[tuple[str, bool]]:
+    def _plan(self, *, only_leaders: bool = False) -> list[tuple[str, bool]]:
         """Return each round's fault, and whether its victim is the leader."""
-        return [(fault, number % 2 == 0) for number in range(self._options.rounds) for fault in self._options.faults]
+        rounds, faults = range(self._options.rounds), self._options.faults
+        return [(fault, only_leaders or number % 2 == 0) for number in rounds for fault in faults]
 
     def _aim(self, find: Callable[[], Node], *, is_leader: bool) -> Node:
         """Return the node in use, after making it the leader or a follower."""
@@ -144,20 +150,33 @@ class Trial:
 
     def proxy(self) -> Iterator[str]:
         """Count through the proxy."""
-        return self._count([name for name in THROUGH_PROXY if name in self._options.clients], self._authority)
+        return self._count([name for name in THROUGH_PROXY if name in self._options.clients])
 
     def connect(self) -> Iterator[str]:
         """Count with `typed_raft.connect`."""
-        return self._count(DIRECT, self._node_authority)
+        return self._count(DIRECT)
 
-    def _count(self, names: Sequence[str], authority: str) -> Iterator[str]:
+    def failover(self) -> Iterator[str]:
+        """Count through the proxy and with `typed_raft.connect`, while each fault hits the leader."""
+        return self._count(("redis-py", "connect"), only_leaders=True)
+
+    def etcd(self) -> Iterable[str]:
+        """Print the failover times of three etcd members on loopback."""
+        if not (shutil.which("etcd") and shutil.which("etcdctl")):
+            print("Skipped etcd: install etcd and etcdctl.")
+            return ()
+        with Etcd(self._directory / "etcd") as etcd:
+            waits_s = [etcd.failover_s() for _ in range(self._options.rounds)]
+        print(f"etcd: the median and the longest wait in {len(waits_s)} kills were {_summary(waits_s)} s.")
+        return ()
+
+    def _count(self, names: Sequence[str], *, only_leaders: bool = False) -> Iterator[str]:
         folder = Path(tempfile.mkdtemp(dir=self._directory))
         variables = {
             "PORT": str(self._proxy.port),
             "NODES": ",".join(node.name for node in self._nodes.all),
             "USERNAME": self._user,
             "PASSWORD": self._password,
-            "AUTHORITY": authority,
             "TIMEOUT": str(self._options.client_timeout or ""),
         }
         commands = {name: command_of(name, folder, self._options.packages) for name in names}
@@ -165,13 +184,15 @@ class Trial:
             print(f"Skipped {name}: {INSTALLATION[name]}.")
         with ExitStack() as stack:
             counters = [
-                stack.enter_context(counter(name, command, variables, folder))
+                stack.enter_context(
+                    counter(name, command, {**variables, "AUTHORITY": self._authority_for(name)}, folder)
+                )
                 for name, command in commands.items()
                 if command is not None
             ]
             if not counters:
                 return
-            waits_s = yield from self._run_rounds(counters, folder)
+            waits_s = yield from self._run_rounds(counters, folder, self._plan(only_leaders=only_leaders))
             (folder / "stop").touch()
             until(lambda: not any(each.is_running for each in counters), "a client has not stopped")
         with self._nodes.leader().endpoint.connect() as client:
@@ -181,7 +202,12 @@ class Trial:
         for each in counters:
             yield from each.new_failures()
 
-    def _run_rounds(self, counters: Sequence[Counter], folder: Path) -> Generator[str, None, _Waits]:
+    def _authority_for(self, client: str) -> str:
+        return self._node_authority if client in DIRECT else self._authority
+
+    def _run_rounds(
+        self, counters: Sequence[Counter], folder: Path, plan: Sequence[tuple[str, bool]]
+    ) -> Generator[str, None, _Waits]:
         """Inject the faults, yield the failures, and return the longest wait of each client for each kind."""
 
         def go_on() -> None:
@@ -196,8 +222,8 @@ class Trial:
             (folder / "locate").unlink()
             return self._node_at(client.node)
 
-        waits_s = defaultdict[tuple[str, str], float](float)
-        for number, (fault, is_leader) in enumerate(self._plan()):
+        waits_s = defaultdict[tuple[str, str], list[float]](list)
+        for number, (fault, is_leader) in enumerate(plan):
             go_on()
             victim = self._aim(partial(node_of, counters[number % len(counters)]), is_leader=is_leader)
             go_on()
@@ -208,8 +234,8 @@ class Trial:
             go_on()
             found = {each.name: each.longest_wait_s(begun) for each in counters}
             for name, wait_s in found.items():
-                waits_s[name, fault] = max(waits_s[name, fault], wait_s)
-            text = ", ".join(f"{name} {wait_s:.2f} s" for name, wait_s in found.items())
+                waits_s[name, fault].append(wait_s)
+            text = ", ".join(f"{name} {wait_s:.3f} s" for name, wait_s in found.items())
             print(f"{number + 1:3} {fault}, {'leader' if is_leader else 'follower'}: {text}", flush=True)
             for each in counters:
                 yield from each.new_failures()
@@ -301,11 +327,15 @@ class Trial:
         return [line for line in self._proxy.log.splitlines() if "127.0.0.1:" in line and "serves clients" not in line]
 
 
+def _summary(waits_s: Sequence[float]) -> str:
+    return f"{median(waits_s):.3f} / {max(waits_s):.3f}"
+
+
 def _print_counts(counters: Sequence[Counter], faults: Sequence[str], waits_s: _Waits) -> None:
-    print("\nCounts, and the longest wait in seconds:\n")
+    print("\nCounts, and the median and maximum of each round's longest wait in seconds:\n")
     print(f"| Client | Increments | Errors | Wrong counts | {' | '.join(faults)} |\n|{'---|' * (4 + len(faults))}")
     for each in counters:
-        waits = " | ".join(f"{waits_s[each.name, fault]:.2f}" for fault in faults)
+        waits = " | ".join(_summary(waits_s[each.name, fault]) for fault in faults)
         print(f"| {each.name} | {len(each.times)} | {len(each.errors)} | {len(each.wrong)} | {waits} |")
     print(flush=True)
 
@@ -330,6 +360,7 @@ def main(arguments: list[str]) -> int:
     for option, names in (("--parts", PARTS), ("--clients", THROUGH_PROXY), ("--faults", ALL_FAULTS)):
         add(option, nargs="+", choices=names, default=names, metavar="NAME", help="any of %(choices)s (default: all)")
     add("--rounds", type=int, default=10, metavar="N", help="rounds per fault (default: 10)")
+    add("--nodes", type=int, choices=(3, 5, 7), default=3, help="number of nodes (default: 3)")
     add("--secure", action="store_true", help="reach the proxy with TLS; count and subscribe as a restricted user")
     add("--client-timeout", type=int, metavar="S", help="read timeout of the proxy's clients (default: their own)")
     add("--packages", type=Path, default=Path(), metavar="DIR", help="directory with the client packages (default: .)")

@@ -11,6 +11,7 @@ import subprocess
 import sys
 import threading
 import time
+from bisect import bisect_right
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -21,13 +22,14 @@ from typing import Final
 from benchmarks.support.failover_clients import running
 from benchmarks.support.nodes import ROOT
 
-THROUGH_PROXY: Final = ("redis-py", "ioredis", "go-redis", "redis-rb")
+THROUGH_PROXY: Final = ("redis-py", "ioredis", "go-redis", "redis-rb", "glide")
 DIRECT: Final = ("connect", "connect-asyncio")
 
 INSTALLATION: Final = {
     "ioredis": "install node, and run `npm install --prefix DIR ioredis` for --packages DIR",
     "go-redis": "install go, and go-redis 9 in GOPATH, as Debian's golang-github-redis-go-redis-dev does",
     "redis-rb": "install ruby, and run `gem install redis`",
+    "glide": "run `python -m venv DIR/venv && DIR/venv/bin/pip install valkey-glide` for --packages DIR",
 }
 _SOURCE: Final = Path(__file__).with_name("counter.py")
 
@@ -41,6 +43,9 @@ def command_of(name: str, directory: Path, packages: Path) -> Sequence[str] | No
         command = ("env", variable, "node", str(_SOURCE.with_suffix(".cjs")))
     elif name == "redis-rb":
         check, command = ["ruby", "-e", "require 'redis'"], ("ruby", str(_SOURCE.with_suffix(".rb")))
+    elif name == "glide":
+        python = str(packages / "venv/bin/python")
+        check, command = [python, "-c", "import glide"], (python, "-P", str(_SOURCE.with_name("counter_glide.py")))
     elif name == "go-redis":
         (source := directory / "src/counter").mkdir(parents=True)
         shutil.copy(_SOURCE.with_suffix(".go"), source)
@@ -105,7 +110,8 @@ class Counter:
 
     def longest_wait_s(self, since: float) -> float:
         """Return the longest time between two acknowledgements that ended after `since`."""
-        return max(after - before for before, after in pairwise(self.times[:]) if after > since)
+        times = self.times[max(0, bisect_right(self.times, since) - 1) :]
+        return max(after - before for before, after in pairwise(times))
 
     def new_failures(self) -> Iterator[str]:
         """Yield the errors and wrong counts that have not been yielded before."""

@@ -3,10 +3,15 @@
 Requires Debian's etcd-server, etcd-client and nghttp2-client.
 """
 
+import json
+import os
 import re
 import shutil
 import subprocess
 import time
+from contextlib import closing, suppress
+from http import HTTPStatus
+from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from types import TracebackType
 from typing import Final
@@ -16,6 +21,7 @@ from typed_raft.testing.ports import free_ports
 
 PROGRAMS: Final = ("etcd", "etcdctl", "h2load")
 SERVES_S: Final = 30.0
+_TRY_S: Final = 0.05
 KEY: Final = b"K" * 32
 VALUE: Final = b"v" * 32
 _FINISHED: Final = re.compile(r"finished in .*?, ([0-9.]+) req/s")
@@ -34,7 +40,7 @@ class Etcd:
 
     def __init__(self, directory: Path) -> None:
         self._directory: Final = directory
-        self._members: Final[list[subprocess.Popen[bytes]]] = []
+        self._members: Final[dict[int, subprocess.Popen[bytes]]] = {}
         urls = [f"http://127.0.0.1:{port}" for port in free_ports(6)]
         self._clients: Final = urls[:3]
         self._peers: Final = urls[3:]
@@ -46,24 +52,40 @@ class Etcd:
         for name, message in (("SET", _field(1, KEY) + _field(2, VALUE)), ("GET", _field(1, KEY))):
             (self._directory / name).write_bytes(b"\0" + len(message).to_bytes(4, "big") + message)
         try:
-            self._start()
+            for number in range(len(self._peers)):
+                self._start(number)
             self._leader = self._found_leader()
         except BaseException:
             self._end()
             raise
         return self
 
-    def _start(self) -> None:
-        cluster = ",".join(f"n{number}={peer}" for number, peer in enumerate(self._peers))
-        for number, (client, peer) in enumerate(zip(self._clients, self._peers, strict=True)):
-            command = [
-                *("etcd", "--name", f"n{number}", "--data-dir", str(self._directory / f"n{number}")),
-                *("--listen-client-urls", client, "--advertise-client-urls", client),
-                *("--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer),
-                *("--initial-cluster", cluster, "--initial-cluster-state", "new"),
-            ]
-            with (self._directory / f"n{number}.log").open("wb") as log:
-                self._members.append(subprocess.Popen(command, stdout=log, stderr=log))  # noqa: S603  # as installed
+    def _start(self, number: int) -> None:
+        cluster = ",".join(f"n{each}={peer}" for each, peer in enumerate(self._peers))
+        client, peer = self._clients[number], self._peers[number]
+        command = [
+            *("etcd", "--name", f"n{number}", "--data-dir", str(self._directory / f"n{number}")),
+            *("--listen-client-urls", client, "--advertise-client-urls", client),
+            *("--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer),
+            *("--initial-cluster", cluster, "--initial-cluster-state", "new"),
+        ]
+        with (self._directory / f"n{number}.log").open("ab") as log:
+            self._members[number] = subprocess.Popen(command, stdout=log, stderr=log)  # noqa: S603  # as installed
+
+    def failover_s(self) -> float:
+        """Kill the leader, and return the seconds until a write at a follower succeeds. Then restart the member."""
+        victim = self._clients.index(self._leader)
+        follower = self._clients[victim - 1]
+        _write(follower)
+        began = time.monotonic()
+        self._members[victim].kill()
+        self._members[victim].wait()
+        _write(follower)
+        took_s = time.monotonic() - began
+        self._start(victim)
+        _write(self._clients[victim])
+        self._leader = self._found_leader()
+        return took_s
 
     def _found_leader(self) -> str:
         until = time.monotonic() + SERVES_S
@@ -84,9 +106,9 @@ class Etcd:
         self._end()
 
     def _end(self) -> None:
-        for member in self._members:
+        for member in self._members.values():
             member.kill()
-        for member in self._members:
+        for member in self._members.values():
             member.wait()
 
     def run_load(self, load: Load) -> Throughput | None:
@@ -116,7 +138,20 @@ class Etcd:
         return Throughput(per_s=float(finished[1]), p50_ms=p50, p99_ms=p99)
 
 
-_ENVIRONMENT: Final = {"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin:/usr/local/bin"}
+_ENVIRONMENT: Final = {"ETCDCTL_API": "3", "PATH": os.environ.get("PATH", os.defpath)}
+
+
+def _write(url: str) -> None:
+    """Write a key through a member's JSON gateway. A write that went to a dead leader hangs, so each try is short."""
+    until = time.monotonic() + SERVES_S
+    while time.monotonic() < until:
+        connection = HTTPConnection(url.removeprefix("http://"), timeout=_TRY_S)
+        with closing(connection), suppress(OSError, HTTPException):
+            connection.request("POST", "/v3/kv/put", json.dumps({"key": "a2V5", "value": "MQ=="}))
+            if connection.getresponse().status == HTTPStatus.OK:
+                return
+        time.sleep(0.005)
+    raise TimeoutError(f"etcd accepted no write within {SERVES_S:.0f} s.")
 
 
 def _field(number: int, text: bytes) -> bytes:
