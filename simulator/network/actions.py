@@ -108,8 +108,27 @@ class HangStore:
     seconds: float
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Reset:
+    """Action that resets the connections from a replica to `peers` others; virtual time only."""
+
+    replica: NodeId
+    peers: int
+
+
 Action: TypeAlias = (
-    Deliver | Start | Terminate | Pause | Resume | Disturb | FailDisk | Wipe | HandOver | ChangeMembers | HangStore
+    Deliver
+    | Start
+    | Terminate
+    | Pause
+    | Resume
+    | Disturb
+    | FailDisk
+    | Wipe
+    | HandOver
+    | ChangeMembers
+    | HangStore
+    | Reset
 )
 
 

@@ -22,6 +22,7 @@ from simulator.network.actions import (
     HandOver,
     HangStore,
     Pause,
+    Reset,
     Resume,
     Start,
     Terminate,
@@ -288,7 +289,7 @@ class Hub:
                     pass
                 case Wipe():
                     shutil.rmtree(Path(self._environment[DATA_VARIABLE]) / action.replica, ignore_errors=True)
-                case Disturb() | FailDisk() | HandOver() | ChangeMembers() | HangStore():
+                case Disturb() | FailDisk() | HandOver() | ChangeMembers() | HangStore() | Reset():
                     raise AssertionError("a run with real processes got an action that needs virtual time")
                 case _:
                     assert_never(action)

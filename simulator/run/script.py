@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Final, TypeAlias, assert_never
 
 from simulator.clients.clients import Clients
-from simulator.network.actions import Action, Disturb, FailDisk, HangStore, Pause, Resume, Terminate
+from simulator.network.actions import Action, Disturb, FailDisk, HangStore, Pause, Reset, Resume, Terminate
 from simulator.network.actions import ChangeMembers as ChangeMembersNow
 from simulator.network.actions import HandOver as HandOverNow
 from simulator.network.actions import Wipe as WipeDisk
@@ -51,6 +51,7 @@ from simulator.scenarios.events import (
     PartOneway,
     PartStar,
     Reorder,
+    ResetConnections,
     Restart,
     RestartAll,
     Slow,
@@ -151,7 +152,9 @@ class Script:
                 | ChangeMembers()
             ):
                 self._to_replicas(now, event)
-            case DiskFull() | DiskError() | DiskHang() | DiskFlip() | DiskMisdirect() | StoreHang():
+            case (
+                DiskFull() | DiskError() | DiskHang() | DiskFlip() | DiskMisdirect() | StoreHang() | ResetConnections()
+            ):
                 self._to_machine(now, event)
             case PartEasy() | PartHard() | PartLeader() | PartOneway() | PartStar() | CutLink() | PartEnd():
                 self._to_links(now, event)
@@ -267,9 +270,11 @@ class Script:
         for number, name in enumerate(names, start=1):
             self._restart(now, name, after_s * number / len(names))
 
-    def _to_machine(self, now: float, event: DiskFault | StoreHang) -> None:
+    def _to_machine(self, now: float, event: DiskFault | StoreHang | ResetConnections) -> None:
         if isinstance(event, StoreHang):
             self._hang_store(now, self._choice.of(event.replica), event.lasts_ms / 1000)
+        elif isinstance(event, ResetConnections):
+            self._reset_connections(now, self._choice.of(event.replica), event.peers)
         else:
             self._inject_disk_fault(now, event)
 
@@ -310,6 +315,13 @@ class Script:
             return
         self._journal.add(now, f"the store of {name} hangs for {seconds:g} s")
         self._act(HangStore(replica=name, seconds=seconds))
+
+    def _reset_connections(self, now: float, name: NodeId | None, peers: int) -> None:
+        if name is None:
+            self._journal.add(now, "there is no such replica whose connections could be reset")
+            return
+        self._journal.add(now, f"the connections from {name} to {peers} of its peers are reset")
+        self._act(Reset(replica=name, peers=peers))
 
     def _change_members(self, now: float, event: ChangeMembers) -> None:
         """Request a membership change; a replica that is replaced is killed permanently."""

@@ -73,6 +73,8 @@ class Virtual(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, for
     """
     stale_notes: bool = False
     """With membership changes: a restarted initial member's `node.json` lists only the initial members."""
+    lease_readers: int = 0
+    """The number of replicas, from the first, that use lease reads whatever the `environment` says."""
 
 
 class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):

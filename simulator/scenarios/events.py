@@ -76,6 +76,13 @@ class CutLink(OwnEvent, frozen=True, kw_only=True, tag="cut_link"):
     both: bool = True
 
 
+class ResetConnections(VirtualEvent, frozen=True, kw_only=True, tag="reset_connections"):
+    """Reset the connections from a replica to `peers` random others. It keeps running, and reconnects at once."""
+
+    replica: str = "leader"
+    peers: int = 1
+
+
 class Drops(OwnEvent, frozen=True, kw_only=True, tag="drops"):
     """Drop the fraction `rate` of the messages between replicas from now on."""
 
@@ -312,6 +319,7 @@ AnyEvent: TypeAlias = (
     | PartOneway
     | PartStar
     | CutLink
+    | ResetConnections
     | Drops
     | Duplicate
     | Delay
@@ -354,7 +362,16 @@ def needs_leader(event: AnyEvent) -> bool:
     match event:
         case KillLeader() | KillNonLeader() | PartEasy():
             return True
-        case PartLeader() | PartOneway() | Pause() | PartStar() | Restart() | HandOver() | StoreHang():
+        case (
+            PartLeader()
+            | PartOneway()
+            | Pause()
+            | PartStar()
+            | Restart()
+            | HandOver()
+            | StoreHang()
+            | ResetConnections()
+        ):
             return event.replica in {"leader", "follower"}
         case ChangeMembers():
             return event.change not in {"join", "learn", "promote"} and event.replica in {"leader", "follower"}

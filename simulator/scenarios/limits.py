@@ -31,6 +31,7 @@ from simulator.scenarios.events import (
     PartStar,
     Pause,
     Reorder,
+    ResetConnections,
     Restart,
     RestartAll,
     Resume,
@@ -78,6 +79,7 @@ _EVENT_RANGES: Final[dict[str, tuple[float, float]]] = {
     "times": (0, 1_000),
     "flood": (0, 10_000),
     "after_s": (0, 600),
+    "peers": (1, 21),
     "datagrams": (0, 100_000),
 }
 _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
@@ -175,6 +177,7 @@ def _virtual_problems(virtual: Virtual) -> Iterator[str]:
     if low > high:
         yield f"`virtual.latency_ms` is {low:g}, {high:g}; the second must not be below the first."
     yield from _outside("virtual.tick_ms", virtual.tick_ms, *_MILLISECONDS)
+    yield from _outside("virtual.lease_readers", virtual.lease_readers, 0, 21)
     yield from _outside("virtual.haste", virtual.haste, 0, 0.99)
     yield from _outside("virtual.date_back_s", virtual.date_back_s, 0, 1_000_000_000)
 
@@ -209,7 +212,7 @@ def _event_problems(place: str, event: AnyEvent, lifetime: float, known: tuple[N
             yield from _not_among(f"{place}.replica", event.replica, _DESCRIPTIONS, known)
         case PartLeader() | PartOneway() | PartStar() | Pause():
             yield from _not_among(f"{place}.replica", event.replica, _DESCRIPTIONS, known)
-        case Restart() | Wipe() | HandOver() | ChangeMembers() | StoreHang():
+        case Restart() | Wipe() | HandOver() | ChangeMembers() | StoreHang() | ResetConnections():
             yield from _number_problems(place, event)
             yield from _not_among(f"{place}.replica", event.replica, _DESCRIPTIONS, known)
         case CutLink():

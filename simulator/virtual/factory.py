@@ -77,10 +77,11 @@ class WiredFactory:
             peers = tuple(member.node for member in known.members if member.node != node.name)
         node.world.monitor.restored(node, restored)
         audit = audit_log(write, node=node.name, clock=node.now, logical_clock=lambda: node.clock.value, level="events")
+        uses_leases = node.name in self._names[: node.world.run.config.virtual.lease_readers]
         replica = Replica(
             me=node.name,
             peers=peers,
-            settings=self._settings,
+            settings=replace(self._settings, lease_reads=1) if uses_leases else self._settings,
             seed=self.seed_of(node),
             audit=audit,
             datagrams=node,

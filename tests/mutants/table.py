@@ -34,6 +34,7 @@ from tests.mutants.elections import ELECTIONS
 from tests.mutants.exactly_once import EXACTLY_ONCE
 from tests.mutants.execution import EXECUTION
 from tests.mutants.expiry import EXPIRY
+from tests.mutants.fast_failover import FAST_FAILOVER
 from tests.mutants.following import FOLLOWING
 from tests.mutants.forwarding import FORWARDING
 from tests.mutants.hashes_and_sets import HASHES_AND_SETS
@@ -61,6 +62,7 @@ from tests.mutants.work import WORK
 MUTANTS: Final[tuple[Mutant, ...]] = (
     *ELECTIONS,
     *CAMPAIGNS,
+    *FAST_FAILOVER,
     *TIMERS,
     *TERMS,
     *REPLICATION,

@@ -23,6 +23,12 @@ from simulator.explore.generation.membership import changes_members, members_sce
 from simulator.explore.generation.reads import with_read_mode
 from simulator.explore.generation.redis import redis_scenario, serves_redis
 from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
+from simulator.explore.generation.situations.closed_connections import (
+    CLOSED_CONNECTIONS,
+    closed_connections,
+    closed_connections_situation,
+    with_fast_failover,
+)
 from simulator.explore.generation.situations.coincidences import COINCIDENCES, arranged, coincidence
 from simulator.explore.generation.situations.early_elections import early_elections
 from simulator.explore.generation.situations.flapping_leaders import flapping_leaders
@@ -99,7 +105,7 @@ def generate_scenario(seed: int, *, amnesia: bool = False) -> Config:
     With `amnesia`, replicas without persistent state are restarted under their old names, which violates Raft's
     assumptions.
     """
-    return with_tie_break(seed, with_batching(seed, _scenario(seed, amnesia=amnesia)))
+    return with_fast_failover(seed, with_tie_break(seed, with_batching(seed, _scenario(seed, amnesia=amnesia))))
 
 
 def _scenario(seed: int, *, amnesia: bool) -> Config:
@@ -133,6 +139,8 @@ def _server_scenario(seed: int) -> Config:
         return focused(seed, name, common)
     if (name := work_situation(seed)) is not None:
         return with_work(seed, name, common)
+    if (name := closed_connections_situation(seed)) is not None:
+        return closed_connections(seed, name, common)
     return with_streams(seed, common) if has_streams(seed) else with_read_mode(seed, common)
 
 
@@ -163,7 +171,7 @@ def situation(seed: int) -> str | None:
     if serves_redis(seed):
         if has_late_messages(seed):
             return "latecomers"
-        ordinary = "streams" if has_streams(seed) else "redis"
+        ordinary = closed_connections_situation(seed) or ("streams" if has_streams(seed) else "redis")
         return "wrong_clocks" if has_wrong_clocks(seed) else focus(seed) or work_situation(seed) or ordinary
     if has_sessions(seed):
         return "sessions"
@@ -194,7 +202,7 @@ _RARE: Final[Mapping[str, tuple[float, SituationGenerator]]] = {
 
 SITUATIONS: Final = frozenset(
     {*_RARE, *FOCUSED, *COINCIDENCES, *WORK, "small_clusters", "latecomers", "wrong_clocks", "large_strings", "streams"}
-    | {"sessions"}
+    | {*CLOSED_CONNECTIONS, "sessions"}
 )
 
 

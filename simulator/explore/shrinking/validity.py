@@ -87,7 +87,7 @@ def _breaks_leases(config: Config) -> bool:
     """Return whether a clock stops while reads use leases: correct code may then return stale data."""
     settings = _settings(config)
     stops_clock = any(isinstance(event, Pause | Unseat) and event.stops_clock for event in config.all_events)
-    return stops_clock and settings is not None and bool(settings.lease_reads)
+    return stops_clock and settings is not None and bool(settings.lease_reads or config.virtual.lease_readers)
 
 
 def liveness_obstacles(config: Config) -> Iterator[str]:

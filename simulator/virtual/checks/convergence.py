@@ -16,6 +16,7 @@ from simulator.scenarios.config import Config
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual.checks.active_configuration import ActiveConfigurationCheck
 from simulator.virtual.checks.elections import ElectionCheck
+from simulator.virtual.checks.fast_failover import FastFailoverCheck
 from simulator.virtual.checks.heartbeats import HeartbeatCheck
 from simulator.virtual.checks.membership import CommittedMembership
 from simulator.virtual.checks.quiescence import Quiescence, end_of_events
@@ -73,6 +74,7 @@ class ConvergenceCheck:
         self.events_until: Final = end_of_events(world.run.config)
         self._active_configuration: Final = ActiveConfigurationCheck(world)
         self._elections: Final = ElectionCheck(world)
+        self._fast_failover: Final = FastFailoverCheck(world)
         self._heartbeats: Final = HeartbeatCheck(world)
         self._stalled_disks: Final = StalledDiskCheck(world)
         self._stuck_stores: Final = StuckStoreCheck(world)

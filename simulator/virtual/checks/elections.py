@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
 from typing import Final
 
 from messages.ids import NodeId
-from simulator.scenarios.events import Flood
+from simulator.scenarios.events import Flood, ResetConnections
 from simulator.virtual.world.world import World
 
 NO_ELECTION: Final = "no election without a fault"
 
-_LOAD: Final = Flood.__struct_config__.tag
-"""The type of the `flood` event, which only adds client requests; every other injected event counts as a fault."""
+_HARMLESS: Final = (Flood.__struct_config__.tag, ResetConnections.__struct_config__.tag)
+"""The types of the events that are no faults: more client requests, and resets of one connection at a time."""
 _MESSAGE_DELAYS: Final = 4
 _DISK_SYNCS_MS: Final = 40
 """Milliseconds allowed for the two disk syncs of an election.
@@ -50,8 +51,11 @@ class ElectionCheck:
             self._world.monitor.report(NO_ELECTION, sentence, "liveness")
 
     def _has_fault(self) -> bool:
-        run = self._world.run
-        return not run.network.is_reliable or any(kind != _LOAD for kind in run.injected)
+        world, run = self._world, self._world.run
+        apart_s = world.settings.election_timeout_min_ms / 1000
+        resets = pairwise(world.peer_connections.resets)
+        has_close_resets = any(one != other and later - at < apart_s for (at, one), (later, other) in resets)
+        return has_close_resets or not run.network.is_reliable or any(kind not in _HARMLESS for kind in run.injected)
 
     def _agreed_leader(self) -> tuple[NodeId, int] | None:
         """Return the current leader and its term, or None if there is none or a replica is in a later term.

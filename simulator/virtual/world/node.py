@@ -11,7 +11,7 @@ from actors.state_machine import StateMachine
 from kvstore.store.actor import Store
 from messages.address import Address
 from messages.codec import encode, stamped
-from messages.consensus import ConsensusMessage
+from messages.consensus import ConnectionClosed, ConsensusMessage
 from messages.ids import NodeId
 from messages.socket_reader import Datagrams
 from messages.timer import Rang
@@ -136,6 +136,11 @@ class Node(Process):
         """Queue an incoming datagram in the socket; a paused node buffers it, and a dead one drops it."""
         if not self.is_dead:
             self._socket.put(payload)
+
+    def lose_connection(self, peer: NodeId) -> None:
+        """Report the end of the connection from `peer`, once the messages that have arrived are read."""
+        if not self.is_dead:
+            self._socket.when_drained(lambda: self.consensus.tell(ConnectionClosed(peer=peer, at=self.now())))
 
     def told(self, actor: str) -> int:
         """Return the number of messages queued for the named actor."""

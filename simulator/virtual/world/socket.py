@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from typing import Final
 
 from actors.runtime.intake import DATAGRAMS_AT_ONCE
@@ -26,6 +27,7 @@ class Socket:
         self.is_rested = False
         self._handle: Final = reader.on_receive
         self._waiting: Final[deque[bytes]] = deque()
+        self._when_drained: Final[deque[Callable[[], None]]] = deque()
         self._is_ready = False
 
     def put(self, payload: bytes) -> None:
@@ -33,9 +35,17 @@ class Socket:
         world = self.node.world
         if world.disturbances.has_capacity(len(self._waiting), payload):
             self._waiting.append(payload)
-            if not self._is_ready:
-                self._is_ready = True
-                world.ready.append(self)
+            self._schedule()
+
+    def when_drained(self, task: Callable[[], None]) -> None:
+        """Run `task` once the reader has taken all queued datagrams."""
+        self._when_drained.append(task)
+        self._schedule()
+
+    def _schedule(self) -> None:
+        if not self._is_ready:
+            self._is_ready = True
+            self.node.world.ready.append(self)
 
     @property
     def told(self) -> int:
@@ -59,4 +69,7 @@ class Socket:
             node.world.ready.append(self)
         stamps = tuple(map(stamp_of, payloads))
         node.clock.heard(stamps)
-        self._handle(Datagrams(payloads=payloads, at=node.now(), stamps=stamps))
+        if payloads:
+            self._handle(Datagrams(payloads=payloads, at=node.now(), stamps=stamps))
+        while self._when_drained and not waiting:
+            self._when_drained.popleft()()

@@ -22,6 +22,7 @@ from simulator.network.actions import (
     HandOver,
     HangStore,
     Pause,
+    Reset,
     Resume,
     Start,
     Terminate,
@@ -36,6 +37,7 @@ from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.machines import Machines, ReplicaFactory
 from simulator.virtual.world.monitor import Step
 from simulator.virtual.world.operator import Operator
+from simulator.virtual.world.peer_connections import PeerConnections
 from simulator.virtual.world.result import Finding
 from simulator.virtual.world.schedule import AnyMailbox, Schedulable
 from storage.errors import DamageError
@@ -79,6 +81,7 @@ class World(Environment):
         super().__init__(run, settings, random.random)
         self.steps = 0
         self.machines: Final = Machines(self, factory, random, self._refused)
+        self.peer_connections: Final = PeerConnections(self, self.machines.nodes, random)
         self._draw: Final = random.random
         self._haste = virtual.haste
         self._least_s: Final = virtual.latency_ms[0] / 1000
@@ -201,6 +204,7 @@ class World(Environment):
         The exception is reported as a finding unless an injected disk fault caused it.
         """
         self.flush()
+        self.peer_connections.end_process(node.name)
         if isinstance(error, DiskError | DamageError):
             self._perform(self.run.exited(self.now, RunId(node.name), self.machines.fail(node.name, error)))
             return
@@ -259,6 +263,7 @@ class World(Environment):
                 case Start():
                     self.machines.start(NodeId(action.replica))
                 case Terminate():
+                    self.peer_connections.end_process(NodeId(action.replica))
                     how = self.machines.terminate(NodeId(action.replica))
                     self._perform(self.run.exited(self.now, action.replica, how))
                 case Pause():
@@ -267,7 +272,7 @@ class World(Environment):
                     self.machines.nodes[NodeId(action.replica)].resume()
                 case Disturb():
                     self._disturb(action.event)
-                case Wipe() | FailDisk() | HangStore():
+                case Wipe() | FailDisk() | HangStore() | Reset():
                     self._strike(action)
                 case HandOver() | ChangeMembers():
                     self._govern(action)
@@ -281,9 +286,11 @@ class World(Environment):
         assert self.operator is not None, "a membership event needs a simulated operator, but there is none"
         self.operator.wants(action.change, None if action.replica is None else NodeId(action.replica))
 
-    def _strike(self, action: Wipe | FailDisk | HangStore) -> None:
+    def _strike(self, action: Wipe | FailDisk | HangStore | Reset) -> None:
         if isinstance(action, Wipe):
             self.machines.wipe(NodeId(action.replica))
+        elif isinstance(action, Reset):
+            self.peer_connections.reset(NodeId(action.replica), action.peers)
         elif isinstance(action, HangStore):
             self.machines.hang_store(NodeId(action.replica), action.seconds)
         else:

@@ -19,6 +19,7 @@ from actors.settings import known_variables, settings_from
 from simulator.explore.generation.episodes import EPISODES
 from simulator.explore.generation.generator import generate_scenario, situation
 from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
+from simulator.explore.generation.situations.closed_connections import CLOSED_CONNECTIONS
 from simulator.explore.generation.situations.coincidences import COINCIDENCES
 from simulator.explore.generation.situations.focused import FOCUSED
 from simulator.explore.generation.situations.large_commands import WORK
@@ -157,7 +158,7 @@ def test_fuzzer_scenarios_include_every_rare_situation() -> None:
     assert found.pop("large_strings") > 0
     assert found.pop("streams") > 0
     assert found.pop("sessions") > SEEDS / 15
-    assert all(found.pop(name) > 0 for name in (*FOCUSED, *COINCIDENCES, *WORK))
+    assert all(found.pop(name) > 0 for name in (*FOCUSED, *COINCIDENCES, *WORK, *CLOSED_CONNECTIONS))
     assert set(found) == {None, "feud", "naps", "laggards", "usurpers", "ballots", "strangers", "redis", "members"}
     assert all(count > SEEDS / 35 for count in found.values())
 
@@ -179,7 +180,8 @@ def test_fuzzer_scenarios_include_writes_to_a_leader_whose_appends_are_lost() ->
 
 def test_fuzzer_scenarios_with_redis_clients_are_mostly_durable_and_include_all_faults() -> None:
     """Every fault occurs there too, except hostile datagrams."""
-    found = [config for name in ("redis", "wrong_clocks", "streams", *FOCUSED, *WORK) for config in of(name)]
+    names = ("redis", "wrong_clocks", "streams", *FOCUSED, *WORK, *CLOSED_CONNECTIONS)
+    found = [config for name in names for config in of(name)]
     assert SEEDS / 8 < len(found) < SEEDS / 5
     assert all(config.redis is not None for config in found)
     assert len(found) * 0.8 < sum(config.durable for config in found) < len(found)

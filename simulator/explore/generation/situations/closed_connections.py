@@ -1,0 +1,138 @@
+"""Scenarios with fast failover, in which connections between nodes close with and without the death of a process."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from random import Random
+from typing import Final
+
+from msgspec.structs import replace
+
+from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
+from simulator.scenarios.config import Config, Redis, Virtual
+from simulator.scenarios.events import (
+    AnyEvent,
+    Flood,
+    HandOver,
+    Heal,
+    KillNonLeader,
+    PartEnd,
+    PartLeader,
+    ResetConnections,
+    Restart,
+    Resume,
+)
+
+CLOSED_CONNECTIONS: Final = ("crashed_leaders", "single_resets", "resets_under_leases")
+"""The names of the situations."""
+
+_SITUATION_SHARE: Final = 0.1
+"""Share of the Redis scenarios without another situation that are replaced by one in `CLOSED_CONNECTIONS`."""
+_SHARE: Final = 0.2
+"""Share of the other Redis scenarios that get fast failover, and resets in addition to their own faults."""
+_SALT: Final = 4970
+"""Arbitrary salt of the random choices, picked so that the rare seeds in `tests/mutants/seeds.json` keep their runs."""
+_REPLICAS_MIN: Final = 3
+"""The smallest cluster that tolerates a failure."""
+_LIFETIME_S: Final = 12.0
+_ELECTION_S: Final = 0.9
+_ENVIRONMENT: Final = {
+    "RAFT_ELECTION_TIMEOUT_MIN_MS": "900",
+    "RAFT_ELECTION_TIMEOUT_MAX_MS": "1100",
+    "RAFT_HEARTBEAT_MS": "300",
+    "RAFT_CAMPAIGN_RETRY_MS": "40",
+    "RAFT_THRIFTY": "0",
+    "RAFT_HEDGE_MS": "40",
+    "RAFT_FAST_FAILOVER": "1",
+    "RAFT_LEASE_READS": "0",
+}
+"""Settings whose timers are long enough for the checks to tell a wait for one from a slow disk."""
+
+
+def closed_connections_situation(seed: int) -> str | None:
+    """Return the name in `CLOSED_CONNECTIONS` that a Redis seed selects, or None."""
+    rng = Random(f"{seed}/closed connections {_SALT}")
+    return rng.choice(CLOSED_CONNECTIONS) if rng.random() < _SITUATION_SHARE else None
+
+
+def closed_connections(seed: int, name: str, common: Config) -> Config:
+    """Generate the situation `name`; `common` supplies the settings that all scenarios share."""
+    rng = Random(f"{seed}/{name}")
+    replicas, lease_readers = one_of(rng, {3: 2, 5: 2, 7: 1}), 0
+    if name == "crashed_leaders":
+        events = _crashes(rng, replicas)
+    elif name == "single_resets":
+        events = _single_resets(rng)
+    else:
+        replicas, lease_readers, events = 3, one_of(rng, {1: 3, 2: 1, 3: 1}), _isolated_leaders(rng)
+    return replace(
+        common,
+        lifetime=_LIFETIME_S,
+        replicas=replicas,
+        requests=rng.randint(20, 50),
+        mix=0.5,
+        value_size=32,
+        shared_keys=2,
+        burst=0,
+        drops=0.0,
+        durable=True,
+        late_start=None,
+        environment=_ENVIRONMENT,
+        virtual=Virtual(latency_ms=(0.1, round(log_uniform(rng, 0.3, 5), 2)), lease_readers=lease_readers),
+        extra_events=(*events, Heal(time=_LIFETIME_S), Resume(time=_LIFETIME_S)),
+        redis=Redis(clients=8, pipeline=1, transactions=0.0),
+    )
+
+
+def _crashes(rng: Random, replicas: int) -> Iterator[AnyEvent]:
+    """Crash each leader, often under load, so that the logs of its followers differ. One voter may be gone for good."""
+    if replicas > _REPLICAS_MIN and rng.random() < 0.3:
+        yield KillNonLeader(time=0.1)
+    at = -1.0
+    while (at := at + rng.uniform(2.0, 2.4)) < _LIFETIME_S - 1:
+        if rng.random() < 0.7:
+            yield Flood(time=milliseconds(at - rng.uniform(0.005, 0.05)), requests=10)
+        yield Restart(time=milliseconds(at), after_s=milliseconds(rng.uniform(0.01, 0.4)))
+
+
+def _single_resets(rng: Random) -> Iterator[AnyEvent]:
+    """Reset one connection at a time, which must cause no election."""
+    at = 0.0
+    while (at := at + rng.uniform(1.05, 1.3) * _ELECTION_S) < _LIFETIME_S:
+        yield ResetConnections(time=milliseconds(at), replica=one_of(rng, {"leader": 4, "follower": 1}))
+
+
+def _isolated_leaders(rng: Random) -> Iterator[AnyEvent]:
+    """Isolate each leader and reset its connections, while clients write elsewhere and read from it."""
+    at = 0.0
+    while (at := at + rng.uniform(0.4, 0.6)) < _LIFETIME_S - 2:
+        if rng.random() < 0.4:
+            yield HandOver(time=milliseconds(at))
+            at += 0.4
+        yield ResetConnections(time=milliseconds(at), peers=2)
+        yield PartLeader(time=milliseconds(at))
+        for after_s in (0.15, 0.25, 0.35):
+            yield Flood(time=milliseconds(at + after_s), requests=rng.randint(3, 6))
+        at += rng.uniform(0.6, 1.4)
+        yield PartEnd(time=milliseconds(at))
+
+
+def with_fast_failover(seed: int, config: Config) -> Config:
+    """Return `config` unchanged, or with fast failover and resets. Nothing else that the seed generates changes."""
+    rng = Random(f"{seed}/fast failover {_SALT}")
+    if config.redis is None or "RAFT_FAST_FAILOVER" in config.environment or rng.random() >= _SHARE:
+        return config
+    can_fail_over = (config.founders or config.replicas) >= _REPLICAS_MIN
+    resets = [
+        ResetConnections(
+            time=milliseconds(rng.uniform(0, config.lifetime - 1)),
+            replica=one_of(rng, {"leader": 4, "random": 1}),
+            peers=rng.randint(1, config.replicas),
+        )
+        for _ in range(one_of(rng, {0: 2, 2: 2, 8: 1}) if can_fail_over else 0)
+    ]
+    environment = {**config.environment, "RAFT_FAST_FAILOVER": "1"}
+    if rng.random() < 0.7:
+        environment["RAFT_LEASE_READS"] = "0"
+    events = sorted((*config.extra_events, *resets), key=lambda event: event.time)
+    return replace(config, environment=environment, extra_events=tuple(events))

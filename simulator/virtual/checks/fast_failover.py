@@ -1,0 +1,87 @@
+"""The check that a crashed leader is replaced by one election, without waiting for any periodic timer."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from kvstore.store.actor import Store
+from messages.ids import NodeId
+from simulator.network.cluster import State
+from simulator.scenarios.events import Flood, KillLeader, KillNonLeader, Restart, type_of
+from simulator.scenarios.ids import NodeId as RunId
+from simulator.virtual.world.node import Node
+from simulator.virtual.world.world import World
+
+IS_REPLACED_AT_ONCE: Final = "a crashed leader without a lease is replaced at once, in the next term"
+
+_MESSAGE_DELAYS: Final = 20
+"""Message delays for the notice, the reports, both rounds of votes, the repair of short logs, and the commit index."""
+_DISK_SYNCS_MS: Final = 140
+_SNAPSHOT_MARGIN_MIN: Final = 100
+"""Minimum `snapshot_margin` at which a follower that is a little behind needs no snapshot."""
+_LOAD: Final = type_of(Flood(time=0))
+_ALLOWED: Final = frozenset({_LOAD, *(type_of(kind(time=0)) for kind in (KillLeader, KillNonLeader, Restart))})
+
+
+class _Crash(NamedTuple):
+    leader: NodeId
+    term: int
+    survivors: list[Node]
+    faults: int
+    """The number of faults that had been injected, including this one."""
+
+
+class FastFailoverCheck:
+    """Checks each crash of a leader that all running nodes follow, in a run whose only faults so far are crashes."""
+
+    def __init__(self, world: World) -> None:
+        self._world: Final = world
+        config, settings = world.run.config, world.settings
+        delay_ms = config.virtual.latency_ms[1] + config.virtual.tick_ms
+        self._bound_ms: Final = _MESSAGE_DELAYS * delay_ms + _DISK_SYNCS_MS + settings.campaign_retry_ms
+        is_prompt = config.redis is not None and not (config.virtual.haste or config.redis.work_ms)
+        has_time = 4 * delay_ms < settings.campaign_retry_ms and self._bound_ms < settings.election_timeout_min_ms
+        catches_up = not settings.thrifty and settings.snapshot_margin >= _SNAPSHOT_MARGIN_MIN
+        has_no_leases = settings.declares_no_lease and not config.virtual.lease_readers
+        if has_no_leases and is_prompt and has_time and catches_up and not config.founders:
+            world.peer_connections.on_process_end = self._on_process_end
+
+    def _on_process_end(self, name: NodeId) -> None:
+        world, run = self._world, self._world.run
+        if run.over or not run.network.is_reliable or not _ALLOWED.issuperset(run.injected):
+            return
+        survivors = [node for other, node in world.machines.living.items() if other != name]
+        term = world.monitor.replicas[name].leadership.term if name in world.machines.living else 0
+        if len(survivors) >= run.cluster.majority and all(self._is_ready(node, name, term) for node in survivors):
+            world.at(world.now + self._bound_ms / 1000, self._check, _Crash(name, term, survivors, self._faults()))
+
+    def _is_ready(self, node: Node, leader: NodeId, term: int) -> bool:
+        """Return True if the node follows this leader, and has run for long enough to have caught up."""
+        world = self._world
+        replica = world.run.cluster.replicas[RunId(node.name)]
+        up_s = 0.0 if replica.state is not State.UP or replica.ready_at is None else world.now - replica.ready_at
+        return up_s * 1000 > world.settings.election_timeout_max_ms and _served_by(node) == (term, leader)
+
+    def _faults(self) -> int:
+        return sum(count for kind, count in self._world.run.injected.items() if kind != _LOAD)
+
+    def _check(self, crash: _Crash) -> None:
+        if self._faults() != crash.faults:
+            return
+        for node in crash.survivors:
+            served = _served_by(node)
+            if served is None or served[0] != crash.term + 1:
+                state = "has no new leader" if served is None or served[0] == crash.term else f"is in term {served[0]}"
+                sentence = (
+                    f"{self._bound_ms:.0f} ms after {crash.leader} crashed in term {crash.term}, {node.name} {state}"
+                )
+                self._world.monitor.report(IS_REPLACED_AT_ONCE, sentence, "liveness")
+                return
+
+
+def _served_by(node: Node) -> tuple[int, NodeId] | None:
+    """Return the term and the leader to which the node forwards requests; None if it holds them."""
+    store = node.state_machine
+    assert isinstance(store, Store)
+    term, leader = store.leads
+    return (term, leader) if leader is not None and store.records.last_term == term else None
