@@ -25,6 +25,7 @@ from messages.replicator import (
     Heard,
     Heartbeat,
     Lead,
+    LinkReported,
     Rejected,
     Replicate,
     ReplicatorMessage,
@@ -94,7 +95,7 @@ class Replicator(Actor):
         match message:
             case Replicate():
                 self._replicate(message)
-            case Acknowledged() | Rejected() | ChunkTaken() | Heard():
+            case Acknowledged() | Rejected() | ChunkTaken() | Heard() | LinkReported():
                 self._peer_event(message)
             case Lead():
                 self._lead(message)
@@ -179,12 +180,12 @@ class Replicator(Actor):
         )
         self._datagrams.send(append)
 
-    def _peer_event(self, message: Acknowledged | Rejected | ChunkTaken | Heard) -> None:
+    def _peer_event(self, message: Acknowledged | Rejected | ChunkTaken | Heard | LinkReported) -> None:
         """Handle a reply or other sign of life from the follower, which Consensus has forwarded."""
         if self._term is None:
             return
         self._note_time(message.at)
-        if not isinstance(message, Heard):
+        if not isinstance(message, Heard | LinkReported):
             self._progress.answered(self._now, message.sent_at)
         match message:
             case Acknowledged():
@@ -195,6 +196,8 @@ class Replicator(Actor):
                 self._snapshot.taken(message, self._now)
             case Heard():
                 self._heard()
+            case LinkReported():
+                self._progress.note_link(self._now, may_have_lost=message.may_have_lost)
             case _:
                 assert_never(message)
         self._set_alarm()

@@ -73,6 +73,11 @@ class Settings:
     in 30 s.
     """
 
+    stream_timeout_ms: int = 0
+    """For a transport that reports possible losses (`LinkEvent`), such as TCP: the time without progress after which
+    entries are resent although it has reported none. 0: any message may be lost, so `retransmit_min_ms` applies.
+    """
+
     probe_max_ms: int = 1000
     """Maximum interval between probes of a follower that has been silent for an election timeout."""
 
@@ -190,6 +195,7 @@ _RANGES: Final[dict[str, tuple[int, int]]] = {
     "lease_max_ms": (10, 600_000),
     "wait_scale_percent": (100, 10_000),
     "retransmit_min_ms": (1, 60_000),
+    "stream_timeout_ms": (0, 60_000),
     "probe_max_ms": (1, 600_000),
     "thrifty": (0, 1),
     "hedge_ms": (0, 1000),

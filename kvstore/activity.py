@@ -63,7 +63,7 @@ class Activity:
         self.may_pause = False
         """True if a handler on this node recently reached `LARGE_WORK_CPU_S`. Reachability reports tell the peers."""
         self._large_until = self._peer_large_until = Instant(0.0)
-        self._peer_is_working = self._expects_pauses = False
+        self._peer_is_working = self._expects_pauses = self._is_transferring = False
         self._ticks = self._working_ticks = 0
 
     def reported(self, report: Report, at: Instant) -> None:
@@ -77,6 +77,10 @@ class Activity:
             self._peer_is_working = True
         if report.may_pause and self.leader in {self._me, report.node}:
             self._peer_large_until = Instant(at + LARGE_WORK_LASTS_S)
+
+    def note_transfer(self) -> None:
+        """Record that a slow link has made progress with entries, requests or replies. That counts as work."""
+        self._is_transferring = True
 
     def tick(self, cpu_s: float | None, at: Instant) -> None:
         """Count a sample of the watchdog: the CPU time of the longest running handler, or None if none is running."""
@@ -100,8 +104,8 @@ class Activity:
         return leader is not None and (leader == self._me or self._linked().get(leader, False))
 
     def _end_window(self, at: Instant) -> None:
-        self.is_working = self._working_ticks >= WORKING_TICKS_MIN
+        self.is_working = self._working_ticks >= WORKING_TICKS_MIN or self._is_transferring
         if self.leader is not None and (self.is_working or self._peer_is_working):
             self.tell_gateway(Working(at=at))
         self._ticks = self._working_ticks = 0
-        self._peer_is_working = False
+        self._peer_is_working = self._is_transferring = False

@@ -143,6 +143,19 @@ class ConnectionClosed(Message):
     at: Instant
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LinkEvent(Message):
+    """A notice from a stream transport about `peer`.
+
+    With `may_have_lost`, messages before `at` may be lost, because the route has changed or a queue was full. Otherwise
+    a large message is still on its way, and made progress at `at`.
+    """
+
+    peer: NodeId
+    may_have_lost: bool
+    at: Instant
+
+
 ConsensusMessage: TypeAlias = (
     Founded
     | RestoredChunk
@@ -157,6 +170,7 @@ ConsensusMessage: TypeAlias = (
     | DiskWorking
     | ExpectPauses
     | ConnectionClosed
+    | LinkEvent
     | ReplaceMembers
     | ChangeMembers
     | Upgrade

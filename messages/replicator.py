@@ -94,6 +94,14 @@ class Heard(Message):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class LinkReported(Message):
+    """The content of a `LinkEvent` about this replicator's peer."""
+
+    may_have_lost: bool
+    at: Instant
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class EntriesRead(Message):
     """The reply to `ReadEntries`: log entries starting at index `first`."""
 
@@ -129,6 +137,7 @@ ReplicatorMessage: TypeAlias = (
     | Acknowledged
     | Rejected
     | Heard
+    | LinkReported
     | EntriesRead
     | ChunkRead
     | ChunkTaken

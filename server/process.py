@@ -27,8 +27,9 @@ from kvstore.objects import MethodHost, RecordingHost
 from kvstore.session.auth import hash_of
 from kvstore.wiring import DETACHABLE, ServingActors
 from messages.address import Address
-from messages.consensus import ConnectionClosed, ConsensusMessage, DiskWorking, HandOver
+from messages.consensus import ConnectionClosed, ConsensusMessage, DiskWorking, HandOver, LinkEvent
 from messages.gateway import Rerouted
+from messages.ids import NodeId
 from messages.leadership import ForSuperior, HandedOver, Leadership
 from messages.members import Configured, Founded, Known, Ruled, Survey, Surveyed, version_of
 from messages.store import Identified, PeerDisconnected
@@ -77,6 +78,7 @@ SETTINGS: Final = replace(
     lease_max_ms=ELECTION_TIMEOUT_MS,
     start_wait_ms=0,
     start_wait_per_peer_ms=0,
+    stream_timeout_ms=1000,
     hedge_ms=10,
     batch_wait_ms=1,
     batch_bytes=500_000,
@@ -136,6 +138,7 @@ class NodeOptions:
     metrics: "MetricsEndpoint | None" = None
     settings: Settings = SETTINGS
     script_time_limit_ms: int = TIME_LIMIT_MS
+    leader_priority: int = 0
     objects: MethodHost | None = None
     classes: Callable[[], Mapping[str, str]] = dict
     """A function that returns the digest of each replicated class's code, by class name."""
@@ -427,7 +430,8 @@ class NodeProcess:
         network.clients = requests.to(serving.to_gateway)
         network.on_disconnected = lambda node: serving.to_store.tell(PeerDisconnected(node=node))
         network.on_peer_closed = lambda node: self._consensus.tell(ConnectionClosed(peer=node, at=now()))
-        network.on_rerouted = lambda node: serving.to_gateway.tell(Rerouted(node=node, at=now()))
+        network.on_rerouted = self._on_rerouted
+        network.on_progress = lambda node: self._consensus.tell(LinkEvent(peer=node, may_have_lost=False, at=now()))
         network.timekeeper.tell_store = serving.to_store.tell
         sources = MetricSources(
             serving=serving,
@@ -442,6 +446,10 @@ class NodeProcess:
             certificate=lambda: None if network.tls is None else network.tls.validity,
         )
         self._wire_services(sources, runtime, network)
+
+    def _on_rerouted(self, node: NodeId) -> None:
+        self._info.serving.to_gateway.tell(Rerouted(node=node, at=now()))
+        self._consensus.tell(LinkEvent(peer=node, may_have_lost=True, at=now()))
 
     def _wire_watchdog(self, runtime: MonitoredRuntime, network: Network) -> None:
         """Connect the components that must know when the store or the gateway is busy or stuck."""
@@ -490,6 +498,8 @@ class NodeProcess:
             lambda: admin.configuration,
             admin.missing,
             self._log.say,
+            self._options.leader_priority,
+            lambda node: self._consensus.tell(HandOver(at=now(), to=node)),
         )
         admin.health = health.cluster
         health.classes = self._options.classes

@@ -40,6 +40,7 @@ from messages.consensus import (
     HardStateSaved,
     HeartbeatDue,
     Inbound,
+    LinkEvent,
     Restored,
     RestoredChunk,
     Start,
@@ -49,6 +50,7 @@ from messages.framing import UDP, Framing
 from messages.ids import NEVER, NOBODY, Instant, LogIndex, NodeId
 from messages.leadership import Confirm, ForSuperior, Propose, ReportDurable
 from messages.members import Founded, Join, Known, Move, Promote, Remove, ReplaceMembers, Survey, Upgrade
+from messages.replicator import LinkReported
 from messages.state_machine import Apply, ForgetChunks, Read, TakeChunk
 from messages.wire import (
     AppendAccepted,
@@ -114,6 +116,7 @@ class Consensus(Actor):
             clients=clients,
             framing=framing,
         )
+        self._replicators: Final = replicators
         self._leader_commit_index = LogIndex(0)
         """The highest commit index that a leader has sent, for monitoring."""
         self._requests: Final = Requests(self._core, state_machine, store)
@@ -150,7 +153,7 @@ class Consensus(Actor):
                 self._start(message)
             case ElectionTimeout() | ExpectPauses() | ConnectionClosed():
                 self._failure_detection(message)
-            case HeartbeatDue() | AnswerOverdue():
+            case HeartbeatDue() | AnswerOverdue() | LinkEvent():
                 self._replicator_event(message)
             case ReplaceMembers() | HandOver():
                 self._supervisor_request(message)
@@ -343,9 +346,13 @@ class Consensus(Actor):
             self._transfer.complete()
         self._serving.notify_store()
 
-    def _replicator_event(self, message: HeartbeatDue | AnswerOverdue) -> None:
-        """Handle a replicator's heartbeat or retransmission timeout. Ignore it if the peer has left the cluster."""
+    def _replicator_event(self, message: HeartbeatDue | AnswerOverdue | LinkEvent) -> None:
+        """Handle a replicator's timeout, or pass it a notice about its link. Ignore a peer that is no member."""
         core, policy = self._core, self._leading.policy
+        if isinstance(message, LinkEvent):
+            if core.role is Role.LEADER and message.peer in core.peers:
+                self._replicators[message.peer].tell(LinkReported(may_have_lost=message.may_have_lost, at=message.at))
+            return
         core.note_time(message.at)
         if isinstance(message, HeartbeatDue):
             core.disk.retry(core.now)

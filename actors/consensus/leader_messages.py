@@ -11,6 +11,7 @@ from messages.replicator import (
     Heard,
     Heartbeat,
     Lead,
+    LinkReported,
     Rejected,
     Replicate,
     ScheduleHeartbeat,
@@ -19,7 +20,16 @@ from messages.replicator import (
 from messages.wire import AppendEntries
 
 ToReplicator = (
-    Lead | StepDown | Replicate | Heartbeat | ScheduleHeartbeat | Acknowledged | Rejected | Heard | ChunkTaken
+    Lead
+    | StepDown
+    | Replicate
+    | Heartbeat
+    | ScheduleHeartbeat
+    | Acknowledged
+    | Rejected
+    | Heard
+    | ChunkTaken
+    | LinkReported
 )
 
 

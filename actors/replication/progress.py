@@ -9,7 +9,7 @@ from actors.replication.payload_timeout import excess_characters, extra_timeout_
 from actors.replication.round_trip import RoundTrip
 from actors.settings import Settings
 from messages.entry import Entry
-from messages.ids import Instant, LogIndex, Term
+from messages.ids import NEVER, Instant, LogIndex, Term
 from messages.message import with_dataclass_fields
 
 
@@ -46,6 +46,9 @@ class Progress:
     There are two modes, as in etcd's `Progress`. *Probing* allows one AppendEntries in flight, while the match point is
     unknown or a reply is overdue. *Streaming* pipelines requests up to the window size. After a timeout everything is
     resent from the match index, so a lost window recovers.
+
+    Over TCP (`stream_timeout_ms`), a late reply is no sign of a loss, and copies would only make a slow link slower.
+    There the short timeout applies only to requests that the transport may have lost.
     """
 
     def __init__(self, settings: Settings) -> None:
@@ -61,6 +64,8 @@ class Progress:
         self.last_sent_at = at
         self._heard_at = at
         self._losses = 0
+        self._lost_until = self._progressed_at = NEVER
+        """The times of the latest possible loss on the link, and of the latest sign that it delivers."""
         self.is_urgent = False
         """True on a lossy network: the retransmission timeout is then cut to the expected round-trip time."""
         self._probe(at)
@@ -127,10 +132,30 @@ class Progress:
         self._heard_at = now
         self._losses = 0
 
+    def note_link(self, now: Instant, *, may_have_lost: bool) -> None:
+        """Record a notice from the transport: a possible loss, or the progress of a large request."""
+        if may_have_lost:
+            self._lost_until = now
+        else:
+            self._progressed_at = now
+
+    @property
+    def _stream_timeout_s(self) -> float:
+        """The timeout of the oldest request in flight if it is on a stream that has lost nothing, or else 0.
+
+        The follower changes its own route a little earlier or later, and may lose replies. So after a change, small
+        requests, whose copies are cheap, keep the short timeout for a while.
+        """
+        timeout_s = self._settings.stream_timeout_ms / 1000 * self._settings.wait_scale
+        if not (timeout_s and self._in_flight):
+            return 0.0
+        oldest = self._in_flight[0]
+        return timeout_s if oldest.at > self._lost_until + (0 if oldest.more else timeout_s) else 0.0
+
     def accepted(self, match: Position) -> None:
         """Record that the logs match up to `match`. Once nothing is in flight, switch to streaming (Raft §5.3)."""
         if match > self.match:
-            self.match, self._waits_since = match, None
+            self.match, self._waits_since, self._progressed_at = match, None, self._heard_at
         while self._in_flight and self._in_flight[0].last <= self.match.index:
             self._more -= self._in_flight.popleft().more
         self.prev = max(self.prev, self.match)
@@ -156,6 +181,8 @@ class Progress:
         There must also be time left for a resend to be acknowledged before the timeout.
         """
         if len(self._in_flight) != 1 or self._losses or self._in_flight[0].last <= self.match.index:
+            return False
+        if self._stream_timeout_s:
             return False
         expected_s = self._round_trip.expected_s
         return self._in_flight[0].at + self._more_s + expected_s < now < self._overdue_at(now) - expected_s
@@ -183,7 +210,7 @@ class Progress:
 
     def due(self, now: Instant) -> Instant:
         """Return the time of the next retransmission timeout or heartbeat."""
-        if self._in_flight and not self._more:
+        if self._in_flight and not self._more and not self._stream_timeout_s:
             return self._overdue_at(now)
         longest_ms = self._settings.probe_max_ms if self._is_given_up(now) else self._settings.heartbeat_ms
         again_at = Instant(self.last_sent_at + longest_ms / 1000)
@@ -194,6 +221,8 @@ class Progress:
         return bool(self._in_flight) and now >= self._overdue_at(now)
 
     def _overdue_at(self, now: Instant) -> Instant:
+        if timeout_s := self._stream_timeout_s:
+            return Instant(max(self._waiting_since(), self._progressed_at) + timeout_s + self._more_s)
         return Instant(self._waiting_since() + self._timeout_s(now) + self._more_s)
 
     @property

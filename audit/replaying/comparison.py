@@ -60,6 +60,7 @@ _FROM_OUTSIDE: Final = frozenset(
         "DiskWorking",
         "ExpectPauses",
         "ConnectionClosed",
+        "LinkEvent",
         "ConfirmUsers",
         "PeerFeatures",
         "TopologyChanged",

@@ -104,4 +104,6 @@ class Forwarder:
         if lost:
             self.send(self.accepted + 1, lost[: count_fitting(lost)])
         if self._retry_timer.should_request_reply(number, now - oldest.asked_at):
+            if len(self._pending.sent) < self._pending.next - number:  # or later replies would be repeated too
+                self.send(self._pending.next, (), unanswered=tuple(map(LogIndex, self._pending.sent)))
             self.send(number, ())

@@ -3,6 +3,7 @@
 `assess` is the only source of the verdicts in `status`, `members`, `INFO`, the metrics, the log and the console.
 """
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
@@ -32,6 +33,10 @@ MEMORY_FULL: Final = 0.99
 DISK_RESERVE_BYTES: Final = 10**9
 """Free disk space that a node should have in addition to twice the size of its data."""
 
+TIMEOUT_PER_SYNC: Final = 4
+ELECTION_TIMEOUT_MAX_S: Final = 10
+"""The election timeout that is advised for a slow disk, as a multiple of a sync; and the largest that can be set."""
+
 ARCHIVE_AGE_MAX_S: Final = 60
 """Maximum age in seconds of an archive that counts as up to date."""
 
@@ -40,6 +45,7 @@ class Shortage(StrEnum):
     """A problem with the archive, or with a member's resources or code, that does not keep the member from voting."""
 
     DISK_LOW = "disk_low"
+    SLOW_DISK = "slow_disk"
     MEMORY_LOW = "memory_low"
     MEMORY_FULL = "memory_full"
     CERTIFICATE_EXPIRING = "certificate_expiring"
@@ -69,6 +75,9 @@ class MemberHealth(msgspec.Struct, frozen=True, kw_only=True):
     release: str
     console_url: str
     usage: Usage | None
+    leader_priority: int = 0
+    slow_sync_ms: int = 0
+    """The duration of the disk's latest syncs if they are too slow for the election timeout; otherwise 0."""
 
 
 class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
@@ -211,13 +220,16 @@ def _member(seen: Observed, is_reachable: bool, leader: NodeId | None, lags: Map
         release=seen.release or (seen.report.release if seen.report else ""),
         console_url=seen.report.console_url if seen.report else "",
         usage=None if report is None else report.usage,
+        leader_priority=seen.report.leader_priority if seen.report else 0,
+        slow_sync_ms=0 if report is None else report.slow_sync_ms,
     )
 
 
 def _outage(voters: Sequence[MemberHealth], *, has_leader: bool) -> str:
     """Return the reason why no write can be committed; empty if one can."""
     if sum(each.state not in _CANNOT_STORE for each in voters) >= majority(len(voters)):
-        return "" if has_leader else "no leader is elected yet"
+        slow = " and ".join(f"node {each.node}" for each in voters if each.slow_sync_ms)
+        return "" if has_leader else f"no leader is elected yet{slow and f'; the disk is too slow on {slow}'}"
     causes = [
         f"the disk of node {each.node} is {DISK_TROUBLE[each.state]}"
         if each.state in DISK_TROUBLE
@@ -231,7 +243,9 @@ def _outage(voters: Sequence[MemberHealth], *, has_leader: bool) -> str:
 def _summary(voters: Sequence[MemberHealth], healthy: int, spare: int, *, is_available: bool) -> str:
     if not is_available:
         able = sum(each.state not in _CANNOT_STORE for each in voters)
-        return f"Voters that can store writes: {able} of {len(voters)}; needed: {majority(len(voters))}."
+        slow = sum(each.state not in _CANNOT_STORE and each.slow_sync_ms > 0 for each in voters)
+        counted = f"{able - slow} of {len(voters)}" + (f", and {slow} too slowly" if slow else "")
+        return f"Voters that can store writes: {counted}; needed: {majority(len(voters))}."
     counted = f"{healthy} of {len(voters)} voters healthy" if len(voters) > 1 else "One voter"
     if spare < 0:
         return f"{counted}: writes may be delayed until {majority(len(voters))} are."
@@ -248,6 +262,8 @@ def _problems(view: ClusterView, members: Sequence[MemberHealth], *, has_leader:
             text = _STATE_TEXTS.get(member.state, "Node {} is not healthy.").format(member.node)
             yield Problem(kind=member.state, node=member.node, text=text)
     for member in members:
+        if member.slow_sync_ms:
+            yield Problem(kind=Shortage.SLOW_DISK, node=member.node, text=_describe_slow_disk(member))
         if member.usage is not None:
             for kind, text in _shortages(member, member.usage):
                 yield Problem(kind=kind, node=member.node, text=text)
@@ -276,6 +292,17 @@ def _class_differences(reachable: Mapping[NodeId, Observed], leader: NodeId | No
                 "Restart every node with the same --objects and code."
             )
             yield Problem(kind=Shortage.CLASSES_DIFFER, node=node, text=text)
+
+
+def _describe_slow_disk(member: MemberHealth) -> str:
+    timeout_s = math.ceil(TIMEOUT_PER_SYNC * member.slow_sync_ms / 1000)
+    setting = (
+        f", or start all nodes with --election-timeout {timeout_s}s" if timeout_s <= ELECTION_TIMEOUT_MAX_S else ""
+    )
+    return (
+        f"The disk of node {member.node} takes {member.slow_sync_ms / 1000:.1f} s to sync, which can cause elections. "
+        f"Use a faster disk{setting}."
+    )
 
 
 def _describe_unreachable(member: Observed) -> str:

@@ -22,10 +22,12 @@ from server.monitoring.core_query import CoreQuery
 from server.monitoring.health import NodeChecker, NodeHealth, NodeSample
 from server.monitoring.history import History
 from server.monitoring.journal import Journal
+from server.monitoring.leader_priority import LeaderPriority
 from server.monitoring.metrics import MetricSources
 from server.monitoring.report import REPORT_INTERVAL_S, NodeReport, State, Traffic, Usage, decode_report
 from server.net.hello import HEALTH, PeerInfo
 from server.peers.transport import Network
+from util.log_message import LogMessage
 from util.version import VERSION
 
 PAUSE_S: Final = 2.0
@@ -50,7 +52,15 @@ class HealthService:
         configuration: Callable[[], Configuration],
         missing: Callable[[], str],
         log: Callable[[str], None],
+        leader_priority: int = 0,
+        hand_over: Callable[[NodeId], None] = lambda _: None,
     ) -> None:
+        self._log: Final = log
+        self._leader_priority: Final = leader_priority
+        self._hand_over: Final = hand_over
+        self._preference: Final = LeaderPriority()
+        self._slow_sync_s: Final = settings.election_timeout_min_ms / 2000
+        """The duration from which a sync is too slow: an election needs two in a row."""
         self._sources: Final = sources
         self._core_query: Final = core_query
         self._network: Final = network
@@ -102,10 +112,17 @@ class HealthService:
         self.disk_outage = health.reason if any(each.state in DISK_TROUBLE for each in health.members) else ""
         self._network.send_health_report(msgspec.json.encode(self._reports[NodeId(self._me.node)]))
         self._record(health, now())
+        self._prefer_leader(health)
         self._sources.requests.discard_blocked(self._sources.serving.gateway.stats.is_blocked)
         for node in [node for node in self._contact_at if health.member(node) is None]:
             del self._contact_at[node]
             self._reports.pop(node, None)
+
+    def _prefer_leader(self, health: ClusterHealth) -> None:
+        if (successor := self._preference.successor(health, self._reports, now())) is not None:
+            text = f"Transferring leadership to node {successor.node}, which has a higher --leader-priority."
+            self._log(LogMessage("info", "leader.preferred", text, peer=successor.node))
+            self._hand_over(NodeId(successor.node))
 
     def _record(self, health: ClusterHealth, at: Instant) -> None:
         """Record the health, unless this node has just started or resumed, and cannot know the others' state yet."""
@@ -206,6 +223,7 @@ class HealthService:
         keyspace, counts = sources.serving.store.records.keyspace, sources.serving.gateway.stats.counts()
         archivers = None if self.archivers is None else self.archivers.table  # before the age, which it may void
         validity, archived_at = sources.certificate(), self.archived_at()
+        sync_s = sources.storage.recent_wait_s(sample.at)
         return NodeReport(
             node=self._me.node,
             process=self._me.process,
@@ -219,6 +237,8 @@ class HealthService:
             archive_age_s=None if archived_at is None else max(0, math.ceil(sample.at - archived_at)),
             archivers=archivers,
             classes=dict(self.classes()),
+            leader_priority=self._leader_priority,
+            slow_sync_ms=round(sync_s * 1000) if sync_s >= self._slow_sync_s else 0,
             usage=Usage(
                 keys=sum(keyspace.database(db).count for db in range(DATABASES)),
                 clients=counts.clients,

@@ -25,6 +25,7 @@ Kind: TypeAlias = Literal["election", "membership", "problem", "recovery", "outa
 _ERRORS: Final = frozenset({State.DISK_FULL, State.DISK_STALLED, Shortage.CERTIFICATE_EXPIRED, Shortage.MEMORY_FULL})
 _RESOLVED: Final[Mapping[str, str]] = {
     Shortage.DISK_LOW: "Node {} has enough free disk space again.",
+    Shortage.SLOW_DISK: "The disk of node {} is no longer slow.",
     Shortage.MEMORY_LOW: "The data is well below the memory limit again.",
     Shortage.MEMORY_FULL: "The data is below the memory limit again.",
     Shortage.ARCHIVE_BEHIND: "The archive is up to date again.",

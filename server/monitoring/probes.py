@@ -3,6 +3,7 @@
 The wrapped components are unaware of them. The first two run on the core thread.
 """
 
+import time
 from collections.abc import Callable
 from copy import copy
 from typing import Final
@@ -150,6 +151,10 @@ class RequestProbe:
         self._connections.set_paused(connection, paused)
 
 
+RECENT_SYNCS: Final = 3
+RECENT_SYNC_S: Final = 60.0
+
+
 class TimedStorage(SqliteStorage):
     """SQLite storage that records the duration of each successful sync in a histogram."""
 
@@ -160,10 +165,16 @@ class TimedStorage(SqliteStorage):
         """True if the last sync failed because the disk is full."""
         self.durable_index = self.last_index()
         """The index of the last entry at the last successful sync. Any thread may read it."""
+        self._waits_s = (0.0,) * RECENT_SYNCS
+        self._synced_at = now()
+
+    def recent_wait_s(self, at: Instant) -> float:
+        """Return the time that each of the latest syncs has at least waited for the disk; 0 if none is recent."""
+        return min(self._waits_s) if at - self._synced_at < RECENT_SYNC_S else 0.0
 
     def sync(self) -> None:
         """Commit the pending writes, and record how long that took."""
-        begun = now()
+        begun, cpu_s, writes = now(), time.thread_time(), self.needs_sync()
         try:
             super().sync()
         except DiskFullError:
@@ -172,3 +183,6 @@ class TimedStorage(SqliteStorage):
         self.is_full = False
         self.durable_index = self.last_index()
         self.durations.observe(now() - begun)
+        if writes:
+            self._synced_at = now()
+            self._waits_s = (*self._waits_s[1:], self._synced_at - begun - (time.thread_time() - cpu_s))

@@ -1,6 +1,6 @@
 """The health report that each node sends to its peers, so that any node can describe the whole cluster.
 
-No protocol decision depends on a report. Later releases may add fields and states: unknown fields are ignored.
+No safety depends on a report. Later releases may add fields and states: unknown fields are ignored.
 """
 
 from enum import StrEnum
@@ -79,6 +79,9 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     """The archivers for which the node keeps its log; None from release 0.3.0."""
     classes: dict[str, str] = {}
     """The digest of the code of each class in `--objects`, by class name."""
+    leader_priority: Count = 0
+    slow_sync_ms: Count = 0
+    """The duration of the disk's latest syncs if they are too slow for the election timeout; otherwise 0."""
     usage: Usage = Usage()
     traffic: Traffic = Traffic()
 

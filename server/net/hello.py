@@ -52,6 +52,9 @@ DISCOVERY: Final = "discovery"
 HEALTH: Final = "health"
 """Feature flag: the node sends and accepts health reports (`server.monitoring.report`)."""
 
+RECEIPTS: Final = "receipts"
+"""Feature flag: the node sends and reads receipts on bulk connections (`server.peers.transfers`)."""
+
 NO_ACCESS: Final = "does not have access to all data"
 """The end of the refusal of a `BackupRequest` whose user lacks permissions."""
 

@@ -12,6 +12,7 @@ from messages.ids import Instant, NodeId
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.hello import (
+    RECEIPTS,
     BackupRequest,
     Hello,
     HelloReader,
@@ -28,6 +29,7 @@ from server.net.poller import READ, Poller
 from server.net.streams import SLICE_BYTES, WOULD_BLOCK, FrameError, FrameReader, remote_address
 from server.peers.admission import duplicate_node_reason
 from server.peers.dialer import HELLO_TIMEOUT_S, IDLE_TIMEOUT_S
+from server.peers.transfers import DELIVERED, PROGRESS
 from util.log_message import LogMessage
 
 TLS_RECORDS_PER_POLL: Final = 16
@@ -178,11 +180,25 @@ class InboundConnections:
     def _receive(self, connection: InboundConnection, data: bytes) -> None:
         try:
             if connection.sender is not None:
+                before = len(self.payloads)
                 self.payloads.extend(filter(None, connection.frames.receive(data)))
+                if connection.lane == "bulk" and RECEIPTS in connection.sender.features:
+                    self._send_receipts(connection, DELIVERED * (len(self.payloads) - before) or PROGRESS)
             elif (payload := connection.hello_reader.receive(data)) is not None:
                 self._handle_hello(connection, payload)
         except (ClusterError, FrameError) as error:
             self._refuse(connection, str(error))
+
+    def _send_receipts(self, connection: InboundConnection, receipts: bytes) -> None:
+        """Send receipts without buffering. A peer that lets them fill the socket is disconnected."""
+        try:
+            is_sent = connection.stream.send(receipts) == len(receipts)
+        except WOULD_BLOCK:
+            is_sent = False
+        except OSError:
+            return  # the next read reports the end of the connection
+        if not is_sent:
+            self._drop(connection)
 
     def _handle_hello(self, connection: InboundConnection, payload: bytes) -> None:
         """Reply to a complete hello, or hand the connection to a worker; raises ClusterError to refuse it."""

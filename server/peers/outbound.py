@@ -14,11 +14,13 @@ from typing import Final
 
 from structlog.typing import FilteringBoundLogger
 
+from actors.runtime.clock import now
 from messages.ids import NodeId
 from server.net.errors import ClusterError
 from server.net.hello import Lane
 from server.net.streams import SLICE_BYTES, WOULD_BLOCK, Outbox, Waker, frame
 from server.peers.dialer import IDLE_TIMEOUT_S
+from server.peers.transfers import Transfer, Transfers
 from util.log_message import LogMessage
 
 OUTAGE_LOG_DELAY_S: Final = 2.0
@@ -106,10 +108,15 @@ class OutboundLink:
         log: Callable[[str], None],
         on_reconnect: Callable[[float], None] = lambda _: None,
         on_up: Callable[[], None] = lambda: None,
+        gets_receipts: Callable[[], bool] = lambda: False,
+        on_progress: Callable[[list[Transfer]], None] = lambda _: None,
+        on_drained: Callable[[], None] = lambda: None,
     ) -> None:
         """Create the link. After each reconnect, `on_reconnect` is called with the time of the connection's loss.
 
-        `on_up` is called whenever the connection has been established, also the first time.
+        `on_up` is called whenever the connection has been established, also the first time. If the peer then sends
+        receipts, `on_progress` is called with the messages that are slowly being delivered. `on_drained` is called when
+        the queue is empty again after an overflow.
         """
         self._node: Final = node
         self._lane: Final = lane
@@ -119,11 +126,17 @@ class OutboundLink:
         self._state_log: Final = LinkStateLogger(node, self._audit, log)
         self._on_reconnect: Final = on_reconnect
         self._on_up: Final = on_up
+        self._gets_receipts: Final = gets_receipts
+        self._on_progress: Final = on_progress
+        self._on_drained: Final = on_drained
+        self._transfers: Transfers | None = None
+        """The messages that await the peer's receipt; None on a connection without receipts."""
+        self._has_overflowed = False
         self._lock: Final = threading.Lock()
         self._stream: socket.socket | None = None
         self._outbox = Outbox()
-        self._unencoded: Final[deque[tuple[int, Callable[[], bytes]]]] = deque()
-        """Frames queued after the outbox and not encoded yet: each one's approximate size and encoding function."""
+        self._unencoded: Final[deque[tuple[int, Callable[[], bytes], Transfer | None]]] = deque()
+        """Frames queued after the outbox and not encoded yet: each one's approximate size, encoder and record."""
         self._connected_at = 0.0
         self._ended_at: float | None = None
         """Monotonic time at which the previous connection was lost; None until one has been."""
@@ -175,13 +188,20 @@ class OutboundLink:
                 self._dial_now.set()
                 self._waker.wake()
 
-    def send(self, data: bytes) -> None:
+    def is_delivering(self, node: str, kind: str) -> bool:
+        """Return True if a large message of this kind (`Transfer.kind`) is known to be on its way to `node`."""
+        if (transfers := self._transfers) is None or not transfers.undelivered:
+            return False
+        with self._lock:
+            return transfers.has_large(node, kind)
+
+    def send(self, data: bytes, transfer: Transfer | None = None) -> None:
         """Send or queue a complete frame, in order; drop it if the connection is down or the queue is full."""
         with self._lock:
-            if self._stream is None or self._check_overflow():
+            if self._stream is None or not self._admit(transfer):
                 return
             if self._unencoded:
-                self._unencoded.append((len(data), lambda: data))
+                self._unencoded.append((len(data), lambda: data, transfer))
                 return
             self._outbox.put(data)
             if self._outbox.size == len(data):
@@ -189,33 +209,42 @@ class OutboundLink:
                 if self._outbox.size:
                     self._waker.wake()
 
-    def send_large(self, size: int, write: Callable[[], bytes]) -> None:
+    def send_large(self, size: int, write: Callable[[], bytes], transfer: Transfer | None = None) -> None:
         """Queue a frame of about `size` bytes, which `write` encodes on this link's thread, not the caller's.
 
         `write` returns empty bytes if there is nothing to send. The frame is dropped under the same conditions as in
         `send`.
         """
         with self._lock:
-            if self._stream is not None and not self._check_overflow():
-                self._unencoded.append((size, write))
+            if self._stream is not None and self._admit(transfer):
+                self._unencoded.append((size, write, transfer))
                 self._waker.wake()
 
+    def _admit(self, transfer: Transfer | None) -> bool:
+        """Return True if the queue has room for a message, and it is no copy of one that is being delivered."""
+        if self._check_overflow():
+            return False
+        return self._transfers is None or self._transfers.add(transfer or Transfer(self._node, "other", now()))
+
     def _check_overflow(self) -> bool:
-        unencoded = sum(size for size, _ in self._unencoded) if self._unencoded else 0
+        unencoded = sum(size for size, _, _ in self._unencoded) if self._unencoded else 0
         is_full = self._outbox.size + unencoded >= self._bytes_max
         if is_full:
+            self._has_overflowed = True
             self._log_overflow()
         return is_full
 
     def _encode_next(self) -> None:
         """Encode the next large frame into the outbox, once all earlier data has been sent."""
         if self._unencoded and not self._outbox.size:
-            _, write = self._unencoded[0]
+            _, write, transfer = self._unencoded[0]
             data = write()
             with self._lock:
                 self._unencoded.popleft()
                 if data:
                     self._outbox.put(data)
+                elif self._transfers is not None and transfer is not None:
+                    self._transfers.undelivered.remove(transfer)
 
     def _log_overflow(self) -> None:
         """Record in the audit trail that messages are being dropped, once until the queue has been empty again."""
@@ -257,13 +286,14 @@ class OutboundLink:
         with self._lock:
             self._stream, self._outbox, self._lost, self._progress_at = stream, Outbox(), "", begun
             self._connected_at = begun
+            self._transfers = Transfers() if self._gets_receipts() else None
         self._state_log.up()
         self._on_up()
         if self._ended_at is not None:
             self._on_reconnect(self._ended_at)
         reason = self._send_until_lost(stream)
         with self._lock:
-            self._stream = None
+            self._stream = self._transfers = None
             self._unencoded.clear()
             stream.close()
         self._ended_at = time.monotonic()
@@ -285,20 +315,30 @@ class OutboundLink:
                     self._outbox.put(KEEPALIVE)
                 if self._outbox.size:
                     self._flush(stream)
-                if lost := self._lost or self._check_connection(stream):
-                    return lost
+                slow = [] if self._lost else self._check_connection(stream)
+                if self._lost:
+                    return self._lost
+                is_drained = self._has_overflowed and not (self._outbox.size or self._unencoded)
+                self._has_overflowed &= not is_drained
+            if slow:
+                self._on_progress(slow)
+            if is_drained:
+                self._on_drained()
         return "this node is shutting down"
 
-    def _check_connection(self, stream: socket.socket) -> str:
-        """Return the reason if the peer has closed or stopped reading, or else an empty string. Input is discarded."""
-        now = time.monotonic()
-        if not self._outbox.size:
-            self._progress_at = now
-        elif now - self._progress_at > IDLE_TIMEOUT_S:
-            return "the peer has stopped reading"
+    def _check_connection(self, stream: socket.socket) -> list[Transfer]:
+        """Read the receipts, and return the slow transfers. Set `_lost` if the peer has closed or stopped reading."""
         try:
-            return "" if stream.recv(SLICE_BYTES) else "connection closed by the peer"
+            receipts = stream.recv(SLICE_BYTES)
         except WOULD_BLOCK:
-            return ""
+            receipts = None
         except OSError as error:
-            return error.strerror or str(error)
+            self._lost = error.strerror or str(error)
+            return []
+        if receipts == b"":
+            self._lost = "connection closed by the peer"
+        elif receipts or not self._outbox.size:
+            self._progress_at = time.monotonic()
+        elif time.monotonic() - self._progress_at > IDLE_TIMEOUT_S:
+            self._lost = "the peer has stopped reading"
+        return self._transfers.receive(receipts, now()) if receipts and self._transfers is not None else []

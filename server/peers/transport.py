@@ -21,7 +21,7 @@ from messages.ids import NOBODY, NodeId
 from messages.members import Configuration
 from messages.socket_reader import Datagrams
 from messages.versions import NEWEST
-from messages.wire import AppendEntries, InstallSnapshot, Outbound
+from messages.wire import AppendEntries, Forward, InstallSnapshot, Outbound
 from server.net.address import Address
 from server.net.clients import ClientLimits
 from server.net.errors import ClusterError
@@ -33,6 +33,7 @@ from server.net.hello import (
     HEARTBEAT_MS,
     LANES,
     MEMBERS,
+    RECEIPTS,
     SUBSCRIBER_COUNTS,
     BackupRequest,
     BootstrapRequest,
@@ -62,6 +63,7 @@ from server.peers.relay import (
     unwrap_relayed,
     wrap_relayed,
 )
+from server.peers.transfers import Transfer, transfer_of
 from util.version import VERSION
 
 TCP: Final = Framing(frame_bytes_max=64 * 1024 * 1024)
@@ -149,7 +151,11 @@ class Network:
         self.on_link_up: Callable[[], None] = lambda: None
         """Called on a link's thread when `met` has gained a peer."""
         self.on_rerouted: Callable[[NodeId], None] = lambda _: None
-        """Called on any thread when messages to or from a peer begin to use a new connection or a relay."""
+        """Called on any thread when messages to or from a peer begin to use a new connection or a relay, or when a
+        full queue has drained. Earlier messages may have been lost.
+        """
+        self.on_progress: Callable[[NodeId], None] = lambda _: None
+        """Called on a link's thread while entries or a snapshot chunk are slowly being delivered to a peer."""
         self._links: Mapping[Lane, Mapping[NodeId, OutboundLink]] = {lane: {} for lane in LANES}
         self.router: Final = RelayRouter(identity.node, (), me.wait_scale)
         self.clocks: Final = ClockSkewDetector(audit, log)
@@ -204,6 +210,9 @@ class Network:
             log=self._log if lane == "urgent" else lambda _: None,
             on_reconnect=lambda since: self._reconnect_bulk(node, since) if lane == "urgent" else None,
             on_up=lambda: self._on_up(node, lane),
+            gets_receipts=lambda: lane == "bulk" and self._dialer.understands(node, RECEIPTS),
+            on_progress=self._on_progress,
+            on_drained=lambda: self.on_rerouted(node),
         )
         if self._is_started:
             link.start()
@@ -214,6 +223,13 @@ class Network:
         if lane == "urgent":
             self.report_now()
             self.on_link_up()
+
+    def _on_progress(self, transfers: list[Transfer]) -> None:
+        """Extend the timeouts that a slow link causes. No client waits for a snapshot."""
+        for node in {each.node for each in transfers if each.kind in {"entries", "snapshot"}}:
+            self.on_progress(NodeId(node))
+        if any(each.kind != "snapshot" for each in transfers):
+            self.activity.note_transfer()
 
     def _reconnect_bulk(self, node: NodeId, since: float) -> None:
         """Reopen the connection for large messages (bulk) to `node`, if it was opened before `since`.
@@ -310,12 +326,28 @@ class Network:
         payload = framed(message, stamp, attaches=size > 0)
         if not self._fits(payload, message):
             return
-        links = self._lane(payload, is_snapshot=isinstance(message, InstallSnapshot))
-        if message.dst == NOBODY or self.router.via:
+        is_large = len(payload) > URGENT_BYTES_MAX or isinstance(message, InstallSnapshot)
+        links = self._links["bulk" if is_large else "urgent"]
+        if message.dst != NOBODY and (is_large or self._must_follow_large(message)):
+            transfer = transfer_of(message, now(), is_large=is_large)
+            self._send(self._links["bulk"], NodeId(message.dst), payload, transfer)
+        elif message.dst == NOBODY or self.router.via:
             for node in links if message.dst == NOBODY else (NodeId(message.dst),):
                 self._send(links, node, payload)
         elif (link := links.get(NodeId(message.dst))) is not None:
             link.send(frame(payload))
+
+    def _must_follow_large(self, message: Outbound) -> bool:
+        """Return True for entries or requests that would overtake large ones, and so be refused for the gap."""
+        if type(message) is AppendEntries and message.entries:
+            kind = "entries"
+        elif type(message) is Forward and message.asked:
+            kind = "requests"
+        else:
+            return False
+        node = NodeId(message.dst)
+        link = self._links["bulk"].get(self.router.via.get(node, node))
+        return link is not None and link.is_delivering(node, kind)
 
     def _send_large(self, message: Outbound, stamp: int, size: int) -> None:
         """Queue a large message to be encoded on the bulk link's thread, so that the caller is not delayed."""
@@ -330,7 +362,7 @@ class Network:
 
         link = self._links["bulk"].get(node if via is None else via)
         if link is not None:
-            link.send_large(size, write)
+            link.send_large(size, write, transfer_of(message, now()))
 
     def _fits(self, payload: bytes, message: Outbound) -> bool:
         if len(payload) <= self._frame_bytes_max:
@@ -338,16 +370,14 @@ class Network:
         self._audit.warning("datagram.unsent", type=message.type, dst=message.dst, error=f"{len(payload)} bytes")
         return False
 
-    def _lane(self, payload: bytes, *, is_snapshot: bool = False) -> Mapping[NodeId, OutboundLink]:
-        """Return the links to use for `payload`: bulk for large messages and snapshots, which must delay no others."""
-        return self._links["urgent" if len(payload) <= URGENT_BYTES_MAX and not is_snapshot else "bulk"]
-
-    def _send(self, links: Mapping[NodeId, OutboundLink], node: NodeId, payload: bytes) -> None:
+    def _send(
+        self, links: Mapping[NodeId, OutboundLink], node: NodeId, payload: bytes, transfer: Transfer | None = None
+    ) -> None:
         """Send `payload` to `node`, directly or through its relay."""
         via = self.router.via.get(node)
         link = links.get(node if via is None else via)
         if link is not None:
-            link.send(frame(payload if via is None else wrap_relayed(node, payload)))
+            link.send(frame(payload if via is None else wrap_relayed(node, payload)), transfer)
 
     def send_health_report(self, report: bytes) -> None:
         """Send an encoded health report to the peers that accept one."""
@@ -414,7 +444,9 @@ class Network:
                         self.report_now()
             elif payload.startswith(RELAY_PREFIX):
                 node, message = unwrap_relayed(payload)
-                if (link := self._lane(message).get(node)) is not None:
+                if (
+                    link := self._links["urgent" if len(message) <= URGENT_BYTES_MAX else "bulk"].get(node)
+                ) is not None:
                     link.send(frame(message))
             elif payload.startswith(HEALTH_PREFIX):
                 self.on_health_report(payload[1:])
@@ -447,7 +479,7 @@ def _size_if_many_changes(message: Outbound) -> int:
 def _own_peer_info(identity: Identity, address: Address, election_timeout_ms: int, heartbeat_ms: int) -> PeerInfo:
     """Build this process's description of itself for handshakes, with a new random process id."""
     return PeerInfo(
-        features=(ATTACHMENTS, RELAY_FEATURE, MEMBERS, SUBSCRIBER_COUNTS, DISCOVERY, HEALTH),
+        features=(ATTACHMENTS, RELAY_FEATURE, MEMBERS, SUBSCRIBER_COUNTS, DISCOVERY, HEALTH, RECEIPTS),
         release=VERSION,
         knows=NEWEST,
         cluster=identity.cluster,

@@ -179,6 +179,7 @@ def _options(parsed: Namespace, plan: StartPlan, metrics: "MetricsEndpoint | Non
         metrics=metrics,
         settings=replace(plan.settings, lease_reads=int(parsed.reads == "lease")),
         script_time_limit_ms=parsed.script_time_limit,
+        leader_priority=parsed.leader_priority,
         hosts=protection.invite_service_factory(plan.address),
     )
 

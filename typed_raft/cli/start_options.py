@@ -13,6 +13,7 @@ from kvstore.lua.runner import TIME_LIMIT_MS, TIME_LIMIT_RANGE_MS
 from messages.ids import HEXADECIMAL, NOBODY, NodeId
 from server.backup.restore import restored_fingerprint
 from server.bootstrap.join import JoinByAddress, JoinMethod
+from server.monitoring.leader_priority import PRIORITY_MAX
 from server.net.address import Address
 from server.net.bind import local_address_towards
 from server.net.errors import ClusterError
@@ -87,6 +88,13 @@ def parser() -> argparse.ArgumentParser:
         default=TIME_LIMIT_MS,
         help="CPU time after which a Lua script is aborted and changes nothing, from 100ms to 30s (default: 5s); "
         "for a method of an object, elapsed time",
+    )
+    parser.add_argument(
+        "--leader-priority",
+        metavar="N",
+        type=leader_priority,
+        default=0,
+        help=f"from 0 (the default) to {PRIORITY_MAX}; a leader hands over to a healthy voter with a higher priority",
     )
     parser.add_argument(
         "--objects",
@@ -185,6 +193,13 @@ def script_time_limit(text: str) -> int:
     if not least <= (limit := milliseconds(text)) <= most:
         raise argparse.ArgumentTypeError(f"must be from {least}ms to {most // 1000}s, not {limit}ms. {UNIT_HINT}")
     return limit
+
+
+def leader_priority(text: str) -> int:
+    """Parse `--leader-priority`. Raises `argparse.ArgumentTypeError`."""
+    if not (re.fullmatch(r"[0-9]{1,9}", text) and int(text) <= PRIORITY_MAX):
+        raise argparse.ArgumentTypeError(f"{text!r} is not a whole number from 0 to {PRIORITY_MAX}")
+    return int(text)
 
 
 def milliseconds(text: str) -> int:

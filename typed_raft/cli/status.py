@@ -249,12 +249,15 @@ def _table(status: ClusterStatus, *, is_protected: bool = False) -> str:
 
 
 def health_lines(health: ClusterHealth | None) -> tuple[str, ...]:
-    """Return the failure tolerance, the problems and the archive's age, for the lines below a table of members."""
+    """Return the lines below a table of members: failure tolerance, problems, archive age and leader priorities."""
     if health is None:
         return ()
     age_s = health.archive_age_s
     archive = () if age_s is None or age_s > ARCHIVE_AGE_MAX_S else (f"The archive is {age_s} s behind.",)
-    return health.summary, *(each.text for each in health.problems), *archive
+    ranked = sorted((each for each in health.members if each.leader_priority), key=lambda each: -each.leader_priority)
+    named = ", ".join(f"node {each.node} (priority {each.leader_priority})" for each in ranked)
+    preferred = (f"Preferred as leader: {named}.",) if ranked else ()
+    return health.summary, *(each.text for each in health.problems), *archive, *preferred
 
 
 def state_text(health: ClusterHealth | None, node: str) -> str:

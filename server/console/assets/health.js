@@ -83,7 +83,7 @@ export function members(health) {
       : h(`span.text.${toneOf("certificate")}`, left > 0 ? `${duration(left)} left` : "Expired");
     return [
       [h("strong", member.node), " ", h("span.muted", member.address)],
-      role(member),
+      member.leader_priority ? [role(member), " ", h("span.muted", `priority ${member.leader_priority}`)] : role(member),
       h(`span.pill.${tone(member.state)}`, stateName(member.state)),
       count(member.lag),
       isHere ? h("span.muted", "this node") : contact == null ? "never" : contact < 1000 ? "< 1 s ago" : `${duration(contact / 1000)} ago`,

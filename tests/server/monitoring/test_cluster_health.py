@@ -100,3 +100,13 @@ def test_malformed_health_report_is_dropped(payload) -> None:
 
 def test_health_report_of_a_later_release_is_read() -> None:
     assert decode_report(b'{"node":"0002","state":"new","more":1}').state == "new"
+
+
+def test_slow_disks_are_named_with_the_timeout_that_helps_and_do_not_count_as_storing_writes() -> None:
+    slow = [member(number, State.NO_LEADER, reports={"slow_sync_ms": 1200}) for number in (1, 2)]
+    health = health_of(*slow, leader=None)
+    assert health.reason == "no leader is elected yet; the disk is too slow on node 0001 and node 0002"
+    assert health.summary == "Voters that can store writes: 1 of 3, and 2 too slowly; needed: 2."
+    assert [(each.kind, each.node) for each in health.problems] == [("slow_disk", "0001"), ("slow_disk", "0002")]
+    assert "takes 1.2 s to sync" in health.problems[0].text
+    assert "--election-timeout 5s" in health.problems[0].text

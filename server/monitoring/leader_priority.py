@@ -1,0 +1,87 @@
+"""The choice of a preferred leader (`--leader-priority`). It has no clock and does no I/O.
+
+Priorities play no part in elections, so they cannot delay a failover. Instead, the elected leader transfers leadership.
+Every node observes the others all the time, so a new leader already knows which of them are unreliable.
+"""
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from messages.ids import NodeId
+from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, MemberHealth
+from server.monitoring.report import NodeReport, State
+
+PRIORITY_MAX: Final = 1000
+
+STABLE_S: Final = 5.0
+"""Seconds for which a voter must have been healthy before it gets the leadership."""
+
+MEMORY_S: Final = 3600.0
+"""Seconds for which a failure is remembered, and the longest wait for a voter that keeps failing."""
+
+
+@dataclass(slots=True)
+class _Record:
+    """The history of one member."""
+
+    process: str
+    healthy_since: float | None = None
+    wait_s: float = STABLE_S
+    failed_at: float = -math.inf
+    offered_in: int | None = None
+    """The latest term in which this node tried to transfer leadership to the member."""
+
+    def fail(self, at: float) -> None:
+        """End a healthy period. After repeated failures, the member must stay healthy for twice as long as it did."""
+        if self.healthy_since is not None:
+            is_repeated = at - self.failed_at < MEMORY_S
+            self.wait_s = min(2 * max(self.wait_s, at - self.healthy_since), MEMORY_S) if is_repeated else STABLE_S
+            self.failed_at, self.healthy_since = at, None
+
+
+class LeaderPriority:
+    """Decides from successive assessments of the cluster when this node should hand over, and to which voter."""
+
+    def __init__(self) -> None:
+        self._records: dict[str, _Record] = {}
+        self._leader: MemberHealth | None = None
+
+    def successor(self, health: ClusterHealth, reports: Mapping[NodeId, NodeReport], at: float) -> MemberHealth | None:
+        """Record an assessment, and return the target if a transfer is due. `reports` may be outdated."""
+        if (leader := health.member(health.leader)) is None or not health.available:
+            return None  # this node may be the one that is cut off
+        self._records = {each.node: self._observe(each, reports.get(NodeId(each.node)), at) for each in health.members}
+        before, self._leader = self._leader, leader
+        if before is not None and before.node in self._records and before.leader_priority > leader.leader_priority:
+            self._records[before.node].fail(at)
+        if leader.node != health.node or leader.state != State.HEALTHY:
+            return None
+        ready = [each for each in health.members if each.role == "follower" and self._is_stable(each, at)]
+        best = max(ready, key=lambda each: each.leader_priority, default=leader)
+        if best.leader_priority <= leader.leader_priority:
+            return None
+        record = self._records[best.node]
+        if record.offered_in == health.term:  # the previous transfer failed
+            record.fail(at)
+        record.offered_in, record.healthy_since = health.term, at
+        return best
+
+    def _observe(self, member: MemberHealth, report: NodeReport | None, at: float) -> _Record:
+        process = "" if report is None else report.process
+        record = self._records.get(member.node) or _Record(process)
+        if report is not None and report.state == State.STOPPING:
+            record.healthy_since = None  # an orderly stop is no failure
+        if process != record.process or member.state in {State.UNREACHABLE, *DISK_TROUBLE}:
+            record.fail(at)
+        record.process = process
+        if member.state != State.HEALTHY or member.slow_sync_ms:
+            record.healthy_since = None
+        elif record.healthy_since is None:
+            record.healthy_since = at
+        return record
+
+    def _is_stable(self, member: MemberHealth, at: float) -> bool:
+        record = self._records[member.node]
+        return record.healthy_since is not None and at - record.healthy_since >= record.wait_s
