@@ -24,6 +24,7 @@ from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
 
 RUN_COMMANDS_MAX: Final = 500
+_RUN_COMMANDS_MIN: Final = 8
 RUN_CHARACTERS_MAX: Final = 500_000
 
 REPLY_TIMEOUT_S: Final = 6.0
@@ -54,12 +55,13 @@ _NOT_RETRIED: Final = errors.NOT_RETRIED.partition(" ")[2]
 _RESOLVED: Final = b"+RESOLVED "
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class Session:
     """The client's record of a session. One connection uses it at a time."""
 
     id: str
     used_at: float
+    user: str = "default"
     number: int = 0
     release_at: float = math.inf
     """The time at which to free the stored reply; infinite if it is small."""
@@ -125,6 +127,8 @@ class ResumableConnection:
         self._spare_sessions: Final = spare_sessions
         self._large_reply_min: Final = LARGE_REPLY_MIN if spare_sessions is None else POOL_LARGE_REPLY_MIN
         self._limit_s = self._expires_at = math.inf
+        self._run_max = RUN_COMMANDS_MAX
+        """The length of the next run. A node may execute only the first command, and the rest is then sent again."""
         self._fatal: GiveUpError | None = None
         """The reason to give up as soon as the outcome of the requests in doubt is known."""
         self.failure: Failure | None = None
@@ -512,7 +516,8 @@ class ResumableConnection:
         """Return the requests for the next run, and True if any of them may write."""
         run: list[Request] = []
         characters, may_write = 0, False
-        for request in islice(self.requests, 1 if self._state.reply_mode == "skip" else RUN_COMMANDS_MAX):
+        most = 1 if self._state.reply_mode == "skip" else RUN_COMMANDS_MAX if are_queued else self._run_max
+        for request in islice(self.requests, most):
             kind = kind_of(request)
             if not run and kind == "feed" and not are_queued:
                 return [request], False
@@ -529,8 +534,11 @@ class ResumableConnection:
 
     def _send_run(self) -> Steps[None]:
         run, may_write = self._leading()
+        self._run_max = min(2 * self._run_max, RUN_COMMANDS_MAX)
         if may_write:
             if (outcome := (yield from self._write(run, "write"))) is not None:
+                if outcome[1] < len(run) and self._session is not None:
+                    self._run_max = min(2 * outcome[1] + _RUN_COMMANDS_MIN, RUN_COMMANDS_MAX)
                 self._complete(*outcome)
             return
         self._link.send(run)
@@ -619,15 +627,13 @@ class ResumableConnection:
         """Send requests that may write. Return the replies to the first ones and their number; None to try again."""
         link = self._link
         if self._session is None and self._spare_sessions and link.has_notices:
-            with suppress(IndexError):  # another thread was faster
-                self._session = self._spare_sessions.pop()
+            self._session = _take_spare(self._spare_sessions, self._state.user)
         session = self._session
-        if session is None or link.now > session.used_at + SESSION_USE_S:
-            self._session = None
+        if session is None:
             if not link.has_notices or link.now < self._nodes.has_no_sessions_until:
                 return (yield from self._write_without_session(run, kind, blocks_s))
             return (yield from self._open_session())
-        if session.must_close:
+        if session.must_close or link.now > session.used_at + SESSION_USE_S:
             yield from self._close_session()
             return None
         session.number += 1
@@ -667,7 +673,7 @@ class ResumableConnection:
         self._link.send((["SESSION", "OPEN"],))
         reply = yield from self._next_reply()
         if reply[:1] == b"$":
-            self._session = Session(text_of(reply), sent_at)
+            self._session = Session(text_of(reply), sent_at, self._state.user)
         elif reply.startswith(_NO_SESSIONS):
             self._nodes.has_no_sessions_until = self._link.now + UPGRADE_CHECK_S
         elif reply.startswith(b"-SESSIONSFULL"):
@@ -717,9 +723,10 @@ class ResumableConnection:
             self._node.detach()  # this connection has restored the transaction, and lacks its effects
 
     def _note_stored(self, session: Session, reply: bytes) -> None:
-        """Schedule the release of a delivered reply. The request has freed the one before."""
+        """Schedule the release of a delivered reply. A leader of 0.3.0 may have kept the one before instead."""
         delay_s = 0.0 if len(reply) >= self._large_reply_min else RELEASE_AFTER_S
-        session.release_at = self._link.now + delay_s if len(reply) > SMALL_REPLY_MAX else math.inf
+        if len(reply) > SMALL_REPLY_MAX or session.release_at < math.inf:
+            session.release_at = self._link.now + delay_s
 
     @property
     def _release_at(self) -> float:
@@ -766,6 +773,16 @@ class ResumableConnection:
             yield from self._next_reply()
             self._expires_at = self._link.now + self._limit_s
         self._complete(b"+OK\r\n")
+
+
+def _take_spare(sessions: list[Session], user: str) -> Session | None:
+    """Remove and return a session of this user. With another user's, a lost reply would have an unknown outcome."""
+    for session in sessions[::-1]:
+        if session.user == user:
+            with suppress(ValueError):  # another thread was faster
+                sessions.remove(session)
+                return session
+    return None
 
 
 def _longest_part_s(request: Request) -> float:

@@ -39,6 +39,12 @@ class ConnectionState:
         return self._settings.get("hello") == ["HELLO", "3"]
 
     @property
+    def user(self) -> str:
+        """The name of the user that has logged in."""
+        login = self._settings.get("auth", ())
+        return login[1] if len(login) == 3 else "default"
+
+    @property
     def null_array(self) -> bytes:
         """The reply to an EXEC whose watched keys have changed."""
         return b"_\r\n" if self.is_resp3() else b"*-1\r\n"

@@ -1,0 +1,5 @@
+"""Generated conversations: clients of a failing cluster must get the replies that one healthy node gives.
+
+`programs` generates the requests, `play` sends them to both and compares, `faults` injects the failures, and
+`exceptions` lists the documented differences. `python -m tests.conversations --help` runs any range of seeds.
+"""
