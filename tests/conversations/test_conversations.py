@@ -1,0 +1,66 @@
+"""Generated conversations have no findings, reach what they are meant to reach, and do find planted faults."""
+
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+from kvstore.client import feed_position
+from kvstore.client.connection import ResumableConnection
+from kvstore.commands.sessions import lifecycle
+from kvstore.commands.table import GROUPS
+from tests.conversations.exceptions import AVOIDED, EXCEPTIONS
+from tests.conversations.play import play
+from tests.sizes import sized
+
+SEEDS = range(sized(2000, sample=60))
+
+
+@pytest.fixture(scope="module")
+def outcome():
+    findings, counts = {}, Counter()
+    for seed in SEEDS:
+        result = play(seed)
+        counts += result.counts
+        if result.finding:
+            findings[seed] = result.finding
+    return findings, counts
+
+
+@pytest.mark.sweep
+def test_clients_of_a_failing_cluster_get_the_replies_of_one_healthy_node(outcome) -> None:
+    assert outcome[0] == {}, "python -m tests.conversations --first SEED --seeds 1 --story"
+
+
+@pytest.mark.sweep
+def test_conversations_reach_all_command_groups_faults_and_limits(outcome) -> None:
+    counts = outcome[1]
+    unused = [group for group, commands in GROUPS.items() if not any(counts[f"command: {x.name}"] for x in commands)]
+    faults = [name for name in counts if name.startswith("fault: ")]
+    assert (unused, len(faults)) == ([], 9)
+    assert all(counts[name] for name in ("flood", "sessions at their limit", "operator: UNBLOCK", "operator: KILL"))
+    assert counts["ended early"] <= len(SEEDS) / 20
+
+
+@pytest.mark.sweep
+def test_conversation_is_determined_by_its_seed() -> None:
+    assert play(3) == play(3)
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize(
+    ("owner", "name", "wrong"),
+    [
+        (ResumableConnection, "_on_notice", lambda *_: None),
+        (feed_position, "resolved", lambda request, _: request),
+        (lifecycle, "is_at_limit", lambda _, total, limit: total >= limit),
+    ],
+)
+def test_conversations_find_a_planted_fault(monkeypatch, owner, name, wrong) -> None:
+    monkeypatch.setattr(owner, name, wrong)
+    assert any(play(seed).finding for seed in range(500))
+
+
+def test_every_exception_of_the_conversations_is_documented() -> None:
+    page = (Path(__file__).parents[2] / "docs/connecting.md").read_text()
+    assert [name for name in (*EXCEPTIONS, *AVOIDED) if f"\n| {name} |" not in page] == []
