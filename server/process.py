@@ -427,6 +427,7 @@ class NodeProcess:
         )
         self._info.network = network
         network.connections.is_no_evict = self._info.is_no_evict
+        network.connections.is_authenticated = self._info.is_authenticated
         network.clients = requests.to(serving.to_gateway)
         network.on_disconnected = lambda node: serving.to_store.tell(PeerDisconnected(node=node))
         network.on_peer_closed = lambda node: self._consensus.tell(ConnectionClosed(peer=node, at=now()))

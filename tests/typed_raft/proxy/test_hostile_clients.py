@@ -127,6 +127,14 @@ def test_long_pipeline_that_is_sent_whole_before_any_read_gets_all_replies_in_or
     wait_until(target.is_idle)
 
 
+@pytest.mark.parametrize("target", ["node", "node with TLS"], indirect=True)
+def test_node_disconnects_a_client_without_a_login_that_sends_without_reading(target) -> None:
+    with target.dial() as stream, pytest.raises((ConnectionError, ssl.SSLError)):
+        stream.sendall((b"a" + b" b" * 1000 + b"\n") * 30_000)
+    wait_until(lambda: "have not logged in" in target.log())
+    assert target.store.ping()
+
+
 def test_login_followed_by_a_large_pipeline_in_one_write_is_served(target) -> None:
     with target.dial() as stream, stream.makefile("rb") as replies:
         stream.sendall(LOGIN + b"SET a 1\r\n" * 10_000 + b"QUIT\r\n")
