@@ -19,7 +19,7 @@ from server.net.tls import Tls
 from server.security.cert_renewal import CertificateReloader
 from typed_raft.cli.client import tls_context
 from typed_raft.cli.configuration import parse_settings, unknown_variables, with_origins
-from typed_raft.cli.start_options import addresses, megabytes, milliseconds
+from typed_raft.cli.start_options import add_metrics_hosts, addresses, megabytes, milliseconds
 from typed_raft.cli.status import access_from, add_access
 from typed_raft.proxy.clients import Client, Clients, ProxySettings
 from typed_raft.proxy.listeners import UnixListener
@@ -90,6 +90,7 @@ def parser() -> argparse.ArgumentParser:
         help="memory for unanswered requests and unread replies; then the largest client is closed (default: 256)",
     )
     add("--metrics", metavar="HOST:PORT", help="serve /livez, /readyz and /metrics over HTTP")
+    add_metrics_hosts(options)
     add("--log-format", choices=("text", "json"), default="text", help="format of the log on stderr (default: text)")
     return options
 
@@ -156,7 +157,7 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
     if unix is not None:
         cleanup.callback(unix.remove_file)
     if parsed.metrics:
-        serve_metrics(listen(Address.parse(parsed.metrics), option="--metrics"), clients, watcher)
+        serve_metrics(listen(Address.parse(parsed.metrics), option="--metrics"), clients, watcher, parsed.metrics_hosts)
     tasks = [asyncio.create_task(watcher.run()), asyncio.create_task(clients.run())]
     for task in tasks:
         task.add_done_callback(lambda ended: ended.cancelled() or log.fail(ended.exception() or AssertionError()))

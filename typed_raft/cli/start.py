@@ -113,7 +113,7 @@ def _start(parsed: Namespace, log: Log) -> Never:
 def _start_metrics(listener: socket.socket, plan: StartPlan) -> "MetricsEndpoint":
     from server.metrics_endpoint import MetricsEndpoint  # noqa: PLC0415  # other nodes need no HTTP server
 
-    return MetricsEndpoint(listener, plan.protection)
+    return MetricsEndpoint(listener, plan.protection, plan.metrics_hosts)
 
 
 def _load_objects(parsed: Namespace, log: Log) -> "WorkerHost":

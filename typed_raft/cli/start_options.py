@@ -79,7 +79,7 @@ def parser() -> argparse.ArgumentParser:
         "--memory",
         metavar="MB",
         type=megabytes,
-        help="memory limit for data (default: 40%% of the container's or machine's memory)",
+        help="memory limit for data (default: the container's or machine's memory, less 100 MB, divided by 2.5)",
     )
     parser.add_argument(
         "--script-time-limit",
@@ -106,6 +106,7 @@ def parser() -> argparse.ArgumentParser:
         metavar="HOST:PORT",
         help="serve Prometheus metrics (/metrics), health checks (/livez, /readyz) and the console (/) on this address",
     )
+    add_metrics_hosts(parser)
     parser.add_argument(
         "--reads",
         choices=("majority", "lease"),
@@ -126,6 +127,25 @@ def parser() -> argparse.ArgumentParser:
         help="format of the log on stderr: text (the default), or one JSON object per line",
     )
     return parser
+
+
+def add_metrics_hosts(parser: argparse.ArgumentParser) -> None:
+    """Add the option that allows host names in requests to `--metrics`."""
+    parser.add_argument(
+        "--metrics-hosts",
+        metavar="A,B",
+        type=_host_names,
+        default=(),
+        help="host names by which --metrics may be addressed without a login, besides IP addresses and localhost",
+    )
+
+
+def _host_names(text: str) -> tuple[str, ...]:
+    names = tuple(each.strip().lower().removesuffix(".") for each in text.split(",") if each.strip())
+    for name in names:
+        if not re.fullmatch(r"[a-z0-9_-]+(\.[a-z0-9_-]+)*", name):
+            raise argparse.ArgumentTypeError(f"{name!r} is not a host name, such as ops.example.com, without a port")
+    return names
 
 
 def _add_bootstrap_options(parser: argparse.ArgumentParser) -> None:
@@ -251,6 +271,7 @@ class StartPlan:
     is_to_join: bool
     protection: CredentialProvider
     metrics: Address | None
+    metrics_hosts: tuple[str, ...] = ()
     settings: Settings = SETTINGS
 
 
@@ -298,6 +319,7 @@ def _plan_of(parsed: argparse.Namespace) -> StartPlan:
         is_to_join=bool(parsed.join) or _is_invited(parsed),
         protection=protection,
         metrics=metrics,
+        metrics_hosts=parsed.metrics_hosts,
         settings=settings,
     )
 

@@ -57,9 +57,10 @@ def wait_until(condition) -> None:
         time.sleep(0.02)
 
 
-def get(port: int, path: str) -> tuple[int, str]:
+def get(port: int, path: str, **headers) -> tuple[int, str]:
+    request = urllib.request.Request(f"http://127.0.0.1:{port}{path}", headers=headers)
     try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=HANG_S) as response:
+        with urllib.request.urlopen(request, timeout=HANG_S) as response:
             return response.status, response.read().decode()
     except urllib.error.HTTPError as error:
         with error:
@@ -146,6 +147,15 @@ def test_proxy_closes_a_client_that_never_reads_at_the_buffer_limit_and_serves_t
         with socket.create_connection((proxy.host, proxy.port), HANG_S) as stream, pytest.raises(ConnectionError):
             stream.sendall(b"GET page\r\n" * 5_000_000)
         assert (store.strlen("page"), "--buffers" in proxy.log) == (100_000, True)
+
+
+def test_metrics_of_a_node_and_of_the_proxy_accept_the_allowed_host_names() -> None:
+    ports = free_ports(2)
+    for_node, for_proxy = (("--metrics", f"127.0.0.1:{port}", "--metrics-hosts", "a, Ops.example") for port in ports)
+    with LocalCluster(1, options=for_node) as cluster, LocalProxy(cluster.addresses, for_proxy):
+        for port in ports:
+            wait_until(lambda port=port: get(port, "/readyz")[0] == 200)
+            assert [get(port, "/metrics", Host=host)[0] for host in ("ops.example:443", "other")] == [200, 403]
 
 
 def test_every_metric_of_the_proxy_is_documented(single) -> None:
