@@ -16,6 +16,7 @@ class Benchmark(NamedTuple):
 
 SERVER: Final = {
     "archive": Benchmark("2 min", "effect of the archiver on the throughput of SET, and the archive's age"),
+    "archiver-outage": Benchmark("3 min", "the archive and the nodes' disks after an archiver's long outage"),
     "backup": Benchmark("3 min", "duration of a 1 GB backup, and its effect on latency"),
     "blocked": Benchmark("1 min", "effect of 1,000 clients blocked in BLPOP on other clients"),
     "bulk": Benchmark("2 min", "CPU time of large commands, a restart after them, pipelined SET and a first start"),

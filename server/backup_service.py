@@ -20,9 +20,10 @@ from kvstore.wiring import ServingActors
 from messages.gateway import ConfirmUsers
 from messages.ids import Instant, LogIndex
 from server.backup import log_protocol
+from server.backup.archivers import Archivers
 from server.backup.dump import command
 from server.backup.image import LogPosition
-from server.backup.log_protocol import ArchiveAge, LogRefusal
+from server.backup.log_protocol import ArchiveAge, ArchiverList, ArchiverRequest, LogRefusal
 from server.backup.log_sender import LogSender
 from server.monitoring.core_query import CoreQuery
 from server.net.errors import ClusterError
@@ -48,15 +49,24 @@ class BackupService:
     """Serves backup requests. `take` is called on the core thread; everything else runs on worker threads."""
 
     def __init__(
-        self, *, directory: Path, log: StoredLog, cluster: str, node: str, serving: ServingActors, core_query: CoreQuery
+        self,
+        *,
+        directory: Path,
+        log: StoredLog,
+        archivers: Archivers,
+        cluster: str,
+        node: str,
+        serving: ServingActors,
+        core_query: CoreQuery,
     ) -> None:
         """Serve backups of the replica `node`, whose data is in `directory`."""
         self._directory: Final = directory
         self._log: Final = log
         self._node: Final = node
         self._archivers: Final = threading.Semaphore(ARCHIVERS_MAX)
-        self.archived_at: Instant | None = None
-        """The instant up to which an archive has all writes, as last reported to this node. Any thread may read it."""
+        self._known: Final = archivers
+        self._archived: tuple[int, Instant] | None = None
+        """The table's `age_resets` at the latest report of an archiver, and the result of `archived_at`."""
         self._cluster: Final = cluster
         self._serving: Final = serving
         self._core_query: Final = core_query
@@ -64,6 +74,11 @@ class BackupService:
         self.take: Final = WorkerThreads("backup", self._serve).take
         """Callback that takes over a connection and sends a backup on it, if the user is authorized."""
         self._exporters: Final = WorkerThreads[None]("export", self._serve_export)
+
+    def archived_at(self) -> Instant | None:
+        """Return the instant up to which an archive has all writes, as reported to this node. For any thread."""
+        archived = self._archived
+        return archived[1] if archived is not None and archived[0] == self._known.table.age_resets else None
 
     def take_for_export(self, stream: socket.socket) -> None:
         """Take over the connection of an authorized client, and send the reply to its `SYNC`."""
@@ -92,22 +107,36 @@ class BackupService:
     def _serve_archiver(self, stream: socket.socket, asked: BackupRequest) -> None:
         """Reply to an archiver's requests until it disconnects, or loses its permissions."""
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        stream.sendall(encode_hello(BackupReady(node=self._node)))
+        stream.sendall(encode_hello(BackupReady(node=self._node, knows_archivers=True)))
         sender = LogSender(self._log)
         try:
             with stream.makefile("rb") as source:
                 while True:
                     request = log_protocol.read_request(source)
                     if isinstance(request, ArchiveAge):
-                        archived_at = Instant(now() - request.age_ms / 1000)
-                        self.archived_at = max(archived_at, self.archived_at or archived_at)
+                        self._take_report(request)
                         continue
                     applied = self._caught_up()
                     self._check(asked)
+                    if isinstance(request, ArchiverRequest):
+                        log_protocol.send(stream, self._list_archivers(request, applied))
+                        continue
                     for reply in sender.reply(request.after, applied):
                         log_protocol.send(stream, reply)
         except (ClusterError, StorageError) as error:
             log_protocol.send(stream, LogRefusal(reason=str(error)))
+
+    def _take_report(self, report: ArchiveAge) -> None:
+        archived_at = Instant(now() - report.age_ms / 1000)
+        self._archived = (self._known.table.age_resets, max(archived_at, self.archived_at() or archived_at))
+        if report.stored is not None:
+            self._known.report(report.stored)
+
+    def _list_archivers(self, request: ArchiverRequest, applied: LogPosition) -> ArchiverList:
+        if request.forget is not None:
+            self._known.forget(request.forget)
+        known = self._known.table.known
+        return ArchiverList(archivers=known, first_index=self._log.first_index, last_index=applied.index)
 
     def _confirm_users(self) -> None:
         users, asked_at = self._serving.gateway.users, now()

@@ -37,6 +37,7 @@ from messages.versions import NEWEST
 from recording import Recorder, source_digest, wire_recorded
 from server import resources
 from server.admin import MembershipAdmin
+from server.backup.archivers import LOG_BYTES_DEFAULT, Archivers
 from server.backup_service import BackupService
 from server.failover_service import FailoverService
 from server.log import Log
@@ -139,6 +140,7 @@ class NodeOptions:
     settings: Settings = SETTINGS
     script_time_limit_ms: int = TIME_LIMIT_MS
     leader_priority: int = 0
+    archive_log_bytes: int = LOG_BYTES_DEFAULT
     objects: MethodHost | None = None
     classes: Callable[[], Mapping[str, str]] = dict
     """A function that returns the digest of each replicated class's code, by class name."""
@@ -163,6 +165,15 @@ class NodeProcess:
             version=version_of(identity.last_configuration),
             preloads=True,
         )
+        self._archivers: Final = Archivers(
+            options.directory / identity.node,
+            identity.cluster,
+            self._storage.retention,
+            options.archive_log_bytes,
+            self._log.say,
+        )
+        if self._archivers.table.known:  # a full trail would copy all retained entries, and load them into memory
+            self._storage.begin_retention(hides_compacted=options.trail == "full")
         bound = ClockBound(options.directory / identity.node)
         self._clock: Final = LogicalClock(max(time.time_ns() // 1000, bound.value), bound.reserve)
         self._trail: Final = self._open_trail()
@@ -243,6 +254,7 @@ class NodeProcess:
             endpoint.attach(self._info.monitor, intake, self._info.serving.gateway.users)
         threading.Thread(target=self._housekeeping, args=(runtime,), name="time of day", daemon=True).start()
         threading.Thread(target=self._reclaim_space, name="vacuum", daemon=True).start()
+        threading.Thread(target=self._archivers.run, name="archivers", daemon=True).start()
         ended = signal.sigwait(STOP_SIGNALS)  # not sigtimedwait: it reports a spurious signal after SIGSTOP and SIGCONT
         name = signal.Signals(ended).name
         if not self._is_removed:
@@ -479,6 +491,7 @@ class NodeProcess:
         backups = BackupService(
             directory=self._options.directory / self._identity.node,
             log=self._storage.stored_log,
+            archivers=self._archivers,
             cluster=self._identity.cluster,
             node=self._identity.node,
             serving=sources.serving,
@@ -504,7 +517,7 @@ class NodeProcess:
         )
         admin.health = health.cluster
         health.classes = self._options.classes
-        health.archived_at = lambda: backups.archived_at
+        health.archived_at, health.archivers = backups.archived_at, self._archivers
         self._info.monitor = Monitor(sources, health, core_query, build, lambda: runtime.stuck)
 
     def fail(self, error: BaseException) -> None:

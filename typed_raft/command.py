@@ -34,6 +34,7 @@ SUBCOMMANDS = (
     Subcommand("watch", "typed_raft.cli.watch", "main", "stream key changes in log order"),
     Subcommand("backup", "typed_raft.cli.backup", "main", "write a backup of a running cluster to a file"),
     Subcommand("archive", "typed_raft.cli.archive", "main", "back up continuously, for point-in-time recovery"),
+    Subcommand("archivers", "typed_raft.cli.archivers", "main", "list the known archivers, or forget a retired one"),
     Subcommand("catalog", "typed_raft.cli.catalog", "catalog", "list an archive's restorable times, and its flushes"),
     Subcommand("verify", "typed_raft.cli.catalog", "verify", "check an archive or a backup without restoring it"),
     Subcommand("restore", "typed_raft.cli.restore", "main", "create a new cluster from a backup or an archive"),

@@ -110,7 +110,7 @@ class LogRefusal(msgspec.Struct, frozen=True, kw_only=True, tag="refusal"):
     reason: str
 
 
-Request: TypeAlias = LogRequest | ArchiveAge
+Request: TypeAlias = LogRequest | ArchiveAge | ArchiverRequest
 Reply: TypeAlias = LogRows | LogEnd | LogRefusal | ArchiverList
 
 _requests: Final[msgspec.msgpack.Decoder[Request]] = msgspec.msgpack.Decoder(Request)

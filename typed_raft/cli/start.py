@@ -176,6 +176,7 @@ def _options(parsed: Namespace, plan: StartPlan, metrics: "MetricsEndpoint | Non
         trail=parsed.trail,
         password=protection.password,
         memory_max=parsed.memory or memory_limit(),
+        archive_log_bytes=parsed.archive_log,
         metrics=metrics,
         settings=replace(plan.settings, lease_reads=int(parsed.reads == "lease")),
         script_time_limit_ms=parsed.script_time_limit,

@@ -11,6 +11,7 @@ from typing import Final
 from actors.settings import Settings
 from kvstore.lua.runner import TIME_LIMIT_MS, TIME_LIMIT_RANGE_MS
 from messages.ids import HEXADECIMAL, NOBODY, NodeId
+from server.backup.archivers import LOG_BYTES_DEFAULT
 from server.backup.restore import restored_fingerprint
 from server.bootstrap.join import JoinByAddress, JoinMethod
 from server.monitoring.leader_priority import PRIORITY_MAX
@@ -80,6 +81,13 @@ def parser() -> argparse.ArgumentParser:
         metavar="MB",
         type=megabytes,
         help="memory limit for data (default: the container's or machine's memory, less 100 MB, divided by 2.5)",
+    )
+    parser.add_argument(
+        "--archive-log",
+        metavar="MB",
+        type=lambda text: 0 if text == "0" else megabytes(text),
+        default=LOG_BYTES_DEFAULT,
+        help="disk space for log entries that a known archiver has not stored yet; 0 keeps none (default: 1000)",
     )
     parser.add_argument(
         "--script-time-limit",

@@ -1,0 +1,117 @@
+"""`typed-raft archivers`: list the archivers for which the nodes keep their log, or forget a retired one."""
+
+import argparse
+import json
+import sys
+from contextlib import closing
+from typing import Final
+
+from server.backup import log_protocol
+from server.backup.log_protocol import ArchiverList, ArchiverRequest, KnownArchiver, LogRefusal
+from server.net.address import Address
+from server.net.errors import ClusterError
+from typed_raft.cli.backup import request_backup
+from typed_raft.cli.client import Access, NodeClient
+from typed_raft.cli.configuration import parse_client_arguments
+from typed_raft.cli.status import access_from, add_access
+from util.exit_codes import exit_code_of
+from util.tables import aligned
+from util.terminal import as_text
+
+ALL: Final = "all"
+_ID_CHARACTERS_MIN: Final = 4
+_TITLES: Final = ("id", "archive", "stored up to entry", "entries behind", "this node has them")
+
+
+def main(arguments: list[str]) -> int:
+    """Run `archivers`. Exit code 2, with a message, if the node is unusable or `--forget` names no single archiver."""
+    parsed = parse_client_arguments(_parser(), arguments)
+
+    def do() -> int:
+        address, access = Address.parse(parsed.address), access_from(parsed)
+        with closing(NodeClient(address, access)) as client:
+            client.ask("PING")  # its errors explain a missing password or TLS option
+        found, lines = _ask(address, access, ArchiverRequest()), []
+        if parsed.forget is not None:
+            named = _named(found.archivers, parsed.forget)
+            found = _ask(address, access, ArchiverRequest(forget=tuple(each.id for each in named)))
+            lines = [f"Forgot the archiver of {as_text(each.location)}." for each in named]
+        sys.stdout.write("".join(f"{line}\n" for line in ([_json(found)] if parsed.json else lines or _table(found))))
+        return 0
+
+    return exit_code_of(do, ClusterError)
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        prog="typed-raft archivers",
+        description="List the archivers for which every node keeps its log on disk, up to the --archive-log of "
+        "'typed-raft start', or forget a retired one.",
+        epilog="Forgetting frees that disk space and ends the warning about the archive's age, on all nodes. The "
+        "archive itself is untouched. An archiver that still runs is known again at once. The user needs all "
+        "permissions.",
+    )
+    parser.add_argument("address", metavar="HOST:PORT", help="any node")
+    parser.add_argument("--forget", metavar="ARCHIVE", help=f"the ID or the location of an archive, or '{ALL}'")
+    parser.add_argument("--json", action="store_true", help="print the remaining archivers as one line of JSON")
+    add_access(parser)
+    return parser
+
+
+def _ask(address: Address, access: Access, request: ArchiverRequest) -> ArchiverList:
+    try:
+        with request_backup(address, access, log=True) as (stream, ready), stream.makefile("rb") as replies:
+            if not ready.knows_archivers:
+                raise ClusterError(f"{address} is too old to keep its log for archivers; upgrade it.")
+            log_protocol.send(stream, request)
+            reply = log_protocol.read_reply(replies)
+    except OSError as error:
+        raise ClusterError(f"No reply from {address}: {error.strerror or error}.") from None
+    if not isinstance(reply, ArchiverList):
+        raise ClusterError(f"{address} refused: {reply.reason if isinstance(reply, LogRefusal) else reply}.")
+    return reply
+
+
+def _named(archivers: tuple[KnownArchiver, ...], name: str) -> list[KnownArchiver]:
+    """Return the archivers that the value of `--forget` selects. Raises ClusterError."""
+    if name == ALL:
+        return list(archivers)
+    is_id = len(name) >= _ID_CHARACTERS_MIN
+    found = [
+        each
+        for each in archivers
+        if (is_id and each.id.startswith(name)) or each.location.rstrip("/") == name.rstrip("/")
+    ]
+    if len(found) != 1:
+        known = ", ".join(f"{each.id[:8]} ({as_text(each.location)})" for each in found or archivers) or "none"
+        problem = f"Several archives match {name!r}; give an ID" if found else f"No archive is {name!r}. Known are"
+        raise ClusterError(f"{problem}: {known}.")
+    return found
+
+
+def _json(found: ArchiverList) -> str:
+    described = [
+        {
+            "id": each.id,
+            "location": each.location,
+            "index": each.index,
+            "behind": max(0, found.last_index - each.index),
+            "is_kept": found.first_index <= each.index + 1,
+        }
+        for each in found.archivers
+    ]
+    return json.dumps({"archivers": described})
+
+
+def _table(found: ArchiverList) -> list[str]:
+    rows = [
+        (
+            each.id[:8],
+            as_text(each.location),
+            str(each.index),
+            f"{max(0, found.last_index - each.index):,}",
+            "yes" if found.first_index <= each.index + 1 else "no",
+        )
+        for each in found.archivers
+    ]
+    return list(aligned([_TITLES, *rows])) if rows else ["No archiver is known."]
