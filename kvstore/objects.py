@@ -49,12 +49,13 @@ def object_of(key: str) -> str | None:
 
 
 class MethodCall(msgspec.Struct, frozen=True, array_like=True):
-    """A call of a method. `arguments` is a JSON array or object."""
+    """A call of a method. `arguments` is a JSON array or object, and `name` is the object's."""
 
     class_name: str
     method: str
     arguments: str
     is_read_only: bool
+    name: str = ""
 
 
 class Read(msgspec.Struct, frozen=True, array_like=True):

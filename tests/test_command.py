@@ -23,7 +23,7 @@ def test_cli_rejects_an_unknown_subcommand(capsys: pytest.CaptureFixture[str], w
 
 
 def test_cli_names_a_missing_dependency(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("typed_raft.command.SUBCOMMANDS", (SUBCOMMANDS[0]._replace(name="x", module="nowhere"),))
+    monkeypatch.setitem(main.__globals__, "SUBCOMMANDS", (SUBCOMMANDS[0]._replace(name="x", module="nowhere"),))
     assert main(["x"]) == 2
     assert capsys.readouterr().err.startswith("typed-raft needs the package nowhere, which ")
 
@@ -32,7 +32,7 @@ def test_ctrl_c_while_a_subcommand_is_loaded_shows_no_traceback(
     capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     (tmp_path / "interrupted.py").write_text("raise KeyboardInterrupt\n")
-    monkeypatch.setattr("typed_raft.command.SUBCOMMANDS", (SUBCOMMANDS[0]._replace(name="x", module="interrupted"),))
+    monkeypatch.setitem(main.__globals__, "SUBCOMMANDS", (SUBCOMMANDS[0]._replace(name="x", module="interrupted"),))
     monkeypatch.setattr(sys, "path", [str(tmp_path), *sys.path])
     assert main(["x"]) == INTERRUPTED
     assert capfd.readouterr() == ("", "")

@@ -6,18 +6,20 @@ Only the names in `__all__` of the modules that `docs/python.md` lists are publi
 PYTEST_DONT_REWRITE: this word stops pytest from warning when the package was imported before its plugin.
 """
 
+import sys
 import warnings
 from pathlib import Path
+from types import ModuleType
 from typing import TYPE_CHECKING
 
 from util.installation import ROOT as _ROOT
-from util.installation import load_module as _load_module
 from util.lazy_imports import lazy_attributes as _lazy_attributes
 from util.version import VERSION
 
 __all__ = [
     "VERSION",
     "Change",
+    "Convert",
     "Election",
     "EphemeralKey",
     "Item",
@@ -29,12 +31,16 @@ __all__ = [
     "LockLostError",
     "LockTimeoutError",
     "Map",
+    "Migration",
     "NoReplyError",
     "Node",
     "NodeError",
     "ObjectError",
     "RemoteError",
+    "Remove",
+    "Rename",
     "Replicated",
+    "ToMap",
     "UnavailableError",
     "UnknownOutcomeError",
     "Update",
@@ -67,6 +73,7 @@ if TYPE_CHECKING:
     from typed_raft.embedded import Node, NodeError
     from typed_raft.objects.errors import ObjectError, RemoteError
     from typed_raft.objects.map import Map
+    from typed_raft.objects.migrations import Convert, Migration, Remove, Rename, ToMap
     from typed_raft.objects.replicated import Replicated, command, query
 else:  # a type checker that sees `__getattr__` accepts every misspelled name
     _client_attribute = _lazy_attributes(
@@ -89,15 +96,23 @@ else:  # a type checker that sees `__getattr__` accepts every misspelled name
             "typed_raft.embedded": ("Node", "NodeError"),
             "typed_raft.objects.errors": ("ObjectError", "RemoteError"),
             "typed_raft.objects.map": ("Map",),
-            "typed_raft.objects.replicated": ("Replicated", "query"),
+            "typed_raft.objects.replicated": ("Replicated", "command", "query"),
+            "typed_raft.objects.migrations": ("Convert", "Migration", "Remove", "Rename", "ToMap"),
         },
     )
 
     def __getattr__(name: str) -> object:
-        if name == "command":  # both the decorator and the module of the command line
-            return _load_module("typed_raft.command")
         if name != "HOUSE":
             return _client_attribute(name)
         message = "typed_raft.HOUSE is deprecated: import from typed_raft, and start a replica with 'typed-raft node'"
         warnings.warn(message, DeprecationWarning, stacklevel=2)
         return _ROOT
+
+    class _Package(ModuleType):
+        """This module's class. It keeps an import of the module `typed_raft.command` from hiding the decorator."""
+
+        def __setattr__(self, name: str, value: object) -> None:
+            if not (name == "command" and isinstance(value, ModuleType)):
+                super().__setattr__(name, value)
+
+    sys.modules[__name__].__class__ = _Package

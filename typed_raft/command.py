@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Sequence
-from types import ModuleType
 from typing import NamedTuple
 
 from util.exit_codes import exit_code_of
@@ -126,13 +125,3 @@ options:
 
 Run '{command()} SUBCOMMAND --help' for the options of a subcommand.
 """
-
-
-class _CallableModule(ModuleType):
-    """This module's class. `typed_raft.command` names the module and also the decorator of replicated objects."""
-
-    def __call__(self, function: object) -> object:
-        return load_module("typed_raft.objects.replicated").command(function)
-
-
-sys.modules[__name__].__class__ = _CallableModule

@@ -71,8 +71,8 @@ def test_plain_node_imports_no_optional_modules_and_nothing_while_it_serves(tmp_
 
 def test_garbage_collector_is_enabled_again_when_the_subcommand_runs() -> None:
     program = (
-        "import gc, typed_raft.cli.status as status, typed_raft.command as command;"
-        "status.main = lambda _: print(gc.isenabled(), gc.get_freeze_count() > 0); command.main()"
+        "import gc, typed_raft.cli.status as status; from typed_raft.command import main;"
+        "status.main = lambda _: print(gc.isenabled(), gc.get_freeze_count() > 0); main()"
     )
     assert subprocess.check_output([sys.executable, "-c", program, "status"], cwd=ROOT, text=True) == "True True\n"
 

@@ -1,10 +1,12 @@
 """Uses of replicated objects that mypy must accept, and errors that it must find. Never run: only mypy reads it."""
 
+from dataclasses import field
+from decimal import Decimal
 from typing import assert_type
 
 import typed_raft
 import typed_raft.asyncio
-from typed_raft import Map, Replicated, command, query
+from typed_raft import Convert, Map, Rename, Replicated, command, query
 
 
 class Bank(Replicated):
@@ -37,3 +39,27 @@ async def with_asyncio() -> None:
     bank = Bank.open(typed_raft.asyncio.connect("127.0.0.1:7001"), "main")
     assert_type(await bank.balance.aio("ann"), int)
     await bank.balance.aio(5)  # type: ignore[arg-type]  # a wrong argument
+    assert_type(await Bank.list_objects.aio(typed_raft.asyncio.connect("127.0.0.1:7001")), list[str])
+    assert_type(await bank.migrate_object.aio(), int)
+
+
+def to_cents(euros: Decimal) -> int:
+    return int(100 * euros)
+
+
+class Credit(Replicated, stored_as="Bank", migrations=[Convert("balances.*", to_cents), Rename("balances", "cents")]):
+    cents: Map[str, int]
+    notes: list[str] = field(default_factory=list)
+
+
+class Wrong(Replicated, migrations=["balances"]):  # type: ignore[list-item]  # no migration
+    pass
+
+
+def with_a_changed_class() -> None:
+    credit = Credit.local(data_of=Bank.local("main"))
+    assert_type(credit.object_name, str)
+    assert_type(credit.migrate_object(), int)
+    assert_type(Credit.list_objects(typed_raft.connect("127.0.0.1:7001"), prefix="a"), list[str])
+    credit.delete_object()
+    Convert("balances", 100)  # type: ignore[arg-type]  # no function

@@ -1,18 +1,18 @@
 """The exceptions of replicated objects, and the transport of a method's exception to its caller as JSON."""
 
-import sys
 import traceback
 from contextlib import suppress
-from functools import reduce
 from pathlib import Path
-from typing import Final
+from types import MemberDescriptorType
+from typing import Any, Final
 
 import msgspec
 
 from kvstore.objects import ABORTED, NO_METHOD, RAISED
+from typed_raft.objects.exception_values import TEXT_MAX, TypedValue, Unsent, describe, find_class, rebuild
 
-_TEXT_MAX: Final = 10_000
-"""Maximum length of an exception's message, of its traceback, and of the JSON of each argument and attribute."""
+NEEDS_WRITE: Final = f"{ABORTED} UNSAVED"
+"""The first words of the reply to a read-only call that has generated a value. The call can be sent as `OCALL`."""
 
 _OWN_FILES: Final = str(Path(__file__).parent)
 
@@ -22,7 +22,11 @@ class ObjectError(Exception):
 
 
 class RemoteError(ObjectError):
-    """A method raised an exception whose class the caller has not imported, or which is no `Exception`."""
+    """A method raised an exception that cannot be rebuilt for the caller.
+
+    Either the caller has not imported its class, or it is no `Exception`, or it has a value that cannot be sent. In the
+    last case the error is also an instance of the original class, with a placeholder for that value.
+    """
 
 
 class _Raised(msgspec.Struct, kw_only=True):
@@ -33,21 +37,38 @@ class _Raised(msgspec.Struct, kw_only=True):
     args: list[object]
     attributes: dict[str, object]
     traceback: str
+    typed_args: list[TypedValue | None] | None = None
+    typed_attributes: dict[str, TypedValue | None] = {}
 
 
 def encode_error(error: BaseException, home: str) -> bytes:
     """Return the error reply for an exception of a method whose class is defined in the module `home`."""
     kind, described = type(error), traceback.TracebackException.from_exception(error)
     described.stack[:] = [frame for frame in described.stack if not frame.filename.startswith(_OWN_FILES)]
+    attributes = _attributes(error)
     raised = _Raised(
         type=kind.__qualname__,
         module="" if kind.__module__ == home else kind.__module__,
-        message=_printable(str(described))[:_TEXT_MAX],
+        message=_printable(str(described))[:TEXT_MAX],
         args=[_plain(each) for each in error.args],
-        attributes={name: _plain(value) for name, value in vars(error).items()},
-        traceback=_printable("".join(described.format()))[-_TEXT_MAX:].rstrip(),
+        attributes={name: _plain(value) for name, value in attributes.items()},
+        typed_args=[describe(each, home) for each in error.args],
+        typed_attributes={name: describe(value, home) for name, value in attributes.items()},
+        traceback=_printable("".join(described.format()))[-TEXT_MAX:].rstrip(),
     )
     return f"{RAISED} ".encode() + msgspec.json.encode(raised)
+
+
+def _attributes(error: BaseException) -> dict[str, object]:
+    """Return an exception's attributes, with its slots and those of built-in classes, such as `filename`."""
+    found = {}
+    for cls in type(error).__mro__:
+        for name, member in vars(cls).items():
+            if isinstance(member, MemberDescriptorType) and not name.startswith("__") and hasattr(error, name):
+                value = getattr(error, name)
+                if cls.__module__ != "builtins" or (value is not None and cls is not AttributeError):
+                    found[name] = value
+    return found | vars(error)
 
 
 def _printable(text: str) -> str:
@@ -56,9 +77,9 @@ def _printable(text: str) -> str:
 
 def _plain(value: object) -> object:
     with suppress(Exception):
-        if len(encoded := msgspec.json.encode(value)) <= _TEXT_MAX:
+        if len(encoded := msgspec.json.encode(value)) <= TEXT_MAX:
             return msgspec.Raw(encoded)
-    return _printable(value if isinstance(value, str) else repr(value))[:_TEXT_MAX]
+    return _printable(value if isinstance(value, str) else repr(value))[:TEXT_MAX]
 
 
 def decode_error(reply: str, home: str) -> Exception | None:
@@ -72,18 +93,33 @@ def decode_error(reply: str, home: str) -> Exception | None:
         return None
     raised = msgspec.json.decode(text, type=_Raised)
     error = _rebuild(raised, home) or RemoteError(f"{raised.type}: {raised.message}")
-    error.add_note(f"In the method:\n{raised.traceback}")
+    notes = vars(error).get("__notes__")
+    vars(error)["__notes__"] = [*(notes if isinstance(notes, list) else ()), f"In the method:\n{raised.traceback}"]
     return error
 
 
 def _rebuild(raised: _Raised, home: str) -> Exception | None:
     """Build an exception from a module that is already imported. Its `__init__` may take other values than `args`."""
     with suppress(Exception):
-        module: object = sys.modules[raised.module or home]
-        kind = reduce(lambda owner, name: vars(owner)[name], raised.type.split("."), module)
-        if isinstance(kind, type) and issubclass(kind, Exception):
-            error = kind(*raised.args) if raised.module == "builtins" else kind.__new__(kind)
-            error.args = tuple(raised.args)
-            vars(error).update(raised.attributes)
-            return error
+        kind: Any = find_class(raised.module or home, raised.type)
+        if not issubclass(kind, Exception):
+            return None
+        args, attributes = raised.args, raised.attributes
+        if raised.typed_args is not None:  # 0.3.0 sends no types
+            args = [_value(*pair, home) for pair in zip(raised.typed_args, args, strict=True)]
+            attributes = {name: _value(raised.typed_attributes[name], each, home) for name, each in attributes.items()}
+            if any(isinstance(each, Unsent) for each in (*args, *attributes.values())):
+                names = {"__module__": kind.__module__, "__qualname__": kind.__qualname__}
+                kind = type(kind.__name__, (kind,) if issubclass(kind, RemoteError) else (RemoteError, kind), names)
+        error: Exception = kind(*args) if raised.module == "builtins" else kind.__new__(kind)
+        for name, value in ("args", tuple(args)), *attributes.items():
+            object.__setattr__(error, name, value)  # a frozen dataclass has its own `__setattr__`
+        return error
     return None
+
+
+def _value(typed: TypedValue | None, plain: object, home: str) -> object:
+    with suppress(Exception):
+        if typed is not None:
+            return rebuild(typed, home)
+    return Unsent(str(plain))

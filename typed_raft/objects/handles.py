@@ -1,20 +1,49 @@
 """An object as its callers see it: each call and each read of a field is one request, to a cluster or to memory."""
 
 import inspect
+import re
 import threading
 import time
-from abc import ABC, abstractmethod
-from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
-from typing import Any, Final, Never, Protocol, cast
+from collections.abc import Callable, Generator, Mapping
+from typing import Any, Final, Generic, Never, Protocol, TypeAlias, TypeVar, cast
+
+import msgspec
 
 from kvstore.keyspace.scan_cursor import scan_position
-from kvstore.objects import KEY_PREFIX, MAP_SEPARATOR, RELOADING, Found, MethodCall, MethodResult, Read, Reader
-from typed_raft.objects.errors import ObjectError, decode_error
-from typed_raft.objects.map import Map
+from kvstore.objects import (
+    KEY_PREFIX,
+    KEYS_METHOD,
+    MAP_SEPARATOR,
+    RELOADING,
+    Found,
+    MethodCall,
+    MethodResult,
+    Read,
+    Reader,
+    object_of,
+)
+from typed_raft.objects.copies import forget_copies, note_copy
+from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, decode_error
+from typed_raft.objects.map_view import MapView
 from typed_raft.objects.schema import Schema
+
+MIGRATE: Final = "__migrate__"
+"""The command of every object that runs one batch of a migration."""
 
 _RELOAD_PAUSE_S: Final = 0.1
 """Seconds between attempts of a call while the leader imports its classes again, which the node limits."""
+
+_BATCH_PAUSE_MAX_S: Final = 0.02
+"""Maximum seconds between the batches of a migration, in which the leader is free for other clients."""
+
+_SCAN_COUNT: Final = 1000
+
+R = TypeVar("R")
+Exchange: TypeAlias = Generator[tuple[object, ...] | float, Any, R]
+"""A task without I/O, for threads and asyncio alike. It yields commands, which return their replies, and pauses.
+
+An exception is passed in both directions as a value.
+"""
 
 
 class Client(Protocol):
@@ -24,122 +53,201 @@ class Client(Protocol):
         """Send a command, and return its reply or an awaitable of it."""
 
 
-class Handle(ABC):
+class Connection:
+    """A client that runs exchanges. `label` names the caller in an error about the client."""
+
+    def __init__(self, store: Client, label: str) -> None:
+        if not callable(getattr(store, "execute_command", None)) or hasattr(store, "command_stack"):
+            raise TypeError(f"{label} needs a client from typed_raft.connect(), not {type(store).__name__}.")
+        self.store: Final = store
+        self._is_async: Final = inspect.iscoroutinefunction(store.execute_command)
+
+    def run(self, exchange: Exchange[R], label: str) -> R:
+        """Run an exchange with a blocking client."""
+        if self._is_async:
+            raise TypeError(
+                f"{label} would block: with an asyncio client, write 'await obj.method.aio(...)', and read fields in a "
+                "query."
+            )
+        reply: object = None
+        while True:
+            try:
+                step = exchange.send(reply)
+            except StopIteration as end:
+                reply = end.value
+                break
+            try:
+                if isinstance(step, tuple):
+                    reply = self.store.execute_command(*step, NEVER_DECODE=True)
+                else:
+                    time.sleep(step)
+            except Exception as error:  # noqa: BLE001  # the exchange raises it
+                reply = error
+        return _unless_exception(cast("R", reply))
+
+    async def run_async(self, exchange: Exchange[R], label: str) -> R:
+        """Run an exchange with an asyncio client, or with a blocking one on another thread."""
+        import asyncio  # noqa: PLC0415  # slow to import, and a node's worker does not need it
+
+        if not self._is_async:
+            return await asyncio.to_thread(self.run, exchange, label)
+        reply: object = None
+        while True:
+            try:
+                step = exchange.send(reply)
+            except StopIteration as end:
+                reply = end.value
+                break
+            try:
+                if isinstance(step, tuple):
+                    reply = await self.store.execute_command(*step, NEVER_DECODE=True)
+                else:
+                    await asyncio.sleep(step)
+            except Exception as error:  # noqa: BLE001  # the exchange raises it
+                reply = error
+        return _unless_exception(cast("R", reply))
+
+
+def _unless_exception(result: R) -> R:
+    if isinstance(result, Exception):
+        raise result
+    return result
+
+
+class Operation(Generic[R]):
+    """A built-in operation on an object: call it, or await its `aio`."""
+
+    def __init__(self, connection: Connection, label: str, exchange: Callable[[], Exchange[R]]) -> None:
+        self._connection, self._label, self._exchange = connection, label, exchange
+
+    def __call__(self) -> R:
+        """Run the operation."""
+        return self._connection.run(self._exchange(), self._label)
+
+    async def aio(self) -> R:
+        """Run the operation without blocking the event loop."""
+        return await self._connection.run_async(self._exchange(), self._label)
+
+
+def _request(*words: object) -> Exchange[Any]:
+    return _unless_exception((yield words))
+
+
+def list_names(schema: Schema, stored_as: str, prefix: str) -> Exchange[list[str]]:
+    """Return the sorted names of a class's objects that hold data."""
+    start = f"{KEY_PREFIX}{stored_as}:"
+    pattern = re.sub(r"[][*?\\]", r"\\\g<0>", start + prefix).encode() + b"*"
+    slots = {"", *schema.fields, *(step.path for step in schema.steps)}  # 0.3.0 may have stored only Maps
+    names, cursor = set(), 0
+    while True:
+        cursor, keys = yield from _request("SCAN", cursor, "MATCH", pattern, "COUNT", _SCAN_COUNT)
+        for key in (each.decode("utf-8", "replace") for each in keys):
+            if (owner := object_of(key)) is not None and key[len(owner) + 1 :] in slots:
+                names.add(owner.removeprefix(start))
+        if not (cursor := int(cursor)):
+            return sorted(name for name in names if name.startswith(prefix))
+
+
+class Handle:
     """The access to an object from outside its methods."""
 
-    def __init__(self, cls: type, schema: Schema) -> None:
+    def __init__(self, cls: type, schema: Schema, connection: Connection, stored_as: str, name: str) -> None:
+        if not isinstance(cast("object", name), str) or not name or MAP_SEPARATOR in name:
+            raise ValueError(f"The name of an object must be a non-empty string without {MAP_SEPARATOR!r}: {name!r}.")
+        self.name: Final = name
+        self.connection: Final = connection
         self._class: Final = cls
         self._schema: Final = schema
+        self._key: Final = f"{KEY_PREFIX}{stored_as}:{name}".encode()
 
     def call(self, name: str, arguments: tuple[object, ...], keywords: Mapping[str, object]) -> object:
         """Call a method, and return its result or raise its exception."""
-        method = self._schema.methods[name]
-        return method.result.decode(self._send(name, method.encode_arguments(arguments, keywords)))
+        return self.connection.run(self._start(name, arguments, keywords), f"{self._schema.label}.{name}")
 
     async def call_async(self, name: str, arguments: tuple[object, ...], keywords: Mapping[str, object]) -> object:
         """Call a method without blocking the event loop."""
-        return self.call(name, arguments, keywords)
+        return await self.connection.run_async(self._start(name, arguments, keywords), f"{self._schema.label}.{name}")
 
-    @abstractmethod
-    def _send(self, name: str, arguments: bytes) -> bytes:
-        """Execute a call, and return the JSON of its result."""
+    def _start(self, name: str, arguments: tuple[object, ...], keywords: Mapping[str, object]) -> Exchange[object]:
+        if (method := self._schema.methods.get(name)) is None:
+            raise TypeError(
+                f"{self._schema.label}.{name} has a decorator above @command or @query. Put @command or @query first; "
+                "a decorator below it runs on the leader, and needs functools.wraps."
+            )
+        if not method.is_query:
+            forget_copies((*arguments, *keywords.values()))
+        return self._call(name, method.encode_arguments(arguments, keywords))
+
+    def _call(self, name: str, arguments: bytes) -> Exchange[Any]:
+        """Return a method's result or its exception. Raised here, a StopIteration would become a RuntimeError."""
+        method = self._schema.methods[name]
+        command = "OCALL_RO" if method.is_query else "OCALL"
+        while isinstance(reply := (yield command, self._key, name.encode(), arguments), Exception):
+            if str(reply).startswith(RELOADING):
+                yield _RELOAD_PAUSE_S
+            elif str(reply).startswith(NEEDS_WRITE) and command != "OCALL":
+                command = "OCALL"
+            else:
+                return decode_error(str(reply), self._class.__module__) or reply
+        return method.result.decode(reply)
+
+    def _call_built_in(self, name: str, *arguments: object) -> Exchange[Any]:
+        return _unless_exception((yield from self._call(name, msgspec.json.encode(arguments))))
+
+    def delete(self) -> Exchange[None]:
+        """Delete all keys with one command. The ACL right to call methods does not cover that."""
+        suffixes = yield from self._call_built_in(KEYS_METHOD)
+        yield from _request("UNLINK", *(self._key + each.encode() for each in suffixes))
+
+    def migrate(self) -> Exchange[int]:
+        """Run the batches of a migration, and return the number of values that they rewrote."""
+        total = 0
+        while True:
+            began = time.monotonic()
+            count, is_done = yield from self._call_built_in(MIGRATE, len(self._schema.steps))
+            total += int(count)
+            if is_done:
+                return total
+            if not isinstance(self.connection.store, Memory):
+                yield min(time.monotonic() - began, _BATCH_PAUSE_MAX_S)
 
     def get(self, name: str) -> object:
         """Return a copy of a plain field's value, or a read-only view of a Map."""
-        return self.call(name, (), {}) if self._schema.fields[name].keys is None else _MapView(self, name)
+        field = self._schema.fields[name]
+        if field.keys is None:
+            return note_copy(field, self.call(name, (), {}))
+        return MapView(field, lambda query, *given: self.call(f"{name}.{query}", given, {}), lambda: self.set(name))
 
     def set(self, name: str, _value: object = None) -> Never:
         """Refuse a change."""
-        raise ObjectError(f"{self._class.__name__}.{name} can only be changed inside a method with @command.")
+        raise ObjectError(f"{self._schema.label}.{name} can only be changed inside a method with @command.")
 
 
-class RemoteHandle(Handle):
-    """An object in a cluster."""
-
-    def __init__(self, cls: type, schema: Schema, store: Client, name: str) -> None:
-        super().__init__(cls, schema)
-        if not callable(getattr(store, "execute_command", None)) or hasattr(store, "command_stack"):
-            raise TypeError(
-                f"{cls.__name__}.open needs a client from typed_raft.connect(), not {type(store).__name__}."
-            )
-        if not isinstance(cast("object", name), str) or not name or MAP_SEPARATOR in name:
-            raise ValueError(f"The name of an object must be a non-empty string without {MAP_SEPARATOR!r}: {name!r}.")
-        self._store: Final = store
-        self._key: Final = f"{KEY_PREFIX}{cls.__name__}:{name}".encode()
-        self._is_async: Final = inspect.iscoroutinefunction(store.execute_command)
-
-    def _execute(self, name: str, arguments: bytes) -> Any:  # noqa: ANN401  # a reply or an awaitable
-        command = "OCALL_RO" if self._schema.methods[name].is_query else "OCALL"
-        return self._store.execute_command(command, self._key, name.encode(), arguments, NEVER_DECODE=True)
-
-    def _send(self, name: str, arguments: bytes) -> bytes:
-        if self._is_async:
-            raise TypeError(
-                f"{self._class.__name__}.{name} would block: with an asyncio client, write 'await obj.method.aio(...)',"
-                " and read fields in a query."
-            )
-        try:
-            return cast("bytes", self._execute_when_loaded(name, arguments))
-        except Exception as error:
-            if (translated := decode_error(str(error), self._class.__module__)) is None:
-                raise
-        raise translated
-
-    def _execute_when_loaded(self, name: str, arguments: bytes) -> Any:  # noqa: ANN401  # a reply
-        while True:
-            try:
-                return self._execute(name, arguments)
-            except Exception as error:
-                if not str(error).startswith(RELOADING):
-                    raise
-            time.sleep(_RELOAD_PAUSE_S)
-
-    async def _execute_when_loaded_async(self, name: str, arguments: bytes) -> Any:  # noqa: ANN401  # a reply
-        import asyncio  # noqa: PLC0415  # slow to import, and a node's worker does not need it
-
-        while True:
-            try:
-                return await self._execute(name, arguments)
-            except Exception as error:
-                if not str(error).startswith(RELOADING):
-                    raise
-            await asyncio.sleep(_RELOAD_PAUSE_S)
-
-    async def call_async(self, name: str, arguments: tuple[object, ...], keywords: Mapping[str, object]) -> object:
-        """Call a method through an asyncio client, or through a blocking one on another thread."""
-        if not self._is_async:
-            import asyncio  # noqa: PLC0415  # slow to import, and a node's worker does not need it
-
-            return await asyncio.to_thread(self.call, name, arguments, keywords)
-        method = self._schema.methods[name]
-        encoded = method.encode_arguments(arguments, keywords)
-        try:
-            reply = await self._execute_when_loaded_async(name, encoded)
-        except Exception as error:
-            if (translated := decode_error(str(error), self._class.__module__)) is None:
-                raise
-        else:
-            return method.result.decode(reply)
-        raise translated
+Executor: TypeAlias = Callable[[MethodCall, Reader, Mapping[str, Found]], MethodResult]
 
 
-class LocalHandle(Handle):
-    """An object in memory. Its values pass through JSON as in a cluster."""
+class Memory:
+    """A client of one object in memory, whose values pass through JSON as in a cluster. It may share another's data."""
 
-    def __init__(
-        self, cls: type, schema: Schema, execute: Callable[[MethodCall, Reader, Mapping[str, Found]], MethodResult]
-    ) -> None:
-        super().__init__(cls, schema)
+    def __init__(self, execute: Executor, name: str, shared: "Memory | None") -> None:
         self._execute: Final = execute
-        self._hashes: Final[dict[str, dict[str, str]]] = {}
-        self._lock: Final = threading.RLock()
+        self._name: Final = name.encode().decode("latin-1")
+        self.hashes: Final[dict[str, dict[str, str]]] = {} if shared is None else shared.hashes
+        self._lock: Final[threading.RLock] = threading.RLock() if shared is None else shared._lock
 
-    def _send(self, name: str, arguments: bytes) -> bytes:
-        call = MethodCall("", name.encode().decode("latin-1"), arguments.decode("latin-1"), is_read_only=False)
+    def execute_command(self, *words: Any, **_: object) -> bytes:  # noqa: ANN401  # as in redis-py
+        """Run `OCALL`, `OCALL_RO` or `UNLINK`."""
         with self._lock:
-            result = self._execute(call, self._read, {})
+            if words[0] == "UNLINK":
+                for key in words[1:]:
+                    self.hashes.pop(key.decode("latin-1").partition(MAP_SEPARATOR)[2], None)
+                return b""
+            method, arguments = (each.decode("latin-1") for each in words[2:])
+            result = self._execute(
+                MethodCall("", method, arguments, words[0] == "OCALL_RO", self._name), self._read, {}
+            )
             for write in result.writes:
-                entries = self._hashes.setdefault(write.field, {})
+                entries = self.hashes.setdefault(write.field, {})
                 if write.is_cleared:
                     entries.clear()
                 for entry, value in write.entries.items():
@@ -147,51 +255,13 @@ class LocalHandle(Handle):
                         del entries[entry]
                     else:
                         entries[entry] = value
-        reply = result.reply.encode("latin-1")
         if result.is_error:
-            raise decode_error(reply.decode(), self._class.__module__) or ObjectError(reply.decode())
-        return reply
+            raise ObjectError(result.reply.encode("latin-1").decode())
+        return result.reply.encode("latin-1")
 
     def _read(self, read: Read) -> Found:
-        entries = self._hashes.get(read.field, {})
-        names = read.names if read.cursor is None else sorted(entries, key=scan_position)  # no test relies on an order
+        entries = self.hashes.get(read.field, {})
+        names = read.names
+        if (cursor := read.cursor) is not None:  # the order of a cluster, so that no test relies on another
+            names = tuple(sorted((each for each in entries if scan_position(each) >= cursor), key=scan_position))
         return Found(len(entries), {name: entries.get(name) for name in names})
-
-
-class _MapView(Map[object, object]):
-    """A Map outside the object's methods. Each operation is one query, and returns copies."""
-
-    def __init__(self, handle: Handle, field: str) -> None:
-        self._handle: Final = handle
-        self._field: Final = field
-
-    def _query(self, name: str, *arguments: object) -> Any:  # noqa: ANN401  # see `schema._map_queries`
-        return self._handle.call(f"{self._field}.{name}", arguments, {})
-
-    def __getitem__(self, key: object) -> object:
-        for value in self._query("get", key):
-            return value
-        raise KeyError(key)
-
-    def __len__(self) -> int:
-        return int(self._query("len"))
-
-    def __iter__(self) -> Iterator[object]:
-        return iter(self._query("keys"))
-
-    def items(self) -> ItemsView[object, object]:
-        """Return all entries as of one moment."""
-        return dict(self._query("items")).items()
-
-    def values(self) -> ValuesView[object]:
-        """Return all values as of one moment."""
-        return dict(self._query("items")).values()
-
-    def __setitem__(self, key: object, value: object) -> None:
-        self._handle.set(self._field)
-
-    def __delitem__(self, key: object) -> None:
-        self._handle.set(self._field)
-
-    def __repr__(self) -> str:
-        return f"<Map {self._field}>"

@@ -9,7 +9,7 @@ from pathlib import Path
 from types import ModuleType
 
 from typed_raft.objects.errors import ObjectError
-from typed_raft.objects.replicated import Replicated, schema_of
+from typed_raft.objects.replicated import Replicated, schema_of, stored_name
 from typed_raft.objects.sources import Sources
 
 
@@ -59,8 +59,8 @@ def load_classes(option: str, sources: Sources) -> dict[str, type[Replicated]]:
             raise ObjectError(f"{place} has no subclass of typed_raft.Replicated{wanted and f' named {wanted}'}")
         for cls in classes:
             schema_of(cls)
-            if (other := found.setdefault(cls.__name__, cls)) is not cls:
-                raise ObjectError(f"{other.__module__} and {cls.__module__} both define {cls.__name__}; rename one")
+            if (other := found.setdefault(name := stored_name(cls), cls)) is not cls:
+                raise ObjectError(f"{other.__module__} and {cls.__module__} both define {name}; rename one")
     if not found:
         raise ObjectError("it names no module")
     return found

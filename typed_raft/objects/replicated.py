@@ -2,22 +2,29 @@
 
 import inspect
 import typing
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial, update_wrapper
 from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, cast, overload
 
 import msgspec
 
-from kvstore.objects import NO_METHOD, Found, MethodCall, MethodResult, Reader
-from typed_raft.objects.errors import encode_error
-from typed_raft.objects.handles import Client, Handle, LocalHandle, RemoteHandle
+from kvstore.objects import KEYS_METHOD, NO_METHOD, Found, MethodCall, MethodResult, Reader
+from typed_raft.objects.copies import checked
+from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, encode_error
+from typed_raft.objects.handles import MIGRATE, Client, Connection, Handle, Memory, Operation, list_names
+from typed_raft.objects.migrating import migrate_batch
+from typed_raft.objects.migrations import Migration, changes_of
 from typed_raft.objects.schema import Field, Schema, Signature, check_function, field_of
+from typed_raft.objects.signatures import annotations_of
 from typed_raft.objects.state import State
+from util.installation import load_module
 
 P = ParamSpec("P")
 R = TypeVar("R")
 R_co = TypeVar("R_co", covariant=True)
+
+_CHECKED_OPERATORS: Final = frozenset({"__call__", "__setitem__", "__delitem__", "__iadd__", "__isub__"})
 
 
 class BoundMethod(Generic[P, R_co]):
@@ -74,6 +81,10 @@ def command(function: Callable[Concatenate[Any, P], R]) -> Method[P, R]:
     return Method(function, is_query=False)
 
 
+# Programs that import the module `typed_raft.command` find this function under its name, and call its `main`.
+vars(command)["main"] = lambda arguments=None: load_module("typed_raft.command").main(arguments)
+
+
 def query(function: Callable[Concatenate[Any, P], R]) -> Method[P, R]:
     """Mark a method that only reads the state. Its result is linearizable, and it writes no log entry."""
     return Method(function, is_query=True)
@@ -90,19 +101,78 @@ class _FieldAccess:
         return self if owner is None else owner._replicated_access.get(self._name)
 
 
+class ObjectLister:
+    """`Class.list_objects`: call it, or await its `aio`."""
+
+    def __init__(self, cls: "type[Replicated] | None" = None) -> None:
+        self._class: Final = cls
+
+    def __get__(self, _owner: object, cls: "type[Replicated]") -> "ObjectLister":
+        return ObjectLister(cls)
+
+    def _operation(self, store: Client, prefix: str) -> Operation[list[str]]:
+        cls = self._class
+        assert cls is not None
+        label = f"{cls.__name__}.list_objects"
+        return Operation(Connection(store, label), label, partial(list_names, schema_of(cls), stored_name(cls), prefix))
+
+    def __call__(self, store: Client, prefix: str = "") -> list[str]:
+        """Return the sorted names of the objects that hold data, or of those whose names start with `prefix`."""
+        return self._operation(store, prefix)()
+
+    async def aio(self, store: Client, prefix: str = "") -> list[str]:
+        """Return the names without blocking the event loop."""
+        return await self._operation(store, prefix).aio()
+
+
+class _Deletion(Operation[None]):
+    """`delete_object` inside a command."""
+
+    def __init__(self, state: State) -> None:
+        self._state: Final = state
+
+    def __call__(self) -> None:
+        self._state.delete()
+
+    async def aio(self) -> None:
+        self()
+
+
 class Replicated:
-    """The base of a class whose annotated fields are stored in the cluster, and whose methods run on the leader."""
+    """The base of a class whose annotated fields are stored in the cluster, and whose methods run on the leader.
+
+    The class statement takes two keywords. `migrations` lists the changes to its fields, oldest first, and is
+    inherited. `stored_as` is the name under which its objects are stored, for a class that was renamed.
+    """
 
     _replicated_access: State | Handle
     _replicated_schema: ClassVar[Schema | None] = None
+    _replicated_migrations: ClassVar[Sequence[Migration]] = ()
+    _replicated_stored_as: ClassVar[str] = ""
+
+    list_objects = ObjectLister()
+    """`Bank.list_objects(store, prefix="")` returns the sorted names of the class's objects that hold data."""
 
     def __init__(self) -> None:
         name = type(self).__name__
         raise TypeError(f"Use {name}.open(store, name) for an object in a cluster, or {name}.local() in a unit test.")
 
-    def __init_subclass__(cls, **keywords: object) -> None:
+    def __init_subclass__(
+        cls, *, migrations: Sequence[Migration] | None = None, stored_as: str | None = None, **keywords: object
+    ) -> None:
         super().__init_subclass__(**keywords)
         _check_attributes(cls)
+        if migrations is not None:
+            given: object = migrations
+            if not (isinstance(given, Sequence) and all(isinstance(each, Migration) for each in given)):
+                raise TypeError(
+                    f"The migrations of {cls.__name__} must be a list of Rename, Remove, Convert and ToMap."
+                )
+            cls._replicated_migrations = tuple(migrations)
+        if stored_as is not None and not str.isidentifier(stored_as):
+            raise TypeError(f"stored_as must be the former name of the class {cls.__name__}, not {stored_as!r}.")
+        cls._replicated_stored_as = stored_as or cls.__name__
+        _check_plain_methods(cls)
         cls._replicated_schema = None
         with suppress(NameError):  # an annotation names a class that is defined later
             cls._replicated_schema = _build_schema(cls)
@@ -110,12 +180,48 @@ class Replicated:
     @classmethod
     def open(cls, store: Client, name: str) -> Self:
         """Return the object `name` in the cluster of the client `store`. It needs no creation, and sends nothing."""
-        return _instance(cls, RemoteHandle(cls, schema_of(cls), store, name))
+        connection = Connection(store, f"{cls.__name__}.open")
+        return _instance(cls, Handle(cls, schema_of(cls), connection, stored_name(cls), name))
 
     @classmethod
-    def local(cls) -> Self:
-        """Return a new object in this process's memory, with the same rules but no time limit, for unit tests."""
-        return _instance(cls, LocalHandle(cls, schema_of(cls), partial(execute, cls, "this process")))
+    def local(cls, name: str | None = None, *, data_of: "Replicated | None" = None) -> Self:
+        """Return an object in this process's memory, with the same rules but no time limit, for unit tests.
+
+        It is empty, or shares its data with `data_of`, a local object of another version of the class.
+        """
+        shared: Memory | None = None
+        inherited_name = "local"
+        if data_of is not None:
+            access = getattr(data_of, "_replicated_access", None)
+            if not (isinstance(access, Handle) and isinstance(access.connection.store, Memory)):
+                raise TypeError(f"data_of must be an object from local(), not {data_of!r}.")
+            shared, inherited_name = access.connection.store, access.name
+        name = inherited_name if name is None else name
+        return cls.open(Memory(partial(execute, cls, "this process"), name, shared), name)
+
+    @property
+    def object_name(self) -> str:
+        """The name with which the object was opened, also inside its methods."""
+        return self._replicated_access.name
+
+    @property
+    def delete_object(self) -> Operation[None]:
+        """`bank.delete_object()` deletes all of the object's data atomically. A command may end with it."""
+        access = self._replicated_access
+        if isinstance(access, State):
+            return _Deletion(access)
+        return Operation(access.connection, f"{type(self).__name__}.delete_object", access.delete)
+
+    @property
+    def migrate_object(self) -> Operation[int]:
+        """`bank.migrate_object()` converts and saves all outdated values, and returns their number.
+
+        It works in short batches, and continues where an interrupted run stopped.
+        """
+        access = self._replicated_access
+        if isinstance(access, State):
+            raise ObjectError("migrate_object() takes many calls, so it cannot run inside a method.")
+        return Operation(access.connection, f"{type(self).__name__}.migrate_object", access.migrate)
 
     if not TYPE_CHECKING:  # a type checker that sees `__setattr__` accepts every misspelled name
 
@@ -141,7 +247,7 @@ def _instance(cls: type[_Object], access: State | Handle) -> _Object:
 
 
 def _check_attributes(cls: type[Replicated]) -> None:
-    annotated = inspect.get_annotations(cls)
+    annotated = annotations_of(cls)
     for name in ("open", "local"):
         if name in annotated or isinstance(vars(cls).get(name), Method):
             raise TypeError(f"{cls.__name__}.{name} would hide Replicated.{name}(): choose another name.")
@@ -149,10 +255,53 @@ def _check_attributes(cls: type[Replicated]) -> None:
         raise TypeError(f"{cls.__name__} must not define __init__: give its fields defaults, or write a command.")
     for name, value in vars(cls).items():
         is_code = callable(value) or hasattr(value, "__get__") or name.startswith(("__", "_abc_"))
-        is_inherited = any(name in inspect.get_annotations(base) for base in cls.__mro__)
+        is_inherited = any(name in annotations_of(base) for base in cls.__mro__)
         if not (is_code or is_inherited or name.isupper()):
             hint = f"{name}: {type(value).__name__} = ..."
             raise TypeError(f"{cls.__name__}.{name} needs an annotation: '{hint}', or ClassVar for a constant.")
+
+
+def _check_plain_methods(cls: type[Replicated]) -> None:
+    """Wrap the methods and properties without `@command` or `@query`, also those of mixins, as `copies` describes."""
+
+    def wrap(function: Callable[..., Any] | None, name: str) -> Any:  # noqa: ANN401  # a function or None
+        return function and checked(function, f"{cls.__name__}.{name}", _is_outside)
+
+    def inherited(function: Callable[..., Any], name: str) -> Callable[..., Any]:
+        return update_wrapper(lambda self, /, *a, **k: getattr(super(cls, self), name)(*a, **k), function)
+
+    for name in dir(cls):
+        base = next((each for each in cls.__mro__ if name in vars(each)), object)
+        member = vars(base).get(name)
+        if base is cls and type(member) is property:
+            setattr(cls, name, property(wrap(member.fget, name), wrap(member.fset, name), member.fdel, member.__doc__))
+        elif inspect.isfunction(member) and (not name.startswith("__") or name in _CHECKED_OPERATORS):
+            if base is cls:
+                setattr(cls, name, wrap(member, name))
+            elif not issubclass(base, Replicated) and not inspect.iscoroutinefunction(member):
+                setattr(cls, name, wrap(inherited(member, name), name))
+
+
+def _is_outside(owner: object) -> bool:
+    return isinstance(getattr(owner, "_replicated_access", None), Handle)
+
+
+def stored_name(cls: type[Replicated]) -> str:
+    """Return the name of a class in the keys of its objects."""
+    return cls._replicated_stored_as
+
+
+_BUILT_IN: Final = {
+    KEYS_METHOD: Signature(
+        lambda self: self._replicated_access.key_suffixes(), KEYS_METHOD, {"return": list[str]}, is_query=True
+    ),
+    MIGRATE: Signature(
+        lambda self, migrations=0: migrate_batch(self._replicated_access, migrations),
+        MIGRATE,
+        {"migrations": int, "return": tuple[int, bool]},
+        is_query=False,
+    ),
+}
 
 
 def _build_schema(cls: type[Replicated]) -> Schema:
@@ -161,16 +310,22 @@ def _build_schema(cls: type[Replicated]) -> Schema:
     defaults: dict[str, object] = {}
     for name, annotation in typing.get_type_hints(cls, include_extras=True).items():
         default = getattr(cls, name, msgspec.NODEFAULT)
+        if name.startswith("_replicated_"):
+            continue
+        if name in vars(Replicated) and not any(name in vars(base) for base in cls.__mro__ if base is not Replicated):
+            default = msgspec.NODEFAULT  # a field may hide `object_name` and the like
         defaults[name] = default.default if isinstance(default, _FieldAccess) else default
-        if not name.startswith("_replicated_") and (field := field_of(cls.__name__, name, annotation, defaults[name])):
+        changes = changes_of(name, cls._replicated_migrations)
+        if field := field_of(cls.__name__, name, annotation, defaults[name], changes):
             fields[name] = field
-    methods = {name: each for field in fields.values() for name, each in field.queries.items()}
+    methods = _BUILT_IN | {name: each for field in fields.values() for name, each in field.queries.items()}
     for name, method in inspect.getmembers_static(cls, lambda each: isinstance(each, Method)):
         hints = typing.get_type_hints(method.function, include_extras=True)
         methods[name] = Signature(method.function, f"{cls.__name__}.{name}", hints, is_query=method.is_query)
+    schema = Schema(cls.__name__, fields, methods, cls._replicated_migrations)
     for name in fields:
         setattr(cls, name, _FieldAccess(name, defaults[name]))
-    return Schema(fields, methods)
+    return schema
 
 
 def schema_of(cls: type[Replicated]) -> Schema:
@@ -199,10 +354,15 @@ def execute(
         return refusal(f"the class {cls.__name__} of {place} has no command, query or field {name!r}: {remedy}")
     if call.is_read_only and not method.is_query:
         return refusal(f"{cls.__name__}.{name} is a command on {place}: use OCALL, or upgrade the caller's code")
-    state = State(cls.__name__, schema.fields, read, ahead, is_query=method.is_query)
+    object_name = call.name if call.name.isascii() else call.name.encode("latin-1").decode("utf-8", "replace")
+    state = State(schema, object_name, read, ahead, is_query=method.is_query)
     try:
         returned = method.function(_instance(cls, state), **method.decode_arguments(call.arguments.encode("latin-1")))
-        return MethodResult(reply=method.result.encode_checked(returned).decode("latin-1"), writes=state.writes())
+        reply, writes = method.result.encode_checked(returned).decode("latin-1"), state.writes()
+        if call.is_read_only and writes:
+            text = "a new default or a migration generated a value that must be saved: send this query as OCALL"
+            return MethodResult(reply=f"{NEEDS_WRITE} {text}", is_error=True)
+        return MethodResult(reply=reply, writes=writes)
     except BaseException as error:
         if isinstance(error, KeyboardInterrupt):
             raise

@@ -1,31 +1,59 @@
 """The fields and methods of a replicated class, from its annotations. A mistake raises TypeError with the remedy."""
 
+import dataclasses
 import inspect
 import typing
+import zlib
 from collections.abc import Callable, Mapping, Sequence
 from types import GenericAlias
-from typing import ClassVar, Final, NamedTuple, TypeVar
+from typing import ClassVar, Final, Literal, NamedTuple, TypeAlias, TypeVar
 
 import msgspec
 
-from typed_raft.objects.codec import Codec, KeyCodec, UnknownFields
+from typed_raft.objects.codec import Codec, KeyCodec
+from typed_raft.objects.json_types import EACH, KEY
 from typed_raft.objects.map import Map
+from typed_raft.objects.migrations import Change, Migration, Target, check_migrations, steps_of
+from typed_raft.objects.records import is_constant
+from typed_raft.objects.shapes import Shape, shape_of
+from typed_raft.objects.signatures import signature_of
 
 _T = TypeVar("_T")
 _arguments: Final = msgspec.json.Decoder(list[msgspec.Raw] | dict[str, msgspec.Raw])
 
 
+Form: TypeAlias = Literal["plain", "map"]
+"""How a field is stored: as an entry of the object's own hash, or as a hash of its own."""
+
+
 class Field(NamedTuple):
     """A declared field: a Map with the codec of its `keys`, or a plain field with the JSON of its `default`."""
 
+    name: str
+    label: str
     values: Codec
     queries: Mapping[str, "Signature"]
     """The queries that read the field from outside, by method name."""
+    shape: Shape
+    changes: Sequence[Change]
+    """The migrations of its values."""
     keys: KeyCodec | None = None
     default: bytes = b""
+    factory: Callable[[], object] | None = None
+    """The source of a default that may differ from object to object."""
+
+    @property
+    def form(self) -> Form:
+        """How the field is stored."""
+        return "plain" if self.keys is None else "map"
+
+    @property
+    def version(self) -> int:
+        """The number of the last migration of its values."""
+        return self.changes[-1].number if self.changes else 0
 
 
-def field_of(owner: str, name: str, annotation: object, default: object) -> Field | None:
+def field_of(owner: str, name: str, annotation: object, default: object, changes: Sequence[Change]) -> Field | None:
     """Describe an annotated attribute, whose `default` may be `msgspec.NODEFAULT`. Return None for a constant."""
     label, origin = f"{owner}.{name}", typing.get_origin(annotation) or annotation
     if origin is ClassVar or origin is Final:
@@ -37,12 +65,19 @@ def field_of(owner: str, name: str, annotation: object, default: object) -> Fiel
             raise TypeError(f"{label} is a Map, which starts empty: remove its default.")
         key, value = typing.get_args(annotation)
         keys, values = KeyCodec(key, f"A key of {label}"), Codec(value, f"A value of {label}")
-        return Field(values, _map_queries(label, name, key, value), keys)
-    codec = Codec(annotation, label)
-    if default is msgspec.NODEFAULT:
+        shape = {"": ["dict"], **shape_of(keys.type, f".{KEY}"), **shape_of(values.type, f".{EACH}")}
+        return Field(name, label, values, _map_queries(label, name, key, value), shape, changes, keys)
+    codec, factory = Codec(annotation, label), None
+    if isinstance(default, dataclasses.Field | type(msgspec.field())):
+        factory = default.default_factory if callable(default.default_factory) else None
+        default = default.default
+    if factory is not None and is_constant(factory):
+        default, factory = factory(), None
+    if factory is None and (default is msgspec.NODEFAULT or default is dataclasses.MISSING):
         raise TypeError(f"{label} needs a default, which is its value until a command assigns one.")
     read = Signature(lambda self: getattr(self, name), label, {"return": annotation}, is_query=True)
-    return Field(codec, {name: read}, default=Codec(annotation, f"The default of {label}").encode_checked(default))
+    encoded = b"" if factory else Codec(annotation, f"The default of {label}").encode_checked(default, converts=True)
+    return Field(name, label, codec, {name: read}, shape_of(codec.type), changes, default=encoded, factory=factory)
 
 
 def _map_queries(label: str, name: str, key_type: object, value_type: object) -> dict[str, "Signature"]:
@@ -71,7 +106,7 @@ def check_function(function: Callable[..., object]) -> None:
         raise TypeError(f"{label} must be 'def', not 'async def'. To await it, call {function.__name__}.aio(...).")
     if inspect.isgeneratorfunction(function):
         raise TypeError(f"{label} must not yield: return a list.")
-    parameters = list(inspect.signature(function).parameters.values())
+    parameters = list(signature_of(function).parameters.values())
     if not parameters:
         raise TypeError(f"{label} needs the parameter 'self'.")
     for each in parameters[1:]:
@@ -79,7 +114,7 @@ def check_function(function: Callable[..., object]) -> None:
             raise TypeError(f"{label} must not have *args, **kwargs or positional-only parameters, like {each.name!r}.")
         if each.annotation is each.empty:
             raise TypeError(f"{label} needs an annotation for its parameter {each.name!r}.")
-    if "return" not in function.__annotations__:
+    if signature_of(function).return_annotation is inspect.Signature.empty:
         raise TypeError(f"{label} needs a return annotation, such as '-> None'.")
 
 
@@ -92,7 +127,7 @@ class Signature:
         self.function: Final = function
         self.is_query: Final = is_query
         self._label: Final = label
-        parameters = list(inspect.signature(function).parameters.values())[1:]
+        parameters = list(signature_of(function).parameters.values())[1:]
         self._codecs: Final = {
             p.name: Codec(hints[p.name], f"Argument {p.name!r} of {self._label}") for p in parameters
         }
@@ -105,7 +140,9 @@ class Signature:
         if twice := named.keys() & keywords.keys():
             raise TypeError(f"{self._label} got multiple values for argument {min(twice)!r}")
         named.update(keywords)
-        encoded = {name: msgspec.Raw(self._codec(name).encode_checked(value)) for name, value in named.items()}
+        encoded = {
+            name: msgspec.Raw(self._codec(name).encode_checked(value, converts=True)) for name, value in named.items()
+        }
         return msgspec.json.encode(encoded)
 
     def decode_arguments(self, encoded: bytes) -> dict[str, object]:
@@ -114,17 +151,8 @@ class Signature:
             given = _arguments.decode(encoded)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             raise TypeError(f"The arguments of {self._label} must be a JSON array or object: {error}") from None
-        found = {}
-        for name, raw in (given if isinstance(given, dict) else self._by_name(given)).items():
-            codec = self._codec(name)
-            value = found[name] = codec.decode(raw)
-            if codec.records and (known := codec.encode(value)) != bytes(raw):
-                unknown = UnknownFields()
-                unknown.collect(value, msgspec.json.decode(known), msgspec.json.decode(raw))
-                if unknown:
-                    names = unknown.describe(only_lost=False)
-                    raise TypeError(f"{codec.label} has fields that the node's code lacks: {names}")
-        return found
+        named = given if isinstance(given, dict) else self._by_name(given)
+        return {name: self._codec(name).decode_whole(raw) for name, raw in named.items()}
 
     def _by_name(self, positional: Sequence[_T]) -> dict[str, _T]:
         if len(positional) > len(self._positional):
@@ -137,8 +165,22 @@ class Signature:
         return self._codecs[name]
 
 
-class Schema(NamedTuple):
+class Schema:
     """The fields and the methods of a class, by name. The methods include the queries of the fields."""
 
-    fields: Mapping[str, Field]
-    methods: Mapping[str, Signature]
+    def __init__(
+        self, label: str, fields: Mapping[str, Field], methods: Mapping[str, Signature], migrations: Sequence[Migration]
+    ) -> None:
+        targets = {name: Target(each.shape, each.form == "map", each.values.records) for name, each in fields.items()}
+        check_migrations(label, migrations, targets)
+        self.label: Final = label
+        self.fields: Final = fields
+        self.methods: Final = methods
+        self.steps: Final = steps_of(migrations)
+        described = msgspec.json.encode(
+            [self.steps, {name: each[:2] for name, each in targets.items()}], order="sorted"
+        )
+        self.digest: Final = f"{zlib.crc32(described):08x}"
+        """The identity of this version of the class, as far as its data is concerned."""
+        self.plans: Final[dict[str | None, object]] = {}
+        """The cache of `schema_record.plan_for`."""

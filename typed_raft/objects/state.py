@@ -1,182 +1,257 @@
 """The state of an object during one call: values are read on first use, and the changed ones become the writes."""
 
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from itertools import chain
 from typing import Final
 
 import msgspec
 
-from kvstore.objects import PLAIN_FIELDS, Found, Read, Reader, Write
-from typed_raft.objects.codec import Codec, KeyCodec, UnknownFields
+from kvstore.objects import MAP_SEPARATOR, PLAIN_FIELDS, Found, Reader, Write
 from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.hashes import Hash, HashWithBacklog
 from typed_raft.objects.map import Map
-from typed_raft.objects.schema import Field
+from typed_raft.objects.schema import Form, Schema
+from typed_raft.objects.schema_record import RECORD, Placement, Plan, plan_for, stamped
+from typed_raft.objects.stored_values import Loaded, load
+from typed_raft.objects.unknown import UnknownFields, added_keys, contains
 
 _ABSENT: Final = object()
+_UNREAD: Final = object()
 
 
-class _Entry:
-    """A plain field or a Map's entry. `unchanged` is the JSON that needs no write: that of the value as it was read."""
+class Entry:
+    """A plain field or a Map's entry. It is decoded only if the method reads it, so any value can be replaced."""
 
-    __slots__ = ("codec", "is_stored", "unchanged", "value")
+    __slots__ = ("is_assigned", "loaded", "must_save", "name", "place", "placement", "text", "value")
 
-    def __init__(self, codec: Codec, value: object, unchanged: bytes | None, *, is_stored: bool) -> None:
-        self.codec, self.value, self.unchanged, self.is_stored = codec, value, unchanged, is_stored
-
-
-class _Hash:
-    """One hash of the object: the stored entries that were read, and the values that the method has seen or set."""
-
-    def __init__(self, state: "State", field: str) -> None:
-        self._state: Final = state
-        self.field: Final = field
-        self.stored: Final[dict[str, str | None]] = {}
-        self.entries: Final[dict[str, _Entry]] = {}
-        self.stored_count: int | None = None
-        self.is_cleared = False
-
-    def read(self, names: tuple[str, ...] = (), cursor: int | None = None) -> Found:
-        self._state.check_running()
-        found = Found(0, dict.fromkeys(names)) if self.is_cleared else self._state.read(Read(self.field, names, cursor))
-        if found.count is None:
-            raise ObjectError(
-                f"The key of {self._state.label} {self.field or 'itself'} holds no hash: delete that key."
-            )
-        self.stored_count = found.count
-        self.stored.update(each for each in found.entries.items() if cursor is None or each[1] is not None)
-        return found
-
-    def entry(self, name: str, codec: Codec, default: bytes | None = None) -> _Entry:
-        entry = self.entries.get(name)
-        if entry is None:
-            if name not in self.stored:
-                self.read((name,))
-            text = self.stored[name]
-            stored = default if text is None else text.encode("latin-1")
-            value = _ABSENT if stored is None else codec.decode(stored)
-            unchanged = None if stored is None else codec.encode(value)
-            if codec.records and stored is not None and unchanged is not None:
-                self._state.note_loaded(value, unchanged, stored)
-            entry = self.entries[name] = _Entry(codec, value, unchanged, is_stored=text is not None)
-        return entry
+    def __init__(self, placement: Placement, name: str, text: str | None) -> None:
+        self.placement, self.name, self.text = placement, name, text
+        self.value = _ABSENT if text is None and placement.field.keys is not None else _UNREAD
+        self.loaded: Loaded | None = None
+        self.must_save = self.is_assigned = False
+        self.place: tuple[object, ...] | None = None
 
 
 class State:
     """The fields of one object for the duration of one call. `ahead` has entries that were read in advance."""
 
-    def __init__(
-        self, label: str, fields: Mapping[str, Field], read: Reader, ahead: Mapping[str, Found], *, is_query: bool
-    ) -> None:
-        self.label: Final = label
-        self.read: Final = read
+    def __init__(self, schema: Schema, name: str, read: Reader, ahead: Mapping[str, Found], *, is_query: bool) -> None:
+        self.schema: Final = schema
+        self.name: Final = name
         self.is_running = True
-        self._fields: Final = fields
+        self.hashes: Final[dict[str, Hash]] = {}
+        self.entries: Final[dict[str, dict[str, Entry]]] = {}
+        """The values that the method has seen or set, by the field of their hash and by name."""
+        self._read: Final = read
+        self._ahead: Final = ahead
         self._is_query: Final = is_query
-        self._hashes: Final[dict[str, _Hash]] = {}
+        self._is_deleted = False
+        self._plan: Plan | None = None
         self._maps: Final[dict[str, _CallMap]] = {}
         self._unknown: UnknownFields | None = None
-        for field, found in ahead.items():
-            if found.count is not None:
-                self._hash(field).stored.update(found.entries)
+        self.plain: Final = self._hash(PLAIN_FIELDS)
 
-    def _hash(self, field: str) -> _Hash:
-        if field not in self._hashes:
-            self._hashes[field] = _Hash(self, field)
-        return self._hashes[field]
+    def _hash(self, field: str) -> Hash:
+        if field not in self.hashes:
+            self.hashes[field] = Hash(self.schema.label, field, self._read, self._ahead.get(field))
+            self.entries[field] = {}
+        return self.hashes[field]
+
+    @property
+    def plan(self) -> Plan:
+        """How the class reads and writes this object."""
+        if self._plan is None:
+            self._plan = plan_for(self.schema, self.plain.get(RECORD), self._holds)
+        return self._plan
+
+    def _holds(self, slot: str, form: Form) -> bool:
+        name = slot.encode().decode("latin-1")
+        return self.plain.get(name) is not None if form == "plain" else bool(self._hash(name).count(is_lenient=True))
+
+    def placement(self, name: str) -> Placement:
+        """Return the place of a field. Raises ObjectError if the class would hide or misread its data."""
+        self.check_running()
+        placement = self.plan.placements[name]
+        if placement.problem:
+            raise ObjectError(f"{self.schema.label}.{name} of {self.name!r} cannot be used: {placement.problem}.")
+        return placement
+
+    def hash_of(self, placement: Placement) -> Hash:
+        """Return the hash that holds a field's entries."""
+        if placement.field.keys is None:
+            return self.plain
+        found = self._hash(placement.slot)
+        if placement.was_plain and not isinstance(found, HashWithBacklog):
+            found = self.hashes[placement.slot] = HashWithBacklog(found, self.plain, placement)
+        return found
+
+    def entry(self, placement: Placement, hash_: Hash, name: str) -> Entry:
+        """Return an entry, without decoding it."""
+        entries = self.entries[hash_.field]
+        if (entry := entries.get(name)) is None:
+            self.check_running()
+            entry = entries[name] = Entry(placement, name, hash_.get(name))
+        return entry
 
     def get(self, name: str) -> object:
         """Return the value of a field."""
         if name in self._maps:
             return self._maps[name]
-        self.check_running()
-        field = self._fields[name]
-        if field.keys is None:
-            return self._hash(PLAIN_FIELDS).entry(_name_of(name), field.values, field.default).value
-        self._maps[name] = _CallMap(self, self._hash(_name_of(name)), field.keys, field.values)
+        placement = self.placement(name)
+        if placement.field.keys is None:
+            return self.value_of(self.entry(placement, self.plain, placement.slot))
+        self._maps[name] = _CallMap(self, placement)
         return self._maps[name]
 
     def set(self, name: str, value: object) -> None:
         """Assign a plain field."""
         self.check_writable()
-        field = self._fields[name]
-        if field.keys is not None:
-            raise TypeError(f"{self.label}.{name} is a Map and cannot be assigned: use clear() and update().")
-        entry = self._hash(PLAIN_FIELDS).entry(_name_of(name), field.values, field.default)
-        entry.value = value
-        if not entry.is_stored:  # even if it equals the default, which a later version of the class may change
-            entry.unchanged = None
+        placement = self.placement(name)
+        if placement.field.keys is not None:
+            raise TypeError(f"{self.schema.label}.{name} is a Map and cannot be assigned: use clear() and update().")
+        self.assign(self.entry(placement, self.plain, placement.slot), value)
+
+    def value_of(self, entry: Entry) -> object:
+        """Return the value of an entry, converted by the migrations that it lacks. Raises ObjectError."""
+        if entry.value is _UNREAD:
+            loaded = load(entry.placement, entry.name, entry.text, self.name, is_query=self._is_query)
+            entry.value, entry.loaded = loaded.value, loaded
+            entry.must_save = loaded.is_generated or (loaded.is_converted and not self._is_query)
+            if entry.placement.field.values.records and (entry.must_save or not self._is_query):
+                self._collect_unknown(entry, loaded)
+        return entry.value
+
+    def save_if_outdated(self, entry: Entry) -> bool:
+        """Read an entry, and have it saved if it lacks a migration or a field. Return True in that case."""
+        self.value_of(entry)
+        if not entry.must_save and (loaded := entry.loaded) is not None and loaded.known != loaded.stored:
+            entry.must_save = bool(added_keys(msgspec.json.decode(loaded.known), msgspec.json.decode(loaded.stored)))
+        return entry.must_save
+
+    def _collect_unknown(self, entry: Entry, loaded: Loaded) -> None:
+        if self._unknown is None:
+            self._unknown = UnknownFields()
+        entry.place = (object(),)
+        known = msgspec.json.decode(loaded.known)
+        stored = known if loaded.stored == loaded.known else msgspec.json.decode(loaded.stored)
+        self._unknown.collect(loaded.value, known, stored, entry.place, entry.placement.removed)
+
+    def assign(self, entry: Entry, value: object) -> None:
+        """Replace the value of an entry."""
+        if entry.value is _UNREAD and entry.text is not None and entry.placement.field.values.records:
+            self._protect_newer_fields(entry)
+        entry.value, entry.is_assigned = value, True
+
+    def _protect_newer_fields(self, entry: Entry) -> None:
+        """Look at a value that is replaced unread, because it may have fields that a newer class has written."""
+        try:
+            loaded = load(entry.placement, entry.name, entry.text, self.name, is_query=False)
+        except ObjectError:
+            return
+        if loaded.stored != loaded.known:
+            found = UnknownFields()
+            found.collect(loaded.value, msgspec.json.decode(loaded.known), msgspec.json.decode(loaded.stored))
+            if found.names() - entry.placement.removed:
+                self._collect_unknown(entry, loaded)
+
+    def key_suffixes(self) -> list[str]:
+        """Return the suffixes of the keys that this object has, and that any object of the class is likely to have."""
+        former = {step.path for step in self.schema.steps if "." not in step.path}
+        slots = {name for name, field in self.schema.fields.items() if field.form != "plain"} | former
+        with suppress(ObjectError):  # an object with a wrong record can still be deleted or replaced
+            slots.update(each.encode("latin-1").decode() for each in self.plan.hashes)
+        return ["", *(MAP_SEPARATOR + each for each in sorted(slots))]
+
+    def delete(self) -> None:
+        """Delete the object when the call ends."""
+        self.check_writable()
+        self._is_deleted, self.is_running = True, False
 
     def check_running(self) -> None:
         """Raise ObjectError if the call has ended, as it may have for a thread or a global variable."""
         if not self.is_running:
-            raise ObjectError(f"The state of {self.label} was used after its call had ended.")
+            event = "delete_object()" if self._is_deleted else "its call had ended"
+            raise ObjectError(f"The state of {self.schema.label} was used after {event}.")
 
     def check_writable(self) -> None:
         """Raise ObjectError unless a command is running."""
         if self._is_query or not self.is_running:
             self.check_running()
-            raise ObjectError(f"A query must not change the state of {self.label}: mark the method with @command.")
-
-    def note_loaded(self, value: object, known: bytes, stored: bytes) -> None:
-        """Look for unknown fields in a value that has just been decoded from `stored`, and encodes as `known`."""
-        if self._unknown is None:
-            self._unknown = UnknownFields()
-        if not self._is_query:
-            self._unknown.collect(value, msgspec.json.decode(known), msgspec.json.decode(stored))
+            label = self.schema.label
+            raise ObjectError(f"A query must not change the state of {label}: mark the method with @command.")
 
     def writes(self) -> tuple[Write, ...]:
         """Return the call's changes. Raises TypeError or ObjectError if one cannot be saved without loss."""
-        writes = []
-        for each in self._hashes.values():
-            changed: dict[str, str | None] = {}
-            for name, entry in each.entries.items():
+        if self._is_deleted:
+            return tuple(Write(field, {}, is_cleared=True) for field in (PLAIN_FIELDS, *self.plan.hashes))
+        for field, entries in self.entries.items():
+            changed = self.hashes[field].changed
+            for name, entry in entries.items():
                 if entry.value is _ABSENT:
-                    if entry.is_stored:
+                    if entry.text is not None:
                         changed[name] = None
-                elif (encoded := self._encode_if_changed(entry, each.stored.get(name))) is not None:
-                    changed[name] = encoded.decode("latin-1")
-            if changed or each.is_cleared:
-                self.check_writable()
-                writes.append(Write(each.field, changed, each.is_cleared))
-        if writes and self._unknown and (lost := self._unknown.describe(only_lost=True)):
+                elif entry.value is not _UNREAD and (text := self._text_to_save(entry)) is not None:
+                    changed[name] = text
+        if not any(each.has_changes() for each in self.hashes.values()):
+            return ()
+        if self._unknown and (lost := self._unknown.describe(only_lost=True)):
             raise ObjectError(
-                f"The call could lose {lost}, which the node's code of {self.label} lacks. Upgrade that code, or "
-                "change the value in place instead of replacing it."
+                f"The call could lose {lost}, which the node's code of {self.schema.label} lacks. If newer code wrote "
+                "that, upgrade the node, or change the value in place. If it was removed, add Remove to the migrations."
             )
-        return tuple(writes)
+        if self._plan is not None and self._plan.new_record is not None:
+            self._save_record(self._plan)
+        return tuple(write for each in reversed(self.hashes.values()) if (write := each.write()) is not None)
 
-    def _encode_if_changed(self, entry: _Entry, stored: str | None) -> bytes | None:
-        codec = entry.codec
-        known = codec.encode(entry.value)
-        if known == entry.unchanged and not codec.records:  # a record's undeclared attribute does not show in JSON
+    def _save_record(self, plan: Plan) -> None:
+        self.plain.changed[RECORD] = plan.new_record
+        for dropped in plan.dropped:
+            slot = dropped.slot.encode().decode("latin-1")
+            if self.plain.get(slot) is not None:
+                self.plain.changed[slot] = None
+            if dropped.form != "plain":
+                self._hash(slot).clear()
+
+    def _text_to_save(self, entry: Entry) -> str | None:
+        """Return the text of an entry that has changed. An assigned default is saved, since the class may change it."""
+        codec = entry.placement.field.values
+        encoded = codec.encode(entry.value)
+        is_touched = entry.is_assigned or entry.loaded is None or encoded != entry.loaded.known
+        if not (is_touched or entry.must_save or codec.records):  # an undeclared attribute does not show in JSON
             return None
-        codec.check(entry.value, known)
+        codec.check(entry.value, encoded, is_unchanged=not is_touched)
+        if is_touched:
+            self.check_writable()
         if self._unknown:
-            whole = self._unknown.restore(entry.value, msgspec.json.decode(known))
-            if whole != msgspec.json.decode(known):  # two values may differ only in their unknown fields
-                is_same = stored is not None and whole == msgspec.json.decode(stored.encode("latin-1"))
-                return None if is_same else msgspec.json.encode(whole)
-        return None if known == entry.unchanged else known
-
-
-def _name_of(field: str) -> str:
-    return field if field.isascii() else field.encode().decode("latin-1")
+            known = msgspec.json.decode(encoded)
+            if (whole := self._unknown.restore(entry.value, msgspec.json.decode(encoded), entry.place)) != known:
+                encoded = msgspec.json.encode(whole)
+            if entry.loaded is not None:  # two elements of a list may differ only in their unknown fields
+                is_touched |= not self._is_query and not contains(whole, msgspec.json.decode(entry.loaded.stored))
+        if not (is_touched or entry.must_save):
+            return None
+        text = stamped(entry.placement.stamp, encoded).decode("latin-1")
+        return None if text == entry.text else text
 
 
 class _CallMap(Map[object, object]):
     """A Map inside a method."""
 
-    def __init__(self, state: State, hash_: _Hash, keys: KeyCodec, values: Codec) -> None:
+    def __init__(self, state: State, placement: Placement) -> None:
+        assert placement.field.keys is not None
         self._state: Final = state
-        self._hash: Final = hash_
-        self._keys: Final = keys
-        self._values: Final = values
+        self._placement: Final = placement
+        self._hash: Final = state.hash_of(placement)
+        self._entries: Final = state.entries[placement.slot]
+        self._keys: Final = placement.field.keys
         self._growth = 0
 
-    def _entry(self, key: object) -> _Entry:
-        return self._hash.entry(self._keys.name_of(key), self._values)
+    def _entry(self, key: object) -> Entry:
+        return self._state.entry(self._placement, self._hash, self._keys.name_of(key))
 
     def __getitem__(self, key: object) -> object:
-        if (value := self._entry(key).value) is _ABSENT:
+        if (value := self._state.value_of(self._entry(key))) is _ABSENT:
             raise KeyError(key)
         return value
 
@@ -186,33 +261,30 @@ class _CallMap(Map[object, object]):
     def __setitem__(self, key: object, value: object) -> None:
         self._state.check_writable()
         entry = self._entry(key)
-        self._growth += entry.value is _ABSENT
-        entry.value = value
+        if entry.value is _ABSENT:
+            self._keys.name_of(key, is_new=True)
+            self._growth += 1
+        self._state.assign(entry, value)
 
     def __delitem__(self, key: object) -> None:
         self._state.check_writable()
         entry = self._entry(key)
         if entry.value is _ABSENT:
             raise KeyError(key)
-        entry.value = _ABSENT
+        entry.value, entry.place = _ABSENT, None
         self._growth -= 1
 
     def __len__(self) -> int:
-        count = self._hash.stored_count
-        return ((self._hash.read().count or 0) if count is None else count) + self._growth
+        self._state.check_running()
+        return self._hash.count() + self._growth
 
     def __iter__(self) -> Iterator[object]:
         """Iterate over the keys, a page at a time. Keys that are added meanwhile are left out."""
-        entries = self._hash.entries
-        added = [name for name, entry in entries.items() if not entry.is_stored and entry.value is not _ABSENT]
-        yield from (self._keys.key_of(name) for name in added if name in entries and entries[name].value is not _ABSENT)
-        cursor: int | None = 0
-        while cursor is not None:
-            page = self._hash.read(cursor=cursor)
-            for name in page.entries:
-                if not self._hash.is_cleared and (name not in entries or entries[name].value is not _ABSENT):
-                    yield self._keys.key_of(name)
-            cursor = page.cursor or None
+        entries = self._entries
+        added = [name for name, entry in entries.items() if entry.text is None and entry.value is not _ABSENT]
+        for name in chain(added, self._hash.names(self._state.check_running)):
+            if entries[name].value is not _ABSENT if name in entries else not self._hash.is_cleared:
+                yield self._keys.key_of(name)
 
     def __repr__(self) -> str:
         return f"<Map of {len(self)} entries>"
@@ -220,6 +292,6 @@ class _CallMap(Map[object, object]):
     def clear(self) -> None:
         """Delete all entries without reading them."""
         self._state.check_writable()
-        self._hash.is_cleared, self._hash.stored_count, self._growth = True, 0, 0
-        self._hash.stored.clear()
-        self._hash.entries.clear()
+        self._hash.clear()
+        self._entries.clear()
+        self._growth = 0

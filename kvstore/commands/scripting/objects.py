@@ -40,7 +40,8 @@ def ocall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         raise CommandError(f"ERR the key of an object is {KEY_PREFIX}CLASS:NAME, with no '{MAP_SEPARATOR}' in the name")
     if len(method) > NAME_BYTES_MAX:
         raise CommandError(f"ERR method name is too long (maximum {NAME_BYTES_MAX} bytes)")
-    call = MethodCall(parts[1], method, given[0] if given else "[]", is_read_only=ascii_lower(name) == "ocall_ro")
+    is_read_only = ascii_lower(name) == "ocall_ro"
+    call = MethodCall(parts[1], method, given[0] if given else "[]", is_read_only, key[parts.end(1) + 1 :])
     result = context.objects.call(call, partial(_read, context, key), context.methods_us)
     context.methods_us += result.elapsed_us
     WORK.units += result.elapsed_us // _US_PER_UNIT

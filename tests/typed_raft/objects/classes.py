@@ -6,8 +6,9 @@ import random
 import re
 import sys
 import time
-from dataclasses import dataclass, field
-from datetime import date
+from dataclasses import dataclass, field, replace
+from datetime import date, datetime, timedelta
+from decimal import Decimal
 from enum import Enum
 from typing import Any, ClassVar
 
@@ -101,3 +102,81 @@ class Lab(Replicated):
     def wrong_result(self) -> int:
         self.count += 1
         return "text"
+
+
+@dataclass
+class Cash:
+    amount: Decimal
+
+
+@dataclass
+class Card:
+    amount: Decimal
+
+
+@dataclass
+class Order:
+    due: datetime
+    items: list[str]
+    payment: Cash | Card | None = None
+
+
+@dataclass
+class UnderpaidError(Exception):
+    missing: Decimal
+
+
+class Shop(Replicated):
+    orders: Map[int, Order]
+    log: list[tuple[int, Cash | Card]] = field(default_factory=list)
+    revenue: Decimal = Decimal(0)
+
+    @command
+    def place(self, number: int, order: Order) -> Order:
+        return self.orders.setdefault(number, order)
+
+    @command
+    def add_item(self, number: int, item: str) -> int:
+        self.orders[number].items.append(item)
+        return len(self.orders)
+
+    @command
+    def pay(self, number: int, payment: Cash | Card) -> Decimal:
+        self.revenue += payment.amount
+        self.log.append((number, payment))
+        self.orders[number] = replace(self.orders[number], payment=payment)
+        if payment.amount < 10:
+            raise UnderpaidError(10 - payment.amount)
+        return self.revenue
+
+    @command
+    def move(self, source: int, target: int) -> bool:
+        self.orders[target] = self.orders.pop(source)
+        return source in self.orders
+
+    @command
+    def postpone_all(self, days: int) -> None:
+        for order in self.orders.values():
+            order.due += timedelta(days=100 * days)
+
+    @command
+    def restart(self, number: int, order: Order) -> list[int]:
+        self.orders.clear()
+        self.orders[number] = order
+        return list(self.orders)
+
+    @command
+    def drop_paid(self) -> int:
+        for number in [number for number, order in self.orders.items() if order.payment]:
+            del self.orders[number]
+        return len(self.orders)
+
+    @command
+    def close(self) -> Decimal:
+        revenue = self.revenue
+        self.delete_object()
+        return revenue
+
+    @query
+    def summary(self) -> list[tuple[int, datetime]]:
+        return sorted((number, order.due) for number, order in self.orders.items())

@@ -3,13 +3,13 @@
 import pytest
 
 import typed_raft
-from tests.typed_raft.objects.classes import Bank, Lab
+from tests.typed_raft.objects.classes import Bank, Lab, Shop
 from typed_raft.testing import LocalCluster
 
 
 @pytest.fixture(scope="module")
 def cluster():
-    with LocalCluster(1, objects=[Bank, Lab], options=["--script-time-limit", "30s"]) as running:
+    with LocalCluster(1, objects=[Bank, Lab, Shop], options=["--script-time-limit", "30s"]) as running:
         yield running
 
 

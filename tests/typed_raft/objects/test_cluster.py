@@ -98,7 +98,7 @@ def test_rolling_upgrade_and_downgrade_of_a_replicated_object_class_under_load_l
         load.result()
         assert sold == list(range(1, len(sold) + 1))
         assert json.loads(store.hget("object:Shop:main/items", "tea")) == {"sold": len(sold), "price": 3}
-        assert store.hgetall("object:Shop:main") == {b"changes": b"1"}
+        assert store.hget("object:Shop:main", "changes") == b"1"
 
 
 def test_audit_trail_with_replicated_object_calls_replays_without_the_users_module(tmp_path):

@@ -98,3 +98,10 @@ def test_box_office_example_under_gunicorn_survives_a_reload_and_a_crash_of_its_
         assert wait_until(lambda: reserve("guest=bob&seat=A2&seat=A1")) == "A1 is taken"
     assert master.returncode == 0
     assert has_ended(second)
+
+
+def test_migration_example_of_the_manual_passes_its_test(tmp_path):
+    page = (ROOT / "docs/objects.md").read_text("utf-8")
+    for name, code in re.findall(r"^```python\n# (\S+)\n(.*?)^```", page, re.MULTILINE | re.DOTALL):
+        (tmp_path / name).write_text(code)
+    assert python("-c", "import test_shop; test_shop.test_orders_and_stock_are_kept()", cwd=tmp_path).stderr == ""

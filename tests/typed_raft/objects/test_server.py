@@ -18,6 +18,8 @@ def test_replicated_object_state_is_stored_in_ordinary_hashes_of_json(store):
     bank = Bank.open(store, "a:b")
     bank.deposit("änn", 5)
     bank.transfer("änn", "bob", 2)
+    assert json.loads(store.hget("object:Bank:a:b", "$schema"))["fields"].keys() == {"balances", "transfers"}
+    store.hdel("object:Bank:a:b", "$schema")
     assert {key: store.hgetall(key) for key in store.keys()} == {  # noqa: SIM118  # the command KEYS
         "object:Bank:a:b": {"transfers": "1"},
         "object:Bank:a:b/balances": {"änn": "3", "bob": "2"},
@@ -61,7 +63,7 @@ def test_error_for_an_unknown_replicated_class_names_the_node_and_the_remedy(sto
         @command
         def nothing(self) -> None: ...
 
-    with pytest.raises(ObjectError, match="node 0001 has no class Other, only Bank, Lab: add it to --objects"):
+    with pytest.raises(ObjectError, match="node 0001 has no class Other, only Bank, Lab, Shop: add it to --objects"):
         Other.open(store, "main").nothing()
 
 
@@ -94,6 +96,7 @@ def test_acl_rules_for_the_key_of_a_replicated_object_cover_all_its_fields(clust
         for refused in (
             lambda: Bank.open(teller, "audit").deposit("ann"),
             lambda: Bank.open(teller, "other").balance("ann"),
+            Bank.open(teller, "main").delete_object,
             lambda: teller.hset("object:Bank:main", "transfers", 9),
         ):
             with pytest.raises(redis.exceptions.NoPermissionError):
@@ -180,3 +183,52 @@ def test_replicated_object_refuses_a_call_that_would_lose_a_field_written_by_new
     with pytest.raises(ObjectError, match=r"could lose Row\.view"):
         newer.do(code)
     assert json.loads(store.hget("object:Lab:main/rows", "1")) == NEWER
+
+
+def test_objects_are_listed_and_deleted_and_know_their_names(store):
+    for name in "b", "a*ä", "a:1":
+        Bank.open(store, name).deposit("ann")
+    store.hset("object:Bank:of 0.3.0/balances", "ann", 1)
+    assert Lab.open(store, "ä:b").look("result = self.object_name") == Lab.open(store, "ä:b").object_name == "ä:b"
+    assert Bank.list_objects(store) == ["a*ä", "a:1", "b", "of 0.3.0"]
+    assert (Bank.list_objects(store, "a*"), Lab.list_objects(store)) == (["a*ä"], [])
+    for name in Bank.list_objects(store):
+        Bank.open(store, name).delete_object()
+    assert store.dbsize() == 0
+
+
+def test_command_can_delete_its_object_as_its_last_step(store):
+    lab = Lab.open(store, "main")
+    lab.do("self.count = 1; self.texts['a'] = 'b'")
+    with pytest.raises(ObjectError, match=r"after delete_object\(\)"):
+        lab.do("self.delete_object(); self.count = 2")
+    assert lab.count == 1
+    lab.do("self.rows[1] = Row(); self.delete_object()")
+    assert store.dbsize() == 0
+
+
+def test_asyncio_client_lists_migrates_and_deletes_objects(cluster, store):
+    async def run():
+        async with typed_raft.asyncio.connect(cluster.addresses) as client:
+            lab = Lab.open(client, "main")
+            found = await Lab.list_objects.aio(client), await lab.migrate_object.aio()
+            await lab.delete_object.aio()
+            return found
+
+    store.hset("object:Lab:main/rows", mapping=dict.fromkeys(range(450), "{}"))
+    assert (asyncio.run(run()), store.dbsize()) == ((["main"], 450), 0)
+
+
+def test_object_names_its_keys_even_if_its_record_is_damaged(store):
+    store.hset("object:Bank:main", "$schema", "damaged")
+    assert store.execute_command("OCALL_RO", "object:Bank:main", "__keys__") == '["","/balances"]'
+    Bank.open(store, "main").delete_object()
+    assert store.dbsize() == 0
+
+
+def test_renamed_class_keeps_its_objects(store):
+    class Credit(Bank, stored_as="Bank"):
+        pass
+
+    Bank.open(store, "main").deposit("ann", 5)
+    assert (Credit.list_objects(store), Credit.open(store, "main").balance("ann")) == (["main"], 5)

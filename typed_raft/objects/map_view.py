@@ -1,0 +1,81 @@
+"""A Map as seen from outside the object's methods."""
+
+import sys
+import threading
+from collections.abc import Callable, ItemsView, Iterator, KeysView, ValuesView
+from typing import Any, Final, Never
+
+from typed_raft.objects.copies import note_copy
+from typed_raft.objects.map import Map
+from typed_raft.objects.schema import Field
+
+
+def _calling_instruction() -> tuple[int, int]:
+    """Identify the Python instruction that runs the caller of this function, directly or through built-in code."""
+    frame = sys._getframe(2)
+    return id(frame), frame.f_lasti
+
+
+class MapView(Map[object, object]):
+    """A read-only view. Each operation is one query, and returns copies.
+
+    `dict(view)` and `{**view}` call `keys()`, iterate, and look up each key, all within one instruction of the caller.
+    Only those lookups are served from the one query that gave the keys, so a view never returns an outdated value.
+    """
+
+    def __init__(self, field: Field, query: Callable[..., Any], refuse: Callable[[], Never]) -> None:
+        self._field: Final = field
+        self._query: Final = query
+        self._refuse: Final = refuse
+        self._copying: Final = threading.local()
+
+    def __getitem__(self, key: object) -> object:
+        if getattr(self._copying, "instruction", None) == _calling_instruction() and key in self._copying.entries:
+            return self._copying.entries.pop(key)
+        for value in self._query("get", key):
+            return note_copy(self._field, value)
+        raise KeyError(key)
+
+    def __len__(self) -> int:
+        return int(self._query("len"))
+
+    def __iter__(self) -> Iterator[object]:
+        return iter(self._query("keys"))
+
+    def _entries(self) -> dict[object, object]:
+        return {key: note_copy(self._field, value) for key, value in self._query("items")}
+
+    def keys(self) -> KeysView[object]:
+        """Return a view of the keys."""
+        return _Keys(self, _calling_instruction())
+
+    def items(self) -> ItemsView[object, object]:
+        """Return all entries as of one moment."""
+        return self._entries().items()
+
+    def values(self) -> ValuesView[object]:
+        """Return all values as of one moment."""
+        return self._entries().values()
+
+    def __setitem__(self, key: object, value: object) -> None:
+        self._refuse()
+
+    def __delitem__(self, key: object) -> None:
+        self._refuse()
+
+    def __repr__(self) -> str:
+        return f"<Map {self._field.name}>"
+
+
+class _Keys(KeysView[object]):
+    def __init__(self, view: MapView, instruction: tuple[int, int]) -> None:
+        super().__init__(view)
+        self._view: Final = view
+        self._instruction: Final = instruction
+
+    def __iter__(self) -> Iterator[object]:
+        if _calling_instruction() != self._instruction:
+            return iter(self._view)
+        entries = self._view._entries()
+        vars(self._view._copying).update(instruction=self._instruction, entries=entries)
+        return iter(list(entries))

@@ -1,0 +1,109 @@
+"""One batch of `migrate_object`: a command that converts and saves the next values, and notes how far it came."""
+
+import time
+from typing import Final
+
+import msgspec
+
+from kvstore.keyspace.scan_cursor import scan_position
+from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.hashes import Hash, HashWithBacklog
+from typed_raft.objects.schema_record import RECORD, Placement, split_stamp
+from typed_raft.objects.state import State
+
+PROGRESS: Final = "$migration"
+"""The entry of the hash of plain fields that holds the position of an unfinished migration."""
+
+_BATCH_S: Final = 0.01
+_BATCH_ELAPSED_S: Final = 0.1
+_BATCH_BYTES: Final = 1 << 20
+"""The CPU time, elapsed time and size of values after which a batch ends. Other requests wait for a batch.
+
+The times count from its first value, so that a batch makes progress on a busy machine too.
+"""
+
+
+class _Progress(msgspec.Struct, array_like=True):
+    digest: str
+    """The version of the class that made the progress. Another version starts again."""
+    field: str
+    cursor: int
+
+
+def migrate_batch(state: State, migrations: int) -> tuple[int, bool]:
+    """Return the number of values that this batch rewrites, and whether it is the last. The caller has `migrations`."""
+    schema = state.schema
+    if len(schema.steps) < migrations or state.plan.is_outdated:
+        raise ObjectError(
+            f"The leader's code of {schema.label} lacks migrations: restart every node with the new code."
+        )
+    stored, names, batch = state.plain.get(PROGRESS), sorted(schema.fields), _Batch(state)
+    progress = _Progress("", "", 0) if stored is None else msgspec.json.decode(stored.encode("latin-1"), type=_Progress)
+    if progress.digest != schema.digest:
+        progress = _Progress(schema.digest, min(names, default=""), 0)
+    if state.plan.new_record is not None:
+        if state.plain.get(RECORD) is None and not any(state.plan.probes.values()):
+            return 0, True
+        state.plain.changed[RECORD] = state.plan.new_record
+    for name in (each for each in names if each >= progress.field):
+        cursor = batch.convert(state.placement(name), progress.cursor if name == progress.field else 0)
+        if cursor is not None:
+            text = msgspec.json.encode(_Progress(schema.digest, name, cursor)).decode("latin-1")
+            state.plain.changed[PROGRESS] = text
+            return batch.count, False
+    if stored is not None:
+        state.plain.changed[PROGRESS] = None
+    return batch.count, True
+
+
+class _Batch:
+    def __init__(self, state: State) -> None:
+        self.count = 0
+        self._state: Final = state
+        self._began_at = self._began_at_cpu = 0.0
+        self._bytes = 0
+
+    def _is_full(self) -> bool:
+        if not self._bytes or self._bytes > _BATCH_BYTES:
+            return bool(self._bytes)
+        elapsed_s = time.monotonic() - self._began_at
+        return elapsed_s > _BATCH_S and (
+            elapsed_s > _BATCH_ELAPSED_S or time.thread_time() - self._began_at_cpu > _BATCH_S
+        )
+
+    def convert(self, placement: Placement, cursor: int) -> int | None:
+        """Convert values of a field from a scan position on. Return the next position, or None at the field's end."""
+        if self._is_full():
+            return cursor
+        hash_ = self._state.hash_of(placement)
+        if placement.field.keys is None:
+            self._convert(placement, hash_, placement.slot)
+            return None
+        if isinstance(hash_, HashWithBacklog) and (moved := hash_.batch()) is not None:
+            hash_.must_move = True
+            self.count += sum(self._is_current(placement, hash_.get(name)) for name in moved)
+            return 0
+        while True:
+            names, following = hash_.page(cursor)
+            for name in sorted(names, key=scan_position):
+                if scan_position(name) > cursor and self._is_full():
+                    return scan_position(name)
+                cursor = scan_position(name)
+                self._convert(placement, hash_, name)
+            if not (cursor := following):
+                return None
+            if self._is_full():
+                return cursor
+
+    @staticmethod
+    def _is_current(placement: Placement, text: str | None) -> bool:
+        """Return True if a moved value is final. The others are counted when they are converted."""
+        return text is not None and not placement.reading(split_stamp(text.encode("latin-1"))[0]).changes
+
+    def _convert(self, placement: Placement, hash_: Hash, name: str) -> None:
+        entry = self._state.entry(placement, hash_, name)
+        if entry.text is not None:
+            if not self._bytes:
+                self._began_at, self._began_at_cpu = time.monotonic(), time.thread_time()
+            self._bytes += len(entry.text)
+            self.count += self._state.save_if_outdated(entry)

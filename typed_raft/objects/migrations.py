@@ -1,0 +1,289 @@
+"""The steps that a class lists in `migrations=`, and their effects on a stored value and on its shape."""
+
+import inspect
+import typing
+from collections.abc import Callable, Mapping, Sequence
+from functools import cached_property
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from typed_raft.objects import shapes
+from typed_raft.objects.codec import Codec
+from typed_raft.objects.json_types import EACH, UNSET_KEY, class_of_json
+from typed_raft.objects.shapes import Shape
+from typed_raft.objects.signatures import signature_of
+from typed_raft.objects.unknown import Json
+
+
+class Step(msgspec.Struct, frozen=True, array_like=True):
+    """A migration as an object records it."""
+
+    kind: str
+    path: str
+    new_name: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.kind}({', '.join(repr(each) for each in (self.path, self.new_name) if each)})"
+
+
+class Migration:
+    """The base of `Rename`, `Remove`, `Convert` and `ToMap`.
+
+    A path names a field of the class, or a part of its value: `"orders.*.total"` is the field `total` of each value in
+    the Map, dict or list `orders`. It uses the names that held before the step.
+    """
+
+    def __init__(self, path: str, new_name: str = "") -> None:
+        if not isinstance(typing.cast("object", path), str) or not all(path.split(".")):
+            raise TypeError(f"{type(self).__name__} needs a path such as 'orders' or 'orders.*.total', not {path!r}.")
+        self._step: Final = Step(type(self).__name__, path, new_name)
+        self._field: Final = path.partition(".")[0]
+        self._inside: Final = path.removeprefix(self._field)
+
+    def __repr__(self) -> str:
+        return str(self._step)
+
+
+class Rename(Migration):
+    """A migration that gives the field at `path` the name `new_name`, and keeps its data."""
+
+    def __init__(self, path: str, new_name: str) -> None:
+        super().__init__(path, new_name)
+        if not new_name or "." in new_name or path.endswith(EACH):
+            raise TypeError(
+                f"{self} needs the path of a field and its new name, as in Rename('orders.*.sum', 'total')."
+            )
+
+
+class Remove(Migration):
+    """A migration that deletes the data of the field at `path`."""
+
+    def __init__(self, path: str) -> None:
+        super().__init__(path)
+        if path.endswith(EACH):
+            raise TypeError(f"{self} needs the path of a field, as in Remove('orders.*.fax').")
+
+
+class ToMap(Migration):
+    """A migration that turns the `dict` in a field of the class into a `Map` with the same entries."""
+
+    def __init__(self, field: str) -> None:
+        super().__init__(field)
+        if self._inside:
+            raise TypeError(f"{self} needs a field of the class itself.")
+
+
+class Convert(Migration):
+    """A migration that replaces each value at `path` with the result of `function`.
+
+    The annotations of the function give the old and the new type. It should depend on nothing but its argument.
+    """
+
+    def __init__(self, path: str, function: Callable[[Any], object]) -> None:
+        super().__init__(path)
+        self._function: Final = function
+
+    @cached_property
+    def _codecs(self) -> tuple[Codec, Codec]:
+        function = self._function
+        hints = typing.get_type_hints(function, include_extras=True) if inspect.isfunction(function) else {}
+        names = list(signature_of(function).parameters) if hints else []
+        if len(names) != 1 or hints.keys() != {*names, "return"}:
+            raise TypeError(
+                f"{self} needs a function with one parameter and annotations, like 'def f(old: str) -> int'."
+            )
+        name = function.__name__
+        return Codec(hints[names[0]], f"The argument of {name}"), Codec(hints["return"], f"The result of {name}")
+
+
+class Change(NamedTuple):
+    """A migration that affects the values of one field. `number` is its place in the class's list, from 1."""
+
+    number: int
+    migration: Migration
+    loops: Sequence[tuple[list[str], list[str]]] = ()
+    """The recursive types in the values, as `shapes.loops_in` gives them. The change applies at every depth."""
+
+    @property
+    def is_of_whole_field(self) -> bool:
+        """True if the migration cannot be applied to the entries of a dict one by one."""
+        return not self.migration._inside
+
+    def reshape(self, shape: Shape) -> Shape:
+        """Return the shape of values after this change."""
+        migration, path = self.migration, self.migration._inside
+        if path not in shape:
+            return shape
+        if isinstance(migration, Convert):
+            return shapes.without(shape, path) | shapes.shape_of(migration._codecs[1].type, path)
+        moved = shapes.part_of(shape, path, _renamed(migration)) if isinstance(migration, Rename) else {}
+        return shapes.merged(shapes.without(shape, path), moved)
+
+    def mismatch(self, shape: Shape, *, of_result: bool = False) -> str:
+        """Describe why a `Convert` would misread values of a shape, or with `of_result` why its results differ."""
+        if not isinstance(migration := self.migration, Convert):
+            return ""
+        declared = shapes.shape_of(migration._codecs[of_result].type, migration._inside)
+        if declared[migration._inside] == ["any"]:
+            return ""
+        return shapes.conflict(shape, declared, migration._field).partition(": add")[0]
+
+    def may_widen(self, shape: Shape) -> bool:
+        """Return True if a `Convert` takes floats where ints are stored, and so may or may not be meant for them."""
+        migration = self.migration
+        assert isinstance(migration, Convert)
+        taken = shapes.shape_of(migration._codecs[0].type, migration._inside)
+        return any("float" in kinds and "int" in shape.get(path, ()) for path, kinds in taken.items())
+
+    def apply(self, value: Json) -> Json:
+        """Change decoded JSON, in place where possible, and return it. Raises what a `Convert`'s function raises."""
+        segments = self.migration._inside.split(".")[1:]
+
+        def descend(part: Json, depth: int) -> Json:
+            if depth == len(segments):
+                return self._convert(part)
+            for start, loop in self.loops:
+                if start == segments[:depth]:
+                    part = _at(part, loop, lambda inner: descend(inner, depth))
+            if depth == len(segments) - 1 and not isinstance(self.migration, Convert):
+                return self._move(part, segments[-1])
+            return _at(part, segments[depth : depth + 1], lambda inner: descend(inner, depth + 1))
+
+        return descend(value, 0)
+
+    def _convert(self, value: Json) -> Json:
+        assert isinstance(self.migration, Convert)
+        (old, new), encoded = self.migration._codecs, msgspec.json.encode(value)
+        stored_class = class_of_json(encoded)
+        if stored_class not in old.json_classes and (value is None or stored_class in new.json_classes):
+            return value  # None, or a value of the new type that the class wrote before it had this migration
+        return msgspec.json.decode(new.encode_checked(self.migration._function(old.decode_whole(encoded))))
+
+    def _move(self, parent: Json, name: str) -> Json:
+        if isinstance(parent, dict) and name in parent:
+            value, new_name = parent.pop(name), self.migration._step.new_name
+            if new_name and parent.setdefault(new_name, value) is not value:
+                raise ValueError(f"the value has both {name!r} and {new_name!r}")
+            if name in parent.get(UNSET_KEY, ()):
+                parent[UNSET_KEY].append(new_name)
+        return parent
+
+
+def _renamed(migration: Rename) -> str:
+    return f"{migration._inside.rpartition('.')[0]}.{migration._step.new_name}"
+
+
+def _at(value: Json, segments: Sequence[str], change: Callable[[Json], Json]) -> Json:
+    """Apply `change` to the parts of JSON at a path. A part that is missing or null on the way is skipped."""
+    if not segments:
+        return change(value)
+    first, rest = segments[0], segments[1:]
+    keys: Sequence[object] = ()
+    if isinstance(value, list):
+        keys = [index for index in range(len(value)) if first in {EACH, str(index)}]
+    elif isinstance(value, dict) and first.startswith("<"):  # a tag is the first entry of its object
+        return _at(value, rest, change) if f"<{next(iter(value.values()), '')}>" == first else value
+    elif isinstance(value, dict):
+        keys = list(value) if first == EACH else [first] * (first in value)
+    for key in keys:
+        value[key] = _at(value[key], rest, change)
+    return value
+
+
+def steps_of(migrations: Sequence[Migration]) -> list[Step]:
+    """Return a class's migrations as an object records them."""
+    return [each._step for each in migrations]
+
+
+def changes_of(field: str, migrations: Sequence[Migration]) -> list[Change]:
+    """Return the changes to the values of a declared field, under all names that it has had, oldest first."""
+    found = []
+    for number, migration in reversed(list(enumerate(migrations, 1))):
+        moves_field = isinstance(migration, Rename | Remove) and not migration._inside
+        if moves_field and migration._step.new_name == field:
+            field = migration._field
+        elif moves_field and migration._field == field:
+            break
+        elif migration._field == field and not isinstance(migration, ToMap):
+            found.append(Change(number, migration))
+    return found[::-1]
+
+
+def final_name(field: str, steps: Sequence[Step]) -> str | None:
+    """Return the name of a field of the class after some steps; None if they remove it."""
+    for step in steps:
+        if step.path == field and step.kind in {"Rename", "Remove"} and not (field := step.new_name):
+            return None
+    return field
+
+
+class Target(NamedTuple):
+    """A declared field, with the classes of the records in its values."""
+
+    shape: Shape
+    is_map: bool
+    records: Sequence[type]
+
+
+def check_migrations(owner: str, migrations: Sequence[Migration], fields: Mapping[str, Target]) -> None:
+    """Raise TypeError unless the migrations lead to the declared fields."""
+    steps = steps_of(migrations)
+    for index, migration in enumerate(migrations):
+        is_removal = isinstance(migration, Remove) and not migration._inside
+        if is_removal or (name := final_name(migration._field, steps[index:])) is None:
+            continue
+        if name not in fields:
+            raise TypeError(f"The migration {migration} leads to the field {name!r}, which {owner} does not declare.")
+        if isinstance(migration, ToMap) and not fields[name].is_map:
+            raise TypeError(f"The migration {migration} needs {owner}.{name} to be a Map.")
+    for name, (shape, is_map, records) in fields.items():
+        changes = changes_of(name, migrations)
+        to_map = [
+            n for n, each in enumerate(steps, 1) if each.kind == "ToMap" and final_name(each.path, steps[n:]) == name
+        ]
+        for index, change in enumerate(changes):
+            problem = _problem_of(change, changes[index + 1 :], name, shape, records)
+            if is_map and change.number > max(to_map, default=0) and change.migration._inside[:2] != f".{EACH}":
+                problem = f"must name the values of the Map, as in '{change.migration._field}.{EACH}'"
+            if problem:
+                raise TypeError(f"The migration {change.migration} of {owner} {problem}.")
+
+
+def _problem_of(change: Change, later: Sequence[Change], field: str, current: Shape, records: Sequence[type]) -> str:
+    """Follow the result of a change through the later ones, and describe how it misses the declared type."""
+    migration = change.migration
+    if isinstance(migration, Convert):
+        path, outermost = migration._inside, migration._codecs[1].records[:1]
+        if set(outermost) & set(records) and any(each.migration._inside.startswith(f"{path}.") for each in later):
+            name = outermost[0].__name__
+            return f"returns {name}, which later migrations change: let it return a copy of that class as it was"
+    else:
+        path = _renamed(migration) if isinstance(migration, Rename) else migration._inside.rpartition(".")[0]
+    for each in later:
+        if shapes.is_within(path, each.migration._inside):
+            if not isinstance(each.migration, Rename):
+                return ""
+            path = _renamed(each.migration) + path.removeprefix(each.migration._inside)
+    if path not in current:
+        is_opaque = any("any" in kinds and shapes.is_within(path, each) for each, kinds in current.items())
+        return "" if is_opaque else f"leads to {field}{path}, which is not declared"
+    holder = path if isinstance(migration, Remove) else path.rpartition(".")[0]
+    if path and "namedtuple" in current[holder]:
+        return "cannot reach into a record that is stored as an array: convert the whole record"
+    return _result_problem(migration, later, field, current) if isinstance(migration, Convert) else ""
+
+
+def _result_problem(migration: Convert, later: Sequence[Change], field: str, current: Shape) -> str:
+    shape = shapes.shape_of(migration._codecs[1].type, migration._inside)
+    for each in later:
+        shape = each.reshape(shape) if each.migration._inside in shape else _moved(shape, each.migration)
+    found = shapes.conflict(shape, current, field, of_keys=True).partition(": add")[0]
+    return found and f"does not return the declared type: {found.replace('was stored', 'is returned')}"
+
+
+def _moved(shape: Shape, migration: Migration) -> Shape:
+    """Return a partial shape after the renaming of a field that contains it."""
+    if not isinstance(migration, Rename):
+        return shape
+    return shapes.without(shape, migration._inside) | shapes.part_of(shape, migration._inside, _renamed(migration))

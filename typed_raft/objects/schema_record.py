@@ -1,0 +1,294 @@
+"""The record that an object keeps of its class, and the plan by which a class reads and writes that object.
+
+The record has the migrations that were applied, and for each field its place and the shapes of its values. A value that
+was written after a migration of its field carries a stamp, so each value is converted once, whenever it is next used.
+"""
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from functools import cached_property
+from itertools import count
+from typing import Final, NamedTuple, TypeAlias
+
+import msgspec
+
+from typed_raft.objects import shapes
+from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.json_types import KEY
+from typed_raft.objects.migrations import Change, Step, final_name
+from typed_raft.objects.schema import Field, Form, Schema
+from typed_raft.objects.shapes import Shape
+
+RECORD: Final = "$schema"
+"""The entry of the hash of plain fields that holds the record."""
+
+_STAMP_START: Final = b'[ "v'
+"""The start of a stamped value, `[ "v2",VALUE]`. The space tells it from a list, whose JSON never has one there."""
+
+_CLASSES_MAX: Final = 16
+_PLANS_MAX: Final = 1000
+
+Probe: TypeAlias = Callable[[str, Form], bool]
+"""A function that tells whether a slot holds data in a form."""
+
+
+class _StoredField(msgspec.Struct, omit_defaults=True):
+    slot: str
+    """The name of the field's entry or hash, which stays when the field is renamed."""
+    form: Form
+    shapes: dict[str, Shape] = {}
+    """The shapes of the values by their stamps: '', a migration's number, or that with a suffix as in '2.1'."""
+    since: int = 0
+    """The number of migrations when the field held no data yet."""
+    was_plain: bool = False
+    """True after `ToMap`: the plain entry holds the entries that have not yet moved to the hash."""
+
+
+class _Record(msgspec.Struct, omit_defaults=True):
+    fields: dict[str, _StoredField] = {}
+    migrations: list[Step] = []
+    classes: list[str] = []
+    """Digests of the versions of the class that have written the object, in the order of their first writes."""
+
+
+def split_stamp(text: bytes) -> tuple[str, bytes]:
+    """Return the stamp and the JSON of a stored value."""
+    if not text.startswith(_STAMP_START):
+        return "", text
+    stamp, _, value = text[len(_STAMP_START) : -1].partition(b'",')
+    return stamp.decode("latin-1"), value
+
+
+def stamped(stamp: str, encoded: bytes) -> bytes:
+    """Return a value as it is stored."""
+    return b'%s%s",%s]' % (_STAMP_START, stamp.encode(), encoded) if stamp else encoded
+
+
+def _version(stamp: str) -> int:
+    return int(stamp.partition(".")[0] or 0)
+
+
+class Reading(NamedTuple):
+    """The changes that values with one stamp still need, or why they cannot be read."""
+
+    changes: Sequence[Change] = ()
+    problem: str = ""
+
+
+class Placement:
+    """Where and how one declared field is stored in one object. With a `problem`, it cannot be used."""
+
+    def __init__(self, field: Field, stored: _StoredField, problem: str = "") -> None:
+        self.field: Final = field
+        self.slot: Final = stored.slot if stored.slot.isascii() else stored.slot.encode().decode("latin-1")
+        self.was_plain: Final = stored.was_plain
+        self.problem: Final = problem
+        self.stamp = ""
+        """The stamp of the values that this class writes."""
+        self.removed: frozenset[str] = frozenset()
+        """Names inside the values that earlier classes declared, if no later class is known."""
+        self._stored: Final = stored
+        self._readings: Final[dict[str, Reading]] = {}
+
+    def reading(self, stamp: str) -> Reading:
+        """Return how values with a stamp are read."""
+        if stamp not in self._readings:
+            self._readings[stamp] = _project(self.field, self._stored, stamp)[0]
+        return self._readings[stamp]
+
+
+def _project(field: Field, stored: _StoredField, stamp: str) -> tuple[Reading, Shape]:
+    """Follow the values with a stamp through the migrations that they lack, and return their shape afterwards."""
+    if not re.fullmatch(r"([0-9]+(\.[0-9]+)?)?", stamp) or _version(stamp) > field.version:
+        return Reading(problem=f"its stamp {stamp!r:.20} is of a migration that the class lacks"), {}
+    shape, changes = stored.shapes.get(stamp, {}), []
+    for change in field.changes:
+        if change.number <= max(_version(stamp), stored.since):
+            continue
+        if not (mismatch := change.mismatch(shape)):
+            changes.append(change._replace(loops=list(shapes.loops_in(shape or field.shape))))
+            shape = change.reshape(shape)
+        elif change.mismatch(shape, of_result=True) or ("." not in stamp and change.may_widen(shape)):
+            return Reading(problem=f"the parameter of {change.migration} does not fit: {mismatch}"), shape
+        # Otherwise the class had its new type before it had the migration, and these values were written then.
+    return Reading(changes, shapes.conflict(shape, field.shape, field.name)), shape
+
+
+class Plan:
+    """The placements of a class's fields in one object, and the record that the object gets with the next write."""
+
+    def __init__(self, schema: Schema, text: str | None, probe: Probe) -> None:
+        self.probes: Final[dict[tuple[str, Form], bool]] = {}
+        """The facts about the object's data on which the plan depends, besides its record."""
+        self.dropped: Final[list[_StoredField]] = []
+        """The fields that a `Remove` deletes with the next write."""
+        self._schema: Final = schema
+        self._probe: Probe | None = probe
+        self._text: Final = text
+        self._record: Final = self._decode(text)
+        self._migrate()
+        self._later: Final = self._record.migrations[len(schema.steps) :]
+        self._names: Final = {name: final_name(name, self._later) for name in schema.fields}
+        """The name of each declared field in the record, which a newer class may have changed."""
+        if schema.digest not in self._record.classes and not self._later:
+            self._record.classes = [*self._record.classes[1 - _CLASSES_MAX :], schema.digest]
+        self.placements: Final = {name: self._place(field) for name, field in schema.fields.items()}
+        self._probe = None  # a cached plan must not keep its first call alive
+
+    @property
+    def is_outdated(self) -> bool:
+        """True if the object has had migrations that the class lacks."""
+        return bool(self._later)
+
+    @cached_property
+    def new_record(self) -> str | None:
+        """The record as Latin-1 text, if it differs from the stored one."""
+        text = msgspec.json.encode(self._record, order="deterministic").decode("latin-1")
+        return None if text == self._text else text
+
+    @property
+    def hashes(self) -> list[str]:
+        """The slots of all Maps of the object, also of those that the class does not declare."""
+        fields = *self._record.fields.values(), *self.dropped
+        return [each.slot.encode().decode("latin-1") for each in fields if each.form != "plain"]
+
+    def _decode(self, text: str | None) -> _Record:
+        try:
+            return _Record() if text is None else msgspec.json.decode(text.encode("latin-1"), type=_Record)
+        except (msgspec.DecodeError, UnicodeDecodeError) as error:
+            problem = f"is damaged, or of a newer typed-raft: {error}"
+            raise ObjectError(f"The entry {RECORD} of this {self._schema.label} {problem}.") from None
+
+    def _holds(self, slot: str, form: Form) -> bool:
+        if (slot, form) not in self.probes:
+            assert self._probe is not None
+            self.probes[slot, form] = self._probe(slot, form)
+        return self.probes[slot, form]
+
+    def _has_data(self, stored: _StoredField) -> bool:
+        return self._holds(stored.slot, stored.form) or (stored.was_plain and self._holds(stored.slot, "plain"))
+
+    def _adopt(self, name: str, likely: Form) -> None:
+        """Record a field that holds data without being in the record, as all fields do that 0.3.0 wrote."""
+        taken = (each.slot for each in (*self._record.fields.values(), *self.dropped))
+        if name not in self._record.fields and name not in taken:
+            forms: tuple[Form, Form] = likely, "map" if likely == "plain" else "plain"
+            if form := next((each for each in forms if self._holds(name, each)), None):
+                self._record.fields[name] = _StoredField(name, form)
+
+    def _migrate(self) -> None:
+        """Apply the class's new migrations to the record. They change no value yet."""
+        record, steps = self._record, self._schema.steps
+        for number, (applied, listed) in enumerate(zip(record.migrations, steps, strict=False), 1):
+            if applied != listed:
+                raise ObjectError(
+                    f"Migration {number} of {self._schema.label} is {listed}, but this object has had {applied}: "
+                    "restore the list, and add new migrations only at its end."
+                )
+        for step in steps[len(record.migrations) :]:
+            if step.path.partition(".")[0] not in self._vacated():
+                self._adopt(step.path.partition(".")[0], "map")
+            if (stored := record.fields.get(step.path)) is not None:
+                self._apply(step, stored)
+            record.migrations.append(step)
+
+    def _apply(self, step: Step, stored: _StoredField) -> None:
+        fields = self._record.fields
+        if step.kind == "Remove":
+            self.dropped.append(fields.pop(step.path))
+        elif step.kind == "ToMap" and stored.form == "plain":
+            stored.form, stored.was_plain = "map", True
+        elif step.kind == "Rename":
+            if step.new_name not in self._vacated():
+                self._adopt(step.new_name, stored.form)
+            if step.new_name not in fields or not self._has_data(fields[step.new_name]):
+                fields[step.new_name] = fields.pop(step.path)
+            elif not self._has_data(stored):
+                del fields[step.path]
+
+    def _vacated(self) -> set[str]:
+        """Return the names that a migration has taken from a field of the class."""
+        return {step.path for step in self._record.migrations if step.kind in {"Rename", "Remove"}}
+
+    def _place(self, field: Field) -> Placement:
+        name = self._names[field.name]
+        problem = self._newer_migration(field.name)
+        if name is None or problem:
+            return Placement(field, _StoredField("", field.form), problem)
+        if name not in self._vacated():
+            self._adopt(name, field.form)
+        stored = self._record.fields.get(name)
+        problem = self._hidden_field(name)
+        if stored is not None and not problem and (problem := _mismatch(field, stored)) and not self._has_data(stored):
+            del self._record.fields[name]
+            stored, problem = None, ""
+        if problem:
+            return Placement(field, _StoredField("", field.form), problem)
+        if stored is None:
+            stored = _StoredField(self._free_slot(name), field.form, since=len(self._schema.steps))
+            self._record.fields[name] = stored
+        elif _stamp_for(field, stored) not in {*stored.shapes, str(field.version or "")} and not self._has_data(stored):
+            stored.shapes.clear()
+        placement = Placement(field, stored)
+        placement.stamp = stamp = _stamp_for(field, stored)
+        stored.shapes[stamp] = shapes.merged(stored.shapes.get(stamp, {}), field.shape)
+        if self._record.classes[-1:] == [self._schema.digest]:
+            placement.removed = frozenset(path.rpartition(".")[2] for each in stored.shapes.values() for path in each)
+        return placement
+
+    def _free_slot(self, name: str) -> str:
+        taken = {each.slot for each in (*self._record.fields.values(), *self.dropped)} | self._vacated()
+        return next(slot for number in count(1) if (slot := f"{name}~{number}".removesuffix("~1")) not in taken)
+
+    def _newer_migration(self, name: str) -> str:
+        """Describe a migration of a field that the object has had and the class lacks. A new name does no harm."""
+        for step in self._later:
+            if step.path == name and step.kind == "Rename":
+                name = step.new_name
+            elif step.path.partition(".")[0] == name:
+                return f"it has had the migration {step}, which this code lacks: restart the node with the newer code"
+        return ""
+
+    def _hidden_field(self, name: str) -> str:
+        """Describe an undeclared field with data that the field `name` was probably meant to take over."""
+        steps = enumerate(self._record.migrations, 1)
+        sources = {step.path: number for number, step in steps if step.kind == "Rename" and step.new_name == name}
+        for other, stored in self._record.fields.items():
+            if other in self._names.values():
+                continue
+            if other in sources and stored.since < sources[other] and self._has_data(stored):
+                return f"both {other} and its new name hold data: add Remove({other!r}) to keep that of {name}"
+            if name not in self._record.fields and self._has_data(stored):
+                return shapes.possible_rename(other, name)
+        return ""
+
+
+def _mismatch(field: Field, stored: _StoredField) -> str:
+    """Describe a difference in form or keys, which would hide all of a field's data."""
+    if stored.form == "plain" and field.form == "map":
+        return f"it is stored as a plain value and is now a Map: add ToMap({field.name!r}) to the migrations"
+    problem = "it is stored as a Map and is now a plain value" if stored.form != field.form else ""
+    for stamp in stored.shapes if field.form == "map" else ():
+        keys = shapes.part_of(_project(field, stored, stamp)[1], f".{KEY}")
+        problem = problem or shapes.conflict(keys, field.shape, field.name, of_keys=True)
+    return problem and f"{problem}: restore its type, and copy the entries to a new field with a command"
+
+
+def _stamp_for(field: Field, stored: _StoredField) -> str:
+    """Return the stamp for the values that the class writes: the first whose values it reads correctly."""
+    stamps = (f"{field.version}.{variant}" if variant else str(field.version or "") for variant in count())
+    return next(each for each in stamps if not shapes.conflict(stored.shapes.get(each, {}), field.shape, field.name))
+
+
+def plan_for(schema: Schema, text: str | None, probe: Probe) -> Plan:
+    """Return the plan for an object with the record `text`. Raises ObjectError."""
+    plan = schema.plans.get(text)
+    if not isinstance(plan, Plan) or (plan.probes and not _still_hold(plan.probes, probe)):
+        if len(schema.plans) >= _PLANS_MAX:
+            schema.plans.clear()
+        plan = schema.plans[text] = Plan(schema, text, probe)
+    return plan
+
+
+def _still_hold(probes: Mapping[tuple[str, Form], bool], probe: Probe) -> bool:
+    return all(probe(*question) == answer for question, answer in probes.items())

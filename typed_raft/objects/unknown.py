@@ -1,0 +1,133 @@
+"""Fields inside stored values that the running code does not declare. They are kept, or the call is refused."""
+
+from collections.abc import Iterator, Set
+from typing import Any, Final, TypeAlias
+
+import msgspec
+
+from typed_raft.objects.json_types import TYPE_KEY, UNSET_KEY
+from typed_raft.objects.records import attributes_of
+
+Json: TypeAlias = Any
+"""Decoded JSON without a schema."""
+
+Place: TypeAlias = tuple[object, ...] | None
+"""A stored value and the keys that lead to a part of it; None inside a list, whose elements may change places."""
+
+_MARKS: Final = frozenset({TYPE_KEY, UNSET_KEY})
+
+
+def added_keys(known: Json, stored: Json) -> set[str]:
+    """Return the names of the fields that decoding has added to the JSON `stored`, which gave the JSON `known`."""
+    if isinstance(known, dict) and isinstance(stored, dict):
+        inner = (added_keys(each, stored[key]) for key, each in known.items() if key in stored)
+        return (known.keys() - stored.keys() - _MARKS).union(*inner)
+    if isinstance(known, list) and isinstance(stored, list):
+        inner = (added_keys(*pair) for pair in zip(known, stored, strict=False))
+        return {str(index) for index in range(len(stored), len(known))}.union(*inner)
+    return set()
+
+
+def contains(whole: Json, stored: Json) -> bool:
+    """Return True if the JSON `whole` is the JSON `stored`, except for added fields."""
+    if isinstance(whole, dict) and isinstance(stored, dict):
+        return all(key in _MARKS or (key in whole and contains(whole[key], each)) for key, each in stored.items())
+    if isinstance(whole, list) and isinstance(stored, list):
+        return all(contains(*pair) for pair in zip(whole, stored, strict=False))
+    return bool(whole == stored)
+
+
+def _below(place: Place, key: object) -> Place:
+    return (*place, key) if place and isinstance(key, str) else None
+
+
+def _children(value: object, encoded: Json) -> Iterator[tuple[Any, object]]:
+    """Yield the parts of a value, each with its key or index in the value's JSON."""
+    if isinstance(value, dict):
+        yield from zip(encoded, value.values(), strict=False)
+    elif isinstance(value, list | tuple):
+        yield from enumerate(value)
+    elif isinstance(encoded, dict):
+        yield from (
+            (key, getattr(value, name)) for key, name in (attributes_of(type(value)) or {}).items() if key in encoded
+        )
+
+
+def _paths(encoded: Json, path: str = "") -> set[str]:
+    """Return the paths of all keys in JSON, without list indexes."""
+    if isinstance(encoded, dict):
+        return {found for key, each in encoded.items() for found in (f"{path}.{key}", *_paths(each, f"{path}.{key}"))}
+    return {found for each in encoded for found in _paths(each, path)} if isinstance(encoded, list) else set()
+
+
+class UnknownFields:
+    """The fields inside one call's values that another version of the code has written.
+
+    They belong to the Python object that was decoded around them, and follow it when it is moved or changed in place.
+    A field that the running code has removed also passes to a new object in the same place, as `replace` makes one.
+    """
+
+    def __init__(self) -> None:
+        self._fields: Final[dict[int, tuple[object, dict[str, Json]]]] = {}
+        self._unplaced: Final[list[str]] = []
+        """Descriptions of fields that cannot follow an object, because it is in a set or stored as an array."""
+        self._decoded: Final[dict[int, object]] = {}
+        self._inherited: Final[dict[tuple[Place, type], int]] = {}
+        self._kept: Final[set[int]] = set()
+        self._created: Final[set[type]] = set()
+
+    def __bool__(self) -> bool:
+        return bool(self._fields or self._unplaced)
+
+    def collect(
+        self, value: object, known: Json, stored: Json, place: Place = None, removed: Set[str] = frozenset()
+    ) -> None:
+        """Note the parts of the JSON `stored` that are missing in `known`, which is the JSON of its decoded `value`.
+
+        `removed` has the names of the fields that an earlier version of the class declared.
+        """
+        if not isinstance(known, dict | list) or type(known) is not type(stored):
+            return
+        self._decoded[id(value)] = value
+        if isinstance(stored, dict):
+            if unknown := {key: each for key, each in stored.items() if key not in known and key not in _MARKS}:
+                self._fields[id(value)] = value, unknown
+                if place and unknown.keys() <= removed:
+                    self._inherited[place, type(value)] = id(value)
+        elif not isinstance(value, list | tuple) and (
+            _paths(stored) - _paths(known) or (isinstance(value, msgspec.Struct) and len(stored) > len(known))
+        ):
+            self._unplaced.append(f"fields inside a {type(value).__name__}")
+        for key, child in _children(value, known):
+            if key in stored if isinstance(stored, dict) else key < len(stored):
+                self.collect(child, known[key], stored[key], _below(place, key), removed)
+
+    def restore(self, value: object, encoded: Json, place: Place) -> Json:
+        """Add the unknown fields of the objects in `value` to its JSON, and return that."""
+        if isinstance(encoded, dict | list):
+            for key, child in list(_children(value, encoded)):
+                self.restore(child, encoded[key], _below(place, key))
+            source = id(value) if id(value) in self._decoded else self._inherited.get((place, type(value)), 0)
+            if isinstance(encoded, dict) and source in self._fields:
+                self._kept.add(source)
+                encoded |= {key: each for key, each in self._fields[source][1].items() if key not in encoded}
+            elif isinstance(encoded, dict) and id(value) not in self._decoded:
+                self._created.add(type(value))
+        return encoded
+
+    def names(self) -> set[str]:
+        """Return the names of the unknown fields, with a description for those that cannot follow an object."""
+        return {name for _, fields in self._fields.values() for name in fields}.union(self._unplaced)
+
+    def describe(self, *, only_lost: bool) -> str:
+        """Name the unknown fields, or only those that `restore` may have missed.
+
+        An object that is gone was deleted on purpose, unless a new one of its class appeared: that may be a copy.
+        """
+        found = [
+            f"{type(value).__name__}.{name}"
+            for key, (value, fields) in self._fields.items()
+            if not only_lost or (key not in self._kept and type(value) in self._created)
+            for name in fields
+        ]
+        return ", ".join(sorted({*found, *self._unplaced}))
