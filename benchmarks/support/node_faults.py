@@ -18,6 +18,17 @@ RESTART_ALL: Final = "restart-all"
 """SIGKILL for all nodes, which start again at once."""
 
 
+def make_leader(nodes: Nodes, node: Node) -> None:
+    """Transfer the leadership to a node."""
+    request = ("RAFT", "TRANSFER", _id_of(node), str(time.monotonic_ns()))
+
+    def is_done() -> bool:
+        with nodes.leader().endpoint.connect() as client:
+            return '"done"' in client.execute_command(*request)
+
+    until(is_done, f"{node.name} has not become the leader")
+
+
 class NodeFaults:
     """The faults of one cluster."""
 
@@ -31,13 +42,7 @@ class NodeFaults:
 
     def make_leader(self, node: Node) -> None:
         """Transfer the leadership to a node."""
-        request = ("RAFT", "TRANSFER", _id_of(node), str(time.monotonic_ns()))
-
-        def is_done() -> bool:
-            with self._nodes.leader().endpoint.connect() as client:
-                return '"done"' in client.execute_command(*request)
-
-        until(is_done, f"{node.name} has not become the leader")
+        make_leader(self._nodes, node)
 
     @contextmanager
     def applied(self, fault: str, victim: Node) -> Iterator[None]:
