@@ -61,6 +61,7 @@ FAULT_TESTS: Final = {
     ),
     "libraries": Benchmark("2 min", "redis-cli, redis-benchmark and redis-py versions against the installed package"),
     "object-faults": Benchmark("2 min", "exactly-once transfers in a replicated object during 30 faults"),
+    "object-migration": Benchmark("3 min", "a Map's migration during a rolling restart, or its delay of other clients"),
     "point-in-time": Benchmark("2 min", "restores from an archive after nodes and the archiver were killed"),
     "locks": Benchmark("2 min", "Lock with 200 waiters, 10,000 names, a client of 0.2.0, and under gunicorn"),
     "watchers": Benchmark("10 min", "exactly-once change feed during 200 kills (far longer on a slow machine)"),
