@@ -9,6 +9,7 @@ from itertools import count
 from typing import Final, Never
 
 from server.backup.format import BackupError
+from server.backup.log_protocol import Stored
 from server.net.address import Address
 from server.net.errors import ClusterError
 from typed_raft.archive.bases import BaseKeeper, Progress
@@ -117,12 +118,12 @@ class Archiver:
 
         bases = start("bases", self.bases.run)
         try:
-            start("log", self._archive)  # not on this thread, where a signal could interrupt it halfway
+            start("log", self.follow)  # not on this thread, where a signal could interrupt it halfway
             while not has_ended.wait(INTERVAL_S):
                 pass
             raise errors[0]
         except KeyboardInterrupt:
-            self._is_stopping.set()
+            self.stop()
             has_ended.wait(STOP_TIMEOUT_S)
             self._log_stop()
             raise
@@ -131,14 +132,18 @@ class Archiver:
             self.bases.stop()
             bases.join(INTERVAL_S)  # so that it removes an unfinished file
 
-    def _archive(self) -> None:
+    def stop(self) -> None:
+        """Make `follow` store the writes that were acknowledged until now, and return."""
+        self._is_stopping.set()
+
+    def follow(self) -> None:
         """Follow one node after another. After a stop, return once the last writes are stored, or no node replies."""
         for attempt in count(1):
             is_last = self._is_stopping.is_set()
             for address in self._addresses():
                 try:
                     with closing(LogSource(address, self._options.access)) as source:
-                        if self._follow(source):
+                        if self._follow_node(source):
                             return
                     is_last = False
                 except ClusterError as error:
@@ -157,7 +162,7 @@ class Archiver:
         yield from self._options.addresses
         yield from (each for each in map(Address.parse, self._members) if each not in self._options.addresses)
 
-    def _follow(self, source: LogSource) -> bool:
+    def _follow_node(self, source: LogSource) -> bool:
         """Archive from one node. Return True after a stop, and False if the node lacks the next entry."""
         self._check_cluster(source)
         for number in count(1):
@@ -290,7 +295,7 @@ class Archiver:
         return WrongArchiveError(f"Another archiver is writing to {self._place}; each needs a location of its own.")
 
     def _report(self, source: LogSource, *, is_current: bool = False) -> None:
-        """Tell the node the archive's age, and the base backups the progress. Pruning may free a full disk."""
+        """Tell the node the archive's age and end, and the base backups the progress. Pruning may free a full disk."""
         latest = self._latest
         if latest is None or self._reading is None:
             return
@@ -300,7 +305,8 @@ class Archiver:
             self._complete_ms = asked_ms if is_current else latest.until_ms
         elif self._complete_ms is None:
             self._complete_ms = asked_ms
-        source.report_age(asked_ms + int(1000 * (self._options.monotonic() - read_at_s)) - self._complete_ms)
+        stored = Stored(id=latest.archive, location=self._place, index=latest.end.index) if latest.archive else None
+        source.report_age(asked_ms + int(1000 * (self._options.monotonic() - read_at_s)) - self._complete_ms, stored)
 
     def _say(self, level: Level, event: str, text: str) -> None:
         self._log(LogMessage(level, event, text))

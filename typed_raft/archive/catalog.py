@@ -4,6 +4,7 @@ missing.
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Final, NamedTuple
 
 from server.backup.format import BackupError
@@ -21,7 +22,7 @@ class Origin(NamedTuple):
     archive: str
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Chain:
     """Segments that continue each other, and the base backups within them, in log order. Either may be empty."""
 
@@ -39,7 +40,7 @@ class Chain:
         """The index of the latest state."""
         return self.segments[-1].head.end.index if self.segments else self.first_index
 
-    @property
+    @cached_property
     def times(self) -> tuple[int, int] | None:
         """The earliest and the latest time; None if the log ends before the first base backup was taken."""
         if not self.segments:
@@ -56,7 +57,7 @@ class Chain:
         return max((*(each.number for each in self.bases), *(each.head.last for each in self.segments[-1:])))
 
     def timeline(self, *, is_thorough: bool = False) -> Timeline:
-        """Return the times of its segments, of which there must be one. Raises BackupError if `is_thorough`."""
+        """Return the times of its segments, of which there must be one. Raises BackupError."""
         return Timeline(self.segments, self.bases[0].unix_ms if self.bases else None, is_thorough=is_thorough)
 
     def bases_for(self, index: int) -> list[Base]:

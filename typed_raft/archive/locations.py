@@ -20,13 +20,13 @@ Location: TypeAlias = str | Path
 
 S3_HELP: Final = "For s3://, credentials and server come from the AWS_* variables and ~/.aws, as for the AWS CLI."
 
-_URL: Final = re.compile(r"([A-Za-z][A-Za-z0-9+]+)://(.*)", re.DOTALL)
+_URL: Final = re.compile(r"[a-z][a-z0-9+]+://|s3:/", re.IGNORECASE)
 _BUCKET: Final = re.compile(r"[A-Za-z0-9._-]{1,255}")
 
 
 def is_url(location: Location) -> bool:
-    """Return True for a URL of any scheme, so that an unsupported one is never taken for a relative path."""
-    return bool(_URL.fullmatch(str(location)))
+    """Return True for a URL, even an unsupported or mistyped one, so that it is never taken for a relative path."""
+    return bool(_URL.match(str(location)))
 
 
 def store_at(location: Location) -> FileStore:
@@ -82,11 +82,11 @@ def open_backup_file(location: Location) -> Iterator[BackupReader]:
 
 def _split(url: str) -> tuple[str, str]:
     """Return the bucket of a URL, and its key without slashes at the ends."""
-    scheme, _, rest = url.partition("://")
+    scheme, _, rest = url.partition(":/")
     if scheme.lower() != "s3":
         raise BackupError(f"{scheme}:// is not supported; use s3://BUCKET/PREFIX, and AWS_ENDPOINT_URL for the server.")
-    bucket, _, key = rest.partition("/")
-    if not _BUCKET.fullmatch(bucket):  # not quoted, because it may contain a secret
+    bucket, _, key = rest[1:].partition("/")
+    if not rest.startswith("/") or not _BUCKET.fullmatch(bucket):  # not quoted, because it may contain a secret
         raise BackupError(
             "The URL must be like s3://BUCKET/PREFIX. Give the server in AWS_ENDPOINT_URL, and the credentials in "
             "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."

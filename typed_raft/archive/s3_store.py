@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from types_boto3_s3 import S3Client
     from types_boto3_s3.type_defs import CompletedPartTypeDef
 
-PART_BYTES: Final = 16 * 1024 * 1024
-"""Size of the parts of a large file. S3 requires at least 5 MiB and allows 10,000 parts, so files can have 167 GB."""
+PART_BYTES: Final = 8 * 1024 * 1024
+"""Size of the parts of a large file. S3 requires at least 5 MiB and allows 10,000 parts, so files can have 83 GB."""
 
 START_BYTES: Final = 16 * 1024
 """Bytes that are requested when only the start of a file is needed."""

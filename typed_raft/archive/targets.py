@@ -78,6 +78,8 @@ def _at_time(catalog: Catalog, target: AtTime) -> Found | None:
     if is_repeated or len(meanings) > 1:
         options = [f"--until {index}" for _, index in meanings] + ["a moment that is not archived"] * is_repeated
         cause = causes or ("It mixes several archives." if catalog.is_mixed else "The clock was set back in a gap.")
+        if is_repeated and (ranges := catalog.ranges()):
+            cause += f" The latest possible is {_end(ranges[-1])}."
         raise _refusal(catalog, f"has no single state at {target}: it could mean {' or '.join(options)}. {cause}")
     for found, timeline in states:
         if found.chain.bases_for(found.last_index) and (timeline.steps or found.chain.bases[0].unix_ms <= unix_ms):
@@ -91,9 +93,13 @@ def _may_be_outside(log: list[Timeline], unix_ms: int) -> bool:
 
 
 def _steps_across(timelines: list[Timeline], unix_ms: int) -> Iterator[str]:
+    """Describe the steps that passed this time, and the step back that corrected one which skipped it."""
+    was_skipped = False
     for step in (step for each in timelines for step in each.steps):
-        if min(step.from_ms, step.to_ms) <= unix_ms <= max(step.from_ms, step.to_ms):
+        is_skipped = step.from_ms < unix_ms < step.to_ms
+        if is_skipped or step.to_ms <= unix_ms <= step.from_ms or (was_skipped and step.to_ms < step.from_ms):
             yield describe_step(step)
+        was_skipped = is_skipped
 
 
 def _refusal(catalog: Catalog, predicate: str) -> BackupError:

@@ -5,6 +5,8 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Final, NamedTuple
 
+import msgspec
+
 from server.backup.format import BackupError
 from typed_raft.archive.clock_steps import TOLERANCE_MS, StepDetector
 from typed_raft.archive.files import ArchivedEntry, ClockStep, Segment, read_entries
@@ -33,7 +35,8 @@ class Period:
 class Timeline:
     """The periods of consecutive segments. `base_ms` is the time of their first base backup, if there is one.
 
-    Release 0.3.0 recorded no steps. Its segments are read to find them if `is_thorough`; headers show only some.
+    Release 0.3.0 recorded no steps. If `is_thorough`, all its segments are read to find them. Otherwise only the last
+    with entries is, and the others show the steps that last until their end. Raises UnavailableError.
     """
 
     def __init__(self, segments: list[Segment], base_ms: int | None, *, is_thorough: bool = False) -> None:
@@ -46,10 +49,11 @@ class Timeline:
         self.periods: Final = [Period([Mark(first.after.index, start_ms)])]
         self._detector = StepDetector(first.after.unix_ms or 0, first.after.unix_ms)
         number = stated_ms = 0
+        last = next((each for each in segments[::-1] if each.head.end.index > each.head.after.index), None)
         for segment in segments:
             head = segment.head
             if head.since_ms is None:
-                steps = self._find_steps(segment, stated_ms, is_thorough=is_thorough)
+                steps = self._find_steps(segment, stated_ms, is_thorough=is_thorough or segment is last)
                 self.unrecorded.extend(steps)
             else:  # merged segments may overlap
                 steps = tuple(each for each in head.clock_steps if each.number > number)
@@ -103,8 +107,14 @@ class Timeline:
         for index, unix_ms in times:
             detector.note_entry(index, unix_ms)
         steps = detector.take_steps(head.last)
-        if head.until_ms > stated_ms and all(detector.latest_ms > each.from_ms for each in steps):
+        if head.until_ms <= stated_ms:
+            return steps
+        highest = max(steps, key=lambda each: each.from_ms, default=None)
+        if highest is None or highest.from_ms < detector.latest_ms:
             detector.until_ms = max(detector.until_ms, head.until_ms)
+        elif highest.from_ms - highest.to_ms > TOLERANCE_MS:  # the header's time may be from before this step
+            extended = msgspec.structs.replace(highest, from_ms=max(highest.from_ms, head.until_ms))
+            return tuple(extended if each is highest else each for each in steps)
         return steps
 
 

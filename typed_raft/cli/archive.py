@@ -16,7 +16,7 @@ from storage.schema import LOCK, PRIVATE, sync
 from typed_raft.archive.archiver import Archiver, WrongArchiveError
 from typed_raft.archive.files import number_of
 from typed_raft.archive.local_store import UNFINISHED, LocalStore
-from typed_raft.archive.locations import S3_HELP, store_at
+from typed_raft.archive.locations import S3_HELP, is_url, store_at
 from typed_raft.archive.options import ArchiveOptions
 from typed_raft.archive.store import FileStore
 from typed_raft.cli.configuration import has_address, parse_settings, positional_words, unknown_variables
@@ -53,7 +53,7 @@ def _parse(arguments: list[str]) -> tuple[argparse.Namespace, ArchiveOptions]:
         parser.error("give a node's HOST:PORT and the archive's DIR")
     addresses = tuple(dict.fromkeys(Address.parse(each) for each in parsed.address.strip(" ,").split(",")))
     return parsed, ArchiveOptions(
-        store=store_at(parsed.archive),
+        store=store_at(parsed.archive if is_url(parsed.archive) else Path(parsed.archive).absolute()),
         addresses=addresses,
         access=access_from(parsed),
         keep_s=parsed.keep,

@@ -40,6 +40,7 @@ class Node:
 
     address = Address(host="db1", port=7001)
     cluster = "c" * 32
+    members = ()
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory / "0001"
@@ -98,7 +99,14 @@ class Node:
         entries = [entry_from(row) for part in parts if isinstance(part, LogRows) for row in part.rows]
         return Fetched(entries, end, self.now_ms, self.now_ms)
 
-    def report_age(self, age_ms: int) -> None:
+    def close(self) -> None:
+        pass
+
+    def update_members(self) -> None:
+        pass
+
+    def report_age(self, age_ms: int, stored=None) -> None:
+        self.stored = stored
         self.ages_ms.append(age_ms)
 
     @contextmanager

@@ -2,6 +2,8 @@
 
 import os
 import shutil
+import threading
+from contextlib import suppress
 from dataclasses import replace
 
 import pytest
@@ -93,10 +95,13 @@ def test_archiver_retries_a_full_disk_without_asking_the_cluster_again(rig, monk
     monkeypatch.setattr(archiver, "write_segment", write_when_free)
     fetch, fetches = rig.node.fetch, []
     monkeypatch.setattr(rig.node, "fetch", lambda after: fetches.append(len(attempts)) or fetch(after))
+    reported = []
     for _ in range(4):
         rig.tick()
+        reported.append(rig.node.stored.index)
     assert (fetches, rig.events().count("archive.write_failed")) == ([0, 4], 1)
     assert rig.node.ages_ms[-2] >= 3000
+    assert reported == [last - 1] * 3 + [last]
     assert rig.state() == rig.node.states[last]
 
 
@@ -162,6 +167,25 @@ def test_archive_retention_option_needs_a_positive_time_with_a_unit(keep, tmp_pa
     with pytest.raises(SystemExit):
         main(["archive", "127.0.0.1:1", str(tmp_path), f"--keep={keep}"])
     assert "is not a positive time with a unit" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("origin", ["flag", "variable", "file"])
+def test_archive_retention_of_6_capital_m_is_refused_as_ambiguous(origin, tmp_path, capsys, monkeypatch) -> None:
+    (tmp_path / "archive.toml").write_text('keep = "6 M"' if origin == "file" else "")
+    monkeypatch.setenv("TYPED_RAFT_KEEP", "6M" if origin == "variable" else "")
+    options = ["--config", str(tmp_path / "archive.toml"), *(["--keep", "6M"] if origin == "flag" else [])]
+    with suppress(SystemExit):
+        assert main(["archive", "127.0.0.1:1", str(tmp_path / "new"), *options]) == 2
+    assert "'6M' could mean months or minutes: write 186d or 6m" in capsys.readouterr().err
+
+
+def test_archiver_ends_if_its_thread_for_base_backups_fails(rig, monkeypatch) -> None:
+    done = threading.Event()
+    monkeypatch.setattr(rig.archiver, "follow", done.wait)
+    monkeypatch.setattr(rig.archiver.bases, "step", lambda: 1 / 0)
+    with pytest.raises(ZeroDivisionError):
+        rig.archiver.run()
+    done.set()
 
 
 def test_archiver_leaves_a_directory_with_other_files_alone(tmp_path, capfd) -> None:

@@ -1,6 +1,7 @@
 """`typed-raft archive` against real nodes."""
 
 import json
+import signal
 import time
 from contextlib import closing
 
@@ -66,6 +67,23 @@ def test_archiver_works_with_tls_an_acl_user_and_a_configuration_file(node, tmp_
     assert archiver.directory.stat().st_mode & 0o777 == 0o700
     assert main(["export", str(archiver.directory), str(tmp_path / "keys.rdb")]) == 0
     assert "1 string" in capfd.readouterr().out
+
+
+def test_archiver_stores_the_last_writes_on_sigterm(node, tmp_path, capfd) -> None:
+    options = ("--tls", str(node.directory.parent / "tls"))
+    with (
+        node.endpoint.connect() as client,
+        closing(ArchiverProcess(tmp_path / "archive", node.name, options)) as archiver,
+    ):
+        archiver.start()
+        archiver.wait_until_complete(0)
+        client.set("last", "write")
+        archiver.signal(signal.SIGTERM)
+        assert archiver.wait() == -signal.SIGTERM
+        client.delete("last")
+    assert "Stopped. The archive has every write" in archiver.output
+    assert main(["export", str(archiver.directory), "-", "--format", "jsonl", "--match", "last"]) == 0
+    assert json.loads(capfd.readouterr().out)["value"] == "write"
 
 
 def test_archiver_exits_with_2_for_wrong_options_or_a_wrong_archive(node, rig, tmp_path, capfd, monkeypatch) -> None:

@@ -182,6 +182,11 @@ def test_restore_time_is_parsed_in_its_usual_formats(text) -> None:
         ("2026-12-26T09:41:00", "has no time zone"),
         ("2026-12-26", "has no time zone"),
         ("2026-12-26+01:00", "no time zone"),
+        ("2026-12-26T09-10", "no time zone"),
+        *(
+            (f"2026-12-26T{text}", "neither a log index nor a time")
+            for text in ("09.41Z", "09:41.30Z", "09-15", "09:41-15", "09-41-00Z", "09:41:00:30Z")
+        ),
         *(
             (text, "neither a log index nor a time")
             for text in ("", "-5", "1.5", "yesterday", "@", "@99999999999999999", "0001-01-01T00:00+05:00")

@@ -1,0 +1,124 @@
+"""Steps of the cluster's clock: restores to a time, and pruning."""
+
+import json
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from server.backup.format import BackupError
+from tests.layout import ROOT
+from typed_raft.archive.catalog import open_catalog
+from typed_raft.archive.times import AtTime, parse_target, time_text
+from typed_raft.command import main
+
+DAY_S = 86_400
+
+
+def excursion(rig, seconds: int) -> tuple[int, int]:
+    """Let the clock be wrong for one write, and return the index and the time of that."""
+    rig.node.step_clock(seconds)
+    written = rig.node.run("SET", "k", "during"), rig.node.now_ms
+    rig.tick(4)
+    rig.node.step_clock(-seconds)
+    rig.tick()
+    return written
+
+
+@pytest.mark.parametrize("seconds", [DAY_S, -DAY_S])
+@pytest.mark.parametrize("is_merged", [False, True])
+def test_times_before_and_after_a_clock_excursion_are_restored(rig, seconds, is_merged, capsys) -> None:
+    times = {rig.node.run("SET", "k", "before"): rig.node.now_ms}
+    rig.tick()
+    excursion(rig, seconds)
+    times |= {rig.node.run("SET", "k", "after"): rig.node.now_ms}
+    rig.node.run("FLUSHALL")
+    rig.tick(600 if is_merged else 1)
+    assert all(rig.state(AtTime(unix_ms + 50)) == rig.node.states[index] for index, unix_ms in times.items())
+    assert rig.events().count("archive.clock_step") == 2
+    assert main(["verify", str(rig.archive)]) == 0
+    assert capsys.readouterr().out.count("The cluster's clock jumped") == 2
+    assert main(["catalog", str(rig.archive), "--json"]) == 0
+    listing = json.loads(capsys.readouterr().out)
+    assert [each["index"] for each in listing["clock_steps"]] == [2, 3]
+    assert listing["ranges"][0]["last_time"] == time_text(rig.node.now_ms)
+
+
+def test_time_that_the_clock_showed_twice_is_refused_with_both_indexes(rig) -> None:
+    first, unix_ms = excursion(rig, 60)
+    with pytest.raises(BackupError, match=f"could mean --until {first} or a moment that is not archived"):
+        rig.state(AtTime(unix_ms))
+    second = rig.node.run("SET", "k", "after")
+    rig.tick(60)
+    with pytest.raises(BackupError, match=f"could mean --until {first} or --until {second}. The cluster's clock"):
+        rig.state(AtTime(unix_ms))
+
+
+def test_time_that_the_clock_skipped_is_refused_with_the_index_of_the_step(rig) -> None:
+    skipped_ms = rig.node.now_ms + 2000
+    excursion(rig, DAY_S)
+    with pytest.raises(BackupError, match=r"never showed\. .* forward .* after entry 1\. .* back .* after entry 2\."):
+        rig.state(AtTime(skipped_ms))
+
+
+def test_write_that_a_reading_of_the_time_overtakes_is_no_clock_step(rig) -> None:
+    rig.node.run("SET", "k", "first")
+    rig.tick()
+    rig.node.now_ms -= 300
+    index, unix_ms = rig.node.run("SET", "k", "executed before the reading"), rig.node.now_ms
+    rig.tick()
+    assert rig.state(AtTime(unix_ms + 100)) == rig.node.states[index]
+    assert "archive.clock_step" not in rig.events()
+
+
+@pytest.mark.parametrize("name", ["clock_step_0_3_0", "clock_step_recorded"])
+def test_stored_archive_with_a_clock_step_is_verified_and_never_gives_old_data(name, tmp_path, capsys) -> None:
+    with tarfile.open(Path(ROOT, "tests", "released", f"{name}.tar.xz")) as file:
+        file.extraction_filter = getattr(tarfile, "data_filter", None)
+        file.extractall(tmp_path)
+    archive, is_recorded = str(tmp_path / "archive"), name == "clock_step_recorded"
+    assert main(["verify", archive]) == (0 if is_recorded else 1)
+    said = capsys.readouterr().out
+    assert ("jumped back" in said, "by release 0.3.0 across a clock step" in said) == (True, not is_recorded)
+    found, times = {}, json.loads((tmp_path / "times.json").read_text())
+    for moment, time in times.items():
+        code = main(["export", archive, "-", "--format", "jsonl", "--until", time])
+        output = capsys.readouterr()
+        found[moment] = json.loads(output.out)["value"] if code == 0 else "could mean --until" in output.err
+    assert found == {"before": "before", "during": True, "after": "after" if is_recorded else True}
+    assert open_catalog(archive).ranges()[0].times[1] < parse_target(times["during"]).unix_ms
+
+
+def run_for(rig, seconds: int) -> None:
+    for _ in range(seconds // 3600):
+        rig.node.run("INCR", "count")
+        rig.tick(3600)
+
+
+@pytest.mark.parametrize("rig", [{"keep_s": 7 * DAY_S}], indirect=True)
+@pytest.mark.parametrize("days", [30, -30])
+@pytest.mark.parametrize("wrong", ["cluster", "archiver", "both", "both, after a restart"])
+def test_clock_excursion_deletes_no_base_backup(rig, days, wrong) -> None:
+    run_for(rig, 3 * 3600)
+    for sign in (1, -1):
+        bases = rig.files("base-*")
+        rig.node.step_clock(0 if wrong == "archiver" else sign * days * DAY_S)
+        rig.wall_error_s += 0 if wrong == "cluster" else sign * days * DAY_S
+        if "restart" in wrong:
+            rig.restart()
+        run_for(rig, 3 * 3600)
+        assert set(bases) < set(rig.files("base-*"))
+
+
+@pytest.mark.parametrize("rig", [{"keep_s": 7200}], indirect=True)
+def test_pruning_continues_after_a_clock_excursion_and_logs_each_base_backup(rig) -> None:
+    excursion(rig, 3650 * DAY_S)
+    rig.node.step_clock(3650 * DAY_S)
+    rig.tick(600)
+    rig.node.step_clock(-3650 * DAY_S)
+    early = rig.files("base-*")
+    run_for(rig, DAY_S + 5 * 3600)
+    assert 3 <= len(rig.files("base-*")) <= 5
+    deletions = "".join(each for each in rig.log if each.event == "archive.deleted")
+    assert all(f"Deleted {each.name}" in deletions or f", {each.name}" in deletions for each in early)
+    assert "because the last 2 hours can be restored from base-" in deletions
