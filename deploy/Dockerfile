@@ -1,11 +1,11 @@
 # From the root of a checkout: docker build -f deploy/Dockerfile -t typed-raft:0.3.0 .
 FROM python:3.12-slim AS build
-# The locked packages are downloaded and checked against their hashes. Only those that a node needs are installed.
+# The locked packages are downloaded and checked against their hashes. Only those for running it are installed.
 COPY requirements.lock /source/
 RUN pip download --no-cache-dir --no-deps --requirement /source/requirements.lock --dest /wheels
 COPY . /source
 RUN python -m venv /opt/typed-raft \
-    && /opt/typed-raft/bin/pip install --no-cache-dir --no-index --find-links /wheels /source
+    && /opt/typed-raft/bin/pip install --no-cache-dir --no-index --find-links /wheels '/source[s3]'
 
 FROM python:3.12-slim
 COPY --from=build /opt/typed-raft /opt/typed-raft

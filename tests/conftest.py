@@ -16,6 +16,7 @@ from tests.standstill import Pulse, Standstill
 LONGEST: Final = (
     "tests/server/test_machines.py",
     "tests/installed/test_upgrade.py",
+    "tests/typed_raft/archive/test_s3_server.py",
 )
 """Slow files, which start first so that no worker is left running alone at the end."""
 
