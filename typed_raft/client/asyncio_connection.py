@@ -128,6 +128,14 @@ class _Connection(redis.asyncio.Connection):
             await self.disconnect(nowait=True)
         await self.connect_check_health(check_health=False)
 
+    async def can_read_destructive(self) -> bool:
+        """Return True if the pool must replace the stream.
+
+        The check of redis-py 6 lets a timeout of 0 s expire. Before Python 3.11.3, that raises CancelledError in a task
+        that was cancelled earlier, such as the one that releases the leases at the end of `asyncio.run`.
+        """
+        return (stream := self._writer) is not None and not stream.is_reusable
+
     async def _connect(self) -> None:
         keepalive: Any = self.socket_keepalive_options if self.socket_keepalive else None
         tls = self.ssl_context.get() if isinstance(self, redis.asyncio.SSLConnection) else None
