@@ -158,7 +158,9 @@ class Attachment:
         """Close the link. A connection that merely broke is tried at the same node first."""
         link, state = self._link, self.state
         if lost is not None and link.address is not None:
-            self.note(str(lost))
+            is_cut_short = blames_node and lost.cause == "unknown" and link.now >= self.gives_up_at
+            if not (is_cut_short and link.address in self._reasons):  # the earlier attempt tells more
+                self.note(str(lost))
             if blames_node or lost.cause != "broken":
                 self._nodes.leave(link.address, link.now)
             if not blames_node:

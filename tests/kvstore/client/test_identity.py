@@ -131,6 +131,17 @@ def test_client_skips_a_node_of_another_cluster_and_names_both_ids_if_no_other_s
     assert (other.data_requests, "x" in world.dialled, world.log) == ([], False, [])
 
 
+def test_error_names_both_ids_although_the_time_limit_cuts_the_last_attempt_short() -> None:
+    world = World("a", a=Node("A"))
+    app = Connection(world)
+    app.call()
+    world.put(a=Node("X"))
+    app.core.submit([["GET", "k"]], world.now)
+    app.exchange()
+    world.hosts["a"], world.now = FROZEN, 9.9
+    assert "cluster X, not to cluster A" in app.finish()
+
+
 def test_new_connection_is_checked_at_an_old_node_once_it_has_logged_in() -> None:
     world = World("a", a=Node("A", is_old=True))
     assert Connection(world).call() == "+A"
