@@ -7,7 +7,7 @@ x-settings: &settings
   TYPED_RAFT_TLS: /tls
   TYPED_RAFT_PASSWORD_FILE: /tls/password
   TYPED_RAFT_METRICS: 0.0.0.0:9101
-  TYPED_RAFT_MEMORY: "300"  # the limit for data, in MB; mem_limit must be 2.5 times this, plus 200 MB
+  TYPED_RAFT_MEMORY: "300"  # the limit for data, in MB; mem_limit must be 2.5 times this, plus 100 MB
 
 x-node: &node
   build: {context: .., dockerfile: deploy/Dockerfile}

@@ -55,7 +55,7 @@ spec:
             - {name: TYPED_RAFT_ADDRESS, value: "$(POD_NAME).$(PEERS):7001"}
             - name: TYPED_RAFT_CLUSTER
               value: typed-raft-0.$(PEERS):7001,typed-raft-1.$(PEERS):7001,typed-raft-2.$(PEERS):7001
-            # The limit for data, in MB. The container's limit below must be 2.5 times this, plus 200 MB.
+            # The limit for data, in MB. The container's limit below must be 2.5 times this, plus 100 MB.
             - {name: TYPED_RAFT_MEMORY, value: "300"}
             - {name: TYPED_RAFT_TLS, value: /tls}
             - {name: TYPED_RAFT_PASSWORD_FILE, value: /login/password}
