@@ -14,6 +14,7 @@ glide = importlib.import_module("glide")  # it is installed in another environme
 
 async def main(key: str) -> None:
     """Count through the proxy."""
+    glide.Logger.set_logger_config(glide.LogLevel.OFF)  # it logs slow replies to stdout, where they count as errors
     settings: dict[str, Any] = {
         "credentials": glide.ServerCredentials(os.environ["PASSWORD"], os.environ["USERNAME"] or None)
     }
