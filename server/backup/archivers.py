@@ -14,7 +14,7 @@ from typing import Final, Never
 import msgspec
 
 from messages.ids import LogIndex
-from server.backup.log_protocol import ArchiverTable, KnownArchiver, Stored
+from server.backup.archiver_table import ArchiverTable, KnownArchiver, Stored
 from server.net.errors import ClusterError
 from storage.atomic_file import write_atomically
 from storage.retention import FREE_BYTES_MIN, Release, Retention

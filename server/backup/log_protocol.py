@@ -5,23 +5,20 @@ Each message is a frame of MessagePack. The archiver sends a `LogRequest`, and t
 """
 
 import socket
-from typing import Annotated, Final, Literal, TypeAlias, TypeVar
+from typing import Final, Literal, TypeAlias, TypeVar
 
 import msgspec
 
+from server.backup.archiver_table import Count, KnownArchiver, Stored
 from server.backup.format import Readable
 from server.net.errors import ClusterError
 from server.net.streams import LENGTH_BYTES, SLICE_BYTES, frame
 from storage.rows import EntryRow
 
 REQUEST_BYTES_MAX: Final = 4096
-LOCATION_BYTES_MAX: Final = 500
-"""Maximum length of a location. With it, a request stays within the 1,024 bytes that release 0.3.0 accepts."""
-
 REPLY_BYTES_MAX: Final = 2**30
 
 T = TypeVar("T")
-Count: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
 
 
 class Position(msgspec.Struct, frozen=True, kw_only=True):
@@ -36,33 +33,6 @@ class LogRequest(msgspec.Struct, frozen=True, kw_only=True, tag="log"):
     """Request for the committed entries after `after`. Without it, only the latest position is requested."""
 
     after: Position | None
-
-
-class Stored(msgspec.Struct, frozen=True, kw_only=True):
-    """The last entry that is durable in the archive `id`. `location` is its path or URL, for people."""
-
-    id: Annotated[str, msgspec.Meta(min_length=1, max_length=64)]
-    location: Annotated[str, msgspec.Meta(max_length=LOCATION_BYTES_MAX)]
-    index: Count
-
-
-class KnownArchiver(Stored, frozen=True, kw_only=True):
-    """A cluster's record of an archiver. `revision` counts its returns after it was forgotten."""
-
-    revision: Count = 0
-    is_forgotten: bool = False
-
-
-class ArchiverTable(msgspec.Struct, frozen=True, kw_only=True):
-    """The records of all archivers. `age_resets` counts the commands to forget, each of which voids the known age."""
-
-    archivers: tuple[KnownArchiver, ...] = ()
-    age_resets: Count = 0
-
-    @property
-    def known(self) -> tuple[KnownArchiver, ...]:
-        """The archivers that are not forgotten."""
-        return tuple(each for each in self.archivers if not each.is_forgotten)
 
 
 class ArchiverRequest(msgspec.Struct, frozen=True, kw_only=True, tag="archivers"):

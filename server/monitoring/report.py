@@ -9,7 +9,7 @@ from typing import Annotated, Final, TypeAlias
 import msgspec
 
 from messages.ids import WireNodeId
-from server.backup.log_protocol import ArchiverTable
+from server.backup.archiver_table import ArchiverTable
 
 RAFT: Final = "raft"
 """The section of INFO that `typed-raft status` reads."""

@@ -8,8 +8,8 @@ from contextlib import closing
 from itertools import count
 from typing import Final, Never
 
+from server.backup.archiver_table import Stored
 from server.backup.format import BackupError
-from server.backup.log_protocol import Stored
 from server.net.address import Address
 from server.net.errors import ClusterError
 from typed_raft.archive.bases import BaseKeeper, Progress

@@ -8,16 +8,8 @@ from typing import Final, NamedTuple
 
 from messages.entry import Entry
 from server.backup import log_protocol
-from server.backup.log_protocol import (
-    LOCATION_BYTES_MAX,
-    ArchiveAge,
-    LogEnd,
-    LogRefusal,
-    LogRequest,
-    LogRows,
-    Position,
-    Stored,
-)
+from server.backup.archiver_table import LOCATION_BYTES_MAX, Stored
+from server.backup.log_protocol import ArchiveAge, LogEnd, LogRefusal, LogRequest, LogRows, Position
 from server.net.address import Address
 from server.net.errors import ClusterError
 from storage.rows import entry_from

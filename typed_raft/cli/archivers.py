@@ -7,7 +7,8 @@ from contextlib import closing
 from typing import Final
 
 from server.backup import log_protocol
-from server.backup.log_protocol import ArchiverList, ArchiverRequest, KnownArchiver, LogRefusal
+from server.backup.archiver_table import KnownArchiver
+from server.backup.log_protocol import ArchiverList, ArchiverRequest, LogRefusal
 from server.net.address import Address
 from server.net.errors import ClusterError
 from typed_raft.cli.backup import request_backup

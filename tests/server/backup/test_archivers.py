@@ -5,8 +5,8 @@ from collections import deque
 
 import pytest
 
+from server.backup.archiver_table import Stored
 from server.backup.archivers import FILE, KNOWN_MAX, Archivers
-from server.backup.log_protocol import Stored
 from server.net.errors import ClusterError
 from storage.retention import Release
 from tests.sizes import sized

@@ -1,0 +1,37 @@
+"""The records of archivers, as an archiver reports them and as the nodes exchange them (`archivers.py`)."""
+
+from typing import Annotated, Final, TypeAlias
+
+import msgspec
+
+LOCATION_BYTES_MAX: Final = 500
+"""Maximum length of a location. With it, a request stays within the 1,024 bytes that release 0.3.0 accepts."""
+
+Count: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
+
+
+class Stored(msgspec.Struct, frozen=True, kw_only=True):
+    """The last entry that is durable in the archive `id`. `location` is its path or URL, for people."""
+
+    id: Annotated[str, msgspec.Meta(min_length=1, max_length=64)]
+    location: Annotated[str, msgspec.Meta(max_length=LOCATION_BYTES_MAX)]
+    index: Count
+
+
+class KnownArchiver(Stored, frozen=True, kw_only=True):
+    """A cluster's record of an archiver. `revision` counts its returns after it was forgotten."""
+
+    revision: Count = 0
+    is_forgotten: bool = False
+
+
+class ArchiverTable(msgspec.Struct, frozen=True, kw_only=True):
+    """The records of all archivers. `age_resets` counts the commands to forget, each of which voids the known age."""
+
+    archivers: tuple[KnownArchiver, ...] = ()
+    age_resets: Count = 0
+
+    @property
+    def known(self) -> tuple[KnownArchiver, ...]:
+        """The archivers that are not forgotten."""
+        return tuple(each for each in self.archivers if not each.is_forgotten)
