@@ -75,8 +75,7 @@ def check_bound(nodes: Nodes) -> list[str]:
         write(leader, 100, "v" * VALUE_BYTES)
         peak = max(peak, *map(database_bytes, nodes.all))
     until(lambda: all("Deleting the entries after" in node.output for node in nodes.all), "no node logs the bound")
-    end = max(map(database_bytes, nodes.all))
-    print(f"With --archive-log {BOUND_MB}, the largest database took {peak / 1e6:.1f} MB, and then {end / 1e6:.1f} MB.")
+    print(f"With --archive-log {BOUND_MB}, the largest database took {peak / 1e6:.1f} MB.")
     return ["a database exceeded the bound"] * (peak > BOUND_MB * 1_000_000 + SLACK_BYTES)
 
 

@@ -27,11 +27,13 @@ sys.exit(main())
 """
 
 
-def test_archiver_continues_at_another_node_without_a_gap_after_all_nodes_have_restarted(tmp_path) -> None:
-    nodes = Nodes(tmp_path)
+def test_nodes_keep_their_log_for_an_archiver_across_restarts_and_within_the_bound(tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(archiver_outage, "BOUND_MB", 10)
+    monkeypatch.setattr(archiver_outage, "VALUE_BYTES", 20_000)
+    nodes = Nodes(tmp_path, options=("--archive-log", "10"))
     for node in nodes.all:
         node.program = (sys.executable, "-c", WITH_A_SHORT_LOG)
-    assert archiver_outage.run(nodes, tmp_path, 400, exceeds_bound=False) == []
+    assert archiver_outage.run(nodes, tmp_path, 200, exceeds_bound=True) == []
 
 
 def test_archivers_command_lists_archivers_and_forgets_only_the_one_that_is_named(capsys) -> None:
