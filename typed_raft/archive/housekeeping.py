@@ -8,7 +8,7 @@ from typing import Final
 from server.backup.format import BackupError, Row
 from typed_raft.archive import maintenance
 from typed_raft.archive.catalog import Catalog
-from typed_raft.archive.files import segment_rows
+from typed_raft.archive.files import base_rows, segment_rows
 from typed_raft.archive.headers import Headers
 from typed_raft.archive.options import ArchiveOptions
 from typed_raft.archive.retention import ClockHistory, Now, oldest_needed
@@ -34,6 +34,8 @@ class Housekeeper:
         self.damaged_up_to = 0
         """The number of the latest file that was found damaged. Only a later base backup avoids it."""
         self._clocks: Final = ClockHistory()
+        self._is_intact: Final[dict[int, bool]] = {}
+        """The result of reading each base backup that pruning was about to rely on, by its number."""
         self._is_deletion_failing = False
         if catalog.latest is not None:  # the time since then may be a jump of all clocks
             self._clocks.note(catalog.latest.until_ms, options.monotonic())
@@ -50,6 +52,7 @@ class Housekeeper:
         self._clocks.note(int(1000 * options.wall_clock()), options.monotonic())
         now = self._clocks.now(options.monotonic())
         oldest = oldest_needed(catalog, now, options.keep_s + min(maintenance.GRACE_S, options.keep_s))
+        oldest = self._latest_intact(oldest)
         self._release(now, cluster_ms)
         if self._prune(oldest):
             self._delete_replaced(oldest, now)
@@ -66,6 +69,17 @@ class Housekeeper:
             self._log(LogMessage("error", "archive.damaged", str(error)))
             return True
         return False
+
+    def _latest_intact(self, oldest: int) -> int:
+        """Return the number of the latest base backup up to `oldest` that can replace the files before it, or 0."""
+        for base in (each for each in self.catalog.bases[::-1] if each.number <= oldest):
+            if not maintenance.expired(self.catalog, base.number):
+                return base.number
+            if base.number not in self._is_intact:
+                self._is_intact[base.number] = not self.is_damaged(base.number, base_rows(base.path))
+            if self._is_intact[base.number]:
+                return base.number
+        return 0
 
     def _release(self, now: Now, cluster_ms: int) -> None:
         """Stop requiring the base backups that `--keep` does not need. They are deleted after the grace period."""

@@ -106,3 +106,28 @@ def test_verify_command_distinguishes_a_damaged_backup_from_a_wrong_path(written
     assert f"{base} is truncated" in capsys.readouterr().out
     assert main(["verify", str(tmp_path / "nothing")]) == main(["verify", str(tmp_path)]) == 2
     assert "is not an archive" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("rig", [{"keep_s": 3600, "base_every_s": 7200}], indirect=True)
+def test_pruning_keeps_the_base_backup_that_stands_in_for_a_damaged_one(written) -> None:
+    written.tick(7200)
+    first, second = written.files("base-*")
+    DAMAGES["truncated"](second)
+    times = {}
+    for _ in range(30):
+        times[written.node.run("INCR", "count")] = written.node.now_ms
+        written.tick(600)
+        oldest = min(index for index, unix_ms in times.items() if unix_ms > written.node.now_ms - 3_600_000)
+        assert written.state(AtIndex(oldest)) == written.node.states[oldest]
+    assert not first.exists()
+
+
+@pytest.mark.parametrize("rig", [{"keep_s": 600, "base_every_s": 86_400}], indirect=True)
+def test_pruning_never_leaves_only_a_damaged_base_backup(written) -> None:
+    written.tick(86_400)
+    DAMAGES["truncated"](written.files("base-*")[-1])
+    for _ in range(8):
+        last = written.node.run("INCR", "count")
+        written.tick(600)
+        assert written.state() == written.node.states[last]
+    assert "archive.damaged" in written.events()
