@@ -66,8 +66,8 @@ def _is_path(source: str) -> bool:
 def _open_source(parsed: argparse.Namespace, progress: ProgressBar) -> Iterator[tuple[Export, str]]:
     """Yield the data of a node, an archive or a backup, and its last entry as a text."""
     if _is_path(parsed.address):
-        with open_stored(parsed.address, parsed.until, progress) as found:
-            yield found
+        with open_stored(parsed.address, parsed.until, progress) as (export, moment, _):
+            yield export, moment
         return
     address = Address.parse(parsed.address)
     with ExitStack() as stack:
@@ -79,17 +79,17 @@ def _open_source(parsed: argparse.Namespace, progress: ProgressBar) -> Iterator[
 
 
 @contextmanager
-def open_stored(location: str, until: Target | None, progress: ProgressBar) -> Iterator[tuple[Export, str]]:
-    """Yield the data of an archive or a backup, and its last entry as a text. Raises BackupError."""
+def open_stored(location: str, until: Target | None, progress: ProgressBar) -> Iterator[tuple[Export, str, str]]:
+    """Yield the data of an archive or a backup, its last entry as a text, and its cluster. Raises BackupError."""
     if until is not None or is_archive(location):
         state = read_archive(location, until, progress)
         with closing(state.records()) as records:
-            yield Export(records), f"{state.index}{state.moment}"
+            yield Export(records), f"{state.index}{state.moment}", state.cluster
         return
     with ExitStack() as stack:
         with open_backup_file(location) as backup:
             export = stack.enter_context(open_export(progress.counting(_READING, backup.rows())))
-        yield export, str(backup.head.index)
+        yield export, str(backup.head.index), backup.head.cluster
 
 
 def _readers(export: Export, version: int | None) -> str:

@@ -42,7 +42,8 @@ def main(arguments: list[str]) -> int:
     # Only `parse_url` gets to see a password, so that no message can quote it.
     urls = {each: hide_password(each) for each in arguments if URL.match(each) or _has_password(each)}
     parser = _parser()
-    parsed = parse_client_arguments(parser, [urls.get(each, each) for each in arguments], is_address_last=True)
+    words = [each if _is_pattern(arguments, at) else urls.get(each, each) for at, each in enumerate(arguments)]
+    parsed = parse_client_arguments(parser, words, is_address_last=True)
     url = next((each for each, hidden in urls.items() if hidden == parsed.source and URL.match(each)), None)
     if url is not None and url.lower().startswith("s3://"):
         parsed.source, url = url, None
@@ -52,6 +53,12 @@ def main(arguments: list[str]) -> int:
     if parsed.source == STANDARD_STREAM == str(parsed.password_file):
         parser.error("standard input cannot supply both SOURCE and --password-file")
     return exit_code_of(lambda: _run(parsed, url), ClusterError, InputError, BackupError)
+
+
+def _is_pattern(arguments: list[str], at: int) -> bool:
+    """Return True if an argument has the value of `--match`, which may resemble a URL, as `user:ann@*` does."""
+    options = [arguments[at].partition("=")[0], *arguments[:at][-1:]]
+    return any(each.startswith("--m") and "--match".startswith(each) for each in options)
 
 
 def _has_password(argument: str) -> bool:
@@ -71,7 +78,7 @@ def _run(parsed: argparse.Namespace, url: str | None) -> int:
         lists = parsed.dry_run and (is_stored or parsed.match is not None)
         importer = Importer(
             target,
-            replaces=parsed.replace or parsed.until is not None,
+            replaces=parsed.replace or (parsed.until is not None and _is_undo(source, target)),
             skips_unsupported=parsed.skip_unsupported,
             say=_say,
             on_change=_list if lists else (lambda _: None) if is_stored else None,
@@ -104,6 +111,17 @@ def _run(parsed: argparse.Namespace, url: str | None) -> int:
     return 0
 
 
+def _is_undo(source: InputFile | StoredInput, target: Target) -> bool:
+    """Return False, with a notice, for the archive of another cluster: the address or the path may be a mistake."""
+    if isinstance(source, StoredInput) and target.cluster not in {"", source.cluster}:
+        _say(
+            f"{source.name} is from cluster {source.cluster[:8]}, not from this cluster, {target.cluster[:8]}, so "
+            "--until does not imply --replace."
+        )
+        return False
+    return True
+
+
 def _server(parsed: argparse.Namespace, url: str) -> RedisSource:
     source = parse_url(url)
     if parsed.source_password_file is not None:
@@ -122,8 +140,8 @@ def _open_source(parsed: argparse.Namespace, files: ExitStack) -> InputFile | St
     location: str = parsed.source
     if parsed.until is not None or is_archive(location) or _is_backup(location):
         with ProgressBar() as progress:
-            export, moment = files.enter_context(open_stored(location, parsed.until, progress))
-        return StoredInput(export, location, moment)
+            export, moment, cluster = files.enter_context(open_stored(location, parsed.until, progress))
+        return StoredInput(export, location, moment, cluster)
     if not is_url(location):
         return _open(location, files)
     try:
@@ -219,7 +237,8 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--replace",
         action="store_true",
-        help="overwrite keys and objects that exist with another value or TTL; --until implies it",
+        help="overwrite keys and objects that exist with another value or TTL; --until implies it for this cluster's "
+        "own archive",
     )
     parser.add_argument(
         "--skip-unsupported", action="store_true", help="leave out keys of other types, or above a limit"

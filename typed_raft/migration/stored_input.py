@@ -10,9 +10,10 @@ from server.backup.export import Export
 class StoredInput:
     """Offers what `InputFile` does, but `size` and `position` count keys. `name` is for messages."""
 
-    def __init__(self, export: Export, name: str, moment: str) -> None:
+    def __init__(self, export: Export, name: str, moment: str, cluster: str) -> None:
         self._export: Final = export
         self.name: Final = name
+        self.cluster: Final = cluster
         self.origin: Final = f", up to entry {moment}"
         """The state that is imported, as the end of a sentence."""
         self.size: Final = export.count()

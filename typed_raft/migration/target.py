@@ -31,7 +31,7 @@ class Target:
         self._stranger = ""
         """The latest report of another cluster at one of the addresses."""
         try:
-            self._cluster: Final = self._client.cluster_id()
+            self.cluster: Final = self._client.cluster_id()
             info, clock = self._client.ask_all([("INFO", "raft", "memory"), ("TIME",)])
         except ClusterError:
             self.close()
@@ -79,8 +79,8 @@ class Target:
         if self._client is None:
             self._client, self._db = NodeClient(self._addresses[0], self.access, is_binary=True), 0
             found = self._client.cluster_id()
-            if found and self._cluster not in {"", found}:  # a restored cluster too may lack the keys written so far
-                text = f"{self._addresses[0]} belongs to cluster {found[:8]}, not to cluster {self._cluster[:8]}."
+            if found and self.cluster not in {"", found}:  # a restored cluster too may lack the keys written so far
+                text = f"{self._addresses[0]} belongs to cluster {found[:8]}, not to cluster {self.cluster[:8]}."
                 self._stranger = f" {text}"
                 raise ClusterError(text)
         if db != self._db:

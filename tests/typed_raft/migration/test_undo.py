@@ -51,6 +51,7 @@ def archived(tmp_path_factory):
             archiver.start()
             Shop.open(store, "main").place("ann", 2500)
             store.mset({"user:1": "ann", "user:2": "bob", "other": "1"})
+            store.mset({"mail:ann@h": "1", "mail:bob@h": "2", "https://h/a?b": "3", "https://h/a": "4"})
             archiver.wait_until_complete(int(1000 * time.time()) + 1)
         yield store, cluster.addresses[0], archive, ["--until", str(recover_state(archive, None, print).index)]
 
@@ -133,3 +134,20 @@ def test_undo_to_a_state_that_the_archive_lacks_writes_nothing(archived, capsys)
     assert main(["import", str(archive), address, "--until", "99999999"]) == 2
     assert "does not have the state" in capsys.readouterr().err
     assert store.dbsize() == 0
+
+
+@pytest.mark.parametrize("form", ["--match {}", "--match={}", "--mat {}"])
+@pytest.mark.parametrize("pattern", ["mail:ann@*", "https://h/a?b"])
+def test_match_pattern_that_resembles_a_url_with_a_password_is_unchanged(archived, undo, form, pattern) -> None:
+    undo(*form.format(pattern).split())
+    assert archived[0].keys() == [pattern.replace("*", "h")]
+
+
+def test_archive_of_another_cluster_overwrites_only_on_request(archived, capsys) -> None:
+    _, _, archive, until = archived
+    with LocalCluster(1) as other, typed_raft.connect(other.addresses, decode_responses=True) as store:
+        store.set("other", "2")
+        arguments = ["import", str(archive), other.addresses[0], *until, "--match", "other"]
+        assert (main(arguments), store.get("other")) == (1, "2")
+        assert "so --until does not imply --replace" in capsys.readouterr().err
+        assert (main([*arguments, "--replace"]), store.get("other")) == (0, "1")
