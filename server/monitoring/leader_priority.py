@@ -30,15 +30,24 @@ class _Record:
     healthy_since: float | None = None
     wait_s: float = STABLE_S
     failed_at: float = -math.inf
-    offered_in: int | None = None
-    """The latest term in which this node tried to transfer leadership to the member."""
+    is_offered: bool = False
+    """True from this node's transfer to the member until the member is seen to lead, or fails."""
 
     def fail(self, at: float) -> None:
-        """End a healthy period. After repeated failures, the member must stay healthy for twice as long as it did."""
-        if self.healthy_since is not None:
+        """End a healthy period. After repeated failures, the member must stay healthy for twice as long as it did.
+
+        Failures within `STABLE_S` count as one: after a crash, a new leader is elected before the old one seems lost.
+        """
+        if self.healthy_since is not None and at - self.failed_at >= STABLE_S:
             is_repeated = at - self.failed_at < MEMORY_S
             self.wait_s = min(2 * max(self.wait_s, at - self.healthy_since), MEMORY_S) if is_repeated else STABLE_S
-            self.failed_at, self.healthy_since = at, None
+            self.failed_at = at
+        self.healthy_since, self.is_offered = None, False
+
+    def is_stable(self, at: float) -> bool:
+        """Return True if the member has been healthy for long enough to get the leadership."""
+        wait_s = self.wait_s if at - self.failed_at < MEMORY_S else STABLE_S
+        return self.healthy_since is not None and at - self.healthy_since >= wait_s
 
 
 class LeaderPriority:
@@ -53,19 +62,20 @@ class LeaderPriority:
         if (leader := health.member(health.leader)) is None or not health.available:
             return None  # this node may be the one that is cut off
         self._records = {each.node: self._observe(each, reports.get(NodeId(each.node)), at) for each in health.members}
+        self._records[leader.node].is_offered = False
         before, self._leader = self._leader, leader
         if before is not None and before.node in self._records and before.leader_priority > leader.leader_priority:
             self._records[before.node].fail(at)
         if leader.node != health.node or leader.state != State.HEALTHY:
             return None
-        ready = [each for each in health.members if each.role == "follower" and self._is_stable(each, at)]
+        ready = [each for each in health.members if each.role == "follower" and self._records[each.node].is_stable(at)]
         best = max(ready, key=lambda each: each.leader_priority, default=leader)
         if best.leader_priority <= leader.leader_priority:
             return None
         record = self._records[best.node]
-        if record.offered_in == health.term:  # the previous transfer failed
+        if record.is_offered:  # the previous transfer failed, perhaps after an election
             record.fail(at)
-        record.offered_in, record.healthy_since = health.term, at
+        record.is_offered, record.healthy_since = True, at
         return best
 
     def _observe(self, member: MemberHealth, report: NodeReport | None, at: float) -> _Record:
@@ -81,7 +91,3 @@ class LeaderPriority:
         elif record.healthy_since is None:
             record.healthy_since = at
         return record
-
-    def _is_stable(self, member: MemberHealth, at: float) -> bool:
-        record = self._records[member.node]
-        return record.healthy_since is not None and at - record.healthy_since >= record.wait_s

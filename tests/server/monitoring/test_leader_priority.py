@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from benchmarks.support.nodes import Nodes, endpoints_with_metrics, until
-from server.monitoring.leader_priority import STABLE_S, LeaderPriority
+from server.monitoring.leader_priority import MEMORY_S, STABLE_S, LeaderPriority
 from server.monitoring.report import State
 from tests.server.monitoring.views import KILLED, health_of, member
 from tests.sizes import sized
@@ -90,6 +90,33 @@ def test_failed_transfers_are_repeated_at_growing_intervals():
     cluster = Cluster()
     cluster.run(400, takes_over=False)
     assert [later - earlier for earlier, later in pairwise(cluster.transfers)] == [5, 5, 10, 20, 40, 80, 160]
+
+
+def test_transfers_that_fail_after_an_election_are_repeated_at_growing_intervals_too():
+    cluster = Cluster()
+    for _ in range(400):
+        cluster.run(1, takes_over=False)
+        cluster.term = 1 + 2 * len(cluster.transfers)
+    assert [later - earlier for earlier, later in pairwise(cluster.transfers)] == [5, 5, 10, 20, 40, 80, 160]
+
+
+def test_old_failures_do_not_delay_the_transfer_after_an_orderly_restart():
+    cluster = Cluster()
+    for _ in range(2):
+        cluster.run(600)
+        cluster.restart()
+    assert cluster.run(MEMORY_S) == PREFERRED
+    cluster.restart(State.STOPPING)
+    assert cluster.run(STABLE_S + 1) == PREFERRED
+
+
+def test_crash_counts_once_if_the_new_leader_is_known_before_the_old_one_seems_unreachable():
+    cluster = Cluster()
+    cluster.run(600)
+    cluster.leader, cluster.term = "0001", cluster.term + 1
+    cluster.run(2)
+    cluster.restart()
+    assert cluster.run(STABLE_S + 1) == PREFERRED
 
 
 @pytest.mark.processes
