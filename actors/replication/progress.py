@@ -144,10 +144,11 @@ class Progress:
         """The timeout of the oldest request in flight if it is on a stream that has lost nothing, or else 0.
 
         The follower changes its own route a little earlier or later, and may lose replies. So after a change, small
-        requests, whose copies are cheap, keep the short timeout for a while.
+        requests, whose copies are cheap, keep the short timeout for a while. Thrifty replication always keeps it,
+        because there a timeout is what makes the leader turn to another follower.
         """
         timeout_s = self._settings.stream_timeout_ms / 1000 * self._settings.wait_scale
-        if not (timeout_s and self._in_flight):
+        if not (timeout_s and self._in_flight) or self._settings.thrifty:
             return 0.0
         oldest = self._in_flight[0]
         return timeout_s if oldest.at > self._lost_until + (0 if oldest.more else timeout_s) else 0.0

@@ -70,3 +70,13 @@ def test_only_small_entries_keep_the_short_timeout_just_after_a_change_of_route(
     stage.now += 0.01
     append(stage, characters)
     assert (seconds_until_resent(stage) < 0.05) == is_prompt
+
+
+def test_thrifty_leader_learns_promptly_that_a_follower_does_not_reply():
+    stage = Stage(replace(SETTINGS, stream_timeout_ms=1000, thrifty=1))
+    stage.catch_up()
+    append(stage, 10)
+    began = stage.now
+    stage.wait()
+    assert len(stage.consensus.only(AnswerOverdue)) == 1
+    assert stage.now - began < 0.05
