@@ -120,6 +120,9 @@ class Machines:
         self.nodes[name] = node
         self._world.monitor.enter(node)
         self._factory.build(node)
+        for peer in self.nodes.values():
+            if peer is not node:
+                peer.reconnect(name)
         if self._clocks == "drifting":
             self._drift(node)
 

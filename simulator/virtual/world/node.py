@@ -11,7 +11,7 @@ from actors.state_machine import StateMachine
 from kvstore.store.actor import Store
 from messages.address import Address
 from messages.codec import encode, stamped
-from messages.consensus import ConnectionClosed, ConsensusMessage
+from messages.consensus import ConnectionClosed, ConsensusMessage, LinkEvent
 from messages.ids import NodeId
 from messages.socket_reader import Datagrams
 from messages.timer import Rang
@@ -141,6 +141,13 @@ class Node(Process):
         """Report the end of the connection from `peer`, once the messages that have arrived are read."""
         if not self.is_dead:
             self._socket.when_drained(lambda: self.consensus.tell(ConnectionClosed(peer=peer, at=self.now())))
+
+    def reconnect(self, peer: NodeId) -> None:
+        """Report a new connection to or from `peer`, if this node relies on such reports (`stream_timeout_ms`)."""
+        if self.world.settings.stream_timeout_ms and not self.is_dead:
+            self._socket.when_drained(
+                lambda: self.consensus.tell(LinkEvent(peer=peer, may_have_lost=True, at=self.now()))
+            )
 
     def told(self, actor: str) -> int:
         """Return the number of messages queued for the named actor."""

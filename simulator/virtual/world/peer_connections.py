@@ -32,6 +32,9 @@ class PeerConnections:
         for receiver in self._random.sample(peers, min(count, len(peers))):
             self.resets.append((self._world.now, receiver.name))
             self._close(sender, receiver)
+            receiver.reconnect(sender)
+            if sender in self._nodes:
+                self._nodes[sender].reconnect(receiver.name)
 
     def end_process(self, sender: NodeId) -> None:
         """Close the connections of a process that is ending. A peer that it cannot reach does not notice."""

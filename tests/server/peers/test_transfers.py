@@ -6,10 +6,13 @@ from messages.call import Call
 from messages.codec import decode
 from messages.forwarding import Asked
 from messages.wire import Answers, AppendEntries, Forward
+from server.net.tls import tls_from
 from server.peers import transfers
 from server.peers.transfers import DELIVERED, PROGRESS, Transfers, transfer_of
 from server.peers.transport import TCP
 from tests.actors.samples import put
+from tests.server.certificates import Authority
+from tests.server.net.test_tls import pair
 from tests.server.stage import Stage, names
 
 A, B = names(2)
@@ -40,10 +43,15 @@ def answers(*replies):
     return Answers(src=A, dst=B, leader=A, term=1, asker="0002.0a", taken=9, answers=replies, applied=0)
 
 
-@pytest.fixture
-def linked():
+@pytest.fixture(params=["plain", "tls"])
+def linked(request, tmp_path):
     with Stage() as stage:
-        one, two = stage.cluster(2)
+        if request.param == "tls":
+            authority = Authority()
+            one, two = pair(stage, *(tls_from(authority.directory(tmp_path / name)) for name in "ab"))
+            stage.until(lambda: len(one.audit.events("link.up") + two.audit.events("link.up")) == 4)
+        else:
+            one, two = stage.cluster(2)
         yield stage, one, two
 
 
@@ -80,6 +88,13 @@ def test_receipts_report_the_progress_of_entries_and_count_as_work(linked, monke
     one.network.send(entries(1, LARGE))
     stage.until(lambda: working)
     assert set(progressed) == {B}
+
+
+def test_receipts_confirm_every_message(linked):
+    stage, one, _ = linked
+    received(linked, [entries(1, LARGE), entries(2, "v"), entries(3, LARGE)], entries(4, LARGE))
+    stage.until(lambda: not one.network._links["bulk"][B].is_delivering(B, "entries"))
+    assert one.audit.events("link.down") == []
 
 
 def test_copy_is_allowed_some_time_after_the_delivery_and_in_another_term():
