@@ -35,8 +35,11 @@ RESTART_PAUSES_S: Final = (1.0, 30.0)
 
 _POLL_S: Final = 0.02
 
-_spawning: Final = threading.Lock()
-"""Held while a node's pipes are open at both ends. A fork at that time would keep them open after the node's end."""
+_spawning: Final = threading.RLock()
+"""Held while a node's pipes are open at both ends. A fork at that time would keep them open after the node's end.
+
+It is reentrant, because the `Popen` of gevent itself calls `os.fork`.
+"""
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(before=_spawning.acquire, after_in_parent=_spawning.release, after_in_child=_spawning.release)
 
@@ -250,22 +253,34 @@ class Node:
                 with self._process as process:
                     events = {self._log(line) for line in process.stderr or ()}
                 # The exit code is also 0 if other code has collected the child, as the master of gunicorn does.
-                was_stopped = process.returncode == 0 and "node.stopping" in events
+                was_stopped = process.returncode == 0 and bool(events & {"node.stopping", "node.removed"})
                 if was_stopped or self._stopping.is_set() or "node.listening" not in self._events:
                     return
                 pause_s = RESTART_PAUSES_S[0] if "leader.elected" in events else min(2 * pause_s, RESTART_PAUSES_S[1])
                 how = f"with code {process.returncode}" if process.returncode else "unexpectedly"
                 _logger.error("The node has exited %s; restarting it in %g s.", how, pause_s)
-                self._stopping.wait(pause_s)
-                with self._changed:
-                    if self._stopping.is_set():
-                        return
-                    self._errors.clear()
-                    self._spawn()
+                if not self._restart(pause_s):
+                    return
         finally:
             with self._changed:
                 self._has_ended = True
                 self._changed.notify_all()
+
+    def _restart(self, pause_s: float) -> bool:
+        """Start the process after a pause, and retry while the system refuses. Return False if the node is stopping."""
+        while True:
+            self._stopping.wait(pause_s)
+            with self._changed:
+                if self._stopping.is_set():
+                    return False
+                self._errors.clear()
+                try:
+                    self._spawn()
+                except OSError as error:
+                    pause_s = min(2 * pause_s, RESTART_PAUSES_S[1])
+                    _logger.error("Cannot restart the node: %s; trying again in %g s.", error, pause_s)  # noqa: TRY400  # no bug
+                else:
+                    return True
 
     def _log(self, text: bytes) -> str:
         """Log one line of the node, and return its event."""

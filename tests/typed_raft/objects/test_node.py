@@ -1,6 +1,7 @@
 """`typed_raft.Node`: start, logs, restart, access, forks, and its end with the application."""
 
 import asyncio
+import errno
 import logging
 import os
 import signal
@@ -9,9 +10,12 @@ import sys
 
 import pytest
 
+from server.net.address import Address
 from tests.typed_raft.objects.classes import Bank
 from tests.typed_raft.objects.waiting import has_ended, wait_until
 from typed_raft import Node, NodeError
+from typed_raft.cli import members
+from typed_raft.cli.client import Access
 from typed_raft.testing.ports import reserved_ports
 from util.installation import child_environment
 
@@ -69,6 +73,45 @@ def test_embedded_node_that_an_operator_stops_is_not_restarted(tmp_path, address
         os.kill(old := node.pid, signal.SIGTERM)
         wait_until(lambda: node.pid != old)
         assert node.pid is None
+
+
+def test_embedded_node_that_is_removed_from_its_cluster_is_not_restarted(tmp_path, address):
+    with Node(tmp_path / "first", address=address) as first, reserved_ports(1) as (port,):
+        first.connect()
+        with Node(tmp_path / "second", address=f"127.0.0.1:{port}", join=address, learner=True) as second:
+            second.connect().get("key")
+            old = second.pid
+            assert members.request_change("remove", "0002", Address.parse(address), Access()) is None
+            wait_until(lambda: second.pid != old)
+            assert second.pid is None
+
+
+def test_embedded_node_is_restarted_although_the_first_attempt_to_start_a_process_fails(
+    tmp_path, address, monkeypatch, caplog
+):
+    def refuse_once(*_, **__):
+        monkeypatch.undo()
+        raise OSError(errno.ENOMEM, "Cannot allocate memory")
+
+    with Node(tmp_path, address=address) as node:
+        node.connect()
+        monkeypatch.setattr(subprocess, "Popen", refuse_once)
+        os.kill(old := node.pid, signal.SIGKILL)
+        wait_until(lambda: node.pid != old)
+        assert node.pid is not None
+    assert "Cannot allocate memory; trying again" in caplog.text
+
+
+def test_embedded_node_starts_where_popen_calls_fork_as_that_of_gevent_does(tmp_path, address):
+    ending = """
+if __name__ == "__main__":
+    import functools, subprocess
+    signal.alarm(60)
+    subprocess.Popen = functools.partial(subprocess.Popen, preexec_fn=os.getpid)  # runs the hooks of os.fork
+    with typed_raft.Node("data", address=os.environ["ADDRESS"]) as node:
+        print(node.connect().ping())
+"""
+    assert run_program(tmp_path, address, "app.py", ending=ending).stdout == "True\n"
 
 
 def test_embedded_node_starts_where_sys_executable_is_a_web_server(tmp_path, address, monkeypatch):
