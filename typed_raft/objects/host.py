@@ -44,6 +44,8 @@ _RELOAD_WAIT_S: Final = 1.0
 
 _LINE_BYTES_MAX: Final = 4000
 
+_SLOW_IMPORT: Final = f"the import took over {LOAD_S} s"
+
 
 class _ReloadingError(Exception):
     """The replacement of a worker is still importing the classes."""
@@ -204,9 +206,12 @@ class WorkerHost:
             worker = self._worker or self._start_worker()
             loaded = self._wait_for_replacement(worker) if self._sources else worker.receive()
         except TimeoutError:
-            loaded = Loaded({}, f"the import took over {LOAD_S} s")
+            loaded = Loaded({}, _SLOW_IMPORT)
         except (OSError, msgspec.DecodeError) as error:
-            loaded = Loaded({}, f"the import crashed ({self._close()})" if self._worker else str(error))
+            if (ending := self._close()) == signal.strsignal(signal.SIGALRM):
+                loaded = Loaded({}, _SLOW_IMPORT)
+            else:
+                loaded = Loaded({}, f"the import crashed ({ending})" if ending else str(error))
         assert isinstance(loaded, Loaded)
         if loaded.error:
             self._close()
@@ -220,8 +225,10 @@ class WorkerHost:
 
     @staticmethod
     def _wait_for_replacement(worker: _Process) -> Message:
-        """Return the worker's first message. An import that takes too long is ended by the worker's own alarm."""
+        """Return the worker's first message. The node checks `LOAD_S` too, because a module can cancel the alarm."""
         while (loaded := worker.receive_if_ready()) is None:
+            if time.monotonic() > worker.started_at + LOAD_S:
+                raise TimeoutError
             if time.monotonic() > worker.started_at + _RELOAD_WAIT_S:
                 raise _ReloadingError
             time.sleep(_POLL_US / 1e6)

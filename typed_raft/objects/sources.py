@@ -59,7 +59,8 @@ class Sources:
         if name in self._kept:
             return self._spec(name)
         for finder in sys.meta_path[sys.meta_path.index(self) + 1 :]:
-            if (spec := finder.find_spec(name, path, target)) is not None:
+            # Python 3.11 still accepts finders that have only `find_module`, such as that of an old `six`.
+            if hasattr(finder, "find_spec") and (spec := finder.find_spec(name, path, target)) is not None:
                 if type(spec.loader) is not SourceFileLoader:
                     return spec
                 return self.file_spec(name, spec.loader.path, spec.submodule_search_locations)

@@ -2,12 +2,16 @@
 
 import asyncio
 import shutil
+import sys
 
 import pytest
 import redis
 
 import typed_raft.asyncio
 from typed_raft import Replicated, query
+from typed_raft.objects import host
+from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.sources import Sources
 from typed_raft.testing import LocalCluster
 
 pytestmark = pytest.mark.processes
@@ -91,3 +95,24 @@ def test_store_serves_other_commands_while_a_replaced_worker_imports_and_python_
         call(store, "price")
     assert store.incr("plain") == 1
     assert asyncio.run(call_twice()) == [11, 11]
+
+
+def test_node_ends_a_replaced_worker_whose_import_never_returns(tmp_path, monkeypatch):
+    write_code(tmp_path, price=10, surcharge=1)
+    workers = host.WorkerHost(f"{tmp_path}/code/shop.py", 1000, lambda _: None)
+    workers._close()
+    (tmp_path / "gate").touch()
+    monkeypatch.setattr(host, "LOAD_S", 0)  # only the node's limit, as if the module had cancelled the worker's alarm
+    try:
+        with pytest.raises(ObjectError, match="the import took over 40 s"):
+            workers._loaded_worker()
+    finally:
+        workers._close()
+
+
+def test_import_hook_passes_over_a_finder_of_the_old_protocol(monkeypatch):
+    sources = Sources()
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, "meta_path", [sources, object()])
+        spec = sources.find_spec("optional_module", None)
+    assert spec is None
