@@ -29,6 +29,7 @@ def nodes(tmp_path_factory):
     """Three nodes. The third has a small disk, if one can be mounted; it would lose its data in a restart."""
     chromium()
     directory, endpoints = tmp_path_factory.mktemp("console"), endpoints_with_metrics()
+    endpoints = [replace(each, options=(*each.options, "--leader-priority", "3")) for each in endpoints]  # all equal
     with suppress(pytest.skip.Exception):
         endpoints[2] = replace(endpoints[2], inside=on_small_disk(directory / "node3"))
     with Nodes(directory, endpoints) as nodes:
@@ -95,6 +96,7 @@ def test_web_console_shows_a_frozen_node(nodes, page) -> None:
     page.open(viewer)
     assert page.text("h1") == "Available · can lose 1 more node"
     row = row_of(frozen)
+    assert "priority 3" in page.text(row)
     frozen.signal(signal.SIGSTOP)
     try:
         assert page.shows("Unreachable", row) <= POLLS_MAX
