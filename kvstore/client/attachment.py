@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Final
 
 from kvstore.client.frames import text_of
-from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, identity_in, identity_in_info
+from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, Sighting, identity_in, identity_in_info
 from kvstore.client.link import MESSAGES, SILENCE_S, UNTRUSTED, Cause, Link, NodeLostError, Steps, check_outage
 from kvstore.client.nodes import SURVEY_S, Address, NodeList, address_text
 from kvstore.client.state import REQUIRED, ConnectionState
@@ -220,18 +220,18 @@ class Attachment:
                         raise NodeLostError("refused", conflict) from None
             self.begin_outage()
 
-    def _ask_identity(self, address: Address) -> Steps[ClusterIdentity | None]:
-        """Return the cluster that serves at an address. A node without a majority serves none."""
+    def _ask_identity(self, address: Address) -> Steps[Sighting | None]:
+        """Return the cluster of the node at an address; None if no node tells it in time."""
         link = self._link
         link.open(address)
         link.send((["SESSION", "ATTACH"], ASK_IDENTITY))
         try:
-            check_outage((yield from link.next_frame(SURVEY_S)))
+            serves = (yield from link.next_frame(SURVEY_S)) == b"+OK\r\n"
             identity = identity_in((yield from link.next_frame(SURVEY_S)))
         except NodeLostError:
-            identity = None
+            identity, serves = None, False
         link.close()
-        return identity
+        return None if identity is None else Sighting(identity, serves)
 
     def _restore(self, silence_s: float) -> Steps[None]:
         link, state = self._link, self.state

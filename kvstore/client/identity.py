@@ -19,6 +19,17 @@ class ClusterIdentity(NamedTuple):
     id: str
     ancestors: tuple[str, ...] = ()
 
+    def is_related_to(self, other: "ClusterIdentity") -> bool:
+        """Return True if the two clusters have a common origin."""
+        return not {self.id, *self.ancestors}.isdisjoint((other.id, *other.ancestors))
+
+
+class Sighting(NamedTuple):
+    """The cluster of the node at an address, and whether that node has a majority."""
+
+    cluster: ClusterIdentity
+    serves: bool
+
 
 def identity_in(reply: bytes) -> ClusterIdentity | None:
     """Parse the reply to `ASK_IDENTITY`; return None if it names no cluster."""

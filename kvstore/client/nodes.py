@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterable
 from typing import Final, TypeAlias
 
-from kvstore.client.identity import ClusterIdentity, KnownCluster
+from kvstore.client.identity import ClusterIdentity, KnownCluster, Sighting
 from kvstore.client.witnesses import Witnesses
 
 Address: TypeAlias = tuple[str, int]
@@ -43,7 +43,7 @@ class NodeList:
         self.cluster: Final = KnownCluster()
         self.witnesses: Final = Witnesses()
         self._surveyed: Final[dict[Address, str]] = {}
-        """The cluster ID at a given address; empty if it did not serve, or did not tell."""
+        """The cluster ID at a given address; empty if it did not tell, or is an abandoned relative."""
         self._silent_at: Final[dict[Address, float]] = {}
         self.has_no_sessions_until = -math.inf
         """The time before which no session is requested, because the cluster's data version had none."""
@@ -67,12 +67,17 @@ class NodeList:
         known = {address, *_parse(members)}
         return [each for each in self.given if each not in known and self._surveyed.get(each) not in {"", identity.id}]
 
-    def note_survey(self, other: Address, found: ClusterIdentity | None, expected: ClusterIdentity) -> str:
-        """Note the cluster that serves at a given address, if any. Return the conflict with `expected`, if any."""
-        self._surveyed[other] = "" if found is None else found.id
-        if found is None or found.id == expected.id:
+    def note_survey(self, other: Address, found: Sighting | None, expected: ClusterIdentity) -> str:
+        """Note the cluster at a given address, if any. Return the conflict with `expected`, if any.
+
+        A node without a majority counts too, because the real cluster may be restarting beside an empty one. It is
+        ignored only if its cluster is related to `expected`: a restore or a recovery has then left it behind.
+        """
+        is_ignored = found is None or (not found.serves and found.cluster.is_related_to(expected))
+        seen = self._surveyed[other] = "" if found is None or is_ignored else found.cluster.id
+        if seen in {"", expected.id}:
             return ""
-        return f"it belongs to cluster {expected.id[:8]}, but {address_text(other)} to cluster {found.id[:8]}"
+        return f"it belongs to cluster {expected.id[:8]}, but {address_text(other)} to cluster {seen[:8]}"
 
     def admit(self, address: Address, identity: ClusterIdentity) -> str:
         """Adopt the cluster of the node at `address`, or return the reason why that node must not be used.

@@ -40,6 +40,8 @@ _HTTP_WORDS: Final = frozenset({"post", "host:"})
 """First words of HTTP request lines. They close the connection, so that a web page cannot make a browser send
 commands.
 """
+_WITHOUT_LEADER: Final = frozenset({"session|attach", "session|cluster", "session|down"})
+"""Commands by which clients choose a node. They need no login, and must work while no leader can confirm one."""
 _USER_CHANGES: Final = frozenset({"acl|setuser", "acl|deluser"})
 _UNBLOCKED: Final = replies.error(errors.UNBLOCKED)
 
@@ -517,7 +519,7 @@ class Session:
         connection = self._connection
         try:
             command = find(arguments)
-            if command.name in {"session|attach", "session|down"}:  # clients need both while there is no leader
+            if command.name in _WITHOUT_LEADER:
                 return command
             if (
                 not connection.is_confirmed

@@ -8,7 +8,7 @@ from contextlib import ExitStack, closing, suppress
 from typing import Final, Never
 
 from kvstore.client.frames import ReplySplitter, encode, text_of
-from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, identity_in, identity_in_info
+from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, Sighting, identity_in, identity_in_info
 from kvstore.client.nodes import SURVEY_S, Address, NodeList, address_text
 from kvstore.resp import notices
 from server.net.tls_handshake import ONLY_TLS
@@ -75,7 +75,7 @@ class Watcher:
                 await asyncio.sleep(RETRY_PAUSE_S)
 
     async def _survey(self) -> Never:
-        """Log the given addresses at which another cluster serves."""
+        """Log the given addresses that belong to another cluster."""
         nodes = self._nodes
         while True:
             await asyncio.sleep(SURVEY_INTERVAL_S)
@@ -83,21 +83,23 @@ class Watcher:
             others = [each for each in nodes.given if each != nodes.current]
             for address, found in zip(others, await self._identities(others, CHECK_TIMEOUT_S), strict=True):
                 name, own = address_text(address), nodes.cluster.id
-                if found is not None and own not in {"", found.id}:
-                    text = f"{name} belongs to cluster {found.id[:8]}, not to cluster {own[:8]}, so it is not used."
+                if found is not None and own not in {"", other := found.cluster.id}:
+                    text = f"{name} belongs to cluster {other[:8]}, not to cluster {own[:8]}, so it is not used."
                     self._say(name, "warning", "node.wrong_cluster", text)
                 elif found is not None:
                     self._said.pop(name, None)
 
-    async def _identities(self, addresses: list[Address], timeout_s: float) -> list[ClusterIdentity | None]:
-        """Return the cluster that serves at each address. A node without a majority serves none."""
+    async def _identities(self, addresses: list[Address], timeout_s: float) -> list[Sighting | None]:
+        """Return the cluster of the node at each address; None if no node tells it in time."""
 
-        async def ask(address: Address) -> ClusterIdentity | None:
+        async def ask(address: Address) -> Sighting | None:
             with suppress(OSError, ValueError, _UnfitError):
                 async with asyncio.timeout(timeout_s):
                     with closing(await self._connect(address)) as node:
-                        await node.attach()
-                        return identity_in(await node.call(*ASK_IDENTITY))
+                        if identity := identity_in(await node.call(*ASK_IDENTITY)):
+                            with suppress(_UnfitError):
+                                await node.attach()
+                            return Sighting(identity, node.is_attached)
             return None
 
         return await asyncio.gather(*map(ask, addresses))

@@ -175,9 +175,20 @@ def test_client_uses_neither_cluster_while_the_given_addresses_belong_to_two(pas
     assert first_request() == "+A"
 
 
-@pytest.mark.parametrize("other", [DEAD, FROZEN, Node("A"), Node("X", has_majority=False), Node("A", is_old=True)])
+def test_new_client_does_not_enter_an_empty_cluster_while_its_own_has_no_majority() -> None:
+    empty, ours = Node("X", "a:1"), Node("A", "a:1 b:1 c:1", has_majority=False)
+    world = World("abc", a=empty, b=ours, c=DEAD)
+    assert "a:1: it belongs to cluster X, but b:1 to cluster A" in Connection(world).call()
+    ours.has_majority = True
+    assert (Connection(world).call(), empty.data_requests) == ("+A", [])
+
+
+ABANDONED = Node("O", has_majority=False)
+
+
+@pytest.mark.parametrize("other", [DEAD, FROZEN, Node("A O"), ABANDONED, Node("A", is_old=True)])
 def test_client_asks_a_given_address_that_is_no_member_only_once_and_briefly(other) -> None:
-    world = World("ab", a=Node("A", "a:1"), b=other)
+    world = World("ab", a=Node("A O", "a:1"), b=other)
     assert [Connection(world).call() for _ in range(3)] == ["+A"] * 3
     assert (world.dialled.count("b"), world.now < 0.6) == (1, True)
 

@@ -93,6 +93,16 @@ def test_node_answers_without_a_login_and_only_about_members(monkeypatch: pytest
     assert b"".join(heard) == b":1\r\n:0\r\n:0\r\n"
 
 
+def test_node_tells_its_cluster_although_no_leader_can_confirm_its_users() -> None:
+    stage = Cluster().stage
+    asked, heard = stage.followers[0], []
+    stage.cluster.isolate(stage.cluster.nodes[asked])
+    connection = stage.connect(SimpleNamespace(latest=0.0, hears=lambda _, data: heard.append(data)), asked)
+    stage.tell(asked, Received(connection=connection, data=b"SESSION CLUSTER\r\n"))
+    stage.run_until(lambda: heard)
+    assert heard == [b"$1\r\nc\r\n"]
+
+
 def test_connections_share_one_question_and_its_answer() -> None:
     witnesses = Witnesses()
     witnesses.advertised[A] = A
