@@ -103,10 +103,14 @@ class Clients:
                 self._for_each(partial(Client.stop_trying, address=address))
                 address = self.nodes.current
             if not self.ticks % CHECK_TICKS:
-                self._for_each(Client.check)
+                self.check()
+
+    def check(self) -> None:
+        """Check each client. The largest goes first, because its eviction may let the others continue."""
+        self._for_each(Client.check)
 
     def _for_each(self, act: Callable[["Client"], None]) -> None:
-        for client in tuple(self.open):
+        for client in sorted(self.open, key=lambda client: client.buffered_bytes, reverse=True):
             try:
                 act(client)
             except Exception as error:  # noqa: BLE001  # it ends only this client
@@ -180,6 +184,7 @@ class Client(asyncio.Protocol):
         """True after the end of the client's input. Its backlog is still executed."""
         self._answered = self._active_at = 0
         """The number of replies, and the tick of the last one or of the last input."""
+        self._unsent_at_check = 0
 
     @property
     def is_authenticated(self) -> bool:
@@ -294,6 +299,10 @@ class Client(asyncio.Protocol):
     def check(self) -> None:
         """Disconnect the client if it and the proxy each wait for the other to read, or if no client may be served."""
         clients = self._clients
+        if not self._is_reading:
+            self.on_progress()  # other clients may have made room for its backlog
+        if self._driver.is_paused and (unsent := self._unsent_bytes()) != self._unsent_at_check:
+            self._unsent_at_check, self._active_at = unsent, clients.ticks  # it reads, if only slowly
         if self._driver.is_paused and not self._is_reading and clients.ticks - self._active_at > STALLED_TICKS:
             clients.evict(self, _LONG_PIPELINE)
         elif not self._is_ended and (denial := clients.denial()):
@@ -413,8 +422,9 @@ class Client(asyncio.Protocol):
     def _limit_input(self) -> None:
         """Continue parsing the backlog, and pause or continue reading.
 
-        A client that is blocked, or reads no replies, is read up to half of `--buffers`. Many clients send a whole
-        pipeline before they read, so both sides would otherwise wait for ever.
+        A client that is blocked, or reads no replies, is still read. Many clients send a whole pipeline before they
+        read, so both sides would otherwise wait for ever. Its backlog may take half of what the others leave of
+        `--buffers`, so that several clients that read slowly are slowed down instead of exceeding the limit.
         """
         core, held, loop = self._core, self._input, asyncio.get_running_loop()
         is_over = held.parsed_bytes > UNAUTHENTICATED_LIMITS.request_bytes_max
@@ -427,7 +437,8 @@ class Client(asyncio.Protocol):
             self._will_parse = True
             loop.call_soon(self._continue_parsing)
         may_buffer = core.is_authenticated and (self._driver.is_paused or core.is_blocked)
-        backlog_max = self._clients.settings.buffers_bytes_max // 2 if may_buffer else 0
+        held_by_others = self._clients.buffered_bytes - self.buffered_bytes
+        backlog_max = max(self._clients.settings.buffers_bytes_max - held_by_others, 0) // 2 if may_buffer else 0
         should_read = held.backlog_bytes <= backlog_max
         if should_read != self._is_reading and not self._transport.is_closing():
             self._is_reading = should_read

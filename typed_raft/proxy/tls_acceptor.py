@@ -6,14 +6,19 @@ import ssl
 from asyncio import sslproto
 from collections import deque
 from contextlib import suppress
+from itertools import islice
 from typing import Final
 
-from typed_raft.proxy.clients import Client, Clients
+from typed_raft.proxy.clients import TICK_S, Client, Clients
 
 HANDSHAKE_S: Final = 10.0
 """Seconds that a client has to begin its handshake, and again to finish it."""
 HANDSHAKES_MAX: Final = 256
-"""Maximum number of handshakes in progress. A client can make OpenSSL hold about 200 kB for one."""
+"""Maximum number of handshakes in progress. A client can make OpenSSL hold over 200 kB for one."""
+CONTENDED_TICKS: Final = 20
+"""Ticks of the proxy without a new handshake after which the oldest ones give way to waiting connections. Ticks are
+counted instead of seconds, so that a proxy that is short of processor time does not end handshakes that wait for it.
+"""
 WAITING_MIN: Final = 16
 """Number of connections that may wait for a handshake at the limit of clients, to be told of that limit."""
 ACCEPTS_PER_POLL: Final = 100
@@ -40,7 +45,11 @@ class TlsAcceptor:
         self._silent: Final[dict[socket.socket, asyncio.TimerHandle]] = {}
         """The connections that have sent nothing, oldest first, with their timeouts."""
         self._queued: Final[deque[socket.socket]] = deque()
-        self._handshakes: Final[set[asyncio.Task[None]]] = set()
+        self._handshakes: Final[dict[asyncio.Task[None], None]] = {}
+        """The handshakes in progress, oldest first."""
+        self._started_at = 0
+        """The tick at which the latest handshake started."""
+        self._contention: asyncio.TimerHandle | None = None
         listener.setblocking(False)
         self._listen()
 
@@ -91,11 +100,26 @@ class TlsAcceptor:
 
     def _start_handshakes(self) -> None:
         while self._queued and len(self._handshakes) < HANDSHAKES_MAX:
-            self._handshakes.add(task := self._loop.create_task(self._handshake(self._queued.popleft())))
+            task = self._loop.create_task(self._handshake(self._queued.popleft()))
+            self._handshakes[task], self._started_at = None, self._clients.ticks
             task.add_done_callback(self._on_handshake_end)
+        if self._queued and self._contention is None:
+            self._contention = self._loop.call_later(TICK_S, self._end_stalled_handshakes)
+
+    def _end_stalled_handshakes(self) -> None:
+        """Make room for the waiting connections if none has had its turn for long.
+
+        A few stalling peers would otherwise keep out all new clients. A slow client with many connections is spared for
+        as long as some of its handshakes end.
+        """
+        self._contention = None
+        if self._clients.ticks - self._started_at >= CONTENDED_TICKS:
+            for task in islice(self._handshakes, len(self._queued)):
+                task.cancel()
+        self._start_handshakes()
 
     def _on_handshake_end(self, task: asyncio.Task[None]) -> None:
-        self._handshakes.remove(task)
+        del self._handshakes[task]
         self._start_handshakes()
 
     async def _handshake(self, stream: socket.socket) -> None:

@@ -5,6 +5,8 @@ import socket
 import ssl
 from contextlib import suppress
 
+import pytest
+
 from server.net.tls import tls_from
 from tests.server.certificates import Authority
 from tests.server.stage import listening
@@ -74,6 +76,50 @@ def test_proxy_closes_a_client_whose_pipeline_does_not_fit_only_if_it_reads_noth
     run(scenario)
 
 
+async def stall(setup, count: int) -> list:
+    """Return clients that read nothing and have sent more than half of the buffers, once the proxy stops reading."""
+    connections = [await connect(setup) for _ in range(count)]
+    for _, writer, client in connections:
+        client.pause_writing()
+        writer.write(READ * 100_000)
+    clients = [client for *_, client in connections]
+    await until(lambda: not any(client._is_reading and client in setup.clients.open for client in clients))
+    return clients
+
+
+def test_proxy_slows_down_several_clients_that_send_faster_than_they_read_instead_of_evicting_one() -> None:
+    async def scenario(setup):
+        await stall(setup, 3)
+        assert (len(setup.clients.open), setup.log) == (3, [])
+
+    run(scenario)
+
+
+def test_proxy_closes_only_the_largest_of_two_stalled_pipelines_and_reads_on_from_the_other() -> None:
+    async def scenario(setup):
+        (large,) = await stall(setup, 1)
+        (small,) = await stall(setup, 1)
+        assert small.buffered_bytes < 400_000 < large.buffered_bytes
+        setup.clients.ticks += STALLED_TICKS + 1
+        setup.clients.check()
+        assert setup.clients.open == {small}
+        await until(lambda: small.buffered_bytes > 500_000)
+
+    run(scenario)
+
+
+def test_proxy_keeps_a_client_with_a_full_backlog_that_is_slowly_reading_one_long_reply(monkeypatch) -> None:
+    async def scenario(setup):
+        (client,) = await stall(setup, 1)
+        for unsent in (3000, 2000, 1000):
+            monkeypatch.setattr(client, "_unsent_bytes", lambda size=unsent: size)
+            setup.clients.ticks += STALLED_TICKS + 1
+            client.check()
+        assert (setup.clients.open, setup.log) == ({client}, [])
+
+    run(scenario)
+
+
 def test_proxy_executes_the_buffered_pipeline_of_a_client_that_has_half_closed() -> None:
     async def scenario(setup):
         reader, writer, client = await connect(setup)
@@ -100,7 +146,10 @@ def test_unexpected_error_in_one_client_of_the_proxy_ends_only_that_client(monke
     run(scenario)
 
 
-def test_tls_listener_closes_the_oldest_silent_connections_and_starts_handshakes_in_turn(tmp_path, monkeypatch) -> None:
+@pytest.mark.parametrize("peer_leaves", [True, False])
+def test_tls_listener_closes_the_oldest_silent_connections_and_starts_handshakes_in_turn(
+    tmp_path, monkeypatch, peer_leaves
+) -> None:
     monkeypatch.setattr(tls_acceptor, "HANDSHAKES_MAX", 1)
     monkeypatch.setattr(tls_acceptor, "HANDSHAKE_S", 1000)
     folder = Authority().directory(tmp_path / "tls", names=("localhost",))
@@ -118,7 +167,10 @@ def test_tls_listener_closes_the_oldest_silent_connections_and_starts_handshakes
         context = ssl.create_default_context(cafile=folder / "authority.pem")
         opening = asyncio.ensure_future(asyncio.open_connection(*address, ssl=context, server_hostname="localhost"))
         await until(lambda: acceptor._queued)
-        stalling.close()
+        if peer_leaves:
+            stalling.close()
+        else:
+            setup.clients.ticks += tls_acceptor.CONTENDED_TICKS
         reader, writer = await opening
         writer.write(READ)
         assert await reader.readline() == b"+OK\r\n"
