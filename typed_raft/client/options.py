@@ -4,11 +4,12 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
+_CACHING: Final = ("cache", "cache_config", "cache_factory")
 _REFUSED: Final = {
     **dict.fromkeys(("host", "port", "unix_socket_path", "connection_pool"), "pass the nodes as addresses"),
     **dict.fromkeys(("retry", "retry_on_error", "retry_on_timeout"), "a resent write could execute twice"),
     **dict.fromkeys(("socket_timeout", "socket_connect_timeout"), "use timeout_s and failover_timeout_s"),
-    **dict.fromkeys(("cache", "cache_config", "cache_factory"), "the store has no client-side caching"),
+    **dict.fromkeys(_CACHING, "the store has no client-side caching"),
     "single_connection_client": "call client() on the result",
     "auto_close_connection_pool": "the client owns its connections",
 }
@@ -17,7 +18,7 @@ _REFUSED: Final = {
 def check_options(options: dict[str, Any], *, is_tls: bool) -> None:
     """Raise TypeError for an option that cannot work with failover, and OSError for an unreadable file."""
     for name, reason in _REFUSED.items():
-        if name in options:
+        if name in options and not (name in _CACHING and options[name] is None):
             raise TypeError(f"connect() does not take {name}: {reason}.")
     if not is_tls and (names := [name for name in options if name.startswith("ssl_")]):
         raise TypeError(f"connect() takes {', '.join(names)} only together with ssl=True.")

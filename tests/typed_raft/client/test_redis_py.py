@@ -50,6 +50,7 @@ def test_each_option_of_redis_py_works_or_is_refused_by_connect_itself(stage) ->
         assert stage(store.get("k")) == b"v", name
         accepted.append(name)
     assert {"db", "decode_responses", "client_name", "max_connections"} <= set(accepted)
+    assert {"cache", "cache_config"} & parameters.keys() <= set(accepted)  # None, their default, turns caching off
 
 
 @pytest.mark.parametrize("option", ["cache_config", "single_connection_client", "decode_response"])
