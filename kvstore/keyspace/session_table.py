@@ -40,13 +40,18 @@ def user_of(content: str) -> str:
     return content[start : content.index(" ", start)]
 
 
+def _reply_length(content: str) -> int:
+    user_start = content.index(" ", content.index(" ") + 1) + 1
+    return len(content) - content.index(" ", user_start) - 1
+
+
 @dataclass(slots=True)
 class UserSessions:
     """The record names of one user's sessions, least recently changed first."""
 
     names: dict[str, None] = field(default_factory=dict)
     large: dict[str, None] = field(default_factory=dict)
-    """Those whose record is longer than `SMALL_REPLY_MAX`."""
+    """Those whose reply is longer than `SMALL_REPLY_MAX`."""
     bytes: int = 0
 
 
@@ -80,7 +85,7 @@ class SessionTable:
             user = user_of(content)
             own = self._by_user[user] = self.of(user)
             self.records[name], own.names[name] = content, None
-            if len(content) > SMALL_REPLY_MAX:
+            if len(content) > SMALL_REPLY_MAX and _reply_length(content) > SMALL_REPLY_MAX:
                 own.large[name] = None
             own.bytes += len(content)
             self.bytes += len(content)

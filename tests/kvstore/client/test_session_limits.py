@@ -126,3 +126,11 @@ def test_session_table_counts_by_user() -> None:
     table.put("b", None)
     ann, bob = table.of("ann"), table.of("bob")
     assert (list(ann.names), ann.large, ann.bytes, bob.names, bob.bytes) == (["c", "a"], {}, table.bytes, {}, 0)
+
+
+def test_only_replies_that_can_be_dropped_are_candidates_for_eviction() -> None:
+    """Others would stay at the head of the candidates, and a hundred of them would stop all eviction."""
+    table = SessionTable()
+    for name, length in (("kept", SMALL_REPLY_MAX), ("dropped", SMALL_REPLY_MAX + 1)):
+        table.put(name, SessionRecord(1, 2, "ann", " " * length).encode())
+    assert list(table.of("ann").large) == ["dropped"]
