@@ -92,9 +92,10 @@ def with_faults(nodes: Nodes, shop: Shop, rows: int) -> Counter[int]:
 
 
 def with_timing(nodes: Nodes, shop: Shop) -> Counter[int]:
-    """Migrate with the new code on all nodes, and print the latency of another client's writes."""
-    for node in nodes.all:
-        restart(node)
+    """Migrate with the new code on the leader, and print the latency of another client's writes."""
+    leader = nodes.leader()
+    restart(follower := next(node for node in nodes.all if node is not leader))
+    make_leader(nodes, follower)  # followers run no methods
     latencies_ms = []
     with nodes.leader().endpoint.connect() as client, ThreadPoolExecutor(1) as pool:
         began, migration = time.monotonic(), pool.submit(shop.migrate_object)

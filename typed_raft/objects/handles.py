@@ -4,6 +4,7 @@ import inspect
 import re
 import threading
 import time
+from bisect import bisect_left
 from collections.abc import Callable, Generator, Mapping
 from typing import Any, Final, Generic, Never, Protocol, TypeAlias, TypeVar, cast
 
@@ -33,7 +34,7 @@ MIGRATE: Final = "__migrate__"
 _RELOAD_PAUSE_S: Final = 0.1
 """Seconds between attempts of a call while the leader imports its classes again, which the node limits."""
 
-_BATCH_PAUSE_MAX_S: Final = 0.02
+_BATCH_PAUSE_MAX_S: Final = 0.005
 """Maximum seconds between the batches of a migration, in which the leader is free for other clients."""
 
 _SCAN_COUNT: Final = 1000
@@ -234,6 +235,8 @@ class Memory:
         self._name: Final = name.encode().decode("latin-1")
         self.hashes: Final[dict[str, dict[str, str]]] = {} if shared is None else shared.hashes
         self._lock: Final[threading.RLock] = threading.RLock() if shared is None else shared._lock
+        self._orders: Final[dict[str, list[str]]] = {} if shared is None else shared._orders
+        """The names of each hash in the scan order of a cluster, so that no test relies on another order."""
 
     def execute_command(self, *words: Any, **_: object) -> bytes:  # noqa: ANN401  # as in redis-py
         """Run `OCALL`, `OCALL_RO` or `UNLINK`."""
@@ -241,6 +244,7 @@ class Memory:
             if words[0] == "UNLINK":
                 for key in words[1:]:
                     self.hashes.pop(key.decode("latin-1").partition(MAP_SEPARATOR)[2], None)
+                self._orders.clear()
                 return b""
             method, arguments = (each.decode("latin-1") for each in words[2:])
             result = self._execute(
@@ -248,6 +252,8 @@ class Memory:
             )
             for write in result.writes:
                 entries = self.hashes.setdefault(write.field, {})
+                if write.is_cleared or None in write.entries.values() or not write.entries.keys() <= entries.keys():
+                    self._orders.pop(write.field, None)
                 if write.is_cleared:
                     entries.clear()
                 for entry, value in write.entries.items():
@@ -261,7 +267,12 @@ class Memory:
 
     def _read(self, read: Read) -> Found:
         entries = self.hashes.get(read.field, {})
-        names = read.names
-        if (cursor := read.cursor) is not None:  # the order of a cluster, so that no test relies on another
-            names = tuple(sorted((each for each in entries if scan_position(each) >= cursor), key=scan_position))
-        return Found(len(entries), {name: entries.get(name) for name in names})
+        if read.cursor is None:
+            return Found(len(entries), {name: entries.get(name) for name in read.names})
+        if (order := self._orders.get(read.field)) is None:
+            order = self._orders[read.field] = sorted(entries, key=scan_position)
+        start, end, cursor = bisect_left(order, read.cursor, key=scan_position), len(order), 0
+        if start + _SCAN_COUNT < end:
+            cursor = scan_position(order[start + _SCAN_COUNT]) + 1
+            end = bisect_left(order, cursor, key=scan_position)
+        return Found(len(entries), {name: entries[name] for name in order[start:end]}, cursor)

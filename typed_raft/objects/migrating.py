@@ -14,7 +14,7 @@ from typed_raft.objects.state import State
 PROGRESS: Final = "$migration"
 """The entry of the hash of plain fields that holds the position of an unfinished migration."""
 
-_BATCH_S: Final = 0.01
+_BATCH_S: Final = 0.03
 _BATCH_ELAPSED_S: Final = 0.1
 _BATCH_BYTES: Final = 1 << 20
 """The CPU time, elapsed time and size of values after which a batch ends. Other requests wait for a batch.
@@ -85,11 +85,12 @@ class _Batch:
             return 0
         while True:
             names, following = hash_.page(cursor)
-            for name in sorted(names, key=scan_position):
-                if scan_position(name) > cursor and self._is_full():
-                    return scan_position(name)
-                cursor = scan_position(name)
-                self._convert(placement, hash_, name)
+            for position, name in sorted((scan_position(each), each) for each in names):
+                if position > cursor and self._is_full():
+                    return position
+                if position >= cursor:  # a small hash is returned whole
+                    cursor = position
+                    self._convert(placement, hash_, name)
             if not (cursor := following):
                 return None
             if self._is_full():

@@ -40,6 +40,7 @@ class Migration:
         self._step: Final = Step(type(self).__name__, path, new_name)
         self._field: Final = path.partition(".")[0]
         self._inside: Final = path.removeprefix(self._field)
+        self._segments: Final = path.split(".")[1:]
 
     def __repr__(self) -> str:
         return str(self._step)
@@ -138,7 +139,7 @@ class Change(NamedTuple):
 
     def apply(self, value: Json) -> Json:
         """Change decoded JSON, in place where possible, and return it. Raises what a `Convert`'s function raises."""
-        segments = self.migration._inside.split(".")[1:]
+        segments = self.migration._segments
 
         def descend(part: Json, depth: int) -> Json:
             if depth == len(segments):
@@ -162,9 +163,12 @@ class Change(NamedTuple):
 
     def _move(self, parent: Json, name: str) -> Json:
         if isinstance(parent, dict) and name in parent:
-            value, new_name = parent.pop(name), self.migration._step.new_name
-            if new_name and parent.setdefault(new_name, value) is not value:
+            if not (new_name := self.migration._step.new_name):
+                del parent[name]
+                return parent
+            if new_name in parent and parent[new_name] != parent[name]:
                 raise ValueError(f"the value has both {name!r} and {new_name!r}")
+            parent = {new_name if key == name else key: each for key, each in parent.items()}
             if name in parent.get(UNSET_KEY, ()):
                 parent[UNSET_KEY].append(new_name)
         return parent
