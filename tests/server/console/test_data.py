@@ -213,7 +213,7 @@ def test_web_console_shows_the_backlog_of_the_consumer_groups_of_a_stream(consol
 
 
 def test_web_console_lists_the_hashes_of_replicated_objects(console) -> None:
-    console.store.hset("object:Bank:a:b", "transfers", 1)
+    console.store.hset("object:Bank:a:b", mapping={"transfers": 1, "$schema": "{}"})
     console.store.hset("object:Bank:a:b/balances", mapping={"ann": 1, "bob": 2})
     rows = [(row["class_name"], row["name"], row["field"], row["size"]) for row in console.rows("objects")]
     assert rows == [("Bank", "a:b", "", 1), ("Bank", "a:b", "balances", 2)]
