@@ -1,15 +1,17 @@
 """The JSON of annotated values. A value reads back with the same type and meaning, or it is refused."""
 
 import typing
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import suppress
 from datetime import datetime, time
 from decimal import Decimal
 from enum import Enum
-from typing import Any, Final
+from itertools import count, islice
+from typing import Any, Final, TypeAlias
 
 import msgspec
 
-from typed_raft.objects.json_types import JSON_CLASSES, Record, json_class, json_type
+from typed_raft.objects.json_types import EACH, JSON_CLASSES, KEY, JsonType, Record, Union, json_type
 from typed_raft.objects.records import attributes_of, is_constant
 from typed_raft.objects.shapes import accepts, shape_of
 from typed_raft.objects.unknown import UnknownFields
@@ -18,6 +20,14 @@ from typed_raft.objects.zones import zone_of
 _encode: Final = msgspec.json.Encoder().encode
 _SCALARS: Final = frozenset({str, int, bool, float, bytes, type(None)})
 _KEY_KINDS: Final = frozenset({"str", "bytes", "uuid", "date", "int", "enum", "intenum", "tuple"})
+_COMPOUND: Final = (list, tuple, dict, set, frozenset, datetime, time)
+"""The classes whose equal values may still differ, in the types of their parts or in their zones."""
+
+_HIDDEN: Final = tuple((name, name) for name in ("__pydantic_extra__", "__pydantic_private__"))
+_ZONE_END: Final = b']"'
+
+_Path: TypeAlias = tuple[object, ...]
+"""The indexes, keys and field names that lead to a part of a value."""
 
 
 class Codec:
@@ -32,10 +42,12 @@ class Codec:
         types = list(self.type.walk())
         self._load: Final = self.type.load
         self._is_native: Final = self.type.is_native
-        self._is_concrete: Final = not any(
-            each.kind == "any" or getattr(typing.get_origin(each.annotation), "__module__", "") == "collections.abc"
-            for each in types
-        )
+        self.has_times: Final = any(each.kind in {"datetime", "time"} for each in types)
+        self._load_unzoned: Callable[[bytes | msgspec.Raw], object] | None = None
+        """The much faster decoder of msgspec, if zones are all that it lacks for this type."""
+        if self.has_times and all(each.kind in {"datetime", "time"} for each in types if each.is_extension):
+            with suppress(TypeError):
+                self._load_unzoned = msgspec.json.Decoder(self.type.annotation).decode
         kinds = shape_of(self.type)[""]
         self.json_classes: Final = {each for each in {*JSON_CLASSES.values(), "string"} if accepts(kinds, each)}
         """The classes of JSON value that may decode."""
@@ -53,6 +65,8 @@ class Codec:
     def decode(self, encoded: bytes | msgspec.Raw) -> object:
         """Decode and validate a value. Raises TypeError."""
         try:
+            if self._load_unzoned is not None and _ZONE_END not in bytes(encoded):
+                return self._load_unzoned(encoded)
             return self._load(encoded)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             raise TypeError(f"{self.label} does not match its annotation: {error}") from None
@@ -68,28 +82,28 @@ class Codec:
                 raise TypeError(f"{self.label} has fields that the node's code lacks: {names}")
         return value
 
-    def encode(self, value: object) -> bytes:
+    def encode(self, value: object, *, zones: bool = True) -> bytes:
         """Encode a value without validating it. Raises TypeError."""
         try:
-            return _encode(value if self._is_native else self.type.dump(value))
+            return _encode(value if self._is_native else self.type.dump(value, zones))
         except (TypeError, ValueError, RecursionError, msgspec.EncodeError) as error:
             raise TypeError(f"{self.label} cannot be stored as JSON: {error}") from None
 
-    def encode_checked(self, value: object, *, converts: bool = False) -> bytes:
+    def encode_checked(self, value: object) -> bytes:
         """Encode and `check` a value."""
-        self.check(value, encoded := self.encode(value), converts=converts)
+        self.check(value, encoded := self.encode(value))
         return encoded
 
-    def check(self, value: object, encoded: bytes, *, converts: bool = False, is_unchanged: bool = False) -> None:
+    def check(self, value: object, encoded: bytes, *, is_unchanged: bool = False) -> None:
         """Raise TypeError if a value does not match the annotation, or its JSON would read back differently.
 
-        With `converts`, an equal value of another type may stand for the declared one, such as a tuple for a list. That
-        also holds for a value that `is_unchanged` since it was read, whose types only its class's defaults decide.
+        An equal value of another type, such as a tuple for a list, is converted to the declared type. Under `Any`, none
+        is declared, so it is refused, unless the value `is_unchanged` since it was read and so has its class's default.
         """
         copy = self.decode(encoded)
         if type(value) is type(copy) and type(value) in _SCALARS and value == copy:
             return
-        if loss := next(_losses(value, copy, is_unchanged or (converts and self._is_concrete)), None):
+        if loss := next(_losses(value, copy, None if is_unchanged else self.type), None):
             raise TypeError(f"{self.label} cannot be stored as it is: {loss}")
 
 
@@ -98,11 +112,9 @@ class KeyCodec(Codec):
 
     def __init__(self, annotation: object, label: str) -> None:
         super().__init__(annotation, label)
-        if not all(
-            each.kind in _KEY_KINDS or typing.get_origin(each.annotation) is typing.Literal for each in self.type.walk()
-        ):
+        if not all(each.kind in _KEY_KINDS or _is_literal(each) for each in self.type.walk()):
             raise TypeError(f"{label} must be str, int, bytes, UUID, date, an Enum, a Literal or a tuple of these.")
-        self._is_text: Final = json_class(self.type.kind) == "string"
+        self._is_text: Final = self.json_classes == {"string"}
         self._is_str: Final = annotation is str
 
     def name_of(self, key: object, *, is_new: bool = False) -> str:
@@ -111,7 +123,7 @@ class KeyCodec(Codec):
             return key
         encoded = self.encode(key)
         if is_new or key != self.decode(encoded):
-            self.check(key, encoded, converts=True)
+            self.check(key, encoded)
         return (msgspec.json.decode(encoded, type=str).encode() if self._is_text else encoded).decode("latin-1")
 
     def key_of(self, name: str) -> object:
@@ -120,41 +132,66 @@ class KeyCodec(Codec):
         return self.decode(_encode(encoded.decode()) if self._is_text else encoded)
 
 
-def _losses(value: Any, copy: Any, converts: bool) -> Iterator[str]:  # noqa: ANN401  # any two values
-    """Describe the differences between a value and its decoded JSON."""
+def _is_literal(of: JsonType) -> bool:
+    if isinstance(of, Union):
+        return all(map(_is_literal, of.children.values()))
+    return typing.get_origin(of.annotation) is typing.Literal
+
+
+def _losses(value: Any, copy: Any, root: JsonType | None, path: _Path = ()) -> Iterator[str]:  # noqa: ANN401  # any values
+    """Describe the differences between a value and its decoded JSON. Without `root`, every type counts as declared."""
     kind = type(value)
     if kind is not type(copy):
-        if kind is int and type(copy) in {float, Decimal} and value == copy:
-            return
-        if converts and isinstance(copy, Enum) and value == copy.value:
-            return
-        if not converts or isinstance(value, type(copy)):
+        loses_more = isinstance(copy, Enum) if isinstance(value, Enum) else getattr(value, "__dict__", None)
+        if loses_more or not (root is None or _is_declared(root, path)):
             yield f"the {kind.__name__} {value!r:.100} would be read back as {type(copy).__name__} {copy!r:.100}"
             return
-    if (pairs := _pairs(value, copy)) is not None:
+        if value == (copy.value if isinstance(copy, Enum) else copy) and not isinstance(copy, _COMPOUND):
+            return
+    if (parts := _parts(value, copy)) is not None:
         if attributes_of(kind) is not None:
             undeclared = (name for name in getattr(value, "__dict__", ()) if not hasattr(copy, name))
             yield from (f"{kind.__name__} declares no field {name!r}" for name in undeclared)
-        for part, its_copy in pairs:
+        for name, part, its_copy in parts:
             if type(part) not in _SCALARS or type(part) is not type(its_copy) or part != its_copy:
-                yield from _losses(part, its_copy, converts)
+                yield from _losses(part, its_copy, root, (*path, name))
     elif _meaning(value) != _meaning(copy):
         yield f"{value!r:.100} would be read back as {copy!r:.100}"
 
 
-def _pairs(value: Any, copy: Any) -> Iterator[tuple[object, object]] | None:  # noqa: ANN401  # any two values
-    """Pair the parts of a value with those of its copy. Return None if it has none, or they do not correspond."""
+def _is_declared(outer: JsonType | None, path: _Path) -> bool:
+    """Return True if the annotation gives a part of a value another type than `Any`."""
+    if outer is None or outer.kind == "any":
+        return False
+    if isinstance(outer, Union):
+        found = [each for each in outer.children.values() if not path or _child(each, path[0]) or each.kind == "any"]
+        return bool(found) and all(_is_declared(each, path) for each in found)
+    return not path or _is_declared(_child(outer, path[0]), path[1:])
+
+
+def _child(outer: JsonType, name: object) -> JsonType | None:
+    if EACH in outer.children:
+        return outer.children.get(KEY if name is KEY else EACH)
+    if isinstance(name, int):
+        return next(islice(outer.children.values(), name, None), None)
+    return outer.children.get(str(name))
+
+
+def _parts(value: Any, copy: Any) -> Iterator[tuple[object, object, object]] | None:  # noqa: ANN401  # any two values
+    """Pair the parts of a value with those of its copy, after their names; None if there are no corresponding ones."""
     if isinstance(value, list | tuple) and isinstance(copy, list | tuple) and len(value) == len(copy):
-        return zip(value, copy, strict=True)
+        return zip(count(), value, copy)
     if isinstance(value, dict) and isinstance(copy, dict) and value.keys() == copy.keys():
         keys = {key: key for key in copy}
-        return (pair for key, each in value.items() for pair in ((key, keys[key]), (each, copy[key])))
+        return (part for key, each in value.items() for part in ((KEY, key, keys[key]), (key, each, copy[key])))
     if isinstance(value, set | frozenset) and value == copy:
         members = {each: each for each in copy}
-        return ((each, members[each]) for each in value)
+        return ((EACH, each, members[each]) for each in value)
     if type(value) is type(copy) and (attributes := attributes_of(type(value))) is not None:
-        hidden = ("__pydantic_extra__", "__pydantic_private__") if hasattr(value, "__pydantic_extra__") else ()
-        return ((getattr(value, name, None), getattr(copy, name, None)) for name in (*attributes.values(), *hidden))
+        hidden = _HIDDEN if hasattr(value, "__pydantic_extra__") else ()
+        return (
+            (key, getattr(value, name, None), getattr(copy, name, None)) for key, name in (*attributes.items(), *hidden)
+        )
     return None
 
 

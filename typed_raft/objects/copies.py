@@ -8,6 +8,7 @@ from functools import wraps
 from typing import Any, Final, TypeVar
 
 from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.records import attributes_of
 from typed_raft.objects.schema import Field
 
 _T = TypeVar("_T")
@@ -23,10 +24,29 @@ def note_copy(field: Field, value: _T) -> _T:
 
 
 def forget_copies(arguments: Iterable[object]) -> None:
-    """Stop checking the values that are passed to a command, which is a way to save a changed copy."""
+    """Stop checking the values that are passed to a command, in whole or in part, which is a way to save them."""
     if copies := _copies.get():
-        for each in arguments:
-            copies.pop(id(each), None)
+        passed = set(_mutable_parts(list(arguments)))
+        for key in [key for key, (value, _, _) in copies.items() if not passed.isdisjoint(_mutable_parts(value))]:
+            del copies[key]
+
+
+def _mutable_parts(value: object) -> Iterator[int]:
+    """Yield the identities of the collections and records in a value."""
+    waiting, seen = [value], set()
+    while waiting:
+        part = waiting.pop()
+        if isinstance(part, list | tuple | set | dict):
+            inner = part.values() if isinstance(part, dict) else part
+        elif (attributes := attributes_of(type(part))) is not None:
+            inner = [getattr(part, name, None) for name in attributes.values()]
+        else:
+            continue
+        if id(part) not in seen:
+            seen.add(id(part))
+            waiting.extend(inner)
+            if not isinstance(part, tuple):
+                yield id(part)
 
 
 @contextmanager

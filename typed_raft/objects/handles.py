@@ -27,6 +27,7 @@ from typed_raft.objects.copies import forget_copies, note_copy
 from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, decode_error
 from typed_raft.objects.map_view import MapView
 from typed_raft.objects.schema import Schema
+from typed_raft.objects.zones import WITH_ZONES
 
 MIGRATE: Final = "__migrate__"
 """The command of every object that runs one batch of a migration."""
@@ -183,6 +184,8 @@ class Handle:
         """Return a method's result or its exception. Raised here, a StopIteration would become a RuntimeError."""
         method = self._schema.methods[name]
         command = "OCALL_RO" if method.is_query else "OCALL"
+        if method.result.has_times:
+            arguments += WITH_ZONES.encode()
         while isinstance(reply := (yield command, self._key, name.encode(), arguments), Exception):
             if str(reply).startswith(RELOADING):
                 yield _RELOAD_PAUSE_S

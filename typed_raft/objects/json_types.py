@@ -96,14 +96,17 @@ class JsonType:
         """The function that decodes and validates JSON. It raises `msgspec.DecodeError`."""
         return msgspec.json.Decoder(self.annotation).decode if self.is_native else self._load
 
-    def dump(self, value: object) -> object:
-        """Return a value in a form that msgspec encodes. A value of a wrong type is left for `load` to refuse."""
-        return value if self.is_native else self._dump(value)
+    def dump(self, value: object, zones: bool) -> object:
+        """Return a value in a form that msgspec encodes. A value of a wrong type is left for `load` to refuse.
+
+        Without `zones`, a time has only its offset.
+        """
+        return value if self.is_native else self._dump(value, zones)
 
     def _load(self, encoded: bytes | Raw) -> object:
         raise NotImplementedError
 
-    def _dump(self, value: object) -> object:
+    def _dump(self, value: object, zones: bool) -> object:
         raise NotImplementedError
 
 
@@ -123,8 +126,8 @@ class _Time(JsonType):
             raise ValidationError(str(error)) from None
         return msgspec.convert(value, self.annotation)
 
-    def _dump(self, value: object) -> object:
-        return (isinstance(value, datetime | time) and format_zoned(value)) or value
+    def _dump(self, value: object, zones: bool) -> object:
+        return (zones and isinstance(value, datetime | time) and format_zoned(value)) or value
 
 
 class _Adapted(JsonType):
@@ -142,7 +145,7 @@ class _Adapted(JsonType):
         except ValueError as error:
             raise ValidationError(str(error)) from None
 
-    def _dump(self, value: object) -> object:
+    def _dump(self, value: object, zones: bool) -> object:  # noqa: ARG002  # as in the base class
         return Raw(self._adapter.dump_json(value, round_trip=True, warnings=False))
 
 
@@ -173,15 +176,18 @@ class _Collection(JsonType):
             name if key.is_native else key.load(msgspec.json.encode(name)): load(part) for name, part in parts.items()
         }
 
-    def _dump(self, value: object) -> object:
+    def _dump(self, value: object, zones: bool) -> object:
         if self.cls is dict and isinstance(value, dict):
-            return {self.children[KEY].dump(key): self.children[EACH].dump(each) for key, each in value.items()}
+            return {
+                self.children[KEY].dump(key, zones): self.children[EACH].dump(each, zones)
+                for key, each in value.items()
+            }
         if self.cls is dict or not isinstance(value, list | tuple | set | frozenset):
             return value
         if self.kind != "tuple":
-            return list(map(self.children[EACH].dump, value))
+            return [self.children[EACH].dump(each, zones) for each in value]
         children = self.children.values()
-        return [child.dump(each) for child, each in zip(children, value, strict=True)]
+        return [child.dump(each, zones) for child, each in zip(children, value, strict=True)]
 
 
 class Record(JsonType):
@@ -232,15 +238,18 @@ class Record(JsonType):
         getattr(made, "__pydantic_fields_set__", set()).difference_update(unset)
         return made
 
-    def _dump(self, value: object) -> object:
+    def _dump(self, value: object, zones: bool) -> object:
         if isinstance(value, dict) and records.is_typed_dict(self.cls):
-            return {key: self.children[key].dump(each) if key in self.children else each for key, each in value.items()}
+            return {
+                key: self.children[key].dump(each, zones) if key in self.children else each
+                for key, each in value.items()
+            }
         if records.is_typed_dict(self.cls) or not isinstance(value, self.cls):
             return value
         found = dict(self.tag)
         for member in self.members:
             if (each := getattr(value, member.name, msgspec.UNSET)) is not msgspec.UNSET:
-                found[member.key] = self.children[member.key].dump(each)
+                found[member.key] = self.children[member.key].dump(each, zones)
         if (assigned := getattr(value, "__pydantic_fields_set__", None)) is not None:
             found.update(getattr(value, "__pydantic_extra__", None) or {})
             if unset := [key for key in self._keys if key not in assigned]:
@@ -297,13 +306,17 @@ class Union(JsonType):
             raise ValidationError(f"Expected `{TYPE_KEY}` with one of {', '.join(self.variants)}")
         return found[0].load(encoded)
 
-    def _dump(self, value: object) -> object:
+    def _dump(self, value: object, zones: bool) -> object:
         for tag, each in self.variants.items():
             if type(value) is each.cls:
-                return each.dump(value) if each.tag else {TYPE_KEY: tag, **typing.cast("Any", each._dump(value))}
+                return (
+                    each.dump(value, zones)
+                    if each.tag
+                    else {TYPE_KEY: tag, **typing.cast("Any", each._dump(value, zones))}
+                )
         for member in self.children.values():
             if not member.is_native and isinstance(value, dict if records.is_typed_dict(member.cls) else member.cls):
-                return member.dump(value)
+                return member.dump(value, zones)
         return value
 
 

@@ -1,6 +1,7 @@
 """The steps that a class lists in `migrations=`, and their effects on a stored value and on its shape."""
 
 import inspect
+import re
 import typing
 from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
@@ -121,6 +122,14 @@ class Change(NamedTuple):
         moved = shapes.part_of(shape, path, _renamed(migration)) if isinstance(migration, Rename) else {}
         return shapes.merged(shapes.without(shape, path), moved)
 
+    def misses_untagged(self, shape: Shape) -> bool:
+        """Return True if the path names a class of a union, and may be meant for values from before the union."""
+        path = self.migration._inside
+        return any(
+            "record" in shape.get(path[: tag.start()], ()) and path[: tag.start()] + path[tag.end() :] in shape
+            for tag in re.finditer(r"\.<[^.]*>", path)
+        )
+
     def mismatch(self, shape: Shape, *, of_result: bool = False) -> str:
         """Describe why a `Convert` would misread values of a shape, or with `of_result` why its results differ."""
         if not isinstance(migration := self.migration, Convert):
@@ -130,12 +139,24 @@ class Change(NamedTuple):
             return ""
         return shapes.conflict(shape, declared, migration._field).partition(": add")[0]
 
-    def may_widen(self, shape: Shape) -> bool:
-        """Return True if a `Convert` takes floats where ints are stored, and so may or may not be meant for them."""
+    def is_needless(self, shape: Shape, *, is_retyped: bool) -> bool:
+        """Return True if values of a shape, which a `Convert` does not take, certainly have its new type already.
+
+        `is_retyped` says that the object had another type before. Without that evidence, a function that takes other
+        numbers than the stored ones may be meant for them, and only be annotated wrongly.
+        """
         migration = self.migration
         assert isinstance(migration, Convert)
-        taken = shapes.shape_of(migration._codecs[0].type, migration._inside)
-        return any("float" in kinds and "int" in shape.get(path, ()) for path, kinds in taken.items())
+        taken, returned = (shapes.shape_of(codec.type, migration._inside) for codec in migration._codecs)
+        if self.mismatch(shape, of_result=True):
+            return False
+        return is_retyped or (
+            returned.keys() <= shape.keys()
+            and not any(
+                {"float", "decimal"} & {*kinds} and {"int", "float"} & {*shape.get(path, ())} - {*kinds}
+                for path, kinds in taken.items()
+            )
+        )
 
     def apply(self, value: Json) -> Json:
         """Change decoded JSON, in place where possible, and return it. Raises what a `Convert`'s function raises."""

@@ -2,6 +2,7 @@
 
 import inspect
 import typing
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial, update_wrapper
@@ -14,10 +15,11 @@ from typed_raft.objects.copies import checked
 from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, encode_error
 from typed_raft.objects.handles import MIGRATE, Client, Connection, Handle, Memory, Operation, list_names
 from typed_raft.objects.migrating import migrate_batch
-from typed_raft.objects.migrations import Migration, changes_of
+from typed_raft.objects.migrations import Migration, changes_of, steps_of
 from typed_raft.objects.schema import Field, Schema, Signature, check_function, field_of
 from typed_raft.objects.signatures import annotations_of
 from typed_raft.objects.state import State
+from typed_raft.objects.zones import WITH_ZONES
 from util.installation import load_module
 
 P = ParamSpec("P")
@@ -169,6 +171,7 @@ class Replicated:
                     f"The migrations of {cls.__name__} must be a list of Rename, Remove, Convert and ToMap."
                 )
             cls._replicated_migrations = tuple(migrations)
+        _check_inherited_migrations(cls)
         if stored_as is not None and not str.isidentifier(stored_as):
             raise TypeError(f"stored_as must be the former name of the class {cls.__name__}, not {stored_as!r}.")
         cls._replicated_stored_as = stored_as or cls.__name__
@@ -259,6 +262,16 @@ def _check_attributes(cls: type[Replicated]) -> None:
         if not (is_code or is_inherited or name.isupper()):
             hint = f"{name}: {type(value).__name__} = ..."
             raise TypeError(f"{cls.__name__}.{name} needs an annotation: '{hint}', or ClassVar for a constant.")
+
+
+def _check_inherited_migrations(cls: type[Replicated]) -> None:
+    own = Counter(steps_of(cls._replicated_migrations))
+    for base in cls.__bases__:
+        if issubclass(base, Replicated) and (missing := Counter(steps_of(base._replicated_migrations)) - own):
+            raise TypeError(
+                f"{cls.__name__} lacks the migration {next(iter(missing))} of its base {base.__name__}: add it at the "
+                f"end of the migrations of {cls.__name__}."
+            )
 
 
 def _check_plain_methods(cls: type[Replicated]) -> None:
@@ -359,6 +372,8 @@ def execute(
     try:
         returned = method.function(_instance(cls, state), **method.decode_arguments(call.arguments.encode("latin-1")))
         reply, writes = method.result.encode_checked(returned).decode("latin-1"), state.writes()
+        if method.result.has_times and not call.arguments.endswith(WITH_ZONES):
+            reply = method.result.encode(returned, zones=False).decode("latin-1")
         if call.is_read_only and writes:
             text = "a new default or a migration generated a value that must be saved: send this query as OCALL"
             return MethodResult(reply=f"{NEEDS_WRITE} {text}", is_error=True)

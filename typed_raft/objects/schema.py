@@ -76,7 +76,7 @@ def field_of(owner: str, name: str, annotation: object, default: object, changes
     if factory is None and (default is msgspec.NODEFAULT or default is dataclasses.MISSING):
         raise TypeError(f"{label} needs a default, which is its value until a command assigns one.")
     read = Signature(lambda self: getattr(self, name), label, {"return": annotation}, is_query=True)
-    encoded = b"" if factory else Codec(annotation, f"The default of {label}").encode_checked(default, converts=True)
+    encoded = b"" if factory else Codec(annotation, f"The default of {label}").encode_checked(default)
     return Field(name, label, codec, {name: read}, shape_of(codec.type), changes, default=encoded, factory=factory)
 
 
@@ -140,9 +140,7 @@ class Signature:
         if twice := named.keys() & keywords.keys():
             raise TypeError(f"{self._label} got multiple values for argument {min(twice)!r}")
         named.update(keywords)
-        encoded = {
-            name: msgspec.Raw(self._codec(name).encode_checked(value, converts=True)) for name, value in named.items()
-        }
+        encoded = {name: msgspec.Raw(self._codec(name).encode_checked(value)) for name, value in named.items()}
         return msgspec.json.encode(encoded)
 
     def decode_arguments(self, encoded: bytes) -> dict[str, object]:

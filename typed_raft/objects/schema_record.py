@@ -105,11 +105,15 @@ def _project(field: Field, stored: _StoredField, stamp: str) -> tuple[Reading, S
     for change in field.changes:
         if change.number <= max(_version(stamp), stored.since):
             continue
+        if change.misses_untagged(shape):
+            remedy = "use a Convert of the whole record instead"
+            return Reading(problem=f"{change.migration} may miss values from before the union: {remedy}"), shape
         if not (mismatch := change.mismatch(shape)):
             changes.append(change._replace(loops=list(shapes.loops_in(shape or field.shape))))
             shape = change.reshape(shape)
-        elif change.mismatch(shape, of_result=True) or ("." not in stamp and change.may_widen(shape)):
-            return Reading(problem=f"the parameter of {change.migration} does not fit: {mismatch}"), shape
+        elif not change.is_needless(shape, is_retyped="." in stamp):
+            remedy = "let the function take the stored type too"
+            return Reading(problem=f"the parameter of {change.migration} does not fit ({mismatch}): {remedy}"), shape
         # Otherwise the class had its new type before it had the migration, and these values were written then.
     return Reading(changes, shapes.conflict(shape, field.shape, field.name)), shape
 
@@ -277,7 +281,13 @@ def _mismatch(field: Field, stored: _StoredField) -> str:
 def _stamp_for(field: Field, stored: _StoredField) -> str:
     """Return the stamp for the values that the class writes: the first whose values it reads correctly."""
     stamps = (f"{field.version}.{variant}" if variant else str(field.version or "") for variant in count())
-    return next(each for each in stamps if not shapes.conflict(stored.shapes.get(each, {}), field.shape, field.name))
+    return next(each for each in stamps if _can_share_stamp(stored.shapes.get(each, {}), field.shape))
+
+
+def _can_share_stamp(stored: Shape, current: Shape) -> bool:
+    """Return False if a later migration must tell the values apart, because one type has replaced another."""
+    is_retyped = all(shapes.conflict(*pair, "", of_keys=True) for pair in ((stored, current), (current, stored)))
+    return not (is_retyped or shapes.conflict(stored, current, ""))
 
 
 def plan_for(schema: Schema, text: str | None, probe: Probe) -> Plan:

@@ -29,7 +29,7 @@ def load(placement: Placement, name: str, text: str | None, owner: str, *, is_qu
     field = placement.field
     codec = field.values
     if text is None:
-        stored = field.default if field.factory is None else codec.encode_checked(field.factory(), converts=True)
+        stored = field.default if field.factory is None else codec.encode_checked(field.factory())
         value = codec.decode(stored)
         return Loaded(value, codec.encode(value), stored, is_generated=field.factory is not None)
     stamp, original = split_stamp(text.encode("latin-1"))

@@ -99,7 +99,9 @@ class UnknownFields:
         ):
             self._unplaced.append(f"fields inside a {type(value).__name__}")
         for key, child in _children(value, known):
-            if isinstance(known[key], dict | list) and key in (stored if isinstance(stored, dict) else range(len(stored))):
+            if isinstance(known[key], dict | list) and key in (
+                stored if isinstance(stored, dict) else range(len(stored))
+            ):
                 self.collect(child, known[key], stored[key], _below(place, key), removed)
 
     def restore(self, value: object, encoded: Json, place: Place) -> Json:

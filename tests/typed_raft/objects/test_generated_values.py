@@ -3,8 +3,8 @@
 import sys
 from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Sequence
-from decimal import Decimal
-from typing import Any
+from enum import Enum
+from typing import Any, get_origin
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -96,7 +96,7 @@ _LOOSE = [Any, object, list[Any], Sequence[Any], dict[str, Any], *(each.annotati
 
 @generated
 @given(st.sampled_from(_LOOSE), _ANY_VALUE)
-def test_any_value_under_any_annotation_comes_back_the_same_or_is_refused(annotation, value):
+def test_any_value_under_any_annotation_comes_back_equal_with_the_declared_type_or_is_refused(annotation, value):
     holder, inbox = holder_of(annotation)
     inbox.append(value)
     try:
@@ -104,5 +104,10 @@ def test_any_value_under_any_annotation_comes_back_the_same_or_is_refused(annota
     except TypeError:
         assert (holder.plain, len(holder.rows)) == ([], 0)
     else:
-        expected = annotation(value) if annotation in {float, Decimal} and type(value) is int else value
+        declared = {Sequence: list}.get(origin := get_origin(annotation) or annotation, origin)
+        is_converted = declared not in {Any, object} and isinstance(declared, type) and type(value) is not declared
+        expected = declared(value) if is_converted else value
         assert exactly(holder.rows["key"]) == exactly(expected)
+        assert expected == (list(value) if declared is list else getattr(value, "value", value)) or isinstance(
+            expected, Enum
+        )

@@ -10,6 +10,7 @@ from uuid import UUID, uuid4
 
 import pytest
 
+from kvstore.objects import Read
 from typed_raft import Convert, Map, ObjectError, Remove, Rename, Replicated, ToMap, command
 from typed_raft.objects import handles, migrating
 
@@ -99,6 +100,67 @@ def test_values_of_the_new_type_that_were_written_before_the_migration_are_not_c
     (younger := version("x: Map[int, str]")).do("self.x[3] = 'abcd'")
     assert version("x: Map[int, str]", "Convert('x.*', decoded)", of=old).x == {1: "old", 2: "abcd"}
     assert version("x: Map[int, str]", "Convert('x.*', decoded)", of=younger).x == {3: "abcd"}
+
+
+def test_migration_that_an_error_asks_for_works_after_the_new_class_has_written():
+    (old := version("x: Map[int, Decimal]")).do("self.x[1] = Decimal('1.5')")
+    (hasty := version("x: Map[int, int]", of=old)).do("self.x[2] = 250")
+    with pytest.raises(ObjectError, match=r"add Convert\('x.\*'"):
+        hasty.x[1]
+    assert version("x: Map[int, int]", "Convert('x.*', cents)", of=old).x == {1: 150, 2: 250}
+
+
+def cents_of_any(euros: Decimal | int) -> int:
+    return int(euros * 100)
+
+
+def test_conversion_that_takes_other_numbers_than_the_stored_ones_is_not_skipped():
+    (old := version("x: int = 0")).do("self.x = 5")
+    with pytest.raises(ObjectError, match=r"stored as int and is now decimal.*take the stored type too"):
+        version("x: int = 0", "Convert('x', cents)", of=old).do("self.x")
+    assert version("x: int = 0", "Convert('x', cents_of_any)", of=old).x == 500
+
+
+@dataclass
+class Misspelled:
+    b: int = 0
+
+
+@dataclass
+class Doubled:
+    a: int
+    double: int = 0
+
+
+def doubled(old: Misspelled) -> Doubled:
+    return Doubled(old.b, 2 * old.b)
+
+
+def test_conversion_that_takes_another_record_than_the_stored_one_is_not_skipped():
+    (old := version("x: Map[int, Current]")).do("self.x[1] = Current(5)")
+    with pytest.raises(ObjectError, match="does not fit"):
+        version("x: Map[int, Doubled]", "Convert('x.*', doubled)", of=old).x[1]
+
+
+def test_value_from_before_a_union_does_not_become_another_class_by_missing_a_migration():
+    (old := version("@dataclass\nclass A: n: int\nx: list[A] = []")).do("self.x = [self.A(1)]")
+    classes = "@dataclass\nclass A: m: int\n@dataclass\nclass B: n: int\nx: list[A | B] = []"
+    with pytest.raises(ObjectError, match="from before the union"):
+        version(classes, "Rename('x.*.<A>.n', 'm')", of=old).do("self.x")
+
+
+def test_subclass_must_list_the_migrations_of_its_base():
+    base, step = type(version("x: int = 0", "Convert('x', cents_of_any)")), Remove("y")
+    with pytest.raises(TypeError, match=r"Sub lacks the migration Convert\('x'\) of its base Shop"):
+        type("Sub", (base,), {}, migrations=[step])
+    type("Sub", (base,), {}, migrations=[step, Convert("x", cents_of_any)])
+
+
+def test_local_map_is_read_in_pages_that_follow_its_changes():
+    (shop := version("x: Map[int, int]")).do("self.x.update((n, n) for n in range(2500))")
+    assert len(shop._replicated_access.connection.store._read(Read("x", cursor=0)).entries) < 2500
+    shop.do("del self.x[0]; self.x[2500] = 0")
+    assert sorted(shop.x) == list(range(1, 2501))
 
 
 def test_object_without_a_record_works_and_its_dict_is_not_mistaken_for_an_empty_map():

@@ -5,11 +5,13 @@ import pydoc
 import subprocess
 import sys
 import types
-from collections import Counter
+from collections import Counter, defaultdict
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta, tzinfo
 from decimal import Decimal
-from typing import Annotated, Any, Generic, TypeVar
+from enum import IntEnum
+from typing import Annotated, Any, Generic, Literal, TypeVar
 from zoneinfo import ZoneInfo
 
 import msgspec
@@ -21,7 +23,7 @@ from tests.layout import ROOT
 from tests.typed_raft.objects.classes import Bank, Card, Cash, Lab, Row
 from tests.typed_raft.objects.generated_types import Level, Size
 from typed_raft import Map, ObjectError, RemoteError, Replicated, command, query
-from typed_raft.objects.codec import Codec
+from typed_raft.objects.codec import Codec, KeyCodec
 
 BERLIN = ZoneInfo("Europe/Berlin")
 T = TypeVar("T")
@@ -93,6 +95,11 @@ class Summer(tzinfo):
         return moment and timedelta(hours=1 + (3 < moment.month < 11))
 
 
+class Labelled(dict):
+    def __init__(self, label):
+        self.label = label
+
+
 class Login(pydantic.BaseModel):
     password: pydantic.SecretStr
 
@@ -101,26 +108,68 @@ class Login(pydantic.BaseModel):
     ("annotation", "value"),
     [
         (datetime, datetime(2027, 1, 1, tzinfo=Summer())),
-        (dict[str, int], Counter("a")),
-        (int, Level.LOW),
+        (Any, Counter("a")),
+        (dict[str, Any], {"level": Level.LOW}),
+        (Box[Any] | None, Box([(1, 2)])),
+        (Level, IntEnum("Other", {"ONE": Level.LOW.value}).ONE),
+        (dict[str, int], Labelled("sales")),
         (Any, (1, 2)),
         (Any, datetime(2027, 1, 1, tzinfo=BERLIN)),
         (Login, Login(password="secret")),
         (Annotated[list[datetime], msgspec.Meta(min_length=1)], []),
     ],
 )
-@pytest.mark.parametrize("converts", [False, True])
-def test_value_that_would_lose_its_type_or_meaning_is_refused(annotation, value, converts):
+def test_value_that_would_lose_its_type_or_meaning_is_refused(annotation, value):
     with pytest.raises(TypeError, match=r"^x (cannot be stored as it is|does not match)"):
-        Codec(annotation, "x").encode_checked(value, converts=converts)
+        Codec(annotation, "x").encode_checked(value)
 
 
-@pytest.mark.parametrize(("annotation", "value"), [(list[int], (1,)), (Size, "s"), (frozenset[int], {1})])
-def test_equal_value_of_another_type_is_converted_only_as_an_argument(annotation, value):
-    codec = Codec(annotation, "x")
-    codec.encode_checked(value, converts=True)
-    with pytest.raises(TypeError, match="would be read back"):
-        codec.encode_checked(value)
+@dataclass
+class Tagged:
+    tags: Sequence[str] = ()
+    extra: Any = None
+
+
+@pytest.mark.parametrize(
+    ("annotation", "value", "expected"),
+    [
+        (list[int], (1,), [1]),
+        (Sequence[int] | None, (1,), [1]),
+        (Tagged, Tagged(), Tagged([])),
+        (tuple[list[int], Any], ((1,), [1]), ([1], [1])),
+        (dict[str, int], Counter("a"), {"a": 1}),
+        (Mapping[int, Any], defaultdict(list, {Level.LOW: []}), {Level.LOW.value: []}),
+        (int, Level.LOW, Level.LOW.value),
+        (Size, "s", Size.SMALL),
+        (frozenset[int], {1}, frozenset({1})),
+        (Decimal, 1.5, Decimal("1.5")),
+    ],
+)
+def test_equal_value_becomes_the_declared_type_as_in_0_3_0(annotation, value, expected):
+    class Holder(Replicated):
+        default: annotation = value
+        rows: Map[int, annotation]
+
+        @command
+        def store(self, given: annotation) -> annotation:
+            self.rows[1], self.rows[2] = value, given
+            return value
+
+    holder = Holder.local()
+    assert repr([holder.store(value), holder.default, holder.rows[1], holder.rows[2]]) == repr([expected] * 4)
+
+
+def test_key_may_be_a_union_of_literals_as_in_0_3_0():
+    assert KeyCodec(Literal["a"] | Literal["b"], "x").name_of("b") == "b"  # as aliases give it
+
+
+def test_result_has_a_zone_only_for_a_caller_that_asks_for_it():
+    class Calendar(Replicated):
+        days: list[datetime] = [datetime(2027, 3, 27, 9, tzinfo=BERLIN)]  # noqa: RUF012  # every object gets a copy
+
+    calendar = Calendar.local()
+    as_0_3_0 = calendar._replicated_access.connection.store.execute_command("OCALL_RO", b"", b"days", b"{}")
+    assert (as_0_3_0, calendar.days[0].tzinfo) == (b'["2027-03-27T09:00:00+01:00"]', BERLIN)
 
 
 def test_json_of_zones_and_unions_is_as_documented():
@@ -191,6 +240,11 @@ class Forgetful(Mixin, Lab):
         self.put(1, row)
         return len(self.queue)
 
+    def save_a_part(self):
+        row = self.rows[1]
+        row.taken.append("ann")
+        self.put(1, Row(taken=row.taken))
+
     @logged
     @command
     def above(self) -> None: ...
@@ -212,6 +266,8 @@ def test_method_without_command_raises_if_it_changes_a_value_in_place(name):
 def test_method_without_command_may_read_call_commands_and_help_a_command():
     (lab := Forgetful.local()).put(1, Row())
     assert (lab.below(3), lab.read_and_put(), lab.rows[1].price) == (3, 1, 2.0)
+    lab.save_a_part()
+    assert lab.rows[1].taken == ["ann"]
 
 
 def test_decorator_above_command_is_explained():
