@@ -9,6 +9,7 @@ from simulator.explain.formatting import Diagnosis, Step, counted, truncated
 from simulator.explain.replica_output import last_error, last_printed, summarize_error
 from simulator.explain.trace import Received, Trace
 from trail.network import events
+from util.crash_reports import error_in
 
 _KILLED: Final = -9
 
@@ -65,7 +66,8 @@ def _error_output(trace: Trace, death: events.ReplicaEnded) -> list[str]:
 
 def _named_in_error(inbox: Sequence[Received], error_lines: Sequence[str]) -> Received | None:
     """Return the last datagram whose type appears in the error message, or None."""
-    named = (each for each in reversed(inbox) if error_lines and each.type and f"'{each.type}'" in error_lines[-1])
+    error = error_in("\n".join(error_lines))
+    named = (each for each in reversed(inbox) if each.type and f"'{each.type}'" in error)
     return next(named, None)
 
 
@@ -102,7 +104,7 @@ def _delivery(received: Received, remark: str = "") -> Step:
 
 
 def _guess(error_lines: Sequence[str], death: events.ReplicaEnded, received: Received | None) -> str:
-    last = error_lines[-1] if error_lines else ""
+    last = error_in("\n".join(error_lines))
     for error, usual in _COMMON_ERRORS:
         if last.startswith(error) or f".{error}" in last:
             return usual.format(word=_missing(last, received))
@@ -113,7 +115,7 @@ def _guess(error_lines: Sequence[str], death: events.ReplicaEnded, received: Rec
             f"it was killed by signal {-death.code}. Signal 9 usually means out of memory, and 11 an invalid memory "
             "access."
         )
-    return "an uncaught error terminated the process. The last line names it, and the lines above show where."
+    return "an uncaught error terminated the process. Its output names the error and shows where."
 
 
 def _missing(last: str, received: Received | None) -> str:

@@ -8,14 +8,13 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from trail.network.events import PRINTED
+from util.crash_reports import PYTHON, last_crash_report
 
 _BYTES_READ: Final = 200_000
 _TEXT_AT: Final = 14
 """Column at which the text of a log line starts, after the timestamp and the stream name."""
 _LINES_SHOWN: Final = 6
 _LIBRARIES: Final = ("/lib/python", "/lib64/python", "/site-packages/", "<frozen ")
-_TRACEBACK: Final = "Traceback (most recent call last)"
-_FRAMES: Final = (_TRACEBACK, "panic:", "Exception in thread", "Died at", "fatal error:")
 
 
 class Line(NamedTuple):
@@ -46,18 +45,19 @@ def last_error(lines: Sequence[str]) -> list[str]:
     """Return the lines from the start of the last traceback or panic onward, or the last three lines if there
     is none.
     """
-    begins = max((index for index, line in enumerate(lines) if line.startswith(_FRAMES)), default=None)
-    return list(lines[-3:] if begins is None else lines[begins:])
+    report = last_crash_report(lines)
+    return list(lines[-3:] if report is None else lines[report.begin :])
 
 
 def summarize_error(error_lines: Sequence[str]) -> list[str]:
     """Shorten an error's lines; for a Python traceback, keep the last frame in the replica's own code and the
     exception.
     """
+    error_lines = [line for line in error_lines if line.strip()]
     left_out = len(error_lines) - _LINES_SHOWN
     if left_out <= 1:
         return list(error_lines)
-    if not error_lines[0].startswith(_TRACEBACK):
+    if not error_lines[0].startswith(PYTHON):
         return [*error_lines[:_LINES_SHOWN], f"… {left_out:,} more lines …"]
     frames = [index for index, line in enumerate(error_lines) if line.startswith('  File "')]
     own = [index for index in frames if not any(part in error_lines[index] for part in _LIBRARIES)]

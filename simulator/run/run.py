@@ -33,6 +33,7 @@ from simulator.run.violations import ProtocolViolations
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import AnyEvent
 from simulator.scenarios.ids import BROADCAST, NOBODY, NodeId, client_ids, outsider_ids
+from util.crash_reports import error_in
 
 
 class Run:
@@ -142,8 +143,8 @@ class Run:
             self.journal.add(now, f"{name} ended itself: {how.last_words}")
             return
         replica.state = State.DIED
-        last_line = how.last_words.rpartition("\n")[2] or "it printed nothing"
-        text = f"{name} died by itself (exit code {how.code}): {last_line}"
+        error = error_in(how.last_words) or "it printed nothing"
+        text = f"{name} died by itself (exit code {how.code}): {error}"
         self.journal.add(now, text)
         self.violations.deaths.append(Entry(at=now - self.config.start_wait, text=text))
         self._abort_if_nobody_is_left(now)

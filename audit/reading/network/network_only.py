@@ -15,6 +15,7 @@ from audit.reading.network.run_events import answer_event, incorrect_event, run_
 from audit.reading.records import Did, Record, Took
 from trail.network import events
 from trail.network.events import Event
+from util.crash_reports import error_in
 
 IN_FLIGHT_MAX: Final = 20_000
 """Maximum number of in-flight messages that are tracked. The arrival of an older one produces no record."""
@@ -146,7 +147,7 @@ class NetworkOnlyConverter:
                     reason="it was started again",
                 )
             return
-        words = seen.last_words.rstrip().rpartition("\n")[2]
+        words = error_in(seen.last_words)
         if seen.how == "died":
             error = words or f"exit code {seen.code}"
             yield event(seen.at, self.clock(), node, "node.failed", is_bad=True, error=error, code=seen.code)
