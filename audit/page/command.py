@@ -16,6 +16,7 @@ from audit.reading.records import Located
 from audit.reading.selection import add_directory, directory_of, read_and_warn
 from audit.reading.times import times_of
 from audit.reading.trails import Trails
+from audit.story import Story
 from audit.summary.collector import summary_of
 from audit.summary.network import summarize_network
 from audit.summary.text import text_of
@@ -84,9 +85,9 @@ def page_of(
     title: str,
     begin: float | None = None,
     end: float | None = None,
-    view: tuple[float, float] | None = None,
+    story: Story | None = None,
 ) -> str:
-    """Write the page for a run, or for the seconds `begin` to `end`, to `out`. It opens on `view`, if given.
+    """Write the page for a run, or for the seconds `begin` to `end`, to `out`. It opens on `story`, if given.
 
     Returns a warning if records were left out to keep the page small enough for a browser, else an empty string. Raises
     OSError, or ReadError if even the named events are too large.
@@ -98,13 +99,13 @@ def page_of(
     share = (min(last, to_s) - max(first, from_s)) / (last - first) if last > first else 1.0
     check_memory("page", trails, part=min(max(share, 0.0), RECORDS_BYTES_MAX / size_of(trails)))
     located, remark = _shown(trails, begin, end)
-    part = view or (None if begin is None and end is None else (from_s, to_s))
+    part = None if begin is None and end is None else (from_s, to_s)
     facts = summary_of(trails, now_s=time.time())
     seen = None if trails.network is None else summarize_network(trails.network)
     summary = text_of(facts, width=SUMMARY_WIDTH, painter=Painter(coloured=False), folds=True, seen=seen)
     if remark:
         summary = f"{fill(remark, SUMMARY_WIDTH)}\n\n{summary}"
-    write_page(out, located, title=title, summary=summary, part=part, known=read_network_info(trails))
+    write_page(out, located, title=title, summary=summary, part=part, known=read_network_info(trails), story=story)
     return remark
 
 

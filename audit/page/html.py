@@ -14,6 +14,7 @@ import msgspec
 from audit.page.network import NetworkInfo
 from audit.page.picture import picture
 from audit.reading.records import Located, Opened
+from audit.story import Story
 from util.text_files import STANDARD_STREAM
 
 ASSETS: Final = Path(__file__).parent / "assets"
@@ -33,6 +34,7 @@ SCRIPTS: Final = (
     "search.js",
     "logs.js",
     "steps.js",
+    "story.js",
     "input.js",
     "main.js",
 )
@@ -48,11 +50,13 @@ def page(
     summary: str,
     part: tuple[float, float] | None = None,
     known: NetworkInfo | None = None,
+    story: Story | None = None,
 ) -> str:
     """Return the HTML page for the records `located`, which must be in causal order.
 
     `summary` is plain text for the side panel. `part` is the time range in seconds to show first. `known` is the
-    data from the network trail. The same records give the same page, byte for byte.
+    data from the network trail, and `story` the report of a failure. The same records give the same page, byte
+    for byte.
     """
     return Template(_asset("template.html")).substitute(
         title=escape(title),
@@ -60,6 +64,7 @@ def page(
         style=_asset("style.css"),
         script="\n".join(_asset(name) for name in SCRIPTS),
         picture=_packed(msgspec.json.encode(picture(located, part, known))),
+        story=_packed(msgspec.json.encode(story)),
         records=_packed(b"\n".join(_line(each) for each in located)),
     )
 
@@ -72,10 +77,11 @@ def write_page(
     summary: str,
     part: tuple[float, float] | None = None,
     known: NetworkInfo | None = None,
+    story: Story | None = None,
 ) -> None:
     """Render the HTML page (see `page`) and write it to `out`. Raises OSError."""
     # The title or summary may contain a file name that is not valid UTF-8.
-    text = page(located, title=title, summary=summary, part=part, known=known)
+    text = page(located, title=title, summary=summary, part=part, known=known, story=story)
     if str(out) == STANDARD_STREAM:
         sys.stdout.buffer.write(text.encode(errors="replace"))
     else:

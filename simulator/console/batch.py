@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import multiprocessing
 import signal
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import closing, suppress
 from functools import partial
 from multiprocessing.connection import Connection, wait
@@ -42,7 +42,7 @@ def call_in_parallel(
     tasks: Sequence[tuple[str, Callable[[], Result]]],
     at_once: int,
     show: Callable[[Sequence[str]], None] = lambda _: None,
-) -> Iterator[Result]:
+) -> Generator[Result, None, None]:
     """Call each named function in a process of its own, up to `at_once` at a time; yield results as they come.
 
     `show` gets the names of the running tasks several times a second.

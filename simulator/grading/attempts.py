@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import Final
 
+from simulator.grading.advice import advice_for
 from simulator.grading.director import Director
 from simulator.grading.outcomes import FailureError, NotReachedError, Outcome
 from simulator.grading.rules import Rule, Situation
@@ -16,6 +17,7 @@ _REPEAT_S: Final = 20.0
 _RETRY_S: Final = 120.0
 _RETRIES_MIN: Final = 3
 """A situation is given up when the test has run for `_RETRY_S` and this many attempts have missed it."""
+_FIRST_LEADER_S: Final = 30.0
 _MISSES_PER_MEASUREMENT: Final = 3
 """Number of misses after which the replica's timing is measured again, as a busy machine may have distorted it."""
 
@@ -32,25 +34,30 @@ class Attempts:
         self._obstacle = ""
         self._count = 0
         self._is_measured = False
-        self._has_begun = False
+        self._has_begun = rule.is_basic
         """True once a situation has begun; an earlier failure says nothing about this rule."""
 
     async def play(self) -> Outcome:
         """Run the test to its verdict."""
         try:
+            await self._director.await_hello(self._run.names)
+            if self._rule.needs_empty_log:
+                await self._attempt_first(*self._rule.situations)
             leader = await self._director.start()
-            while (situation := self._next()) is not None:
+            while not self._rule.needs_empty_log and (situation := self._next()) is not None:
                 leader = await self._attempt(situation, leader)
         except NotReachedError as error:
             self._obstacle = str(error)
         except FailureError as failure:
-            if self._has_begun or self._rule.is_basic:
+            # A stall during the set-up belongs to an earlier rule. Other evidence is a bug wherever it appears.
+            if self._has_begun or failure.evidence != "no progress" or not self._run.has_had_leader:
                 return self._failed(failure)
             self._obstacle = f"before the test began, {failure}"
         is_passed = all(self._reached[each] for each in self._rule.situations)
         return Outcome(
             verdict="passed" if is_passed else "not reached",
             reason="" if is_passed else self._obstacle,
+            had_leader=self._run.has_had_leader,
             reached=self._reached.total(),
             attempts=self._count,
         )
@@ -88,6 +95,22 @@ class Attempts:
         self._reached[situation] += 1
         return leader
 
+    async def _attempt_first(self, situation: Situation) -> None:
+        """Play a situation before any put has been committed. It can be retried, as it commits none itself."""
+        self._obstacle = "no leader was recognized before the first request"
+        while self._count < _RETRIES_MIN and (leader := await self._run.await_idle_leader(_FIRST_LEADER_S)):
+            self._count += 1
+            self._has_begun = True
+            try:
+                await situation(self._director, leader)
+            except NotReachedError as error:
+                self._obstacle = str(error)
+            else:
+                self._reached[situation] += 1
+                return
+            finally:
+                self._director.connect(self._run.names)
+
     async def _settle(self, leader: NodeId) -> NodeId:
         """Measure the replica's timing if necessary, and wait until all logs are equal; return the leader."""
         director = self._director
@@ -103,11 +126,16 @@ class Attempts:
     def _failed(self, failure: FailureError) -> Outcome:
         keys = dict.fromkeys([*self._run.story_keys, failure.key])
         events = [*self._run.story, *(each for key in keys for each in self._run.history.events(key))]
+        if failure.evidence == "wrong reply":
+            events[:0] = filter(None, [self._run.traffic.unelected_leader, self._run.traffic.rival_leaders])
+        is_leaderless = failure.evidence == "no progress" and not self._run.has_had_leader
         return Outcome(
             verdict="failed",
-            reason=str(failure),
+            reason=f"no leader was ever elected: {failure}" if is_leaderless else str(failure),
             evidence=failure.evidence,
-            failed_at=self._run.now,
+            advice=advice_for(failure, self._rule if self._has_begun else None, self._run),
+            had_leader=self._run.has_had_leader,
+            replica=failure.replica,
             events=tuple(sorted(events, key=lambda each: each.at)),
             reached=self._reached.total(),
             attempts=self._count,

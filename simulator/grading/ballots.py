@@ -40,7 +40,7 @@ async def _play_election(director: Director, leader: NodeId) -> tuple[str, ...]:
     while not director.leads(candidate, began):
         if len(kinds) == _ROUNDS_MAX or not await director.await_held([candidate], voters, director.reply_s):
             raise NotReachedError("the first follower to campaign was not elected")
-        requests = _one_per_link(reversed(run.take([candidate], voters)))
+        requests = one_per_link(reversed(run.take([candidate], voters)))
         kinds.append(requests[0].kind)
         replies = await collect_replies(director, requests)
         run.take([candidate], voters)
@@ -55,7 +55,7 @@ async def vote_requests(director: Director, candidates: Sequence[NodeId], voters
     if not await director.await_held(candidates, voters, director.reply_s):
         raise NotReachedError("a candidate did not ask every voter")
     if len(kinds) > 1:
-        replies = await collect_replies(director, _one_per_link(reversed(run.take(candidates, voters))))
+        replies = await collect_replies(director, one_per_link(reversed(run.take(candidates, voters))))
         run.held.clear()
         run.release(replies)
         director.override(lambda message: message.src in candidates and message.kind != kinds[-1], "drop")
@@ -63,14 +63,24 @@ async def vote_requests(director: Director, candidates: Sequence[NodeId], voters
             director.election_kinds = ()  # a second campaign may have been mistaken for the round after a pre-vote
             raise NotReachedError("a candidate did not pass its pre-vote")
         director.connect([*candidates, *voters], route="hold")
-    requests = _one_per_link(run.take(candidates, voters))
+    requests = one_per_link(run.take(candidates, voters))
     if any(run.now - each.at > 1.5 * director.reply_s for each in requests):
         raise NotReachedError("one candidate's term had probably ended when the other began to campaign")
+    require_same_term(requests)
     return sorted(requests, key=lambda each: candidates.index(each.src))
 
 
-async def collect_replies(director: Director, requests: Sequence[Message]) -> list[Message]:
-    """Deliver requests and return the replies, undelivered. A voter that refuses may stay silent."""
+def require_same_term(requests: Iterable[Message]) -> None:
+    """Check that vote requests are of one term, as far as their terms can be recognized."""
+    if len({each.term for each in requests} - {None}) > 1:
+        raise NotReachedError("two candidates did not campaign in the same term")
+
+
+async def collect_replies(director: Director, requests: Sequence[Message], share: float = 0.5) -> list[Message]:
+    """Deliver requests and return the replies, undelivered.
+
+    A voter that refuses may stay silent, so the wait ends after `share` of the usual time for a reply.
+    """
     run = director.run
     links = {(each.dst, each.src) for each in requests}
     voters = {src for src, _ in links}
@@ -85,7 +95,7 @@ async def collect_replies(director: Director, requests: Sequence[Message]) -> li
         asked = [each for each in run.held if (each.src, each.dst) in links]
         return [each for each in asked if not any(_is_copy(each, other) for other in unasked)]
 
-    await run.until(lambda: links <= {(each.src, each.dst) for each in replies()}, director.reply_s / 2)
+    await run.until(lambda: links <= {(each.src, each.dst) for each in replies()}, share * director.reply_s)
     found = replies()
     run.take(voters, run.names)
     return found
@@ -96,7 +106,7 @@ def _is_copy(one: Message, other: Message) -> bool:
     return one.src == other.src and is_alike
 
 
-def _one_per_link(messages: Iterable[Message]) -> list[Message]:
+def one_per_link(messages: Iterable[Message]) -> list[Message]:
     """Return the first message on each link."""
     first: dict[tuple[NodeId, NodeId], Message] = {}
     for each in messages:

@@ -33,6 +33,7 @@ _QUICK_RETRIES: Final = 5
 _LONG_LOG: Final = 70
 _MESSAGE_BYTES_MAX: Final = 8_000
 _ELECTION_TRIES: Final = 8
+_STEP_DOWN_TRIES: Final = 4
 _SHORT_TRIES: Final = 2
 """Later tries let the voters run longer: one that counts ticks does not forget its leader while it is frozen."""
 _UNSTABLE: Final = "the leader changed although no fault was injected"
@@ -56,9 +57,9 @@ class Director:
         """The message type of each round of an election, once known: one, or two with pre-vote."""
         self.is_sticky = False
         """True if voters may refuse a candidate while they hear a leader (thesis §4.2.3)."""
-        self._acknowledges_heartbeats = True
-        self._leader_kinds: frozenset[str] = frozenset()
-        """The message types that a leader sends."""
+        self.acknowledges_heartbeats = True
+        self._replayed: Final[dict[NodeId, Message]] = {}
+        self._replay_at = 0.0
 
     @property
     def heartbeat_s(self) -> float:
@@ -96,8 +97,8 @@ class Director:
         return found
 
     def is_from_leader(self, message: Message) -> bool:
-        """Return True if the sender acts as leader. The type counts too, as a deposed leader may still name itself."""
-        return message.leader == message.src and (not self._leader_kinds or message.kind in self._leader_kinds)
+        """Return True if the sender acts as leader."""
+        return self.run.traffic.is_from_leader(message)
 
     def leads(self, name: NodeId, since: float) -> bool:
         """Return True if a replica has acted as leader after `since`, and still names itself."""
@@ -129,6 +130,36 @@ class Director:
         """Wait for about `count` heartbeat intervals."""
         await self.run.sleep(count * self.heartbeat_s)
 
+    async def copy_heartbeats(self, leader: NodeId, followers: Collection[NodeId]) -> list[Message]:
+        """Return a copy of an idle leader's next heartbeat to each follower."""
+        run, before = self.run, self.run.policy
+        run.held.clear()
+        self.override(lambda message: message.src == leader and self.is_from_leader(message), "copy")
+        has_arrived = await self.await_held([leader], followers, self.timeout_s + self.heartbeat_s)
+        run.policy = before
+        if not has_arrived:
+            raise NotReachedError(_UNSTABLE)
+        copies = run.take([leader], followers)
+        run.held.clear()
+        return copies
+
+    def replay(self, messages: Collection[Message]) -> None:
+        """Deliver a leader's messages now and once per heartbeat, so that their receivers do not campaign."""
+        self._replayed.update((each.dst, each) for each in messages)
+        self._replay_at = self.run.now
+        self._replay(self.run.now)
+
+    def _replay(self, now: float) -> None:
+        if self._replayed and now >= self._replay_at:
+            self.run.release(self._replayed.values())
+            self._replay_at = now + self.heartbeat_s
+            self.run.scheduler.at(self._replay_at, self._replay)
+
+    def stop_replay(self, receivers: Collection[NodeId]) -> None:
+        """End the replay of messages to some replicas."""
+        for name in receivers:
+            self._replayed.pop(name, None)
+
     # Clients.
 
     def put(self, replica: NodeId, key: str = "") -> Request:
@@ -146,6 +177,34 @@ class Director:
         if not await self.acknowledged(request, self.commit_s):
             raise NotReachedError("a leader lost its leadership or did not acknowledge a put in time")
         return request
+
+    async def write_many(self, leader: NodeId, count: int) -> list[str]:
+        """Commit `count` puts, or as many as a slow leader commits in two election timeouts; return their keys."""
+        deadline = self.run.now + 2 * self.timeout_s
+        return [(await self.write(leader)).key for _ in range(count) if self.run.now < deadline]
+
+    async def require_leader(self, leader: NodeId, put: Request) -> None:
+        """Check that the replica that was sent a put acted as leader afterwards, so that it has taken the put."""
+
+        def has_led() -> bool:
+            sent = self.run.latest_of_kind.values()
+            return any(each.src == leader and each.at > put.sent_at and self.is_from_leader(each) for each in sent)
+
+        if not await self.run.until(lambda: put.is_ok or has_led(), self.heartbeat_s):
+            raise NotReachedError("the replica that was sent a put was no longer the leader")
+
+    async def await_sent(self, put: Request, followers: Collection[NodeId], timeout_s: float) -> None:
+        """Wait until a leader has sent a put to the followers. If values cannot be recognized, wait for `timeout_s`."""
+        run, leader = self.run, put.replica
+        waiting = set(followers)
+
+        def is_sent() -> bool:
+            waiting.difference_update([each for each in waiting if run.latest[leader, each].carries(put.value)])
+            return not waiting
+
+        if not await run.until(is_sent, timeout_s) and run.traffic.shows_values:
+            raise NotReachedError("a leader did not send an entry to a follower that it could reach")
+        await self.require_leader(leader, put)
 
     async def commit(self, group: Collection[NodeId]) -> NodeId:
         """Put new keys until a connected majority acknowledges one; return its leader."""
@@ -224,31 +283,46 @@ class Director:
         leader = self._presumed_leader(group)
         self.run.narrate(
             f"of {len(attempts)} attempts, {replies.count('redirect')} got 'redirect', {replies.count('fail')} 'fail' "
-            f"and {replies.count('')} no reply; {leader or 'no replica'} now names itself as leader"
+            f"and {replies.count('')} no reply; {leader or 'no replica'} now acts as leader"
         )
         text = f"{listed(group)} were connected for {waited_s:.0f} s and acknowledged no {attempts[0].kind}"
-        return FailureError("no progress", text)
+        return FailureError("no progress", text, since=self.run.now - waited_s, has_leader=leader is not None)
 
     # Phases of a test.
 
     async def start(self) -> NodeId:
         """Wait for the first leader and measure its heartbeat interval; return the leader."""
         run = self.run
-        if not await run.until(lambda: all(map(run.is_ready, run.names)), _START_S):
-            if run.scheduling_delay.worst[1] >= _BUSY_SHARE * _START_S:
-                raise NotReachedError("the machine was too busy to start the replicas")
-            silent = [name for name in run.names if not run.is_ready(name)]
-            raise FailureError("no hello", f"{listed(silent)} sent no hello within {_START_S:.0f} s")
         await run.until(lambda: self._presumed_leader(run.names), 5.0)
-        leader = await self.commit(run.names)
+        leader = await run.identify_leader(lambda: self.commit(run.names))
         await self.observe(leader)
         return leader
+
+    async def await_hello(self, names: Collection[NodeId]) -> None:
+        """Wait until replicas have started."""
+        run, delayed_s = self.run, self.run.scheduling_delay.worst[1]
+        if not await run.until(lambda: all(map(run.cluster.is_living, names)), _START_S):
+            if run.scheduling_delay.worst[1] - delayed_s >= _BUSY_SHARE * _START_S:
+                raise NotReachedError("the machine was too busy to start the replicas")
+            silent = [name for name in names if not run.cluster.is_living(name)]
+            raise FailureError(
+                "no hello", f"{listed(silent)} sent no {run.HELLO} within {_START_S:.0f} s", replica=silent[0]
+            )
+
+    async def restart(self, names: Sequence[NodeId]) -> None:
+        """Kill replicas, and wait until they have started again with their data."""
+        for name in names:
+            self.run.kill(name)
+        self.run.narrate(f"{listed(names)} {'is' if len(names) == 1 else 'are'} killed and restarted")
+        for name in names:
+            self.run.restart(name)
+        await self.await_hello(names)
 
     async def observe(self, leader: NodeId) -> None:
         """Learn the types of a leader's messages during a put, and the interval between its heartbeats afterwards."""
         run, follower = self.run, self.others(leader)[0]
         self.override(lambda message: message.src == leader, "copy")
-        await self.commit(run.names)
+        put = await self.retry(run.names, "put")
         began = run.now
 
         def beats() -> list[float]:
@@ -257,13 +331,20 @@ class Director:
         await run.until(lambda: len(beats()) >= _HEARTBEATS_MEASURED and run.now > began + _OBSERVE_MIN_S, 10.0)
         gaps = [later - each for each, later in pairwise([began, *beats()])]
         self._heartbeat_s = max(_HEARTBEAT_MIN_S, *gaps) if gaps else self._heartbeat_s
-        self._leader_kinds = frozenset(each.kind for each in run.held if each.leader == leader)
+        run.traffic.leader_kinds = frozenset(each.kind for each in run.held if each.leader == leader)
         reply = run.latest.get((follower, leader))
-        self._acknowledges_heartbeats = reply is not None and reply.at > began + self.heartbeat_s
+        self.acknowledges_heartbeats = reply is not None and reply.at > began + self.heartbeat_s
+        if run.held:
+            run.traffic.inspect(run.held, put.key)
         run.held.clear()
         self.connect(run.names)
+        if run.traffic.is_only_prompted(run.now):
+            text = f"the replicas sent no heartbeats and held no election in {run.now - began:.0f} s without requests"
+            raise FailureError("no progress", text, since=began)
         if not run.cluster.leader_terms:
-            raise NotReachedError("no replica names itself in the field 'leader' of its messages to peers")
+            raise NotReachedError(
+                "a put was acknowledged, but no replica names itself in the field 'leader' of its messages to peers"
+            )
 
     async def measure_timeout(self, leader: NodeId) -> None:
         """Isolate all replicas and measure the time until a follower campaigns."""
@@ -273,12 +354,12 @@ class Director:
         await self._await_campaigns(leader, 1, [])
         self.timeout_s = max(run.held[0].at - heard_at, _TIMEOUT_MIN_S)
 
-    async def await_candidates(self, leader: NodeId, count: int) -> list[NodeId]:
+    async def await_candidates(self, leader: NodeId, count: int, preferred: Collection[NodeId] = ()) -> list[NodeId]:
         """Cut off the leader and return the first `count` followers to campaign. Messages between followers are held.
 
         Unless voters are sticky, the other followers hear the leader until then, so that they do not campaign too.
         """
-        loyal = [] if self.is_sticky else self.others(leader)[count:]
+        loyal = [] if self.is_sticky else sorted(self.others(leader), key=lambda name: name not in preferred)[count:]
         isolated = set(self.run.cluster.living()) - {leader, *loyal}
         self.run.narrate(f"{leader}, the leader, is cut off from {listed(isolated)}")
         candidates = await self._await_campaigns(leader, count, loyal)
@@ -297,7 +378,10 @@ class Director:
         has_begun = await run.until(lambda: len({each.src for each in run.held}) >= count, self.campaign_s)
         self.connect(followers, route="hold")
         if not has_begun:
-            raise NotReachedError("the followers did not campaign when the leader was cut off")
+            raise NotReachedError(
+                "the followers did not campaign when the leader was cut off; perhaps they check their timers only "
+                "after a blocking read, such as recvfrom"
+            )
         if self.is_from_leader(run.held[0]):
             raise NotReachedError(_UNSTABLE)
         return list(dict.fromkeys(each.src for each in run.held))[:count]
@@ -305,6 +389,8 @@ class Director:
     async def heal(self) -> NodeId:
         """End all faults and require progress; return the leader."""
         self.run.held.clear()
+        self.run.is_delayed = lambda _: False
+        self._replayed.clear()
         self.connect(self.run.names)
         self.run.narrate("all replicas are connected")
         return await self.commit(self.run.cluster.living())
@@ -315,7 +401,7 @@ class Director:
 
         def is_idle(follower: NodeId) -> bool:
             sent = run.latest.get((leader, follower))
-            reply = run.latest.get((follower, leader)) if self._acknowledges_heartbeats else sent
+            reply = run.latest.get((follower, leader)) if self.acknowledges_heartbeats else sent
             if sent is None or reply is None or min(sent.at, reply.at) < began + self.heartbeat_s:
                 return False
             return not sent.carries(run.history.marker)
@@ -343,12 +429,14 @@ class Director:
 
     # Elections.
 
-    async def elect(self, candidate: NodeId, voters: Collection[NodeId]) -> None:
-        """Make `candidate` the leader. Its first messages as leader are held, and all but the voters stay frozen."""
-        if not await self.campaign(candidate, voters, _ELECTION_TRIES):
+    async def elect(self, candidate: NodeId, voters: Collection[NodeId], awake: Collection[NodeId] = ()) -> None:
+        """Make `candidate` the leader and hold its first messages. All but the voters and `awake` stay frozen."""
+        if not await self.campaign(candidate, voters, _ELECTION_TRIES, awake):
             raise NotReachedError("a replica with an up-to-date log was not elected by a majority")
 
-    async def campaign(self, candidate: NodeId, voters: Collection[NodeId], tries: int) -> bool:
+    async def campaign(
+        self, candidate: NodeId, voters: Collection[NodeId], tries: int, awake: Collection[NodeId] = ()
+    ) -> bool:
         """Deliver up to `tries` campaigns of `candidate` to the voters; return True if it wins.
 
         The voters reach only the candidate, and are frozen between its campaigns. A voter may campaign as soon as it is
@@ -356,9 +444,10 @@ class Director:
         """
         run = self.run
         links = [[candidate, voter] for voter in voters]
-        for attempt in range(tries):
+        attempt = 0
+        for _ in range(tries + _STEP_DOWN_TRIES):
             self.connect(*links, route="hold")
-            run.freeze(self.others(candidate))
+            run.freeze(self.others(candidate, *awake))
             for skipped in range(1 + (attempt + 1) // 2):
                 await run.sleep(self.reply_s if skipped else 0.0)
                 run.held.clear()
@@ -368,7 +457,9 @@ class Director:
             run.held.clear()
             run.release(requests)
             self.connect(*links)
-            if any(map(self.is_from_leader, requests)):  # a leader of an earlier term, which first has to step down
+            if any(map(self.is_from_leader, requests)):
+                # A leader of an earlier term first has to step down. It may campaign at once, and must not win unseen.
+                self.override(lambda message: message.src == candidate, "drop")
                 await run.sleep(self.reply_s)
                 continue
             self.override(self.is_from_leader, "hold")
@@ -376,7 +467,10 @@ class Director:
             if any(each.src == candidate for each in run.held):
                 run.narrate(f"{candidate} is elected by {listed(voters)}")
                 return True
-        return False
+            attempt += 1
+            if attempt == tries:
+                return False
+        raise NotReachedError("a leader of an earlier term did not step down")
 
     def admit(self, *groups: Collection[NodeId]) -> None:
         """Connect the groups, and deliver what was held within them, such as a new leader's first messages."""

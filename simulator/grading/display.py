@@ -12,7 +12,7 @@ from rich.live import Live
 from rich.progress_bar import ProgressBar
 from rich.text import Text
 
-from simulator.grading.report import Result, result_line, rule_line
+from simulator.grading.report import Result, combined, result_line, rule_line
 from simulator.grading.rules import Rule
 
 _STYLES: Final = {"passed": "green", "failed": "bold red", "not reached": "yellow"}
@@ -21,17 +21,27 @@ _STYLES: Final = {"passed": "green", "failed": "bold red", "not reached": "yello
 class Progress:
     """Collects results, and prints a line for each on standard error."""
 
-    def __init__(self, rules: Sequence[Rule]) -> None:
+    def __init__(self, rules: Sequence[Rule], runs: int = 1) -> None:
+        """Each rule is tested `runs` times."""
         self.rules: Final = rules
         self.results: Final[dict[str, Result]] = {}
+        """The combined result of each rule's finished runs."""
+        self._runs: Final[dict[str, list[Result]]] = {}
+        self._total: Final = len(rules) * runs
+        self._finished = 0
 
     def show(self, running: Sequence[str]) -> None:
         """Take note of the rules that are being tested."""
 
     def add(self, result: Result) -> None:
         """Record a finished test."""
-        self.results[result.rule] = result
-        print(f"[{len(self.results)}/{len(self.rules)}] {result.rule}: {result.verdict}", file=sys.stderr, flush=True)
+        self._runs.setdefault(result.rule, []).append(result)
+        self.results[result.rule] = combined(self._runs[result.rule])
+        self._finished += 1
+        self._announce(result)
+
+    def _announce(self, result: Result) -> None:
+        print(f"[{self._finished}/{self._total}] {result.rule}: {result.verdict}", file=sys.stderr, flush=True)
 
     def close(self) -> None:
         """End the display."""
@@ -40,8 +50,8 @@ class Progress:
 class LiveProgress(Progress):
     """Shows the state of every rule, and how long each running test has taken."""
 
-    def __init__(self, rules: Sequence[Rule], console: Console | None = None) -> None:
-        super().__init__(rules)
+    def __init__(self, rules: Sequence[Rule], console: Console | None = None, runs: int = 1) -> None:
+        super().__init__(rules, runs)
         self._live: Final = Live(console=console, auto_refresh=False, transient=True)
         self._began: Final[dict[str, float]] = {}
 
@@ -53,9 +63,8 @@ class LiveProgress(Progress):
         self._live.start()
         self._live.update(self._render(now), refresh=True)
 
-    def add(self, result: Result) -> None:
-        """Record a finished test."""
-        self.results[result.rule] = result
+    def _announce(self, result: Result) -> None:
+        """Print nothing: the table shows the result."""
 
     def close(self) -> None:
         """Remove the table from the terminal."""
@@ -65,7 +74,9 @@ class LiveProgress(Progress):
         lines = [self._line(rule, now) for rule in self.rules]
         for line in lines:
             line.no_wrap, line.overflow = True, "ellipsis"
-        return Group(*lines, ProgressBar(total=len(self.rules), completed=len(self.results)))
+        if len(lines) >= self._live.console.height:  # a short terminal would cut off the running tests
+            lines = [line for line in lines if line.style not in {"dim", _STYLES["passed"]}]
+        return Group(*lines, ProgressBar(total=self._total, completed=self._finished))
 
     def _line(self, rule: Rule, now: float) -> Text:
         if (result := self.results.get(rule.name)) is not None:

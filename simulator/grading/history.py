@@ -20,6 +20,8 @@ from simulator.scenarios.ids import NodeId
 _TEXT_LENGTH: Final = 32
 """Characters in a key or value, as the simulator protocol promises."""
 _TICK_S: Final = 1e-6
+REJECTED: Final = "precondition failed"
+"""The value in the reply to a compare-and-set that found another value."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
@@ -27,6 +29,7 @@ class Request:
     """One get or put, sent once to one replica."""
 
     mid: str
+    number: int
     client: NodeId
     replica: NodeId
     kind: Kind
@@ -34,6 +37,8 @@ class Request:
     value: str
     """The value that a put writes, or that a get returned."""
     sent_at: float
+    expected: str | None = None
+    """The value that a put must find, which makes it a compare-and-set."""
     reply: Answer | None = None
     """The first `ok`, or else the first reply."""
     replied_at: float = 0.0
@@ -42,6 +47,11 @@ class Request:
     def is_ok(self) -> bool:
         """True if the request was acknowledged."""
         return self.reply is not None and self.reply.type == "ok"
+
+    @property
+    def is_rejected(self) -> bool:
+        """True if a compare-and-set has not found the value that it expected, and so has no effect."""
+        return self.expected is not None and self.reply is not None and self.reply.value == REJECTED
 
     @property
     def payload(self) -> bytes:
@@ -66,7 +76,7 @@ class Request:
 
 
 class History:
-    """All requests of a run. Keys and values are unique, and begin with a short label that reports use instead."""
+    """All requests of a run. Keys and values are unique, and each has a short label that reports use instead."""
 
     def __init__(self, clients: tuple[NodeId, ...], rng: Random) -> None:
         self._clients: Final = clients
@@ -74,32 +84,40 @@ class History:
         self._labels: Final[dict[str, str]] = {}
         self._by_key: Final[defaultdict[str, list[Request]]] = defaultdict(list)
         self._by_mid: Final[dict[str, Request]] = {}
+        self._keys = 0
         self._latest = 0.0
-        self.marker: Final = self._letters(8)
-        """Text that every value ends with."""
+        self.marker: Final = self._new_marker()
+        """Text that every value contains."""
 
     def __len__(self) -> int:
         return len(self._by_mid)
 
     def new_key(self) -> str:
         """Return a key that was never used."""
-        return self._unique(f"k{len(self._by_key) + 1}", "")
+        self._keys += 1
+        return self._labelled(f"k{self._keys}", self._key(self._keys))
+
+    def find(self, client: NodeId, number: int) -> Request | None:
+        """Return the request that a client has sent with this number."""
+        return self._by_mid.get(_mid(client, number))
 
     def label(self, text: str) -> str:
         """Return the short name of a key or value, or any other text in quotes."""
         return self._labels.get(text) or repr(text[: 2 * _TEXT_LENGTH])
 
-    def add(self, now: float, replica: NodeId, kind: Kind, key: str) -> Request:
+    def add(self, now: float, replica: NodeId, kind: Kind, key: str, expected: str | None = None) -> Request:
         """Record a request; a put gets a new value. All requests for a key come from one client."""
         earlier, number = self._by_key[key], len(self) + 1
         client = earlier[0].client if earlier else self._clients[len(self._by_key) % len(self._clients)]
         request = Request(
-            mid=f"{client}-{number:06}",
+            mid=_mid(client, number),
+            number=number,
+            expected=expected,
             client=client,
             replica=replica,
             kind=kind,
             key=key,
-            value=self._unique(f"v{number}", self.marker) if kind == "put" else "",
+            value=self._labelled(f"v{number}", self._value(number)) if kind == "put" else "",
             sent_at=self._instant(now),
         )
         earlier.append(request)
@@ -123,37 +141,73 @@ class History:
         for each in self._by_key[key]:
             name, value = self.label(key), self.label(each.value)
             if each.kind == "put":
-                yield Entry(at=each.sent_at, text=f"a client sends put {name} = {value} to {each.replica}")
+                what = f"put {name} = {value}"
+                if each.expected is not None:
+                    what = f"cas {name} from {self.label(each.expected)} to {value}"
+                yield Entry(at=each.sent_at, text=f"a client sends {what} to {each.replica}")
                 if each.reply is not None:
-                    yield Entry(at=each.replied_at, text=f"put {name} = {value} gets '{each.reply.type}'")
+                    reply = each.reply.type if each.reply.type != "fail" else each.reply.value or "fail"
+                    at = each.replied_at - 5 * _TICK_S  # before the step that the test took on this reply
+                    yield Entry(at=at, text=f"{what} at {each.replica} gets {reply[:_TEXT_LENGTH]!r}")
             elif each.is_ok:
                 yield Entry(at=each.replied_at, text=f"get {name} at {each.replica} returns {value} (MID {each.mid})")
 
     def _check(self, read: Request) -> None:
         requests = self._by_key[read.key]
-        violation = check(each.operation for each in requests)
+        violation = check(each.operation for each in requests if not each.is_rejected)
         if violation is None:
             return
         text = f"get {self.label(read.key)} at {read.replica} returned {self.label(read.value)}"
         conflicts = [self._by_mid[each.mid] for each in violation.operations if each.value != read.value]
         done = [each for each in conflicts if each.is_ok]
-        if not done:
-            text += ", which no client wrote"
+        is_invented = read.value not in {"", *(each.value for each in requests if each.kind == "put")}
+        if is_invented:
+            text += ", which no client wrote to that key"
+        elif not done:
+            text += ", the value of a cas that had failed"
         elif done[-1].kind == "put":
             text += f" after {done[-1].replica} had acknowledged {self.label(done[-1].value)}"
         else:
             text += f" after a get at {done[-1].replica} had returned {self.label(done[-1].value)}"
-        raise FailureError("wrong reply", text, read.key)
+        raise FailureError("wrong reply", text, read.key, is_invented=is_invented)
 
     def _instant(self, now: float) -> float:
         """Return a time after all earlier ones, so that a request sent on a reply does not count as concurrent."""
         self._latest = max(now, self._latest + _TICK_S)
         return self._latest
 
-    def _unique(self, label: str, end: str) -> str:
-        text = label + self._letters(_TEXT_LENGTH - len(label) - len(end)) + end
+    def _labelled(self, label: str, text: str) -> str:
         self._labels[text] = label
         return text
 
+    def _new_marker(self) -> str:
+        return self._letters(8)
+
+    def _key(self, number: int) -> str:
+        return self._padded(f"k{number}", "")
+
+    def _value(self, number: int) -> str:
+        return self._padded(f"v{number}", self.marker)
+
+    def _padded(self, label: str, end: str) -> str:
+        return label + self._letters(_TEXT_LENGTH - len(label) - len(end)) + end
+
     def _letters(self, count: int) -> str:
         return "".join(self._rng.choices(string.ascii_uppercase, k=count))
+
+
+class NumericHistory(History):
+    """A history whose keys and values are integers below 2^31, and still long enough to be found in a message."""
+
+    def _new_marker(self) -> str:
+        return str(self._rng.randrange(11_000, 16_000))  # a Unix time begins with other digits
+
+    def _key(self, number: int) -> str:
+        return str(9_000_000 + number)
+
+    def _value(self, number: int) -> str:
+        return f"{self.marker}{number:05}"
+
+
+def _mid(client: NodeId, number: int) -> str:
+    return f"{client}-{number:06}"

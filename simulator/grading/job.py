@@ -2,46 +2,62 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shutil
+import tempfile
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
+from audit.story import Story
 from simulator.console.job import TRAIL_VARIABLE, Job, NullDisplay, trail_directory
-from simulator.explain.checks import explain
 from simulator.explain.conclusion import append_verdict
-from simulator.explain.formatting import Diagnosis, Step, explanation
+from simulator.explain.formatting import explanation
 from simulator.grading.attempts import Attempts
-from simulator.grading.outcomes import Evidence, Outcome
+from simulator.grading.diagnosis import diagnose, output_file
+from simulator.grading.maelstrom.run import MaelstromRun
+from simulator.grading.outcomes import Outcome
 from simulator.grading.report import Result
 from simulator.grading.rules import RULES, Rule
 from simulator.grading.run import DirectedRun
 from simulator.real.hub import DATA_VARIABLE, Hub
 from simulator.real.interruption import Interruption
+from simulator.real.pipe_hub import PipeHub
 from simulator.recording.network_trail import NetworkTrail
 from simulator.report import trails
-from simulator.report.explanation import Explanation
 from simulator.report.verdict import Check
 from simulator.scenarios.loading import ConfigError
 
 _PAGE: Final = "page.html"
-_EVENTS_MAX: Final = 24
-"""Maximum number of events in a report; Figure 8 needs nearly as many."""
-_PAUSE_S: Final = 0.5
-"""A longer pause between two events separates the failure from the steps that prepared it."""
-_VIEW_MIN_S: Final = 0.001
-_CHECKS: Final[Mapping[Evidence | None, str]] = {
-    "crash": "no replica died by itself",
-    "protocol error": "no incorrect response",
-    "no hello": "every replica said hello",
+
+
+class Protocol(NamedTuple):
+    """The run that understands a protocol's messages, and the driver that carries them."""
+
+    run: type[DirectedRun]
+    hub: type[Hub]
+
+
+PROTOCOLS: Final[Mapping[str, Protocol]] = {
+    "simulator": Protocol(DirectedRun, Hub),
+    "maelstrom": Protocol(MaelstromRun, PipeHub),
 }
-"""The simulator's check whose explanation fits each kind of evidence."""
+DEFAULT_PROTOCOL: Final = "simulator"
 
 
-def grade_rule(job: Job) -> Result:
-    """Test the rule that `job.scenario` names. The trails of a passed test are kept only if the job asks for them."""
+@dataclass(frozen=True, slots=True, kw_only=True)
+class GradingJob(Job):
+    """One test of the rule that `scenario` names."""
+
+    protocol: str = DEFAULT_PROTOCOL
+    is_durable: bool = False
+    """True to give each replica a data directory."""
+
+
+def grade_rule(job: GradingJob) -> Result:
+    """Test a rule. The trails of a passed test are kept only if the job asks for them."""
     rule, directory = RULES[job.scenario], trail_directory(job)
     is_kept = job.trails is not None
     try:
@@ -49,25 +65,25 @@ def grade_rule(job: Job) -> Result:
         assert run.outcome is not None
         result = conclude(rule, run.outcome, directory)
         is_kept = is_kept or result.verdict != "passed"
-        return replace(result, duration_s=run.now, trail=str(directory) if is_kept else "")
+        return replace(result, seed=job.seed, duration_s=run.now, trail=str(directory) if is_kept else "")
     finally:
         if not is_kept:
             shutil.rmtree(directory, ignore_errors=True)
 
 
-def play(job: Job, directory: Path) -> DirectedRun:
+def play(job: GradingJob, directory: Path) -> DirectedRun:
     """Run the test to its end, with its trails in `directory`."""
-    rule = RULES[job.scenario]
+    rule, protocol = RULES[job.scenario], PROTOCOLS[job.protocol]
     environment = {**os.environ, TRAIL_VARIABLE: str(directory)}
     environment.pop(DATA_VARIABLE, None)  # every run starts without data
     observer = NetworkTrail(directory)
-    run = DirectedRun(lambda run: Attempts(rule, run).play(), job.seed, observer)
-    observer.begin(job.config, scenario=rule.name, program=job.program, seed=job.seed)
-    with (
-        Interruption() as interruption,
-        Hub(run, job.command, environment, NullDisplay(), interruption, job.grace_s, printed=directory) as hub,
-    ):
-        hub.run_to_end()
+    run = protocol.run(lambda run: Attempts(rule, run).play(), job.seed, observer)
+    observer.begin(job.config, scenario=rule.name, program=job.program, seed=job.seed, ids=(run.NAMES, run.CLIENTS))
+    with contextlib.ExitStack() as stack:
+        data = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="grade-data-"))) if job.is_durable else None
+        interruption = stack.enter_context(Interruption())
+        hub = protocol.hub(run, job.command, environment, NullDisplay(), interruption, job.grace_s, directory, data)
+        stack.enter_context(hub).run_to_end()
     observer.close()
     return run
 
@@ -77,42 +93,23 @@ def conclude(rule: Rule, outcome: Outcome, directory: Path) -> Result:
     result = replace(
         Result.of(rule, outcome.verdict, outcome.reason),
         evidence=outcome.evidence,
+        had_leader=outcome.had_leader,
         attempts=outcome.attempts,
         reached=outcome.reached,
     )
     if outcome.verdict == "passed":
         return result
-    view = None
-    if outcome.verdict == "failed":
-        view = _failure_view(outcome)
-        told = _explain(rule, outcome, directory)
-        append_verdict([Check(name=rule.title, held=False, detail=outcome.reason)], [told], directory)
-        result = replace(result, events=told.events, advice=told.guess)
+    title, story = f"{rule.name}: {outcome.verdict}", None
+    if outcome.evidence is not None:
+        check = rule.title if result.is_about_its_rule else "The replicas run and keep to the protocol"
+        diagnosis = diagnose(outcome, directory)
+        told = explanation(check, diagnosis, 0.0, len(diagnosis.steps))
+        append_verdict([Check(name=check, held=False, detail=outcome.reason)], [told], directory)
+        result = replace(result, events=told.events, advice=told.guess, output=output_file(outcome, directory))
+        story = Story.of(f"{outcome.evidence.capitalize()}: {outcome.reason}", diagnosis.steps, told.guess)
+        title = title if result.is_about_its_rule else f"{outcome.evidence} during {rule.name}"
     try:
-        trails.show(directory, directory / _PAGE, f"{rule.name}: {outcome.verdict}", view)
+        trails.show(directory, directory / _PAGE, title, story)
     except ConfigError:  # the verdict stands without a page
         return result
     return replace(result, page=str(directory / _PAGE))
-
-
-def _failure_view(outcome: Outcome) -> tuple[float, float]:
-    """Return the time range that the page opens on: the last events before the failure, with margins."""
-    begin = end = outcome.failed_at
-    for event in reversed(outcome.events):
-        if begin - event.at > _PAUSE_S:
-            break
-        begin = min(begin, event.at)
-    if outcome.evidence != "wrong reply" or end - begin < _VIEW_MIN_S:  # the cause is not among these events
-        begin = min(begin, end - _PAUSE_S)
-    margin = (end - begin) / 5
-    return begin - margin, end + margin
-
-
-def _explain(rule: Rule, outcome: Outcome, directory: Path) -> Explanation:
-    """List the steps of the failed attempt. A crash or a protocol error gets the simulator's explanation as well."""
-    steps = [Step(each.at, each.text) for each in outcome.events]
-    own = explanation(rule.title, Diagnosis(steps, rule.advice), 0.0, _EVENTS_MAX)
-    found = explain(directory, [Check(name=_CHECKS.get(outcome.evidence, ""), held=False, detail=outcome.reason)])
-    if not found:
-        return own
-    return replace(own, events=(*own.events, *found[0].events), guess=found[0].guess)

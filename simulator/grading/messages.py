@@ -15,9 +15,11 @@ from typing import Final
 
 import msgspec
 
+from simulator.explain.fields import fields_of, term_in
 from simulator.scenarios.ids import NodeId
 
 _STRING: Final = re.compile(rb'"(?:[^"\\]|\\.)*"')
+_BYTE_LIST: Final = re.compile(rb"\[(?:\s*-?\d{1,3}\s*,){16}")
 _ENCODED_BYTES_MIN: Final = 40
 """A shorter string cannot be an encoded value of 32 characters."""
 _INFLATED_BYTES_MAX: Final = 1_000_000
@@ -54,6 +56,17 @@ class Message:
         """Return True if the message contains `value`, as text or in a common encoding or compression."""
         wanted = value.encode()
         return wanted in self.payload or any(wanted in each for each in self._decoded)
+
+    @property
+    def is_opaque(self) -> bool:
+        """True if the message has a long string or list of bytes, which could hide a value."""
+        has_long_string = any(len(each) > _ENCODED_BYTES_MIN for each in _STRING.findall(self.payload))
+        return has_long_string or _BYTE_LIST.search(self.payload) is not None
+
+    @cached_property
+    def term(self) -> int | None:
+        """The sender's term, if a field is recognized as one. It only confirms that a situation was reached."""
+        return term_in(fields_of(msgspec.Raw(self.payload)))
 
     @cached_property
     def _decoded(self) -> tuple[bytes, ...]:

@@ -15,14 +15,27 @@ class NotReachedError(Exception):
     """The cluster did not get into the situation; the message gives the step that did not happen."""
 
 
+@dataclass(eq=False)
 class FailureError(Exception):
     """The replicas did something that no correct store does."""
 
-    def __init__(self, evidence: Evidence, text: str, key: str = "") -> None:
-        """`key` is the key of a wrong reply."""
-        super().__init__(text)
-        self.evidence: Evidence = evidence
-        self.key = key
+    evidence: Evidence
+    text: str
+    key: str = ""
+    """The key of a wrong reply."""
+    is_invented: bool = False
+    """True if a get returned a value that no client wrote to its key."""
+    since: float = 0.0
+    """The time at which a lack of progress began."""
+    has_leader: bool = False
+    """True if a replica acted as leader at the end of a lack of progress."""
+    replica: str = ""
+    """The replica that crashed or did not start."""
+    advice: str = ""
+    """The hint, if the situation itself has narrowed down the cause."""
+
+    def __str__(self) -> str:
+        return self.text
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,10 +46,14 @@ class Outcome:
     reason: str = ""
     """The evidence of a failure, or why the situation was not reached."""
     evidence: Evidence | None = None
-    failed_at: float = 0.0
-    """Seconds from the start of the test to the detection of a failure."""
+    replica: str = ""
+    """The replica that crashed or did not start."""
     events: tuple[Entry, ...] = ()
     """The events that led to a failure."""
+    advice: str = ""
+    """The hint, unless it has to come from the trail."""
+    had_leader: bool = True
+    """False if no replica was ever seen to lead, so that no other rule can be tested either."""
     reached: int = 0
     """Number of attempts that were played to their end."""
     attempts: int = 0

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import count
 from textwrap import wrap
 from typing import Final
 from xml.etree import ElementTree
 
 import msgspec
 
+from simulator.explain.formatting import counted
 from simulator.grading.outcomes import Evidence, Verdict
 from simulator.grading.rules import RULES, Rule
 from trail.network.display import unicode
@@ -20,6 +22,8 @@ from util.terminal import as_text
 _VERSION: Final = 1
 _COLUMNS: Final = 118
 _NAME_COLUMNS: Final = max(map(len, RULES))
+_PRECEDENCE: Final[tuple[Verdict, ...]] = ("failed", "passed", "not reached")
+_TIMED: Final = re.compile(r" *-?\d+\.\d{3}  ")
 _NOT_IN_XML: Final = re.compile("[\ufffe\uffff]")
 
 
@@ -36,6 +40,14 @@ class Result:
     events: tuple[str, ...] = ()
     """The events that led to a failure, each with its seconds since the start of the test."""
     advice: str = ""
+    output: str = ""
+    """The file with all output of a replica that crashed or did not start."""
+    had_leader: bool = True
+    """False if the test saw no leader at all."""
+    seed: int = 0
+    runs: int = 1
+    runs_passed: int = 0
+    """Of several runs, the other fields describe the first that failed, if any did."""
     attempts: int = 0
     reached: int = 0
     duration_s: float = 0.0
@@ -47,7 +59,26 @@ class Result:
     @classmethod
     def of(cls, rule: Rule, verdict: Verdict, reason: str) -> Result:
         """Return a result without details."""
-        return cls(rule=rule.name, section=rule.section, title=rule.title, verdict=verdict, reason=reason)
+        passed = int(verdict == "passed")
+        return cls(
+            rule=rule.name, section=rule.section, title=rule.title, verdict=verdict, reason=reason, runs_passed=passed
+        )
+
+    @property
+    def is_about_its_rule(self) -> bool:
+        """False after a crash or a breach of the protocol, which any test could have met."""
+        return self.evidence not in {"crash", "no hello", "protocol error"}
+
+
+def combined(results: Sequence[Result]) -> Result:
+    """Return the result of several runs of one test: it fails if any failed, and else passes if any passed."""
+    first = min(results, key=lambda each: (_PRECEDENCE.index(each.verdict), each.seed))
+    return replace(
+        first,
+        runs=len(results),
+        runs_passed=sum(each.runs_passed for each in results),
+        duration_s=sum(each.duration_s for each in results),
+    )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,7 +100,9 @@ class Report:
 
 def result_line(result: Result) -> str:
     """Render a rule and its verdict in one line."""
-    return rule_line(RULES[result.rule], "FAILED" if result.verdict == "failed" else result.verdict)
+    failed = "CRASHED" if result.evidence == "crash" else "FAILED"
+    line = rule_line(RULES[result.rule], failed if result.verdict == "failed" else result.verdict)
+    return f"{line}: {result.runs_passed} of {result.runs} runs passed" if result.runs > 1 else line
 
 
 def rule_line(rule: Rule, state: str = "") -> str:
@@ -80,29 +113,50 @@ def rule_line(rule: Rule, state: str = "") -> str:
 def as_plain_text(report: Report) -> str:
     """Render one line per rule, the details of each rule that did not pass, and the verdict."""
     lines = [*map(result_line, report.rules)]
+    crashes: dict[str, str] = {}
     for result in report.rules:
         if result.verdict != "passed" and result.repeat:
-            lines += ["", f"{result.rule}: {result.verdict}", *(f"  {line}" for line in _details(result))]
+            heading, details = f"{result.rule}: {result.verdict}", list(_details(result))
+            if result.evidence == "crash":
+                heading = f"{result.rule}: a replica crashed, so the rule was not judged"
+                first = crashes.setdefault(result.reason.partition(": ")[2], result.rule)
+                details = details if first == result.rule else [f"The same error as in {first}.", *_files(result)]
+            lines += ["", heading, *(f"  {line}" for line in details)]
     counts = report.counts
     summary = ", ".join(f"{counts[each]} {each}" for each in ("passed", "failed", "not reached") if counts[each])
-    lines += ["", f"Verdict: {summary} ({report.duration_s:.0f} s, seed {report.seed})"]
-    if counts["failed"] > 1:
-        first = next(each.rule for each in report.rules if each.verdict == "failed")
-        lines.append(f"Fix {first} first: the later tests rely on the earlier rules, so one bug can fail several.")
-    elif counts["not reached"] and not counts["failed"]:
-        lines.append("'Not reached' is neither a pass nor a failure. On a busy machine, repeat it with --jobs 1.")
+    lines += ["", f"Verdict: {summary} ({report.duration_s:.0f} s, seed {report.seed})", *_next_steps(report)]
     return as_text("\n".join(lines) + "\n")
+
+
+def _next_steps(report: Report) -> Iterator[str]:
+    failed = [each for each in report.rules if each.verdict == "failed"]
+    missed = [each for each in report.rules if each.verdict == "not reached"]
+    if skipped := [each for each in missed if not each.repeat]:
+        yield f"{counted(len(skipped), 'rule')} not tested: {skipped[0].reason}."
+    if len(failed) > 1:
+        # A test that shows its own rule's mistake is a better lead than one that only met a consequence.
+        leads = (each for each in failed if each.evidence == "crash" or RULES[each.rule].is_named_by(each.advice))
+        first = next(leads, failed[0])
+        what = f"the crash in {first.rule}" if first.evidence == "crash" else first.rule
+        yield f"Fix {what} first: the later tests rely on the earlier rules, so one bug can fail several."
+    elif missed and not failed:
+        retry = " On a busy machine, repeat it with --jobs 1." if all(each.had_leader for each in missed) else ""
+        yield f"'Not reached' is neither a pass nor a failure.{retry}"
 
 
 def _details(result: Result) -> Iterator[str]:
     yield from _wrapped(f"{(result.evidence or 'obstacle').capitalize()}: {result.reason}")
-    yield from result.events
+    numbers = count(1)
+    for event in result.events:
+        yield f"{f'{next(numbers)}.' if _TIMED.match(event) else '':>3} {event}"
     if result.advice:
         yield from _wrapped(f"Hint: {result.advice}")
-    if result.page:
-        yield f"Page: {result.page}"
-    if result.repeat:
-        yield f"Repeat: {result.repeat}"
+    yield from _files(result)
+
+
+def _files(result: Result) -> Iterator[str]:
+    named = {"Output": result.output, "Page": result.page, "Repeat": result.repeat}
+    return (f"{name}: {text}" for name, text in named.items() if text)
 
 
 def _wrapped(text: str) -> list[str]:

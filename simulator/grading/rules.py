@@ -4,10 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final, Literal, TypeAlias
 
 from simulator.grading.director import Director
-from simulator.grading.situations import elections, figure_8, progress, reads, replication
+from simulator.grading.situations import (
+    compare_and_set,
+    elections,
+    figure_8,
+    progress,
+    reads,
+    replication,
+    restarts,
+    votes,
+)
 from simulator.scenarios.ids import NodeId
 
 Situation: TypeAlias = Callable[[Director, NodeId], Awaitable[None]]
@@ -23,12 +32,24 @@ class Rule:
     """The section of the extended Raft paper."""
     title: str
     advice: str
-    """The advice for finding the bug after a failure."""
+    """The advice for finding the bug after a wrong reply."""
     situations: tuple[Situation, ...]
+    stall_advice: str = ""
+    """The advice if a leader makes no progress; only rules about progress have it."""
     rounds: int = 2
     """Number of times that each situation is played if the replica's timeouts are short enough."""
     is_basic: bool = False
     """True if the test relies on no other rule, so that a failure before its first fault is its own."""
+    needs_empty_log: bool = False
+    """True if the only situation is played before any other put, and so before the replica's timing is known."""
+    makes_rivals: bool = False
+    """True if breaking this rule can give a term two leaders."""
+    needs: Literal["", "--durable", "--protocol maelstrom"] = ""
+    """The option without which the rule is not tested."""
+
+    def is_named_by(self, hint: str) -> bool:
+        """Return True if a failure's hint ends with this rule's own advice."""
+        return hint.endswith((self.advice, self.stall_advice or self.advice))
 
 
 _RULES: Final = (
@@ -36,7 +57,8 @@ _RULES: Final = (
         name="serve",
         section="§5.2, §5.3",
         title="A leader is elected and serves puts and gets",
-        advice="Send hello first, elect a leader, and reply 'ok' with the request's MID once its entry is applied.",
+        advice="No fault was injected. Apply every committed entry in order, and serve a get after the earlier puts.",
+        stall_advice="A reply repeats the ID of its request.",
         situations=(progress.no_faults,),
         rounds=1,
         is_basic=True,
@@ -45,7 +67,9 @@ _RULES: Final = (
         name="failover",
         section="§5.2",
         title="A majority replaces a killed leader",
-        advice="Followers campaign after a randomized timeout. A majority is 3 of 5, including the replica itself.",
+        advice="The new leader lacks a put that all replicas were sent. Followers must store every entry and apply it "
+        "once it is committed, and a new leader must keep its log and its data.",
+        stall_advice="A majority is 3 of 5, including the leader itself.",
         situations=(progress.killed_leaders,),
         rounds=1,
         is_basic=True,
@@ -54,8 +78,10 @@ _RULES: Final = (
         name="catch-up",
         section="§5.3",
         title="A lagging follower gets the entries that it missed",
-        advice="After a rejected AppendEntries, lower nextIndex and send again until the logs match.",
-        situations=(progress.lagging_followers,),
+        advice="Reject AppendEntries whose prevLogIndex is beyond the end of the log, so that no entry is skipped.",
+        stall_advice="After a rejected AppendEntries, lower nextIndex and send again until the logs match.",
+        situations=(progress.lagging_followers, progress.far_behind),
+        rounds=1,
     ),
     Rule(
         name="commit-before-reply",
@@ -63,6 +89,24 @@ _RULES: Final = (
         title="A put is acknowledged only after a majority stores it",
         advice="Reply when the entry is committed, not when it is appended. A majority of five is three.",
         situations=(replication.isolated_leader, replication.one_follower),
+    ),
+    Rule(
+        name="match-index",
+        section="§5.3",
+        title="matchIndex covers only what the follower was sent",
+        advice="Set matchIndex to prevLogIndex + the number of entries of the request that was acknowledged. Do not "
+        "set it to the leader's own log length when the reply arrives: the log may have grown since.",
+        situations=(replication.late_acknowledgements, replication.lost_entries),
+    ),
+    Rule(
+        name="first-entry",
+        section="§5.3",
+        title="The very first entry needs a majority too",
+        advice="Start matchIndex and commitIndex below the index of the first entry: at 0 if the log begins at 1, and "
+        "at -1 if it begins at 0.",
+        situations=(replication.first_entry,),
+        rounds=1,
+        needs_empty_log=True,
     ),
     Rule(
         name="stale-leader",
@@ -75,9 +119,10 @@ _RULES: Final = (
         name="election-restriction",
         section="§5.4.1",
         title="A vote goes only to a candidate with an up-to-date log",
-        advice="Compare the terms of the last entries first, and the lengths of the logs only if the terms are equal. "
-        "If voters do that, check that a candidate counts no votes of its earlier campaigns.",
-        situations=(elections.shorter_log, elections.longer_older_log),
+        advice="Compare the terms of the last entries first, committed or not, and the lengths of the logs only if the "
+        "terms are equal. If voters do that, check that a candidate counts only granted votes of this campaign.",
+        situations=(elections.shorter_log, elections.shorter_log_unannounced, elections.longer_older_log),
+        rounds=1,
     ),
     Rule(
         name="one-vote",
@@ -86,14 +131,62 @@ _RULES: Final = (
         advice="Record votedFor when granting a vote, check it before the next, and clear it only in a higher term.",
         situations=(elections.two_candidates,),
         rounds=3,
+        makes_rivals=True,
+    ),
+    Rule(
+        name="self-vote",
+        section="§5.2",
+        title="A candidate has voted for itself",
+        advice="When starting an election, record the candidate's vote for itself in votedFor, so that it refuses a "
+        "rival of the same term.",
+        situations=(votes.rivals_ask_each_other,),
+        makes_rivals=True,
+    ),
+    Rule(
+        name="keep-vote",
+        section="§5.2",
+        title="A vote is kept until the term ends",
+        advice="Clear votedFor only when currentTerm increases. An AppendEntries of the current term must not clear "
+        "it, even if it makes the replica a follower.",
+        situations=(votes.accepted_append, votes.rejected_append),
+        rounds=1,
+        makes_rivals=True,
+    ),
+    Rule(
+        name="step-down",
+        section="§5.1",
+        title="A leader that sees a higher term becomes a follower",
+        advice="A leader that adopts a higher term must stop leading, whether the term comes in a vote request, an "
+        "AppendEntries or a reply. Check the term in one place, before any handler.",
+        situations=(votes.leader_gets_vote_request, votes.leader_gets_append, votes.leader_gets_rejection),
+        rounds=1,
+        makes_rivals=True,
     ),
     Rule(
         name="log-matching",
         section="§5.3",
         title="A follower checks the term of the previous entry",
-        advice="Reject AppendEntries, also a heartbeat, unless the entry at prevLogIndex has prevLogTerm. Delete a "
-        "conflicting entry and all that follow it.",
-        situations=(replication.conflict_at_term_start,),
+        advice="Reject AppendEntries unless the entry at prevLogIndex has prevLogTerm. Delete a conflicting entry and "
+        "all that follow it.",
+        situations=(replication.entries_after_conflict, replication.conflict_at_term_start),
+        rounds=1,
+    ),
+    Rule(
+        name="heartbeat-check",
+        section="§5.3",
+        title="A heartbeat gets the consistency check too",
+        advice="An AppendEntries without entries must pass the same consistency check, of prevLogIndex and "
+        "prevLogTerm, before the follower acknowledges it or advances commitIndex.",
+        situations=(replication.heartbeat_at_conflict,),
+        rounds=1,
+    ),
+    Rule(
+        name="follower-ack",
+        section="§5.3",
+        title="A follower acknowledges only the entries that were checked",
+        advice="Acknowledge prevLogIndex + the number of entries in the request, not the follower's whole log: entries "
+        "beyond that may differ from the leader's.",
+        situations=(replication.acknowledged_conflict,),
     ),
     Rule(
         name="duplicate-votes",
@@ -102,20 +195,22 @@ _RULES: Final = (
         advice="Keep the set of voters, not a counter.",
         situations=(elections.duplicated_votes,),
         rounds=3,
+        makes_rivals=True,
     ),
     Rule(
         name="duplicate-acks",
         section="§5.3",
         title="A duplicated acknowledgement counts once",
         advice="Keep a matchIndex per follower, set from the index that the reply confirms. Do not count replies.",
-        situations=(replication.duplicated_acknowledgements,),
+        situations=(replication.duplicated_acknowledgements, replication.late_duplicated_acknowledgements),
     ),
     Rule(
         name="stale-votes",
         section="§5.1",
         title="A vote from an earlier term is ignored",
         advice="Count a vote only if the reply's term equals currentTerm, and start each campaign with no votes.",
-        situations=(elections.delayed_votes,),
+        situations=(elections.delayed_votes, elections.accumulated_votes),
+        makes_rivals=True,
     ),
     Rule(
         name="stale-acks",
@@ -127,9 +222,11 @@ _RULES: Final = (
     Rule(
         name="delayed-append",
         section="§5.3",
-        title="A delayed AppendEntries does not truncate the log",
-        advice="Delete entries only from the first one whose term conflicts, not everything after prevLogIndex.",
-        situations=(replication.delayed_append,),
+        title="A delayed AppendEntries changes nothing",
+        advice="Delete entries only from the first one whose term conflicts, not everything after prevLogIndex, and "
+        "append only those that are not in the log already.",
+        situations=(replication.delayed_append, replication.duplicated_append),
+        rounds=1,
     ),
     Rule(
         name="follower-commit",
@@ -138,6 +235,15 @@ _RULES: Final = (
         advice="After the consistency check, set commitIndex to min(leaderCommit, prevLogIndex + the number of entries "
         "in this message). The length of the log is not a safe bound.",
         situations=(replication.commit_index_ahead, replication.conflict_within_term),
+        rounds=1,
+    ),
+    Rule(
+        name="apply-committed",
+        section="§5.3",
+        title="Only committed entries are applied",
+        advice="Change the data only for entries up to commitIndex, on the leader too, and not when they are appended. "
+        "Check that leaderCommit is not off by one.",
+        situations=(replication.overwritten_on_follower, replication.overwritten_on_leader),
         rounds=1,
     ),
     Rule(
@@ -173,8 +279,55 @@ _RULES: Final = (
         name="message-loss",
         section="§5.5",
         title="The cluster recovers from lost messages",
-        advice="Send unacknowledged entries again, and repeat an election that brings no majority.",
+        advice="Assume that any message may be lost: advance matchIndex only on a reply, and accept entries only after "
+        "the consistency check.",
+        stall_advice="Send unacknowledged entries again.",
         situations=(progress.lost_messages,),
+    ),
+    Rule(
+        name="compare-and-set",
+        section="§8",
+        title="A cas compares and sets in one step",
+        advice="Put every cas in the log, and compare when its entry is applied, on every node. Reply with the error "
+        "20 if the key does not exist, and with 22 if it has another value.",
+        situations=(compare_and_set.concurrent_swaps,),
+        rounds=1,
+        needs="--protocol maelstrom",
+    ),
+    Rule(
+        name="durable-log",
+        section="Figure 2",
+        title="The log survives a kill",
+        advice="Save entries before acknowledging them, committed or not, and on the leader before it counts itself. "
+        "Save the deletion of conflicting entries too. After a restart, apply the log again as it is committed.",
+        situations=(
+            restarts.all_replicas,
+            restarts.follower_with_entry,
+            restarts.leader_with_entry,
+            restarts.replaced_entries,
+        ),
+        rounds=1,
+        needs="--durable",
+    ),
+    Rule(
+        name="durable-term",
+        section="Figure 2",
+        title="currentTerm survives a kill",
+        advice="Save currentTerm whenever it changes, before sending anything. The last entry's term can be older.",
+        situations=(restarts.voters_before_old_leader, restarts.follower_before_old_leader),
+        rounds=1,
+        needs="--durable",
+        makes_rivals=True,
+    ),
+    Rule(
+        name="durable-vote",
+        section="Figure 2",
+        title="votedFor survives a kill",
+        advice="Save votedFor with currentTerm before granting a vote, and restore both at the start.",
+        situations=(restarts.voters_before_rival,),
+        rounds=1,
+        needs="--durable",
+        makes_rivals=True,
     ),
 )
 

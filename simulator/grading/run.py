@@ -3,24 +3,27 @@
 from __future__ import annotations
 
 import types
-from collections.abc import Callable, Collection, Coroutine, Generator, Iterable
-from typing import Final, Literal, TypeAlias
+from collections.abc import Awaitable, Callable, Collection, Coroutine, Generator, Iterable
+from typing import ClassVar, Final, Literal, TypeAlias
 
 from simulator.clients.requests import Kind
 from simulator.grading.history import History, Request
 from simulator.grading.messages import Message
 from simulator.grading.outcomes import FailureError, Outcome
+from simulator.grading.traffic import Traffic
 from simulator.network.actions import Action, Exit, Pause, Resume, Terminate
-from simulator.network.cluster import State
+from simulator.network.cluster import Replica, State
 from simulator.network.observer import NULL_OBSERVER, RunObserver
 from simulator.network.wire import Header, read_answer
 from simulator.run.journal import Entry
 from simulator.run.run import Run
 from simulator.scenarios.config import Config
-from simulator.scenarios.ids import BROADCAST, NodeId, client_ids
+from simulator.scenarios.ids import BROADCAST, NodeId, client_ids, replica_ids
 
 CONFIG: Final = Config(lifetime=3600, replicas=5, requests=1, start_wait=0, max_packets=500_000)
 """With five replicas, a voter that reaches only the candidate cannot win an election itself."""
+
+_STABLE_S: Final = 1.0
 
 Route: TypeAlias = Literal["deliver", "drop", "hold", "copy"]
 """The network's action on a message. `copy` delivers it and also holds it, for a second delivery."""
@@ -35,13 +38,22 @@ class DirectedRun(Run):
     A wrong reply, a crash or a malformed datagram is raised in the test as `FailureError`.
     """
 
+    HELLO: ClassVar = "hello"
+    """The type of the message with which a replica reports that it is ready."""
+    NAMES: ClassVar[tuple[NodeId, ...]] = replica_ids(CONFIG.replicas)
+    CLIENTS: ClassVar[tuple[NodeId, ...]] = client_ids(CONFIG.replicas)
+    HISTORY: ClassVar[type[History]] = History
+
     def __init__(self, test: Test, seed: int, observer: RunObserver = NULL_OBSERVER) -> None:
         super().__init__(CONFIG, seed, observer=observer)
         self.rng: Final = self._rng("test")
         self.names: Final = tuple(self.cluster.replicas)
-        self.history: Final = History(client_ids(CONFIG.replicas), self._rng("history"))
+        self.history: Final = self.HISTORY(self.CLIENTS, self._rng("history"))
         self.now = 0.0
         self.policy: Policy = lambda _: "deliver"
+        self.is_delayed: Callable[[Message], bool] = lambda _: False
+        """Selects messages that the policy drops, but that the test may still release from `latest`."""
+        self.traffic: Final = Traffic(self.history.marker)
         self.held: list[Message] = []
         self.latest: Final[dict[tuple[NodeId, NodeId], Message]] = {}
         """The last message that was sent on each link, whether or not it was delivered."""
@@ -76,12 +88,34 @@ class DirectedRun(Run):
         self.story.append(Entry(at=self.now, text=text))
         self.journal.add(self.now, text)
 
-    def request(self, replica: NodeId, kind: Kind, key: str) -> Request:
-        """Send a client request."""
-        request = self.history.add(self.now, replica, kind, key)
+    def request(self, replica: NodeId, kind: Kind, key: str, expected: str | None = None) -> Request:
+        """Send a client request. `expected` makes a put a compare-and-set, which only Maelstrom's protocol has."""
+        request = self.history.add(self.now, replica, kind, key, expected)
         self.observer.request_sent(replica, request.payload, request.mid)
-        self._deliver(replica, request.payload)
+        self._send_request(request)
         return request
+
+    def _send_request(self, request: Request) -> None:
+        self._deliver(request.replica, request.payload)
+
+    async def await_idle_leader(self, timeout_s: float) -> NodeId | None:
+        """Wait, without sending a request, until one replica has led for a second; return it."""
+        deadline, terms = self.now + timeout_s, self.cluster.leader_terms
+        while self.now < deadline and await self.until(lambda: terms, deadline - self.now):
+            last = terms[-1]
+            await self.sleep(_STABLE_S)
+            if terms[-1] is last and self.cluster.leader == last.leader:
+                return last.leader
+        return None
+
+    async def identify_leader(self, commit: Callable[[], Awaitable[NodeId]]) -> NodeId:
+        """Return the first leader. `commit` gets a put acknowledged, and returns the leader that the reply names."""
+        return await commit()
+
+    @property
+    def has_had_leader(self) -> bool:
+        """True if a replica has been seen to act as leader."""
+        return bool(self.cluster.leader_terms)
 
     def take(self, senders: Collection[NodeId], receivers: Collection[NodeId]) -> list[Message]:
         """Remove and return the held messages from `senders` to `receivers`, oldest first."""
@@ -116,18 +150,24 @@ class DirectedRun(Run):
         return moved
 
     def kill(self, name: NodeId) -> None:
-        """Kill a replica permanently."""
+        """Kill a replica with SIGKILL."""
         self.cluster.replicas[name].state = State.KILLED
         self._act(Terminate(replica=name, by_force=True))
+
+    def restart(self, name: NodeId) -> None:
+        """Start a killed replica again, as soon as its process has exited."""
+        self._restart_at(self.now, name)
 
     # The driver's interface.
 
     def advance(self, now: float) -> list[Action]:
         """Run the tasks that are due, then the test."""
+        self.now = now
         return super().advance(now) + self._resume(now)
 
     def receive(self, now: float, sender: NodeId, payload: bytes) -> list[Action]:
         """Handle a datagram from a replica, then run the test."""
+        self.now = now
         return super().receive(now, sender, payload) + self._resume(now)
 
     def exited(self, now: float, name: NodeId, how: Exit) -> list[Action]:
@@ -148,6 +188,7 @@ class DirectedRun(Run):
     # The parts of `Run` that the test replaces.
 
     def _enter(self) -> None:
+        self.cluster.replicas = {name: Replica(name=name) for name in self.NAMES}
         self.scheduler.at(0.0, lambda _: self.observer.requests_begin())
         for name in self.cluster.replicas:
             self._start_at(0.0, name)
@@ -161,6 +202,9 @@ class DirectedRun(Run):
             self._route(Message(src=sender, dst=dst, kind=header.type, leader=header.leader, payload=payload, at=now))
         if self.router.traffic.total > CONFIG.max_packets:
             reason = f"the replicas sent more than {CONFIG.max_packets:,} messages"
+            if not self.has_had_leader:
+                self._failure = FailureError("no progress", reason)
+                return
             self.outcome = Outcome(verdict="not reached", reason=reason)
             self._test.close()
             self._finish(now)
@@ -173,11 +217,12 @@ class DirectedRun(Run):
             self._deliver(message.dst, message.payload)
             return
         self.latest[message.src, message.dst] = self.latest_of_kind[message.src, message.kind] = message
+        self.traffic.note_sent(message)
         route = self.policy(message)
         if not self.cluster.is_living(message.dst):
             self.observer.sent(*sent, "to nobody")
         elif route == "drop":
-            self.observer.sent(*sent, "cut off")
+            message.number = self.observer.sent(*sent, "under way" if self.is_delayed(message) else "cut off")
         elif route == "deliver":
             message.is_delivered = True
             self.observer.sent(*sent, "delivered")
@@ -187,6 +232,14 @@ class DirectedRun(Run):
             self.held.append(message)
             if route == "copy":
                 self.release([message])
+
+    def _hello(self, now: float, sender: NodeId) -> None:
+        super()._hello(now, sender)
+        self.traffic.note_received(now, sender)
+
+    def _deliver(self, to: NodeId, payload: bytes) -> None:
+        self.traffic.note_received(self.now, to)
+        super()._deliver(to, payload)
 
     def _answer(self, now: float, sender: NodeId, to: NodeId, payload: bytes) -> None:
         reply = read_answer(payload)
@@ -203,7 +256,7 @@ class DirectedRun(Run):
 
     def _end_by_itself(self, now: float, name: NodeId, how: Exit) -> None:
         super()._end_by_itself(now, name, how)
-        self._failure = FailureError("crash", self.violations.deaths[-1].text)
+        self._failure = FailureError("crash", self.violations.deaths[-1].text, replica=name)
 
 
 @types.coroutine

@@ -72,7 +72,8 @@ class Hub:
     """Real-time driver of one run: feeds it datagrams and the time, and executes its actions.
 
     `command` starts a replica; the port, its ID and the other IDs are appended. Replica output is saved in the
-    directory `printed`, if given. As a context manager, it kills all processes and closes all sockets on exit.
+    directory `printed`, if given. With `data`, each replica gets a data directory of its own in there. As a context
+    manager, the hub kills all processes and closes all sockets on exit.
     """
 
     def __init__(
@@ -84,10 +85,12 @@ class Hub:
         interruption: Interruption,
         grace_s: float = GRACE_S,
         printed: Path | None = None,
+        data: Path | None = None,
     ) -> None:
         self._run = run
         self._command = tuple(command)
         self._environment = environment
+        self._data = data
         self._display = display
         self._interruption = interruption
         self._grace_s = grace_s
@@ -295,20 +298,32 @@ class Hub:
                     assert_never(action)
 
     def _start(self, name: NodeId) -> None:
-        port = self._sockets[name].port
-        others = [other for other in self._run.cluster.replicas if other != name]
         if name in self._processes:
             self._replaced.append(self._processes[name])
             self._addresses.pop(name, None)
-        process = Process(name, (*self._command, str(port), name, *others), self._environment)
+        process = self._spawn(name)
         self._processes[name] = process
         self._started_at[name] = time.monotonic()
         self._running.add(name)
         if name in self._printed:
-            process.stdout.heard = self._printed[name].listener("out")
             process.stderr.heard = self._printed[name].listener("err")
-        for output in (process.stdout, process.stderr):
-            self._drain_when_ready(output)
+        self._watch_stdout(name, process)
+        self._drain_when_ready(process.stderr)
+
+    def _spawn(self, name: NodeId) -> Process:
+        others = [other for other in self._run.cluster.replicas if other != name]
+        return Process(name, (*self._command, str(self._sockets[name].port), name, *others), self._environment_of(name))
+
+    def _environment_of(self, name: NodeId) -> Mapping[str, str]:
+        if self._data is None:
+            return self._environment
+        (self._data / name).mkdir(exist_ok=True)
+        return {**self._environment, DATA_VARIABLE: str(self._data / name)}
+
+    def _watch_stdout(self, name: NodeId, process: Process) -> None:
+        if name in self._printed:
+            process.stdout.heard = self._printed[name].listener("out")
+        self._drain_when_ready(process.stdout)
 
     def _drain_when_ready(self, output: Output) -> None:
         def drain() -> None:

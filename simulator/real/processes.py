@@ -19,6 +19,7 @@ from simulator.real.orphans import BEFORE_EXEC
 from simulator.real.programs import ProgramError, command_of
 from simulator.real.startup_diagnosis import diagnose_missing_hello
 from simulator.scenarios.ids import NodeId
+from util.crash_reports import PYTHON, last_crash_report
 
 if TYPE_CHECKING:
     import resource
@@ -55,8 +56,15 @@ class Output:
         return True
 
     def last_lines(self) -> str:
-        """Return the last 12 lines of output as text."""
+        """Return the last 12 lines of output as text, or the first 12 of a crash report whose error comes earlier."""
         lines = b"".join(self.chunks).decode(errors="replace").strip().splitlines()
+        report = last_crash_report(lines)
+        if (
+            report is not None
+            and not lines[report.begin].startswith(PYTHON)
+            and report.begin < len(lines) - _LAST_LINES
+        ):
+            return "\n".join(lines[report.begin :][:_LAST_LINES])
         return "\n".join(lines[-_LAST_LINES:])
 
 
@@ -72,12 +80,14 @@ def waited_s(process: int | str) -> float | None:
 class Process:
     """A replica's OS process. It has its own process group, so that Ctrl-C in the terminal does not reach it."""
 
-    def __init__(self, name: NodeId, command: Sequence[str], environment: Mapping[str, str]) -> None:
+    def __init__(
+        self, name: NodeId, command: Sequence[str], environment: Mapping[str, str], *, has_stdin: bool = False
+    ) -> None:
         self.name = name
         try:
             self._popen = subprocess.Popen(  # noqa: S603 (runs the program that the user named)
                 command,
-                stdin=subprocess.DEVNULL,
+                stdin=subprocess.PIPE if has_stdin else subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,
                 env=environment,
@@ -92,8 +102,10 @@ class Process:
         assert self._popen.stderr is not None
         self.stdout = Output(self._popen.stdout)
         self.stderr = Output(self._popen.stderr)
-        for output in (self.stdout, self.stderr):
-            os.set_blocking(output.stream.fileno(), False)
+        self.stdin = self._popen.stdin
+        self._pipes = [each for each in (self.stdin, self._popen.stdout, self._popen.stderr) if each is not None]
+        for pipe in self._pipes:
+            os.set_blocking(pipe.fileno(), False)
         self._exit: Exit | None = None
 
     def pause(self) -> None:
@@ -195,9 +207,9 @@ class Process:
             output.drain()
 
     def close(self) -> None:
-        """Close the stdout and stderr pipes."""
-        for output in (self.stdout, self.stderr):
-            output.stream.close()
+        """Close the pipes."""
+        for pipe in self._pipes:
+            pipe.close()
 
 
 def _memory_kb(used: resource.struct_rusage) -> int:

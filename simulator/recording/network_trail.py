@@ -6,7 +6,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeAlias
 
 import msgspec
 
@@ -19,6 +19,9 @@ from simulator.scenarios.ids import NodeId, client_ids, replica_ids
 from trail.network import events
 from trail.network.display import as_json, unicode
 from trail.network.events import Event, Fate
+
+_Ids: TypeAlias = tuple[tuple[NodeId, ...], tuple[NodeId, ...]]
+"""The IDs of the replicas, and those of the clients."""
 
 _BATCH: Final = 16
 """Number of events written per idle moment, which blocks the run for a fraction of a millisecond."""
@@ -52,8 +55,9 @@ class NetworkTrail(RunObserver):
         self._number = 0
         self._answer: events.RequestAnswered | None = None
 
-    def begin(self, config: Config, *, scenario: str, program: str, seed: int) -> None:
-        """Record the trail's first line: scenario, program, seed and node IDs."""
+    def begin(self, config: Config, *, scenario: str, program: str, seed: int, ids: _Ids | None = None) -> None:
+        """Record the trail's first line: scenario, program, seed and node IDs. `ids` replaces the usual IDs."""
+        replicas, clients = ids or (replica_ids(config.replicas), client_ids(config.replicas))
         self._note(
             events.RunBegan(
                 at=self._clock(),
@@ -63,8 +67,8 @@ class NetworkTrail(RunObserver):
                 program=unicode(program),
                 seed=seed,
                 start_wait=config.start_wait,
-                replicas=replica_ids(config.replicas),
-                clients=client_ids(config.replicas),
+                replicas=replicas,
+                clients=clients,
             )
         )
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from audit.story import Story
 from simulator.report.verdict import Check
 from simulator.scenarios.loading import ConfigError
 
@@ -28,14 +29,14 @@ def check(directory: Path) -> Check:
     return Check(name=CHECK_NAME, held=verdict.code == HELD, detail=f"{counts}; {finding}")
 
 
-def show(directory: Path, out: Path, title: str, view: tuple[float, float] | None = None) -> None:
-    """Write the run's HTML page to `out`, or raise `ConfigError`. It opens on the seconds `view`, if given."""
+def show(directory: Path, out: Path, title: str, story: Story | None = None) -> None:
+    """Write the run's HTML page to `out`, or raise `ConfigError`. It opens on the events of `story`, if given."""
     from audit.page.command import page_of  # noqa: PLC0415  # as above
     from audit.reading.directory import read  # noqa: PLC0415  # as above
     from audit.reading.files import ReadError  # noqa: PLC0415  # as above
 
     try:
-        page_of(read(directory), out, title=title, view=view)
+        page_of(read(directory), out, title=title, story=story)
     except ReadError as error:
         raise ConfigError(f"Cannot create the page: {error}") from error
     except OSError as error:

@@ -363,7 +363,7 @@ def test_html_report_shows_replica_output_at_its_time_as_plain_text(watched: Sho
     assert found.startswith("1.0000000001prints not I: <script>")
     watched.press_button("#panel-found li button")
     assert "\\\\x1b[2J" in watched.text("#panel-record pre")
-    assert watched.browser.evaluate("document.querySelectorAll('script').length") == 3
+    assert watched.browser.evaluate("document.querySelectorAll('script').length") == 4
     assert watched.browser.errors == []
 
 

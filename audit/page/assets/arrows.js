@@ -3,6 +3,8 @@
 const ARROWS_MAX = 3000;
 const HEADS_MAX = 1500;
 const LABELS_MAX = 28;
+/** The places to try for a label, as shares of its arrow's length. */
+const LABEL_SHARES = [0.62, 0.45, 0.78, 0.3, 0.9, 0.15];
 /** Pixels that the line of a lost message stops short of its receiver. */
 const LOST_GAP = 12;
 const UNSENT_SHARE = 0.45;
@@ -168,9 +170,11 @@ function drawLabel(frame, segment) {
   const text = messageLabel(frame.app.model, m, kind);
   pen.font = "10.5px system-ui, sans-serif";
   const width = pen.measureText(text).width;
-  // Off centre, because the labels of arrows to several replicas would overlap at the midpoint.
-  const x = Math.min(Math.max(x0 + (x1 - x0) * 0.62 + 5, 4), frame.width - width - 6);
-  const y = y0 + (y1 - y0) * 0.62;
+  // A label that fits nowhere along its arrow is left out: the tooltip has it.
+  const places = LABEL_SHARES.map((share) => [Math.min(Math.max(x0 + (x1 - x0) * share + 5, 4), frame.width - width - 6), y0 + (y1 - y0) * share]);
+  const place = places.find(([left, middle]) => reserve(frame, text, left - 2, middle - 7, width + 4, 14));
+  if (!place) return;
+  const [x, y] = place;
   pen.fillStyle = palette.paper;
   pen.globalAlpha = 0.85;
   pen.fillRect(x - 2, y - 7, width + 4, 14);

@@ -61,6 +61,21 @@ function traceHead(pen, fromX, fromY, x, y, size) {
   pen.closePath();
 }
 
+/** Reserve a box for a label. Return false if it would overlap an earlier label of this frame. */
+function reserve({ drawn }, text, left, top, width, height) {
+  const box = { text, left, top, right: left + width, bottom: top + height };
+  const isFree = drawn.labels.every((each) => each.right <= box.left || box.right <= each.left || each.bottom <= box.top || box.bottom <= each.top);
+  if (isFree) drawn.labels.push(box);
+  return isFree;
+}
+
+/** Write a label in the current font with its baseline at `y`, unless it would overlap another. */
+function writeLabel(frame, text, x, y) {
+  const isFree = reserve(frame, text, x, y - 8.5, frame.pen.measureText(text).width, 11);
+  if (isFree) frame.pen.fillText(text, x, y);
+  return isFree;
+}
+
 /** Return empty hit-test lists for a frame: points, lines and boxes, each with the item that it represents. */
 function newTargets() {
   return { points: [], lines: [], boxes: [] };

@@ -1,4 +1,4 @@
-// Loading of the page's two compressed data blocks: columns of numbers, and one long string of records.
+// Loading of the page's compressed data blocks: columns of numbers, one long string of records, and a failure's story.
 
 const NONE = -1;
 const FORM = { opened: 0, event: 1, took: 2, did: 3 };
@@ -26,10 +26,11 @@ function named(names, columns) {
 
 /** Load the page's model. Times are in seconds since the first request or, if unknown, the first record. */
 async function loaded() {
-  const [pictured, text] = await Promise.all([unpacked("data-picture"), unpacked("data-records")]);
+  const [pictured, text, story] = await Promise.all(["data-picture", "data-records", "data-story"].map(unpacked));
   const data = JSON.parse(pictured);
   const records = recordsOf(data.records);
   const model = {
+    story: storyOf(JSON.parse(story)),
     ...data, records, text, offsets: lineOffsets(text, records.count),
     messages: messagesOf(named(MESSAGE_COLUMNS, data.messages), records),
     bands: rowsOf(BAND_COLUMNS, data.bands),

@@ -21,7 +21,7 @@ function handlePointer(app, canvas) {
   });
   canvas.addEventListener("pointermove", (event) => {
     if (grip) drag(app, canvas, grip, event);
-    else showTip(app, pick(app.targets, event.offsetX, event.offsetY), event.offsetX, event.offsetY);
+    else hoverAt(app, canvas, event);
   });
   canvas.addEventListener("pointerup", (event) => {
     canvas.classList.remove("dragging");
@@ -30,6 +30,13 @@ function handlePointer(app, canvas) {
   });
   canvas.addEventListener("pointerleave", () => showTip(app, null));
   canvas.addEventListener("dblclick", (event) => zoomBy(app, ZOOM_STEP * 2, event.offsetX));
+}
+
+function hoverAt(app, canvas, { offsetX, offsetY }) {
+  const thing = pick(app.targets, offsetX, offsetY);
+  const isStory = thing?.type === "story";
+  canvas.title = isStory ? storyCaption(app.model.story, thing.id) : "";
+  showTip(app, isStory ? null : thing, offsetX, offsetY);
 }
 
 /** Return the wheel movement in pixels; browsers report it in either lines or pixels. */

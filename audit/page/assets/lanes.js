@@ -51,7 +51,8 @@ function drawBands(frame) {
   for (const ending of app.model.endings) drawEnding(frame, ending);
 }
 
-function drawBand({ pen, view, app, targets, drawn }, band, id, x0, x1) {
+function drawBand(frame, band, id, x0, x1) {
+  const { pen, view, app, targets, drawn } = frame;
   const role = app.model.roles[band.role];
   const top = laneTop(view, band.lane);
   const width = Math.max(x1 - x0, 1);
@@ -61,21 +62,23 @@ function drawBand({ pen, view, app, targets, drawn }, band, id, x0, x1) {
   pen.fillRect(x0, top + LANE.term, width, 3);
   pen.fillStyle = palette.paper;
   pen.fillRect(x0, top + LANE.band, 1, LANE.bandHeight + 4);
-  writeInside(pen, [`${role.replace("_", "-")} · term ${band.term}`, `term ${band.term}`, String(band.term)], x0, width, top + LANE.band + 12);
+  writeInside(frame, [`${role.replace("_", "-")} · term ${band.term}`, `term ${band.term}`, String(band.term)], x0, width, top + LANE.band + 12);
   drawn.bands++;
   targets.boxes.push({ x: x0, y: top + LANE.band, w: width, h: LANE.bandHeight + 4, thing: { type: "band", id } });
 }
 
 /** Draw the first of `texts` (longest first) that fits between x and x + width. */
-function writeInside(pen, texts, x, width, y) {
+function writeInside(frame, texts, x, width, y) {
+  const { pen } = frame;
   pen.font = "11px system-ui, sans-serif";
   pen.fillStyle = palette["on-role"];
   const text = texts.find((each) => pen.measureText(each).width + 12 < width);
-  if (text) pen.fillText(text, x + 6, y);
+  if (text) writeLabel(frame, text, x + 6, y);
 }
 
 /** Mark the end of a process with a bar and a label for how it ended. */
-function drawEnding({ pen, view, app }, { lane, last, how }) {
+function drawEnding(frame, { lane, last, how }) {
+  const { pen, view, app } = frame;
   const x = xOf(view, app.model.records.time[last]);
   if (x < -80 || x > view.width + 4) return;
   const y = laneTop(view, lane) + LANE.band - 4;
@@ -83,7 +86,7 @@ function drawEnding({ pen, view, app }, { lane, last, how }) {
   pen.fillRect(x, y, 2, LANE.bandHeight + 12);
   pen.font = "10.5px system-ui, sans-serif";
   const stopped = how === "stopped" && recordAt(app.model, last).how === "ended" ? "run ended" : "stopped";
-  pen.fillText({ stopped, failed: "failed", killed: "killed", cut: "trail ends" }[how], x + 6, y + 15);
+  writeLabel(frame, { stopped, failed: "failed", killed: "killed", cut: "trail ends" }[how], x + 6, y + 15);
 }
 
 /** Draw each client request as a bar from arrival to reply, coloured by the reply. */
@@ -146,24 +149,25 @@ function drawEvent(frame, i, nextX) {
   if (isCommit) {
     pen.font = "10px system-ui, sans-serif";
     const label = isReplaced ? `≤ ${records.high[i]}` : rangeText(records.low[i], records.high[i]);
-    if (pen.measureText(label).width + 16 < nextX - x) pen.fillText(label, x + 7, y + 3.5);
+    if (pen.measureText(label).width + 16 < nextX - x) writeLabel(frame, label, x + 7, y + 3.5);
   }
-  if (kind === "run.noted") writeNote(frame, recordAt(app.model, i).text, x, y - LANE.events);
+  if (kind === "run.noted" && !app.model.story) writeNote(frame, recordAt(app.model, i).text, x, y - LANE.events);
   pen.globalAlpha = 1;
   targets.points.push({ x, y, thing: { type: "record", id: i } });
 }
 
 /** Write a note above its mark at `x`, in the first row with free space. It is moved left to stay within the canvas. */
-function writeNote({ pen, width, drawn }, note, x, top) {
+function writeNote(frame, note, x, top) {
+  const { pen, width, drawn } = frame;
   if (x < 0 || x > width) return;
   pen.font = "10.5px system-ui, sans-serif";
   const text = note.length > NOTE.letters ? `${note.slice(0, NOTE.letters - 1)}…` : note;
   const length = pen.measureText(text).width;
   const left = Math.max(Math.min(x + 4, width - length - 4), 0);
-  const row = NOTE.rows.find((y) => drawn.notes.every((each) => each.row !== y || each.right + 12 < left));
+  const row = NOTE.rows.find((y) => drawn.notes.every((each) => each.row !== y || each.right + 12 < left)
+    && writeLabel(frame, text, left, top + y));
   if (row === undefined) return;
   drawn.notes.push({ text, row, left, right: left + length });
-  pen.fillText(text, left, top + row);
   pen.globalAlpha *= 0.4;
   pen.fillRect(x - 0.5, top + row + 2, 1, LANE.events - row - 4);
 }

@@ -16,8 +16,8 @@ function redraw(app) {
 
 /** The drawing steps, from back to front: arrows pass behind the bands of the lanes that they cross. */
 const FRAME_PARTS = [
-  drawGrid, drawRows, drawEmptyLanes, drawMessages, drawBands, drawRequests, drawEnds, drawEvents, drawActors, drawLabels, drawPinned,
-  drawAxis,
+  placeStory, drawGrid, drawRows, drawEmptyLanes, drawMessages, drawBands, drawRequests, drawEnds, drawEvents, drawActors, drawLabels,
+  drawPinned, drawStory, drawAxis,
 ];
 
 function drawFrame(app) {
@@ -27,7 +27,7 @@ function drawFrame(app) {
     Object.assign(app.view, { width, height });
     arrangeLanes(app);
   }
-  const drawn = { bands: 0, messages: 0, messagesInView: 0, crosses: 0, requests: 0, events: 0, eventsInView: 0, inner: 0, found: 0, notes: [] };
+  const drawn = { bands: 0, messages: 0, messagesInView: 0, crosses: 0, requests: 0, events: 0, eventsInView: 0, inner: 0, found: 0, notes: [], labels: [], story: [] };
   const frame = { app, view: app.view, pen, width, height, drawn, targets: newTargets(), ends: [], labelled: [] };
   pen.clearRect(0, 0, width, height);
   for (const draw of FRAME_PARTS) draw(frame);
@@ -133,7 +133,7 @@ function hook(app) {
       records: app.model.records.count, messages: app.model.messages.count, lanes: app.model.lanes, view: [app.view.from, app.view.to],
       end: app.model.end, drawn: app.drawn, frames: app.frames, frameMs: app.frameMs, pinned: app.pinned, hover: app.hover,
       found: app.found && { list: app.found.list, messages: app.found.messages.size, requests: app.found.requests.size },
-      open: [...app.view.open].map((lane) => app.model.lanes[lane]),
+      storyPlace: app.storyPlace, open: [...app.view.open].map((lane) => app.model.lanes[lane]),
     }),
     messages: (fate) => [...app.model.messages.fate.keys()].filter((m) => app.model.messages.fate[m] === fate),
     record: (i) => recordAt(app.model, i),
@@ -169,8 +169,10 @@ function start(model) {
   const app = {
     model, view: newView(model), hidden: defaultFilters(model), found: null, pinned: null, hover: null,
     targets: newTargets(), drawn: {}, frames: 0, frameMs: 0, isDue: false, steps: null, player: null, logsKey: "",
+    storyPlace: NONE,
   };
-  openPrinting(app);
+  if (model.story) showStory(app);
+  else openPrinting(app);
   arrangeLanes(app);
   showFilters(app);
   handleTabs();

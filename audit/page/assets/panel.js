@@ -96,6 +96,7 @@ function pretty(value, most) {
 
 /** Pin an item: keep its record in the panel and highlight it in the diagram. Null unpins. */
 function pin(app, thing) {
+  if (thing?.type === "story") return void goToStoryEvent(app, thing.id);
   app.pinned = thing;
   const panel = document.getElementById("panel-record");
   if (thing === null) {

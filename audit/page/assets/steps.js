@@ -22,6 +22,7 @@ function stepsOf({ model, hidden }) {
 /** Pin the next or previous step, counted from the pinned item or the edge of the view. Return false at the end. */
 function step(app, direction) {
   const { model, view, pinned } = app;
+  if (model.story && !document.getElementById("step-messages").checked) return goToStoryEvent(app, app.storyPlace + direction);
   const steps = (app.steps ??= stepsOf(app));
   let place = steps.findIndex(({ thing }) => thing.type === pinned?.type && thing.id === pinned?.id);
   if (place === NONE) {
@@ -64,8 +65,9 @@ function stepByHand(app, direction) {
 }
 
 /** Describe the pinned item next to the buttons. */
-function showCaption({ model, pinned }) {
-  const text = pinned ? `${timeText(model.records.time[recordOf(model, pinned)])}  ${captionOf(model, pinned)}` : "Step or play from the left edge of the view.";
+function showCaption({ model, pinned, storyPlace }) {
+  const unpinned = model.story ? storyCaption(model.story, storyPlace) : "Step or play from the left edge of the view.";
+  const text = pinned ? `${timeText(model.records.time[recordOf(model, pinned)])}  ${captionOf(model, pinned)}` : unpinned;
   document.getElementById("step-caption").textContent = text;
 }
 

@@ -28,7 +28,7 @@ async def shorter_log(director: Director, leader: NodeId) -> None:
     put = await director.write(leader)
     await director.await_replication(leader, [first, second])
     run.narrate(f"{lagging}, which lacks that entry, campaigns; {listed([first, second])} have it")
-    await _refuse(director, lagging, [first, second], put.key)
+    await refuse(director, lagging, [first, second], put.key)
 
 
 async def longer_older_log(director: Director, leader: NodeId) -> None:
@@ -40,7 +40,17 @@ async def longer_older_log(director: Director, leader: NodeId) -> None:
     put = await director.write(successor)
     await director.await_replication(successor, voters)
     director.run.narrate(f"{leader} campaigns with a longer log that lacks that entry; {listed(voters)} have it")
-    await _refuse(director, leader, voters, put.key, tries=_REFUSED_CAMPAIGNS + 1)
+    await refuse(director, leader, voters, put.key, tries=_REFUSED_CAMPAIGNS + 1)
+
+
+async def shorter_log_unannounced(director: Director, leader: NodeId) -> None:
+    """A follower campaigns without an entry whose commit the voters have not learned."""
+    first, second, lagging, other = director.others(leader)
+    director.run.freeze([lagging, other])
+    director.run.narrate(f"{leader}, the leader, reaches only {listed([first, second])}")
+    put = await director.commit_unannounced(leader, [first, second])
+    director.run.narrate(f"{leader} is cut off before it can announce the commit; {lagging} lacks it and campaigns")
+    await refuse(director, lagging, [first, second], put.key)
 
 
 async def append_alone(director: Director, leader: NodeId, count: int) -> list[Request]:
@@ -49,10 +59,11 @@ async def append_alone(director: Director, leader: NodeId, count: int) -> list[R
     director.run.narrate(f"{leader}, the leader, is cut off and gets {count} puts that it cannot commit")
     puts = [director.put(leader) for _ in range(count)]
     await director.heartbeats(1.5)
+    await director.require_leader(leader, puts[-1])
     return puts
 
 
-async def _refuse(
+async def refuse(
     director: Director, candidate: NodeId, voters: Sequence[NodeId], key: str, tries: int = _REFUSED_CAMPAIGNS
 ) -> None:
     """Give an outdated candidate its chances. If it loses, a voter must win in the same way, as a control."""
@@ -67,13 +78,16 @@ async def two_candidates(director: Director, leader: NodeId) -> None:
     """Two candidates of one term ask the same voters."""
     run = director.run
     rivals, voters, requests = await _rivals(director, leader)
-    run.narrate(f"{listed(voters)} get the vote request of {rivals[0]}, and then that of {rivals[1]}")
+    run.narrate(f"{listed(voters)} get the vote request of {rivals[0]}, and then that of {rivals[1]} twice")
     began = run.now
-    run.release(await collect_replies(director, requests))
-    elected = await _elected(director, rivals, began)
+    replies = await collect_replies(director, requests)
+    # A voter that records a refused candidate as its vote grants the repeated request.
+    replies += await collect_replies(director, [each for each in requests if each.src == rivals[1]], share=0.2)
+    run.release(replies)
+    elected = await elected_among(director, rivals, began)
     if rivals[0] not in elected:
         raise NotReachedError("neither of two simultaneous candidates was elected")
-    await _expose_rivals(director, elected, voters)
+    await expose_rivals(director, elected, voters)
 
 
 async def duplicated_votes(director: Director, leader: NodeId) -> None:
@@ -88,10 +102,10 @@ async def duplicated_votes(director: Director, leader: NodeId) -> None:
         run.narrate(f"{rival} gets the vote of {voter} {COPIES} times, and no other vote")
     began = run.now
     run.release(votes * COPIES)
-    elected = await _elected(director, rivals, began)
+    elected = await elected_among(director, rivals, began)
     if len(elected) == 1:
         raise NotReachedError("one candidate was elected without a majority, but no wrong reply followed")
-    await _expose_rivals(director, elected, voters)
+    await expose_rivals(director, elected, voters)
 
 
 async def delayed_votes(director: Director, leader: NodeId) -> None:
@@ -119,21 +133,52 @@ async def _deliver_to_isolated(
     director.connect(voters)
     successor = await director.commit(voters)
     put = await director.write(successor)
-    director.connect(voters, [candidate, successor])
+    await _overtake(director, candidate, voters)
+    run.narrate(f"{candidate}, still cut off, campaigns in a later term and gets the delayed votes")
+    began = run.now
+    run.release(votes)
+    if await elected_among(director, [candidate], began):
+        group = [candidate, *(each for each in voters if each != successor)]
+        director.admit(group)
+        await director.read(group, [put.key])
+
+
+async def _overtake(director: Director, candidate: NodeId, majority: Sequence[NodeId]) -> None:
+    """Wait until an isolated candidate has campaigned often enough to be in a higher term than the majority."""
+    run = director.run
+    director.connect(majority, [candidate, majority[0]])
     director.override(lambda message: message.src == candidate, "hold")
     director.override(lambda message: message.dst == candidate, "drop")
     for _ in range(_REFUSED_CAMPAIGNS):
         await run.sleep(director.reply_s)
         run.held.clear()
-        if not await director.await_held([candidate], [successor], director.campaign_s):
+        if not await director.await_held([candidate], majority[:1], director.campaign_s):
             raise NotReachedError("an isolated candidate did not campaign again")
-    run.narrate(f"{candidate}, still cut off, campaigns in a later term and gets the delayed votes")
-    began = run.now
+
+
+async def accumulated_votes(director: Director, leader: NodeId) -> None:
+    """A candidate gets one vote in each of two terms."""
+    run = director.run
+    leader = await learn_election(director, leader)
+    if len(director.election_kinds) > 1:
+        return  # with pre-vote, a candidate that reaches one voter does not enter another term
+    (candidate,) = await director.await_candidates(leader, 1)
+    early, late, other = director.others(leader, candidate)
+    votes = await collect_replies(director, await vote_requests(director, [candidate], [early]))
+    if not votes:
+        raise NotReachedError("a voter did not reply")
+    run.narrate(f"{candidate} campaigns, and gets the vote of {early} alone")
     run.release(votes)
-    if await _elected(director, [candidate], began):
-        group = [candidate, *(each for each in voters if each != successor)]
-        director.admit(group)
-        await director.read(group, [put.key])
+    majority = [leader, early, other]
+    director.connect(majority)
+    run.freeze([late])
+    put = await director.write(await director.commit(majority))
+    await _overtake(director, candidate, majority)
+    run.narrate(f"{candidate} campaigns in a later term, and reaches only {late}")
+    if await director.campaign(candidate, [late], tries=1):
+        director.admit([candidate, late, early])
+        await director.read([candidate, late, early], [put.key])
+        raise NotReachedError("a candidate was elected without a majority, but no wrong reply followed")
 
 
 async def _deliver_to_rival(
@@ -152,10 +197,10 @@ async def _deliver_to_rival(
     run.narrate(f"{candidate} gets the delayed votes")
     began = run.now
     run.release([*replies, *votes])
-    elected = await _elected(director, [rival, candidate], began)
+    elected = await elected_among(director, [rival, candidate], began)
     if rival not in elected:
         raise NotReachedError("a candidate was not elected by the voters that it asked first")
-    await _expose_rivals(director, elected, rest)
+    await expose_rivals(director, elected, rest)
 
 
 async def _rivals(director: Director, leader: NodeId) -> tuple[list[NodeId], list[NodeId], list[Message]]:
@@ -168,23 +213,26 @@ async def _rivals(director: Director, leader: NodeId) -> tuple[list[NodeId], lis
     return rivals, voters, requests
 
 
-async def _elected(director: Director, candidates: Sequence[NodeId], since: float) -> list[NodeId]:
+async def elected_among(director: Director, candidates: Sequence[NodeId], since: float) -> list[NodeId]:
     """Give the candidates time to count their votes, and return those that then act as leader."""
     await director.run.until(lambda: all(director.leads(each, since) for each in candidates), director.reply_s)
     elected = [each for each in candidates if director.leads(each, since)]
     if len(elected) == 1:
         director.run.narrate(f"{elected[0]} acts as leader")
-    elif elected:
-        term, *other_terms = {director.run.cluster.replicas[each].term for each in elected}
-        violation = "" if term is None or other_terms else f": term {term} has more than one leader"
-        director.run.narrate(f"{listed(elected)} both act as leader{violation}")
+    elif elected and director.run.traffic.rival_leaders is None:  # otherwise the report names their term
+        director.run.narrate(f"{listed(elected)} both act as leader")
     return elected
 
 
-async def _expose_rivals(director: Director, leaders: Sequence[NodeId], voters: Sequence[NodeId]) -> None:
+async def expose_rivals(director: Director, leaders: Sequence[NodeId], voters: Sequence[NodeId]) -> None:
     """Turn two leaders of one term into a wrong reply: each commits its own entry at the same index."""
-    if len(leaders) <= 1:
-        return
+    if len(leaders) > 1:
+        await write_to_rivals(director, leaders, voters)
+        raise NotReachedError("two replicas acted as leader at once, but no wrong reply followed")
+
+
+async def write_to_rivals(director: Director, leaders: Sequence[NodeId], voters: Sequence[NodeId]) -> None:
+    """Send a put to each leader, and read it from the other one, and then from the healed cluster."""
     run = director.run
     director.admit(*([leader, voter] for leader in leaders for voter in voters))
     run.narrate(f"both leaders reach {listed(voters)}, but not each other")
@@ -195,4 +243,3 @@ async def _expose_rivals(director: Director, leaders: Sequence[NodeId], voters: 
     await run.until(lambda: all(each.reply for each in gets), 2 * director.timeout_s)
     await director.heal()
     await director.read(run.names, [put.key for put in puts if put.is_ok])
-    raise NotReachedError("two replicas acted as leader at once, but no wrong reply followed")

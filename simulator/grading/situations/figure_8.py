@@ -32,12 +32,14 @@ async def _play(director: Director, s1: NodeId, count: int) -> None:
         await director.heartbeats(1 / count)
         director.put(s1)
     await director.heartbeats(1.5)
+    await director.require_leader(s1, put)
 
     await director.elect(s5, [s3, s4])
     director.connect()
     run.narrate(f"(b) {s5} appends another entry at the same index, and is cut off")
-    director.put(s5)
+    other = director.put(s5)
     await director.heartbeats(1)
+    await director.require_leader(s5, other)
 
     await director.elect(s1, [s2, s3])
     run.narrate(f"(c) {s1} replicates its old entry to {s3}, so that a majority stores it")
@@ -49,7 +51,8 @@ async def _play(director: Director, s1: NodeId, count: int) -> None:
         return sent.at >= began and sent.carries(put.value)
 
     # A leader may step back by one entry per heartbeat. A message that is not recognized has arrived by then, too.
-    await run.until(has_arrived, (count + 4) * director.heartbeat_s)
+    if not await run.until(has_arrived, (count + 4) * director.heartbeat_s) and run.traffic.shows_values:
+        raise NotReachedError("the re-elected leader did not send its old entry")
     director.override(lambda message: (message.src, message.dst) == (s1, s3), "drop")
     await director.heartbeats(1.5)
     if not director.leads(s1, began):

@@ -5,11 +5,17 @@ from __future__ import annotations
 from typing import Final
 
 from simulator.grading.director import Director, listed
-from simulator.grading.outcomes import NotReachedError
+from simulator.grading.history import Request
+from simulator.grading.outcomes import FailureError, NotReachedError
 from simulator.scenarios.ids import NodeId
 
 _LOSS_RATE: Final = 0.25
 _MISSED_PUTS: Final = 12
+_LONE_PUTS: Final = 4
+_OFF_BY_ONE: Final = (
+    "An entry is applied late or never. Look for an index that is off by one: in the entries that are sent, in "
+    "matchIndex, in the search for a new commitIndex, or in the loop from lastApplied up to and including commitIndex."
+)
 
 
 async def no_faults(director: Director, _: NodeId) -> None:
@@ -20,7 +26,25 @@ async def no_faults(director: Director, _: NodeId) -> None:
     for key in keys:
         await director.retry(run.names, "put", key)
     await director.heartbeats(2)
-    await director.read(run.names, keys)
+    await _put_alone(director, await director.read(run.names, keys))
+
+
+async def _put_alone(director: Director, leader: NodeId) -> None:
+    """Check that puts are answered without later requests, which retries would supply unnoticed."""
+    run, terms = director.run, len(director.run.cluster.leader_terms)
+    unanswered: list[Request] = []
+    for _ in range(_LONE_PUTS):
+        put = director.put(leader)
+        await director.acknowledged(put, director.commit_s)
+        if len(run.cluster.leader_terms) > terms:
+            return
+        if late := [each for each in unanswered if each.is_ok and each.replied_at > put.sent_at]:
+            text = f"{leader} acknowledged a put only when the next one arrived, {director.commit_s:.0f} s later"
+            raise FailureError("no progress", text, late[0].key, advice=_OFF_BY_ONE)
+        if put.reply is None and unanswered:
+            text = f"{leader} stayed the leader, but left two puts without a reply for {director.commit_s:.0f} s"
+            raise FailureError("no progress", text, put.key, advice=_OFF_BY_ONE)
+        unanswered += [put] * (put.reply is None)
 
 
 async def killed_leaders(director: Director, leader: NodeId) -> None:
@@ -49,6 +73,18 @@ async def lagging_followers(director: Director, leader: NodeId) -> None:
     await director.elect(successor, lagging)
     director.admit([successor, *lagging])
     await director.read([successor, *lagging], [keys[0], keys[-1]])
+
+
+async def far_behind(director: Director, leader: NodeId) -> None:
+    """Let a follower miss more entries than fit in one AppendEntries, and read from it when it has caught up."""
+    lagging, helper, *_ = director.others(leader)
+    director.replay(await director.copy_heartbeats(leader, [lagging]))  # so that it does not campaign
+    director.connect(director.others(lagging))
+    director.run.narrate(f"{lagging} misses many puts")
+    keys = await director.write_many(leader, director.long_log)
+    director.stop_replay([lagging])
+    await director.catch_up(leader, lagging, helper)
+    await director.read_at(lagging, [leader, helper], [keys[0], keys[-1]])
 
 
 async def lost_messages(director: Director, leader: NodeId) -> None:

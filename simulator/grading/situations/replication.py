@@ -7,13 +7,16 @@ from typing import Final
 
 from simulator.grading.director import Director, listed
 from simulator.grading.history import Request
+from simulator.grading.messages import Message
 from simulator.grading.outcomes import NotReachedError
-from simulator.grading.situations.elections import COPIES, append_alone
+from simulator.grading.situations.elections import COPIES, append_alone, refuse
 from simulator.scenarios.ids import NodeId
 
 _CONFLICTING_PUTS: Final = 5
 _OUTDATED_PUTS: Final = 8
 """More than the entries that two new leaders append, so that old acknowledgements cover the next index."""
+_FIRST_PUT_S: Final = 2.0
+"""Seconds to wait for the reply to the first put, before the replica's timing has been measured."""
 _HEARTBEAT_SLACK_BYTES: Final = 8
 """Bytes by which heartbeats may differ; an entry, even an empty one, adds more."""
 
@@ -24,6 +27,7 @@ async def isolated_leader(director: Director, leader: NodeId) -> None:
     director.run.narrate(f"{leader}, the leader, is cut off")
     put = director.put(leader)
     await director.acknowledged(put, 2 * director.heartbeat_s)
+    await director.require_leader(leader, put)
     await _replace(director, [leader], [put])
 
 
@@ -42,10 +46,53 @@ async def one_follower(director: Director, leader: NodeId) -> None:
     director.connect([leader, follower])
     run.narrate(f"{leader}, the leader, reaches only {follower}")
     put = director.put(leader)
-    await run.until(lambda: run.latest[leader, follower].carries(put.value), 2 * director.heartbeat_s)
+    await director.await_sent(put, [follower], 2 * director.heartbeat_s)
     director.override(lambda message: message.src == leader, "drop")
     await director.acknowledged(put, 2 * director.heartbeat_s)
     await _replace(director, [leader, follower], [put])
+
+
+async def first_entry(director: Director, leader: NodeId) -> None:
+    """The first leader reaches one follower of four when it gets the cluster's very first put."""
+    run = director.run
+    follower = director.others(leader)[0]
+    director.connect([leader, follower])
+    run.narrate(f"{leader}, the first leader, reaches only {follower}; no put has been sent yet")
+    put = director.put(leader)
+    await director.acknowledged(put, _FIRST_PUT_S)
+    if put.is_ok:
+        await _replace(director, [leader, follower], [put])
+    elif run.latest[leader, follower].at < put.sent_at:
+        raise NotReachedError("the replica that was sent a put was no longer the leader")
+
+
+async def overwritten_on_follower(director: Director, leader: NodeId) -> None:
+    """A follower stores an entry that is never committed, and later leads."""
+    follower = director.others(leader)[0]
+    await _read_after_overwrite(director, leader, follower, follower)
+
+
+async def overwritten_on_leader(director: Director, leader: NodeId) -> None:
+    """A leader appends an entry that is never committed, and later leads again."""
+    await _read_after_overwrite(director, leader, director.others(leader)[0], leader)
+
+
+async def _read_after_overwrite(director: Director, leader: NodeId, follower: NodeId, reader: NodeId) -> None:
+    key = (await director.write(leader)).key
+    await director.await_replication(leader, director.others(leader))
+    director.connect(director.others(follower))  # so that the entry arrives together with a higher commit index
+    await director.write(leader)
+    director.connect([leader, follower])
+    director.run.narrate(f"{leader}, the leader, reaches only {follower}")
+    put = director.put(leader, key)
+    await director.await_sent(put, [follower], 4 * director.heartbeat_s)
+    await director.heartbeats(1.5)
+    successor, helper, other = await _replace(director, [leader, follower], [])
+    await director.read([successor, helper, other], [key])
+    await director.catch_up(successor, reader, helper)
+    await director.read_at(reader, [successor, helper], [key])
+    # A put without a reply may take effect late, so its value is wrong only if the older one returns afterwards.
+    await director.read_at(successor, [reader, helper], [key])
 
 
 async def duplicated_acknowledgements(director: Director, leader: NodeId) -> None:
@@ -61,7 +108,100 @@ async def duplicated_acknowledgements(director: Director, leader: NodeId) -> Non
         run.release(run.take([follower], [leader]) * COPIES)
     if not replies:
         raise NotReachedError("the follower did not reply to the leader")
+    await director.require_leader(leader, put)
     await _replace(director, [leader, follower], [put])
+
+
+async def late_acknowledgements(director: Director, leader: NodeId, copies: int = 1) -> None:
+    """The acknowledgements of one put reach a leader that has meanwhile appended another."""
+    run = director.run
+    followers = director.others(leader)
+    director.connect(*([leader, follower] for follower in followers))
+    director.override(lambda message: message.dst == leader, "hold")
+    run.narrate(f"the replies of all followers to {leader}, the leader, are delayed")
+    first = director.put(leader)
+    await run.until(lambda: len(_answering(director, first, followers)) > 1, 1.5 * director.heartbeat_s)
+    await director.heartbeats(0.25)
+    replies = run.take(followers, [leader])
+    if len({each.src for each in replies}) <= 1:
+        raise NotReachedError("the followers did not reply to the leader")
+    director.connect()
+    run.narrate(f"the messages of {leader} are lost from now on")
+    second = director.put(leader)
+    await director.heartbeats(0.25)
+    run.narrate(f"{leader} gets the delayed replies{f' {copies} times' * (copies > 1)}, which predate its last entry")
+    run.release(replies * copies)
+    await director.acknowledged(second, 1.5 * director.heartbeat_s)
+    await director.require_leader(leader, second)
+    await _replace(director, [leader], [second])
+
+
+def _answering(director: Director, put: Request, followers: Sequence[NodeId]) -> list[NodeId]:
+    """Return the followers that have replied to the leader's last message, if that one carried the put."""
+    latest, leader = director.run.latest, put.replica
+    sent = (each for each in followers if latest[leader, each].carries(put.value))
+    return [each for each in sent if (each, leader) in latest and latest[each, leader].at > latest[leader, each].at]
+
+
+async def late_duplicated_acknowledgements(director: Director, leader: NodeId) -> None:
+    """The acknowledgements of one put arrive several times, after the leader has appended another."""
+    await late_acknowledgements(director, leader, COPIES)
+
+
+async def lost_entries(director: Director, leader: NodeId) -> None:
+    """The followers get and acknowledge a leader's heartbeats, but not its entries."""
+    run = director.run
+    followers = director.others(leader)
+    director.connect(*([leader, follower] for follower in followers))
+    _drop_entries(director, run.latest[leader, followers[0]], followers)
+    run.narrate(f"the heartbeats of {leader}, the leader, arrive; its messages with entries are lost")
+    put = director.put(leader)
+    await director.acknowledged(put, 1.5 * director.heartbeat_s)
+    await director.require_leader(leader, put)
+    await _replace(director, [leader], [put])
+
+
+def _drop_entries(director: Director, heartbeat: Message, receivers: Sequence[NodeId]) -> None:
+    """Drop the messages to `receivers` that are larger than a heartbeat."""
+    size = len(heartbeat.payload) + _HEARTBEAT_SLACK_BYTES
+    director.override(lambda message: message.dst in receivers and len(message.payload) > size, "drop")
+
+
+def _send_only_heartbeats(director: Director, heartbeat: Message, leader: NodeId, deposed: NodeId) -> None:
+    """Withhold entries from a deposed leader. Until it hears a heartbeat, it is muted, as it may campaign."""
+    run, began = director.run, director.run.now
+    _drop_entries(director, heartbeat, [deposed])
+
+    def is_disruptive(message: Message) -> bool:
+        heard = run.latest[leader, deposed]
+        is_reply = heard.is_delivered and heard.at >= began and not director.is_from_leader(message)
+        return message.src == deposed and not is_reply
+
+    director.override(is_disruptive, "drop")
+
+
+async def acknowledged_conflict(director: Director, deposed: NodeId) -> None:
+    """A follower acknowledges a heartbeat while it has more entries after prevLogIndex, which the leader lacks."""
+    run = director.run
+    successor, helper, other, _ = director.others(deposed)
+    await append_alone(director, deposed, _CONFLICTING_PUTS)
+    await director.elect(successor, [helper, other])
+    director.admit([successor, helper, other], [successor, deposed])
+    director.override(lambda message: message.src == deposed, "hold")
+    run.narrate(f"{deposed} gets heartbeats of {successor} that match its log before its uncommitted entries")
+    await director.heartbeats(2.5)
+    replies = [each for each in run.take([deposed], [successor]) if not director.is_from_leader(each)]
+    if not replies and director.acknowledges_heartbeats:
+        raise NotReachedError("the follower did not reply to the leader")
+    director.connect([successor, helper])
+    run.narrate(f"{successor} now reaches only {helper}, and gets {_OUTDATED_PUTS} puts")
+    puts = [director.put(successor) for _ in range(_OUTDATED_PUTS)]
+    await director.heartbeats(1.5)
+    run.narrate(f"{successor} gets the replies of {deposed} to those heartbeats")
+    run.release(replies)
+    await director.acknowledged(puts[0], 1.5 * director.heartbeat_s)
+    await director.require_leader(successor, puts[-1])
+    await _replace(director, [successor, helper], puts)
 
 
 async def delayed_acknowledgements(director: Director, leader: NodeId) -> None:
@@ -70,9 +210,9 @@ async def delayed_acknowledgements(director: Director, leader: NodeId) -> None:
     follower, successor, helper, other = director.others(leader)
     director.connect([leader, follower])
     director.override(lambda message: message.src == follower, "copy")
-    for _ in range(_OUTDATED_PUTS):
-        director.put(leader)
+    puts = [director.put(leader) for _ in range(_OUTDATED_PUTS)]
     await director.heartbeats(2)
+    await director.require_leader(leader, puts[-1])
     old = run.take([follower], [leader])
     if not old:
         raise NotReachedError("the follower did not reply to the leader")
@@ -91,6 +231,7 @@ async def delayed_acknowledgements(director: Director, leader: NodeId) -> None:
     run.narrate(f"{leader} gets the replies that {follower} sent in the earlier term")
     run.release(old)
     await director.acknowledged(puts[0], 2 * director.heartbeat_s)
+    await director.require_leader(leader, puts[-1])
     await _replace(director, [leader, helper], puts)
 
 
@@ -122,11 +263,7 @@ async def conflict_within_term(director: Director, leader: NodeId) -> None:
 
 
 async def _commit_everywhere(director: Director, leader: NodeId, count: int) -> None:
-    """Commit `count` puts on all replicas, or as many as a slow leader commits in two election timeouts."""
-    deadline = director.run.now + 2 * director.timeout_s
-    for _ in range(count):
-        if director.run.now < deadline:
-            await director.write(leader)
+    await director.write_many(leader, count)
     await director.await_replication(leader, director.others(leader))
 
 
@@ -145,6 +282,45 @@ async def _rejoin_with_conflict(director: Director, deposed: NodeId) -> None:
     await director.read_at(deposed, [third, helper], [put.key])
 
 
+async def heartbeat_at_conflict(director: Director, deposed: NodeId) -> None:
+    """The first message of a new leader to a follower is a heartbeat whose prevLogIndex is a conflicting entry."""
+    run = director.run
+    second, third, helper, _ = director.others(deposed)
+    await append_alone(director, deposed, _CONFLICTING_PUTS)
+    await director.elect(second, [third, helper])
+    director.admit([second, third, helper])
+    put = await director.write(second)
+    await director.await_replication(second, [third, helper])
+    heartbeat = run.latest[second, helper]
+    await director.elect(third, [second, helper])
+    director.admit([third, second, helper], [third, deposed])
+    _send_only_heartbeats(director, heartbeat, third, deposed)
+    run.narrate(f"{deposed} gets heartbeats of {third}, whose prevLogIndex is one of its uncommitted entries")
+    began = run.now
+    await director.heartbeats(2.5)
+    if not director.leads(third, began):
+        raise NotReachedError("the new leader stepped down")
+    await director.catch_up(third, deposed, helper)
+    await director.read_at(deposed, [third, helper], [put.key])
+
+
+async def entries_after_conflict(director: Director, deposed: NodeId) -> None:
+    """A follower replaces the first of its uncommitted entries, and is asked for a vote by one that has them all."""
+    run = director.run
+    outdated, successor, helper, other = director.others(deposed)
+    director.connect([deposed, outdated])
+    run.narrate(f"{deposed}, the leader, replicates {_OUTDATED_PUTS} puts to {outdated} alone")
+    puts = [director.put(deposed) for _ in range(_OUTDATED_PUTS)]
+    await director.heartbeats(2)
+    await director.require_leader(deposed, puts[-1])
+    await director.elect(successor, [helper, other])
+    director.admit([successor, helper])
+    await director.catch_up(successor, deposed, helper)
+    put = await director.commit_unannounced(successor, [deposed, helper])
+    run.narrate(f"{outdated} campaigns without that entry; of its voters {listed([deposed, other])}, {deposed} has it")
+    await refuse(director, outdated, [deposed, other], put.key, tries=4)
+
+
 async def commit_index_ahead(director: Director, leader: NodeId) -> None:
     """A follower with uncommitted entries learns a higher commit index before it gets the entries that replace them."""
     run = director.run
@@ -155,9 +331,8 @@ async def commit_index_ahead(director: Director, leader: NodeId) -> None:
     director.admit([successor, helper, other])
     put = await director.write(successor)
     await director.await_replication(successor, [helper, other])
-    size = len(run.latest[successor, helper].payload) + _HEARTBEAT_SLACK_BYTES
     director.connect([successor, helper, other], [successor, leader])
-    director.override(lambda message: message.dst == leader and len(message.payload) > size, "drop")
+    _send_only_heartbeats(director, run.latest[successor, helper], successor, leader)
     run.narrate(f"{leader} gets the heartbeats of {successor}, with the new commit index, but no entries")
     began = run.now
     await director.heartbeats(2.5)
@@ -167,20 +342,42 @@ async def commit_index_ahead(director: Director, leader: NodeId) -> None:
     await director.read_at(leader, [successor, helper], [put.key])
 
 
-async def delayed_append(director: Director, leader: NodeId) -> None:
-    """Copies of earlier AppendEntries of the same term reach followers that have a later entry."""
+async def delayed_append(director: Director, old_leader: NodeId) -> None:
+    """Copies of a term's first AppendEntries reach followers that have a later entry of the same term."""
     run = director.run
-    *followers, third, _ = director.others(leader)
-    director.override(lambda message: message.src == leader and message.dst in followers, "copy")
-    await director.write(leader)
-    await director.await_replication(leader, director.others(leader))
-    old = run.take([leader], followers)
+    leader, *followers, third = director.others(old_leader)
+    await director.elect(leader, followers)
+    first = run.take([leader], followers)
+    run.release(first)
+    director.admit([leader, *followers])
+    director.override(lambda message: message.src == leader, "copy")
+    key = (await director.write(leader)).key
+    await director.await_replication(leader, followers)
+    old = [*first, *run.take([leader], followers)]
     run.narrate(f"{leader} reaches only {listed(followers)}; the network keeps copies of its earlier messages")
-    put = await director.commit_unannounced(leader, followers)
+    put = await director.commit_unannounced(leader, followers, key)
     run.narrate(f"{leader} is cut off; {listed(followers)} get the earlier messages again")
     run.release(old)
     await director.heartbeats(1)
     await director.read_at(followers[0], [followers[1], third], [put.key])
+
+
+async def duplicated_append(director: Director, leader: NodeId) -> None:
+    """A follower gets an entry twice, misses the next one, and campaigns: its log must not count as long enough."""
+    run = director.run
+    lagging, *voters, other = director.others(leader)
+    director.override(lambda message: (message.src, message.dst) == (leader, lagging), "copy")
+    await director.write(leader)
+    await director.await_replication(leader, director.others(leader))
+    director.connect([leader, *voters])
+    run.narrate(f"{lagging} gets the latest messages of {leader}, the leader, a second time, and is cut off")
+    run.release(run.take([leader], [lagging]))
+    await director.heartbeats(0.25)
+    run.freeze([lagging, other])
+    put = await director.write(leader)
+    await director.await_replication(leader, voters)
+    run.narrate(f"{lagging}, which lacks that entry, campaigns; {listed(voters)} have it")
+    await refuse(director, lagging, voters, put.key)
 
 
 async def deposed_leader(director: Director, leader: NodeId) -> None:

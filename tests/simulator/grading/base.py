@@ -1,13 +1,46 @@
 """The part that the fixture replicas share: their switches, and the process around them. It needs no other package."""
 
 import json
+import os
 import select
 import socket
 import sys
 import time
+from pathlib import Path
 from random import Random
 
 EVERYBODY = NOBODY = "FFFF"
+
+
+class MemoryDisk:
+    """The saved state of a replica in simulated time. Entries are never changed in place, so a shallow copy will do."""
+
+    def __init__(self):
+        self.state = {}
+
+    def read(self):
+        return {**self.state, "log": list(self.state["log"])} if self.state else {}
+
+    def write(self, state):
+        self.state = {**state, "log": list(state["log"])}
+
+
+class FileDisk(MemoryDisk):
+    """The saved state of a process, in the directory `RAFT_DATA`."""
+
+    def __init__(self, directory):
+        self.path = Path(directory) / "state.json"
+        self.state = json.loads(self.path.read_text()) if self.path.exists() else {}
+
+    def write(self, state):
+        if state != self.state:
+            super().write(state)
+            self.path.with_suffix(".new").write_text(json.dumps(state))
+            self.path.with_suffix(".new").replace(self.path)
+
+
+def disk_of_process():
+    return FileDisk(os.environ["RAFT_DATA"]) if "RAFT_DATA" in os.environ else MemoryDisk()
 
 
 class Replica:
@@ -15,8 +48,8 @@ class Replica:
 
     SWITCHES = frozenset()
 
-    def __init__(self, name, others, switches, rng, now):
-        self.name, self.others, self.rng, self.now = name, others, rng, now
+    def __init__(self, name, others, switches, rng, now, disk):
+        self.name, self.others, self.rng, self.now, self.disk = name, others, rng, now, disk
         self.switches = dict(each.partition("=")[::2] for each in switches)
         assert self.switches.keys() <= self.SWITCHES | {"timeout"}, switches
         self.timeout = float(self.switches.get("timeout", 0.4))
@@ -57,7 +90,7 @@ def serve(design):
     port, name, *others = sys.argv[1 + len(switches) :]
     net = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     net.connect(("127.0.0.1", int(port)))
-    replica, payload = design(name, others, switches, Random(), time.monotonic()), None
+    replica, payload = design(name, others, switches, Random(), time.monotonic(), disk_of_process()), None
     while True:
         for each in replica.step(time.monotonic(), payload):
             net.send(each)

@@ -19,6 +19,7 @@ from tests.layout import ROOT
 from tests.simulator.grading import textbook
 
 REPLICA = shlex.join([sys.executable, "-S", "-m", textbook.__name__, "--timeout=1"])
+USUAL = [name for name, rule in RULES.items() if not rule.needs]
 
 
 @pytest.fixture
@@ -27,9 +28,11 @@ def verdicts(monkeypatch):
     chosen = {}
 
     def call_in_parallel(tasks, at_once, show):
-        for name, _ in tasks:
-            verdict, evidence = chosen.get(name, ("passed", None))
-            yield replace(Result.of(RULES[name], verdict, "why"), evidence=evidence)
+        for name, task in tasks:
+            seed = task.args[0].seed
+            verdict, evidence = chosen.get((name, seed)) or chosen.get(name, ("passed", None))
+            result = replace(Result.of(RULES[name], verdict, "why"), evidence=evidence, seed=seed)
+            yield replace(result, had_leader=chosen.get("had_leader", True))
 
     monkeypatch.setattr(command, "call_in_parallel", call_in_parallel)
     return chosen
@@ -57,12 +60,41 @@ def test_grader_fails_only_the_first_rule_for_a_replica_that_crashes_at_start(tm
     assert command.main(["--replica", str(tmp_path / "broken.py"), "--trails", str(tmp_path)]) == 1
     printed = capsys.readouterr().out
     assert "no_such_module" in printed
-    assert f"Verdict: 1 failed, {len(RULES) - 1} not reached" in printed
+    assert f"Verdict: 1 failed, {len(USUAL) - 1} not reached" in printed
 
 
 def test_grader_exits_with_0_if_all_rules_pass(verdicts, capsys):
     assert command.main([]) == 0
-    assert [line.split()[1] for line in capsys.readouterr().out.splitlines()[: len(RULES)]] == list(RULES)
+    assert [line.split()[1] for line in capsys.readouterr().out.splitlines()[: len(USUAL)]] == USUAL
+
+
+def test_grader_tests_restarts_only_with_durable(verdicts, capsys):
+    verdicts["durable-vote"] = "failed", "wrong reply"
+    assert command.main([]) == 0
+    assert command.main(["--durable", "--seed", "3"]) == 1
+    assert "grade durable-vote --durable --seed 3" in capsys.readouterr().out
+
+
+def test_grader_fails_a_repeated_rule_for_one_failed_run_and_names_its_seed(verdicts, capsys):
+    verdicts["one-vote", 12] = "failed", "wrong reply"
+    verdicts["serve", 11] = "not reached", None
+    assert command.main(["serve", "one-vote", "--repeat", "4", "--seed", "10"]) == 1
+    serve, one_vote, *details = capsys.readouterr().out.splitlines()
+    assert serve.startswith("passed")
+    assert one_vote.startswith("FAILED")
+    assert one_vote.endswith("3 of 4 runs passed")
+    assert any(each.endswith("grade one-vote --seed 12") for each in details)
+
+
+@pytest.mark.parametrize("rules", [[], ["one-vote", "figure-8", "catch-up"]])
+@pytest.mark.parametrize(("verdict", "evidence"), [("failed", "no progress"), ("not reached", None)])
+def test_grader_stops_after_the_first_test_if_that_finds_no_leader(rules, verdict, evidence, verdicts, capsys):
+    verdicts.update(dict.fromkeys(RULES, (verdict, evidence)), had_leader=False)
+    assert command.main(rules) != 0
+    printed = capsys.readouterr()
+    assert len(printed.err.splitlines()) == 1
+    assert f"{len(rules or USUAL) - 1} rules not tested: no leader was found" in printed.out
+    assert "busy" not in printed.out
 
 
 def test_grader_exits_with_3_if_a_rule_could_not_be_tested(verdicts, capsys):
@@ -84,6 +116,8 @@ def test_grader_advises_fixing_the_first_of_several_failed_rules(verdicts, capsy
         (["./mine.py"], "name the program with --replica"),
         (["--replica", "./absent"], "replica program not found"),
         (["--json", "absent/r.json"], "cannot write the report"),
+        (["durable-log"], "tested only with --durable"),
+        (["--protocol", "maelstrom"], "needs --replica"),
         (["--json", "-", "--junit", "-"], "need different files"),
     ],
 )

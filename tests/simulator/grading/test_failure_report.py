@@ -5,6 +5,7 @@ import re
 import tempfile
 from dataclasses import replace
 from html import unescape
+from itertools import combinations
 from pathlib import Path
 
 import pytest
@@ -68,18 +69,41 @@ def test_page_summary_fits_its_panel_and_wraps_events_to_the_right_of_their_time
     assert all(len(indent) == len(timestamp) for timestamp, indent in wrapped)
 
 
+def test_report_numbers_the_events_that_have_a_time(tmp_path):
+    rules = (replace(report(Textbook, ["crash"], "serve", 1, tmp_path), repeat="typed-raft grade"),)
+    printed = as_plain_text(Report(program="", seed=1, passed=False, duration_s=1.0, rules=rules))
+    assert re.findall(r"^ +(\d+)\. +\d+\.\d{3}  ", printed, re.MULTILINE) == ["1", "2", "3"]
+    assert re.search(r"^ {16}\| KeyError", printed, re.MULTILINE)
+
+
+def overlaps(labels):
+    def is_apart(one, other):
+        return one["right"] <= other["left"] or one["bottom"] <= other["top"]
+
+    return [(a["text"], b["text"]) for a, b in combinations(labels, 2) if not is_apart(a, b) and not is_apart(b, a)]
+
+
 @pytest.mark.processes
-def test_page_opens_on_the_failure_with_whole_notes_and_no_horizontal_scrolling(one_vote):
+def test_page_opens_on_all_events_of_the_report_and_steps_through_them_without_overlapping_labels(one_vote):
     chromium()
+    events = [each.split(maxsplit=1) for each in one_vote.events]
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile, browser(Path(profile)) as chrome:
         chrome.open(Path(one_vote.page))
         chrome.settle()
-        begin, end = chrome.evaluate("window.viewer.describe().view")
-        notes = chrome.evaluate("window.viewer.describe().drawn.notes")
-        width = chrome.evaluate("document.getElementById('canvas').clientWidth")
+        listed = "[...document.querySelectorAll('#panel-story:not([hidden]) li button')]"
+        items = chrome.evaluate(f"{listed}.map((item) => [...item.children].map((part) => part.textContent))")
+        frames, captions = [chrome.evaluate("window.viewer.describe().drawn")], []
+        for _ in events:
+            chrome.press(".")
+            chrome.settle()
+            frames.append(chrome.evaluate("window.viewer.describe().drawn"))
+            captions.append(chrome.evaluate("document.getElementById('step-caption').textContent"))
+        chrome.evaluate("document.getElementById('tab-summary').click()")
         panel = "document.getElementById('panel-summary')"
         assert chrome.evaluate(f"{panel}.scrollWidth <= {panel}.clientWidth")
-    assert begin < time_of(one_vote, "both act as leader") < time_of(one_vote, "returns ''") < end < begin + 0.1
-    (note,) = [each for each in notes if each["text"].startswith("both leaders")]
-    assert note["text"].endswith("but not each other")
-    assert 0 <= note["left"] < note["right"] <= width
+    numbers = [str(number) for number, _ in enumerate(events, 1)]
+    assert items == [[number, *event] for number, event in zip(numbers, events, strict=True)]
+    assert captions == [f"{number}. {text}" for number, (_, text) in zip(numbers, events, strict=True)]
+    assert [each["text"] for each in frames[0]["labels"][: len(events)]] == numbers
+    assert all(place in [each["place"] for each in frame["story"]] for place, frame in enumerate(frames[1:]))
+    assert [overlaps(frame["labels"]) for frame in frames] == [[]] * len(frames)

@@ -13,9 +13,10 @@ from simulator.grading.messages import Message
 from simulator.grading.rules import RULES
 from simulator.grading.run import DirectedRun
 from tests.simulator.grading import textbook, thesis
+from tests.simulator.grading.figure_2 import Figure2
 from tests.simulator.grading.textbook import Textbook
 from tests.simulator.grading.thesis import Thesis
-from tests.simulator.grading.virtual import VirtualCluster, play
+from tests.simulator.grading.virtual import VirtualCluster, play, rules_for
 from tests.sizes import sampled, sized
 
 PLANTED = [
@@ -37,6 +38,8 @@ CORRECT = [
     (Thesis, "lease timer-first encrypt", 0.002),
     (Thesis, "", 0.05),
     (Thesis, "lease no-pre-vote timeout=2", 0.002),
+    (Figure2, "no-op empty-heartbeats batch=3", 0.002),
+    (Figure2, "timer-first", 0.002),
 ]
 
 
@@ -50,7 +53,7 @@ def test_grader_fails_the_raft_rule_that_a_planted_bug_breaks(design, switches, 
 @pytest.mark.parametrize(("design", "switches", "delay_s"), sampled(CORRECT, every=4))
 def test_grader_passes_a_correct_replica_on_every_rule(design, switches, delay_s):
     for seed in range(sized(5)):
-        outcomes = {rule: play(design, switches.split(), rule, seed, delay_s).outcome for rule in RULES}
+        outcomes = {rule: play(design, switches.split(), rule, seed, delay_s).outcome for rule in rules_for(design)}
         assert {rule: each.reason for rule, each in outcomes.items() if each.verdict != "passed"} == {}
 
 
@@ -59,6 +62,30 @@ def test_grader_passes_a_correct_replica_on_every_rule(design, switches, delay_s
 def test_grader_fails_no_earlier_rule_than_the_one_that_a_planted_bug_breaks(design, switches, rule):
     earlier = list(RULES)[: list(RULES).index(rule)]
     assert [each for each in earlier if play(design, switches.split(), each, 7).outcome.verdict == "failed"] == []
+
+
+def test_grader_reaches_figure_8_although_a_deposed_leader_campaigns_as_soon_as_it_steps_down():
+    """Unlike `Textbook`, this replica does not restart its election timer when it steps down."""
+    for switches in (["timer-first"], ["timer-first", "no-op"]):
+        outcome = play(Figure2, switches, "figure-8", 1).outcome
+        assert (outcome.verdict, outcome.reached) == ("passed", 2)
+
+
+@pytest.mark.parametrize("rule", ["commit-before-reply", "election-restriction", "stale-leader", "figure-8"])
+def test_grader_does_not_pass_a_rule_if_the_replica_that_took_the_puts_was_no_longer_the_leader(rule):
+    class Resigning(Textbook):
+        """Steps down when it is asked for a put that it will not be able to commit."""
+
+        def on_put(self, request):
+            probes = [Message(src=self.name, dst=each, kind="", leader="", payload=b"", at=0) for each in self.others]
+            if self.role == "leader" and sum(run.policy(each) in {"deliver", "copy"} for each in probes) < 2:
+                self.role, self.leader, self.due = "follower", "FFFF", self.now + self.election_timeout()
+            super().on_put(request)
+
+    run = DirectedRun(lambda run: Attempts(RULES[rule], run).play(), 1)
+    VirtualCluster(run, Resigning, ["votes-by-length"], 0.002).run_to_end()
+    assert run.outcome.verdict == "not reached"
+    assert "the replica that was sent a put was no longer the leader" in "".join(e.text for e in run.journal.entries)
 
 
 def test_grader_failure_lists_the_steps_and_the_wrong_reply():
@@ -95,8 +122,15 @@ def test_grader_learns_the_election_again_after_it_mistook_a_second_campaign_for
 
 @pytest.mark.sweep
 def test_grader_fails_a_livelock_before_it_reaches_the_message_limit():
-    """With this seed, followers lose acknowledged entries, and the leader retries at once after every rejection."""
-    assert play(Textbook, ["delayed-append"], "delayed-append", 8).outcome.evidence == "no progress"
+    class Rejecting(Textbook):
+        """Rejects every entry, and the leader retries at once after each rejection."""
+
+        def on_appendentries(self, message):
+            super().on_appendentries({**message, "prevTerm": -1})
+
+    run = play(Rejecting, ["batch=1"], "serve", 1)
+    assert run.outcome.evidence == "no progress"
+    assert run.now < 60 < run.router.traffic.total / 1000
 
 
 def test_grader_does_not_blame_an_advanced_rule_for_a_failure_before_the_first_fault():

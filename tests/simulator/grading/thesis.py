@@ -30,9 +30,11 @@ BUGS = (
 
 
 class Thesis(Replica):
-    """Options: `timer-first`, `lease`, `no-pre-vote`, and `encrypt` (no value can be recognized in a message)."""
+    """Options: `timer-first`, `lease`, `no-pre-vote`, `encrypt` (no value can be recognized in a message), and
+    `typed` (each kind of message has its own type).
+    """
 
-    SWITCHES = frozenset({*BUGS, "timer-first", "lease", "no-pre-vote", "encrypt"})
+    SWITCHES = frozenset({*BUGS, "timer-first", "lease", "no-pre-vote", "encrypt", "typed"})
 
     def __init__(self, *arguments):
         super().__init__(*arguments)
@@ -46,10 +48,10 @@ class Thesis(Replica):
 
     def tell(self, peer, what, **fields):
         body = zlib.compress(json.dumps({"what": what, "term": self.term, **fields}).encode())
-        self.send(peer, "raft", body=base64.b64encode(self.scramble(body)).decode())
+        self.send(peer, what if self.has("typed") else "raft", body=base64.b64encode(self.scramble(body)).decode())
 
     def receive(self, message):
-        if message["type"] != "raft":
+        if "MID" in message:
             self.on_request(message)
             return
         body = json.loads(zlib.decompress(self.scramble(base64.b64decode(message["body"]))))

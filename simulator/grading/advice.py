@@ -1,0 +1,87 @@
+"""The hint for a failure. It follows the evidence: a rule's own advice is given only where it can be the cause."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from simulator.grading.maelstrom.run import MaelstromRun
+from simulator.grading.outcomes import FailureError
+from simulator.grading.rules import RULES, Rule
+from simulator.grading.run import DirectedRun
+
+_BLOCKING_READ: Final = (
+    "The replicas send only right after they have received something, so they probably check their timers only after "
+    "a blocking read, such as recvfrom. Then no heartbeat is sent and no election begins while nothing arrives. Wait "
+    "with a timeout instead, as with select or settimeout, and check the timers whenever the wait ends."
+)
+_NO_VALUES: Final = (
+    "No message between the replicas has contained the value of any put, so the followers cannot have it. Store the "
+    "key and the value in the log entry, send both in AppendEntries, and apply both on every replica."
+)
+_UNKNOWN_VALUE: Final = (
+    "The reply has a value that was never written to this key. Reply with the value of the request's own key, "
+    "unchanged, and with the ID of that request."
+)
+_TWO_LEADERS: Final = (
+    "One term had two leaders, so the mistake is in elections rather than in this rule. Either a replica voted twice, "
+    "a candidate miscounted, or a leader adopted a higher term and went on leading. The rules about votes and "
+    "step-down tell which."
+)
+_LOST_IN_SET_UP: Final = "This happened before the test of this rule began. Look at the rules that come before it."
+NO_LEADER: Final = (
+    "No replica is elected. Check that a follower campaigns after a new random timeout each time, that a higher term "
+    "clears votedFor, and that three votes of five, including the candidate's own, are enough."
+)
+_MANY_LEADERS: Final = (
+    "Leaders are replaced before they commit anything. Send heartbeats several times per election timeout, and restart "
+    "the election timer on every AppendEntries of the current term, even one that is rejected."
+)
+_NO_COMMIT: Final = (
+    "A leader is in office, but its requests do not complete. Follow one on the page: do the followers accept its "
+    "AppendEntries, does commitIndex advance, and is the client answered when the entry is applied?"
+)
+_MAELSTROM: Final = (
+    "A node reads one JSON message per line from stdin, and writes one per line to stdout, flushed at once. It answers "
+    "'init' with 'init_ok', every reply has the request's msg_id as 'in_reply_to', and logs go to stderr."
+)
+_LEADERS_MAX: Final = 3
+"""Number of elections during one wait for progress beyond which the leadership counts as unstable."""
+
+
+def advice_for(failure: FailureError, rule: Rule | None, run: DirectedRun) -> str:
+    """Return the hint, or nothing if it has to come from the trail. `rule` is None before its test has begun."""
+    match failure.evidence:
+        case _ if failure.advice:
+            return failure.advice
+        case "wrong reply":
+            return _for_wrong_reply(failure, rule, run)
+        case "no progress":
+            return _for_stall(failure, rule, run)
+        case "no hello" | "protocol error" if isinstance(run, MaelstromRun):
+            return _MAELSTROM
+        case _:
+            return ""
+
+
+def _for_wrong_reply(failure: FailureError, rule: Rule | None, run: DirectedRun) -> str:
+    if run.traffic.lacks_values:
+        return _NO_VALUES
+    if failure.is_invented:
+        return _UNKNOWN_VALUE
+    if run.traffic.unelected_leader is not None:
+        return RULES["step-down"].advice
+    if run.traffic.rival_leaders is not None and (rule is None or not rule.makes_rivals):
+        return _TWO_LEADERS
+    return _LOST_IN_SET_UP if rule is None else rule.advice
+
+
+def _for_stall(failure: FailureError, rule: Rule | None, run: DirectedRun) -> str:
+    if run.traffic.is_only_prompted(run.now):
+        return _BLOCKING_READ
+    if sum(each.at >= failure.since for each in run.cluster.leader_terms) > _LEADERS_MAX:
+        return _MANY_LEADERS
+    if not failure.has_leader:
+        return NO_LEADER
+    if rule is None:
+        return _NO_COMMIT
+    return f"{_NO_COMMIT} {rule.stall_advice or f'The logs may also have diverged in this test. {rule.advice}'}"

@@ -1,0 +1,53 @@
+"""The events and the hint of a failure: those of the test, completed from the trail where the test cannot know them."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+from simulator.explain.elections import elections_in, no_leader, votes_in
+from simulator.explain.formatting import Diagnosis, Step, in_order, shortened
+from simulator.explain.incorrect import incorrect
+from simulator.explain.leadership import build_leader_history
+from simulator.explain.processes import deaths
+from simulator.explain.startup import missing_hello
+from simulator.explain.trace import Trace, read_trace
+from simulator.grading.advice import NO_LEADER
+from simulator.grading.outcomes import Outcome
+from trail.network.events import PRINTED
+
+_EVENTS_MAX: Final = 24
+"""Maximum number of a test's own events in a report; Figure 8 needs nearly as many."""
+
+
+def diagnose(outcome: Outcome, directory: Path) -> Diagnosis:
+    """Explain a failure whose trail is in `directory`. Times are seconds since the start of the test."""
+    steps = shortened(list(dict.fromkeys(Step(each.at, each.text) for each in outcome.events)), _EVENTS_MAX, "more")
+    is_first_election = outcome.advice == NO_LEADER and not outcome.had_leader
+    if outcome.advice and not is_first_election:
+        return Diagnosis(steps, outcome.advice)
+    trace = read_trace(directory)
+    found = _from_trail(outcome, trace) if trace.events else None
+    if found is None:
+        return Diagnosis(steps, outcome.advice)
+    more = [Step(None if each.at is None else each.at - trace.zero, each.text) for each in found.steps]
+    return Diagnosis(list(dict.fromkeys(in_order([*steps, *more]))), found.guess)
+
+
+def _from_trail(outcome: Outcome, trace: Trace) -> Diagnosis | None:
+    match outcome.evidence:
+        case "crash":
+            return deaths(trace)
+        case "no hello":
+            return missing_hello(trace)
+        case "protocol error":
+            return incorrect(trace, build_leader_history(trace))
+        case _:  # unless vote requests are recognized, the simulator's diagnosis would claim that there are none
+            is_known = elections_in(votes_in(trace))
+            return no_leader(trace, build_leader_history(trace), trace.zero) if is_known else None
+
+
+def output_file(outcome: Outcome, directory: Path) -> str:
+    """Return the file with all output of the replica that crashed or sent no hello, if it printed anything."""
+    path = directory / f"{outcome.replica}{PRINTED}"
+    return str(path) if outcome.replica and path.is_file() else ""

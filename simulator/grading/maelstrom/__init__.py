@@ -1,0 +1,1 @@
+"""Grading of a node that speaks Maelstrom's protocol: JSON lines on stdin and stdout, with the workload `lin-kv`."""

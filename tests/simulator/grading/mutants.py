@@ -1,0 +1,175 @@
+"""Mutants of `figure_2.py`: every systematic change of its rules, and the mistakes that are common in real replicas.
+
+`python -m tests.simulator.grading.mutants --mistake=NAME [--SWITCH ...] PORT ID OTHER ...` runs one as a process.
+"""
+
+import ast
+import sys
+from pathlib import Path
+
+from tests.simulator.grading import figure_2
+from tests.simulator.grading.base import serve
+
+SOURCE = Path(figure_2.__file__).read_text()
+
+_CHECK = 'if prev > self.last or self.log[prev]["term"] != message["prev_term"]:'
+_MATCH = "self.match[peer] = max(self.match[peer], index)"
+_STEP_DOWN = 'self.voted_for = None\n            self.role = "follower"'
+_FOLLOW = 'self.role, self.leader = "follower", message["src"]'
+_COMMIT = 'self.commit = min(message["commit"], checked)'
+_SAVE = 'self.disk.write({"term": self.term, "voted_for": self.voted_for, "log": self.log})'
+
+
+def _keeps_leading(kind):
+    return _STEP_DOWN, f'{_STEP_DOWN} if self.role != "leader" or message["type"] != "{kind}" else "leader"'
+
+
+MISTAKES = {
+    # name: the rule that must fail, and pairs of correct and wrong text
+    "unchecked-heartbeat": (
+        "heartbeat-check",
+        (_CHECK, f"if entries and ({_CHECK[3:-1]}):"),
+        (_COMMIT, 'self.commit = min(message["commit"], checked, self.last)'),
+        (_MATCH, "self.match[peer] = max(self.match[peer], index) if message['count'] else self.match[peer]"),
+        ("self.next[peer] = self.match[peer] + 1", "self.next[peer] = max(self.match[peer], index) + 1"),
+        ("success=True,", "success=True, count=len(entries),"),
+    ),
+    "acknowledges-whole-log": (
+        "follower-ack",
+        ("success=True, index=checked", "success=True, index=self.last"),
+        (_MATCH, "self.match[peer] = max(self.match[peer], min(index, self.last))"),
+    ),
+    "match-is-own-length": ("match-index", (_MATCH, "self.match[peer] = self.last")),
+    "no-self-vote": ("self-vote", ("self.voted_for = self.name", "self.voted_for = None")),
+    "append-clears-vote": ("keep-vote", (_FOLLOW, f"{_FOLLOW}; self.voted_for = None")),
+    "leads-after-vote-request": ("step-down", _keeps_leading("request_vote")),
+    "leads-after-rejection": ("step-down", _keeps_leading("appended")),
+    "keeps-old-vote": ("self-vote", ("self.voted_for = self.name", "pass")),
+    "accepted-append-clears-vote": ("keep-vote", ("checked = prev", "self.voted_for = None; checked = prev")),
+    "match-counts-entries": (
+        "duplicate-acks",
+        (_MATCH, "self.match[peer] = min(self.next[peer] - 1 + message['count'], self.last)"),
+        ("success=True,", "success=True, count=len(entries),"),
+    ),
+    "overwrites-without-deleting": ("log-matching", ("del self.log[index:]", "self.log[index] = entry")),
+    "keeps-old-votes": (
+        "stale-votes",
+        ("self.votes = {self.name}", "self.votes = {self.name, *(self.votes if self.was_candidate else ())}"),
+        ('self.role = "candidate"', 'self.was_candidate, self.role = self.role == "candidate", "candidate"'),
+    ),
+    "commits-to-own-length": ("follower-commit", (_COMMIT, 'self.commit = min(message["commit"], self.last)')),
+    "commits-before-check": (
+        "heartbeat-check",
+        (_CHECK, f'self.commit = max(self.commit, min(message["commit"], prev, self.last))\n        {_CHECK}'),
+    ),
+    "votes-by-term-or-length": ("election-restriction", ('message["last_term"] == last_term and ', "")),
+    "votes-by-current-term": ("election-restriction", ('last_term=self.log[-1]["term"]', "last_term=self.term")),
+    "votes-by-commit-index": (
+        "election-restriction",
+        ('last=self.last, last_term=self.log[-1]["term"]', "last=self.commit, last_term=0"),
+        ("is_free and is_up_to_date", 'is_free and message["last"] >= self.commit'),
+    ),
+    "first-entry-counts": (
+        "first-entry",
+        ("dict.fromkeys(self.others, 0)\n        self.log", "dict.fromkeys(self.others, 1)\n        self.log"),
+        ("self.next[peer] = self.match[peer] + 1", "self.next[peer] = index + 1"),
+    ),
+    "records-refused-candidate": ("one-vote", ("if granted:", "if True:")),
+    "follower-applies-on-append": (
+        "apply-committed",
+        ("self.log.append(entry)", "self.log.append(entry); self.execute(entry)"),
+    ),
+    "leader-applies-on-append": (
+        "apply-committed",
+        (
+            'self.pending[request["MID"]] = request',
+            'self.execute(self.log[-1]); self.pending[request["MID"]] = request',
+        ),
+    ),
+    "appends-entries-again": ("delayed-append", ("if index > self.last:", "if True:")),
+    "forgets-log": ("durable-log", ('self.log = saved["log"]', "pass")),
+    "forgets-vote": ("durable-vote", ('self.voted_for = saved["voted_for"]', "pass")),
+    "term-from-log": ("durable-term", ('self.term = saved["term"]', 'self.term = saved["log"][-1]["term"]')),
+    "saves-committed-entries": ("durable-log", (_SAVE, _SAVE.replace("self.log", "self.log[: self.commit + 1]"))),
+    "leader-saves-nothing": ("durable-log", (_SAVE, f'self.role == "leader" or {_SAVE}')),
+    "saves-term-with-vote": (
+        "durable-term",
+        (_SAVE, _SAVE.replace("self.term", 'self.term if self.voted_for else self.disk.read().get("term", 0)')),
+    ),
+}
+
+_NUMBERS = (
+    *("self.last", "self.term", "self.commit", "self.applied", "self.majority", "self.match[peer]"),
+    *("prev", "index", "checked", "last_term", "message['commit']", "message['term']", "saved['term']"),
+    "self.log[-1]['term']",
+)
+"""Expressions that are made wrong by one. In a comparison only one side is changed, which covers `<` for `<=`."""
+
+
+def design_of(source):
+    """Return the replica class that a source text defines."""
+    names = {"__name__": "mutant"}
+    exec(compile(source, "figure_2.py", "exec"), names)
+    return names["Figure2"]
+
+
+def mistaken(name):
+    """Return the replica class that makes one of the `MISTAKES`."""
+    source = SOURCE
+    for correct, wrong in MISTAKES[name][1:]:
+        assert source.count(correct) == 1, correct
+        source = source.replace(correct, wrong)
+    return design_of(source)
+
+
+def systematic():
+    """Return the source of each mutant, by a name such as `campaign: self.term += 1 -> pass`."""
+    lines = SOURCE.splitlines(keepends=True)
+    first, last = (
+        next(number for number, line in enumerate(lines) if mark in line)
+        for mark in ("# The rules of Figure 2.", "# The end of the rules.")
+    )
+    found = {}
+    for method in ast.walk(ast.parse(SOURCE)):
+        if isinstance(method, ast.FunctionDef) and first < method.lineno < last:
+            for node, wrong in _changes(method):
+                line = lines[node.lineno - 1]
+                changed = line[: node.col_offset] + wrong + line[node.end_col_offset :]
+                source = "".join([*lines[: node.lineno - 1], changed, *lines[node.lineno :]])
+                found[f"{method.name}: {line.strip()} -> {changed.strip()}"] = source
+    return found
+
+
+def _changes(node):
+    """Yield each part of a syntax tree with each wrong text for it."""
+    if isinstance(node, ast.Assign | ast.AugAssign | ast.Delete | ast.Expr | ast.Return):
+        target = node.targets[0] if isinstance(node, ast.Assign) else None
+        if target is None or "self." in ast.unparse(target):  # without a local variable, the method only crashes
+            yield node, "pass"
+    if isinstance(node, ast.If) and not isinstance(node.test, ast.BoolOp):
+        yield node.test, "True"
+    if isinstance(node, ast.BoolOp):
+        yield from ((each, str(isinstance(node.op, ast.And))) for each in node.values)
+    if isinstance(node, ast.Call) and ast.unparse(node.func) in {"min", "max"}:
+        yield from ((node, ast.unparse(each)) for each in node.args)
+    if isinstance(node, ast.Constant) and type(node.value) is int:
+        yield from ((node, str(node.value + each)) for each in (1, -1))
+    elif isinstance(node, ast.expr) and ast.unparse(node) in _NUMBERS:
+        if isinstance(node.ctx, ast.Load):
+            yield from ((node, f"({ast.unparse(node)} {each})") for each in ("+ 1", "- 1"))
+    else:
+        for child in _operands(node):
+            yield from _changes(child)
+
+
+def _operands(node):
+    """Return the children to change, leaving out those whose change would only repeat that of a sibling."""
+    if isinstance(node, ast.Compare | ast.BinOp):
+        left, right = node.left, node.comparators[0] if isinstance(node, ast.Compare) else node.right
+        if ast.unparse(right) in _NUMBERS or isinstance(right, ast.Constant):
+            return [right] if ast.unparse(left) in _NUMBERS else [left, right]
+    return ast.iter_child_nodes(node)
+
+
+if __name__ == "__main__":
+    serve(mistaken(sys.argv.pop(1).removeprefix("--mistake=")))

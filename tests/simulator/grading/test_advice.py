@@ -1,0 +1,153 @@
+"""The hint of a failure follows its evidence, whichever rule was being tested. Most runs are in simulated time."""
+
+import json
+import math
+import shutil
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from simulator.grading import command
+from simulator.grading.advice import advice_for
+from simulator.grading.outcomes import FailureError
+from simulator.grading.report import Report, as_plain_text
+from simulator.grading.rules import RULES
+from tests.simulator.grading import mutants
+from tests.simulator.grading.figure_2 import Figure2
+from tests.simulator.grading.maelstrom import as_maelstrom
+from tests.simulator.grading.thesis import Thesis
+from tests.simulator.grading.virtual import play, report
+
+NODE_REPLICA = """\
+const [port, me] = process.argv.slice(2);
+const socket = require("dgram").createSocket("udp4");
+const nested = (depth, message) => (depth ? nested(depth - 1, message) + 1 : message.entries.length);
+socket.on("message", (data) => nested(20, JSON.parse(data)));
+socket.send(JSON.stringify({ src: me, dst: "FFFF", leader: "FFFF", type: "hello" }), Number(port), "127.0.0.1");
+"""
+
+
+def changed(correct, wrong):
+    assert mutants.SOURCE.count(correct) == 1
+    return mutants.design_of(mutants.SOURCE.replace(correct, wrong))
+
+
+def printed(*results):
+    rules = tuple(replace(each, repeat="typed-raft grade") for each in results)
+    return as_plain_text(Report(program="", seed=1, passed=False, duration_s=1.0, rules=rules))
+
+
+class WithoutValues(Figure2):
+    def send(self, dst, kind, **fields):
+        if "entries" in fields:
+            fields["entries"] = [{name: each[name] for name in each.keys() - {"value"}} for each in fields["entries"]]
+        super().send(dst, kind, **fields)
+
+
+class BlockingRead(Figure2):
+    """Wakes only for a datagram."""
+
+    deadline = 0.0
+
+    def step(self, now, payload):
+        if payload is not None:
+            self.due = self.deadline
+        sent = super().step(now, payload)
+        self.deadline, self.due = self.due, math.inf
+        return sent
+
+
+class CrashesAsCandidate(Figure2):
+    """Crashes in its first campaign against a leader, which every test provokes while it measures timeouts."""
+
+    def campaign(self):
+        if self.log[1:]:
+            raise KeyError("lastLogTerm")
+        super().campaign()
+
+
+@pytest.mark.parametrize("wrap", [lambda design: design, as_maelstrom])
+@pytest.mark.parametrize("rule", ["failover", "catch-up"])
+def test_replica_whose_entries_lack_their_values_is_told_so(rule, wrap):
+    outcome = play(wrap(WithoutValues), [], rule, 1).outcome
+    assert outcome.evidence == "wrong reply"
+    assert "has contained the value of any put" in outcome.advice
+
+
+def test_replica_that_encrypts_its_entries_is_not_told_that_they_lack_values():
+    outcome = play(Thesis, ["encrypt", "commit-before-reply"], "commit-before-reply", 1).outcome
+    assert outcome.advice == RULES["commit-before-reply"].advice
+
+
+@pytest.mark.parametrize("switches", ["", "timer-first", "timeout=2", "timeout=0.15"])
+def test_replica_that_checks_its_timers_after_a_blocking_read_is_told_so(switches):
+    outcome = play(BlockingRead, switches.split(), "serve", 1).outcome
+    assert outcome.verdict == "failed"
+    assert "only after a blocking read, such as recvfrom" in outcome.advice
+
+
+def test_crash_during_the_set_up_fails_and_is_not_blamed_on_the_rule_or_the_machine(tmp_path):
+    result = report(CrashesAsCandidate, [], "figure-8", 1, tmp_path)
+    text = printed(result, replace(result, rule="one-vote"))
+    assert (result.verdict, result.evidence) == ("failed", "crash")
+    assert text.startswith("CRASHED")
+    assert "a replica crashed, so the rule was not judged" in text
+    assert "missing dictionary key, 'lastLogTerm'" in text
+    assert "The same error as in figure-8." in text
+    assert "Fix the crash in figure-8 first" in text
+    assert "commitIndex" not in text
+    assert "busy" not in text
+
+
+@pytest.mark.parametrize("wrap", [lambda design: design, as_maelstrom])
+def test_cluster_that_never_elects_a_leader_is_told_so_with_its_elections(wrap, tmp_path):
+    design = changed("self.voted_for is None or ", "")
+    result = report(wrap(design), [], "figure-8", 1, tmp_path)
+    assert (result.verdict, result.had_leader) == ("failed", False)
+    assert result.reason.startswith("no leader was ever elected")
+    assert "do not grant votes" in result.advice
+    assert any("for votes in term" in each for each in result.events)
+
+
+@pytest.mark.parametrize("wrap", [lambda design: design, as_maelstrom])
+def test_leader_that_never_replies_is_not_advised_about_elections(wrap):
+    outcome = play(wrap(changed("self.commit = index", "pass")), [], "serve", 1).outcome
+    assert outcome.had_leader
+    assert outcome.advice.startswith("A leader is in office")
+
+
+def test_replica_that_applies_one_entry_late_is_told_so():
+    outcome = play(
+        changed("self.applied + 1, self.commit + 1", "self.applied + 1, self.commit"), [], "serve", 1
+    ).outcome
+    assert "only when the next one arrived" in outcome.reason
+    assert "off by one" in outcome.advice
+
+
+def test_wrong_reply_of_a_leader_that_was_never_elected_is_not_blamed_on_replication():
+    design = mutants.mistaken("leads-after-vote-request")
+    failed = [each for seed in range(6) if (each := play(design, [], "catch-up", seed).outcome).evidence]
+    assert failed
+    assert {each.advice for each in failed} == {RULES["step-down"].advice}
+
+
+def test_wrong_reply_after_two_leaders_of_one_term_is_not_blamed_on_the_running_rule():
+    run = play(mutants.mistaken("no-self-vote"), [], "self-vote", 1)
+    failure = FailureError("wrong reply", "")
+    assert advice_for(failure, RULES["catch-up"], run).startswith("One term had two leaders")
+
+
+@pytest.mark.processes
+@pytest.mark.skipif(shutil.which("node") is None, reason="needs Node.js")
+def test_crash_of_a_node_js_replica_shows_its_error_and_names_the_file_with_its_output(tmp_path, capsys):
+    (tmp_path / "replica.js").write_text(NODE_REPLICA)
+    outputs = ["--trails", str(tmp_path), "--json", str(tmp_path / "r.json")]
+    assert command.main(["--replica", f"node {tmp_path / 'replica.js'}", *outputs]) == 1
+    serve, *others = json.loads((tmp_path / "r.json").read_text())["rules"]
+    text = capsys.readouterr().out
+    assert "(exit code 1): TypeError: Cannot read propert" in serve["reason"]
+    assert any("replica.js:3" in each for each in serve["events"])
+    assert f"Output: {serve['output']}" in text
+    assert Path(serve["output"]).read_text().count("at nested") > 5
+    assert {each["runs"] for each in others} == {0}

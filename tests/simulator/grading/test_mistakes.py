@@ -1,0 +1,56 @@
+"""The grader against mistakes in Figure 2, in simulated time."""
+
+import pytest
+
+from simulator.grading.rules import RULES
+from tests.layout import ROOT
+from tests.simulator.grading import mutants, score
+from tests.simulator.grading.maelstrom import as_maelstrom
+from tests.simulator.grading.virtual import play
+from tests.sizes import sampled, sized
+
+HIDDEN = {
+    # Every AppendEntries then carries the entry that corrects the follower's log.
+    ("commits-to-own-length", ""),
+    ("commits-to-own-length", "no-op"),
+    ("unchecked-heartbeat", "no-op"),
+    ("acknowledges-whole-log", "no-op"),
+    # The first entry is the no-op.
+    ("first-entry-counts", "no-op"),
+    # A voter that has accepted the no-op refuses the rival for its log.
+    ("accepted-append-clears-vote", "no-op"),
+}
+CASES = [
+    (name, switches)
+    for name in mutants.MISTAKES
+    for switches in ("", "no-op", "empty-heartbeats timer-first")
+    if (name, switches) not in HIDDEN
+]
+
+
+@pytest.mark.parametrize(("name", "switches"), CASES)
+def test_grader_finds_a_common_mistake_and_names_it_in_the_hint(name, switches):
+    rule = RULES[mutants.MISTAKES[name][0]]
+    runs = (play(mutants.mistaken(name), switches.split(), rule.name, seed) for seed in range(sized(10, sample=1)))
+    hints = [run.outcome.advice for run in runs if run.outcome.evidence == "wrong reply"]
+    assert hints.count(rule.advice) >= 0.9 * sized(10, sample=1)
+
+
+@pytest.mark.parametrize("name", sampled(mutants.MISTAKES, every=3))
+def test_grader_finds_a_common_mistake_in_a_maelstrom_node(name):
+    rule = RULES[mutants.MISTAKES[name][0]]
+    outcome = play(as_maelstrom(mutants.mistaken(name)), ["empty-heartbeats"], rule.name, 1).outcome
+    assert (outcome.evidence, outcome.advice) == ("wrong reply", rule.advice)
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize(("name", "design"), sampled(score.cases(), every=53))
+def test_grader_catches_a_systematic_mutant_unless_it_is_listed_as_a_survivor(name, design):
+    assert score.first_failure(name, design) or score.reason_for(name, design)
+
+
+def test_every_listed_survivor_is_a_mutant_and_the_manual_has_its_reason():
+    manual = " ".join((ROOT / "docs" / "grading.md").read_text().split())
+    for reason, patterns in score.SURVIVORS.items():
+        assert reason in manual
+        assert [each for each in patterns if not any(score.matches(each, *case) for case in score.cases())] == []
