@@ -51,6 +51,8 @@ class WiredFactory:
     ) -> None:
         self._serving: Final = serving
         self._names: Final = names
+        self.lease_readers = 0
+        """The number of nodes, counted from the first, that read under a lease whatever the settings say."""
         self._settings: Final = settings
         self._seed: Final = seed
         self._said: Final[Counter[tuple[str, object]]] = Counter()
@@ -77,7 +79,7 @@ class WiredFactory:
             peers = tuple(member.node for member in known.members if member.node != node.name)
         node.world.monitor.restored(node, restored)
         audit = audit_log(write, node=node.name, clock=node.now, logical_clock=lambda: node.clock.value, level="events")
-        uses_leases = node.name in self._names[: node.world.run.config.virtual.lease_readers]
+        uses_leases = node.name in self._names[: self.lease_readers]
         replica = Replica(
             me=node.name,
             peers=peers,
