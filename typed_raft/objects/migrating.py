@@ -14,7 +14,7 @@ from typed_raft.objects.state import State
 PROGRESS: Final = "$migration"
 """The entry of the hash of plain fields that holds the position of an unfinished migration."""
 
-_BATCH_S: Final = 0.03
+_BATCH_S: Final = 0.01
 _BATCH_ELAPSED_S: Final = 0.1
 _BATCH_BYTES: Final = 1 << 20
 """The CPU time, elapsed time and size of values after which a batch ends. Other requests wait for a batch.
