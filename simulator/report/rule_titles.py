@@ -83,6 +83,8 @@ crash-containment  A request that crashes nodes is sent to at most two
     a request that crashes nodes is sent to at most two (docs/sessions.md)
 resumed-subscription  A resumable subscriber receives each message once, in order
     a resumable subscriber gets each message once and in order, until its connection is closed
+fast-failover  A crashed leader without a lease is replaced at once
+    a crashed leader without a lease is replaced at once, in the next term
 replies  Replies to clients agree with the committed log
     clients get what they are owed
 liveness  The cluster converges and then stays stable
