@@ -186,7 +186,8 @@ class Link:
 
     def _consult_witness(self, began_at: float, asked_at: float, *, may_block: bool) -> float:
         """Raise `NodeLostError` if the node is down, and ask if that is due. Return the time of the latest question."""
-        assert self.address is not None and self._ask is not None  # noqa: PT018  # only for mypy
+        assert self.address is not None
+        assert self._ask is not None
         witnesses, now = self._nodes.witnesses, self.now
         if witnesses.is_down(self.address, began_at, now):
             raise NodeLostError("silent", "no reply, and another node cannot reach it")

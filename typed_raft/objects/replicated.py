@@ -287,7 +287,7 @@ def _check_plain_methods(cls: type[Replicated]) -> None:
         base = next((each for each in cls.__mro__ if name in vars(each)), object)
         member = vars(base).get(name)
         if base is cls and type(member) is property:
-            setattr(cls, name, property(wrap(member.fget, name), wrap(member.fset, name), member.fdel, member.__doc__))
+            setattr(cls, name, member.getter(wrap(member.fget, name)).setter(wrap(member.fset, name)))
         elif inspect.isfunction(member) and (not name.startswith("__") or name in _CHECKED_OPERATORS):
             if base is cls:
                 setattr(cls, name, wrap(member, name))
