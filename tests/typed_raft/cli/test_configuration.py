@@ -38,6 +38,8 @@ def read(content: str | bytes, *flags: str) -> argparse.Namespace:
 def test_every_option_means_the_same_as_a_flag_a_config_key_and_an_environment_variable(name, monkeypatch) -> None:
     action = options_of(parser())[name]
     samples = {"HOST:PORT": "db1:7001", "A,B": "db1:7001", "A,B,C": "db1:7001", "TIME": "10s"}
+    if name == "metrics-hosts":
+        samples["A,B"] = "console.example"
     text = "true" if action.nargs == 0 else action.choices[-1] if action.choices else samples.get(action.metavar, "7")
     flags = [*action.option_strings[-1:], *([] if action.nargs == 0 else [text])]
     expected = parser().parse_args([*FILE, *flags])
