@@ -70,3 +70,11 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker("sweep")
     items.sort(key=lambda item: not item.nodeid.startswith(LONGEST))
     gc.freeze()
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _keep_priority():
+    """`backup` and `export` lower their process's priority. In a worker, that would slow all later tests."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("os.nice", lambda _: 0)
+        yield
