@@ -10,7 +10,7 @@ from trail.network.display import unicode
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Story:
-    """What went wrong, the events that led to it, and the hint."""
+    """A failure, the events that led to it, and the hint."""
 
     headline: str
     events: tuple[tuple[float | None, str], ...]

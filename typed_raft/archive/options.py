@@ -1,4 +1,4 @@
-"""What an archiver is given: its options, and the clocks of its machine."""
+"""An archiver's options, and the clocks of its machine."""
 
 import time
 from collections.abc import Callable
