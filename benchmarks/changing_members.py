@@ -30,8 +30,8 @@ from benchmarks.support.isolation import RandomIsolation
 from benchmarks.support.namespaces import Machines, machines, run_in_namespaces
 from benchmarks.support.nodes import Node, until
 from server.net.address import Address
-from typed_raft.cli.client import Access
-from typed_raft.cli.members import request_change
+from typed_raft.admin.membership import request_change
+from typed_raft.admin.node_client import Access
 
 NAMES: Final = ("db1", "db2", "db3", "db4", "db5")
 MOVED: Final = 7002

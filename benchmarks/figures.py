@@ -25,7 +25,7 @@ from benchmarks.support.prometheus import Prometheus, is_installed
 from server.net.address import Address
 from server.net.errors import ClusterError
 from storage.connection import connect_read_only, state_of
-from typed_raft.cli.client import Access, NodeClient
+from typed_raft.admin.node_client import Access, NodeClient
 
 EVERY_S: Final = 10.0
 AWAY_S: Final = 3.0

@@ -36,8 +36,8 @@ from benchmarks.support.packet_capture import PacketCapture
 from server.net.address import Address
 from server.net.tls import CREDENTIALS_DIR
 from server.security.credentials import Credentials
-from typed_raft.cli.client import Access
-from typed_raft.cli.members import request_change
+from typed_raft.admin.membership import request_change
+from typed_raft.admin.node_client import Access
 
 REPLIES: Final = 200
 """The number of successful requests to wait for after the last step."""

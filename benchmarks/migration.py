@@ -22,7 +22,7 @@ from benchmarks.support.nodes import ROOT, Node, Nodes
 from kvstore.rdb.model import Key, Value
 from kvstore.rdb.primitives import VERSION
 from kvstore.rdb.writer import encode_file
-from typed_raft.cli.client import encode_commands
+from typed_raft.admin.node_client import encode_commands
 
 KEYS: Final = 1_000_000
 RATIO_MIN: Final = 0.7

@@ -28,8 +28,8 @@ from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.growing_cluster import GrowingCluster
 from benchmarks.support.nodes import Node
 from server.net.address import Address
-from typed_raft.cli.client import Access
-from typed_raft.cli.members import members_of, request_change
+from typed_raft.admin.membership import members_of, request_change
+from typed_raft.admin.node_client import Access
 
 TIMES: Final = 10
 GAP_MAX_MS: Final = 100.0

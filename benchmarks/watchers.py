@@ -24,8 +24,8 @@ from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Nodes
 from server.net.address import Address
 from server.net.errors import ClusterError
-from typed_raft.cli.client import Access
-from typed_raft.cli.watch import Change, Watcher
+from typed_raft.admin.node_client import Access
+from typed_raft.admin.watcher import Change, Watcher
 
 KILLS: Final = 200
 CLIENTS: Final = 10

@@ -16,7 +16,7 @@ import msgspec
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.tls import tls_files
-from typed_raft.cli.client import Access, NodeClient
+from typed_raft.admin.node_client import Access, NodeClient
 from typed_raft.objects.loading import option_for
 from typed_raft.objects.replicated import Replicated
 from typed_raft.objects.worker import IS_WORKER

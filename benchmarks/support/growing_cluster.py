@@ -7,8 +7,8 @@ from typing import Any, Final
 from benchmarks.support.nodes import Endpoint, Node, NodeGroup, free_ports, until
 from server.net.address import Address
 from server.net.errors import ClusterError
-from typed_raft.cli.client import Access
-from typed_raft.cli.members import members_of
+from typed_raft.admin.membership import members_of
+from typed_raft.admin.node_client import Access
 
 
 class GrowingCluster(NodeGroup):

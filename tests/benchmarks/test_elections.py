@@ -9,8 +9,8 @@ from benchmarks.support import elections
 from benchmarks.support.elections import STALL_S, ElectionCheck, Stalls, UnexpectedElectionError
 from benchmarks.support.nodes import Endpoint, Nodes, free_ports, until
 from server.net.address import Address
-from typed_raft.cli.client import Access
-from typed_raft.cli.members import members_of, request_change
+from typed_raft.admin.membership import members_of, request_change
+from typed_raft.admin.node_client import Access
 
 
 def begun(*terms: int | None, stall_s: float = 0.0) -> ElectionCheck:

@@ -19,7 +19,7 @@ from server.timeouts import TimeoutComparison
 from tests.actors.consensus.builders import accepted
 from tests.actors.consensus.driver import Replica, campaigns, is_elected
 from tests.actors.probes import Probe
-from typed_raft.cli import client
+from typed_raft.admin import node_client
 from typed_raft.cli.start_options import parser, plan_of
 
 
@@ -89,7 +89,7 @@ def test_peer_reachability_timeout_scales_with_the_election_timeout() -> None:
 
 
 def test_the_cli_waits_for_a_late_reply_while_the_node_answers_ping(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(client, "PING_TIMEOUT_S", 30.0)
+    monkeypatch.setattr(node_client, "PING_TIMEOUT_S", 30.0)
     with socket.create_server(("127.0.0.1", 0)) as listener:
 
         def serve() -> None:
@@ -100,7 +100,7 @@ def test_the_cli_waits_for_a_late_reply_while_the_node_answers_ping(monkeypatch:
                 second.sendall(b"+PONG\r\n")
 
         threading.Thread(target=serve, daemon=True).start()
-        node = client.NodeClient(Address(host="127.0.0.1", port=listener.getsockname()[1]), client.Access())
+        node = node_client.NodeClient(Address(host="127.0.0.1", port=listener.getsockname()[1]), node_client.Access())
         node._stream.settimeout(0.01)
         assert node.ask("GET", "key") == "late"
         node.close()

@@ -14,7 +14,7 @@ from server.net.address import Address
 from server.net.errors import ClusterError
 from tests.audit.test_page import block
 from tests.typed_raft.cli.test_demo import free_port
-from typed_raft.cli.client import Access, NodeClient
+from typed_raft.admin.node_client import Access, NodeClient
 
 PATIENCE_S = 30
 

@@ -12,6 +12,7 @@ from server.backup.archiver_table import Stored
 from server.backup.format import BackupError
 from server.net.address import Address
 from server.net.errors import ClusterError
+from typed_raft.admin.node_client import AccessError
 from typed_raft.archive.bases import BaseKeeper, Progress
 from typed_raft.archive.catalog import Catalog
 from typed_raft.archive.files import entry_rows, is_stored, number_of, write_segment
@@ -22,7 +23,6 @@ from typed_raft.archive.source import LogSource
 from typed_raft.archive.store import NameTakenError
 from typed_raft.archive.timeline import describe_step
 from typed_raft.archive.times import time_text
-from typed_raft.cli.client import AccessError
 from util.durations import duration_text
 from util.log_message import Level, LogMessage
 

@@ -13,6 +13,8 @@ from server.backup.format import BackupError, encode_blocks
 from server.backup.key_count import KeyCounter
 from server.net.address import Address
 from server.net.errors import ClusterError
+from typed_raft.admin.backup import describe_backup, open_backup
+from typed_raft.admin.node_client import NodeClient
 from typed_raft.archive.catalog import Catalog, Origin
 from typed_raft.archive.files import Base, BaseHead, base_name, base_rows
 from typed_raft.archive.housekeeping import Housekeeper
@@ -20,8 +22,6 @@ from typed_raft.archive.options import ArchiveOptions
 from typed_raft.archive.source import cluster_time_ms
 from typed_raft.archive.store import File, NameTakenError
 from typed_raft.archive.times import time_text
-from typed_raft.cli.backup import describe_backup, open_backup
-from typed_raft.cli.client import NodeClient
 from util.log_message import LogMessage
 
 HOUSEKEEPING_S: Final = 600.0

@@ -5,8 +5,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from server.net.address import Address
+from typed_raft.admin.node_client import Access
 from typed_raft.archive.store import FileStore
-from typed_raft.cli.client import Access
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -13,9 +13,8 @@ from server.backup.log_protocol import ArchiveAge, LogEnd, LogRefusal, LogReques
 from server.net.address import Address
 from server.net.errors import ClusterError
 from storage.rows import entry_from
-from typed_raft.cli.backup import request_backup
-from typed_raft.cli.client import Access, NodeClient
-from typed_raft.cli.status import node_info
+from typed_raft.admin.backup import request_backup
+from typed_raft.admin.node_client import Access, NodeClient, node_info
 
 TIMEOUT_S: Final = 3.0
 """Maximum silence of a node in seconds. It is short, because the other nodes compact their logs meanwhile."""

@@ -11,8 +11,8 @@ from server.backup.archiver_table import KnownArchiver
 from server.backup.log_protocol import ArchiverList, ArchiverRequest, LogRefusal
 from server.net.address import Address
 from server.net.errors import ClusterError
-from typed_raft.cli.backup import request_backup
-from typed_raft.cli.client import Access, NodeClient
+from typed_raft.admin.backup import request_backup
+from typed_raft.admin.node_client import Access, NodeClient
 from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.status import access_from, add_access
 from util.exit_codes import exit_code_of

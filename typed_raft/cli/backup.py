@@ -2,32 +2,25 @@
 
 import argparse
 import os
-import socket
-import ssl
 import sys
 from collections import deque
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, closing, contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from typing import Final
 
-import hiredis
-
-from server.backup.format import BackupError, BackupReader, Head
+from server.backup.format import BackupError, Head
 from server.backup.key_count import KeyCounter
 from server.net.address import Address
 from server.net.errors import ClusterError
-from server.net.hello import IS_PROXY, NO_ACCESS, BackupReady, BackupRequest, Refusal, exchange_hello
-from server.net.tls import describe_tls_error
-from server.peers.dialer import connect_to
+from typed_raft.admin.backup import describe_backup, open_backup
+from typed_raft.admin.node_client import Access
 from typed_raft.archive.locations import S3_HELP, Location, file_at
 from typed_raft.archive.store import Write
-from typed_raft.cli.client import Access, AccessError, NodeClient, tls_context
 from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.status import access_from, add_access
 from util.exit_codes import exit_code_of
 from util.text_files import STANDARD_STREAM
 
-IDLE_TIMEOUT_S: Final = 30.0
 NICENESS: Final = 5
 
 
@@ -68,14 +61,6 @@ def report_output(path: Location, summary: str) -> None:
         sys.stdout.write(f"{path}: {summary}\n")
 
 
-def describe_backup(head: Head, keys: KeyCounter, size: int) -> str:
-    """Summarize a backup in one line: keys, size, cluster, last entry and time."""
-    return (
-        f"{keys}, {size / 1e6:,.1f} MB, from cluster {head.cluster[:8] or '(none)'} "
-        f"up to entry {head.index}, taken at {head.taken_at}"
-    )
-
-
 def fetch(address: Address, access: Access, path: Location) -> tuple[Head, KeyCounter, int]:
     """Download a backup to `path`, and return its header, key count and size in bytes.
 
@@ -107,44 +92,3 @@ def _standard_output(subject: str) -> Iterator[Write]:
         raise
     except OSError as error:
         raise BackupError(f"Cannot copy {subject} to stdout: {error.strerror or error}.") from None
-
-
-def _confirm_current(address: Address, access: Access) -> None:
-    """Complete a read at the node, so that a backup taken afterwards has all acknowledged writes."""
-    with closing(NodeClient(address, access)) as client:
-        answer = client.ask("TIME")
-    if isinstance(answer, hiredis.ReplyError) and not str(answer).startswith("NOPERM"):
-        raise ClusterError(f"Cannot back up from {address}: it cannot confirm that its data is current: {answer}.")
-
-
-@contextmanager
-def open_backup(address: Address, access: Access, keep: Write | None = None) -> Iterator[BackupReader]:
-    """Start to download a backup that has all acknowledged writes. `keep` receives its bytes."""
-    _confirm_current(address, access)
-    with request_backup(address, access) as (stream, _), stream.makefile("rb") as source:
-        stream.sendall(b"\n")
-        yield BackupReader(source, f"The backup from {address}", keep)
-
-
-@contextmanager
-def request_backup(
-    address: Address, access: Access, *, log: bool = False, timeout_s: float = IDLE_TIMEOUT_S
-) -> Iterator[tuple[socket.socket, BackupReady]]:
-    """Request a backup or the log, and yield the connection and the node's reply. Raises ClusterError or OSError."""
-    password = (access.password or "").encode().decode("latin-1")
-    try:
-        with connect_to(address) as plain:
-            plain.settimeout(timeout_s)
-            stream = plain
-            if access.authority is not None:
-                stream = tls_context(access.authority).wrap_socket(plain, server_hostname=address.host)
-            with stream:
-                reply = exchange_hello(stream, BackupRequest(user=access.user, password=password, log=log))
-                if isinstance(reply, BackupReady):
-                    yield stream, reply
-                    return
-    except ssl.SSLError as error:
-        raise ClusterError(f"TLS connection to {address} failed: {describe_tls_error(error)}.") from None
-    reason = reply.reason if isinstance(reply, Refusal) else "unexpected reply"
-    is_final = reason.endswith((NO_ACCESS, IS_PROXY))
-    raise (AccessError if is_final else ClusterError)(f"{address} refused the backup: {reason}.")

@@ -10,13 +10,13 @@ import msgspec
 
 from server.backup.format import BackupError
 from server.backup.key_count import KeyCounter
+from typed_raft.admin.backup import describe_backup
 from typed_raft.archive.catalog import Catalog, Chain, open_catalog
 from typed_raft.archive.files import ClockStep, Flush, base_rows, read_entries
 from typed_raft.archive.locations import S3_HELP, is_archive, open_backup_file, open_input
 from typed_raft.archive.store import MissingFileError, UnavailableError
 from typed_raft.archive.timeline import describe_step
 from typed_raft.archive.times import time_text
-from typed_raft.cli.backup import describe_backup
 from util.exit_codes import exit_code_of
 from util.tables import aligned
 

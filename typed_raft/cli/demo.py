@@ -18,10 +18,10 @@ import hiredis
 
 from server.net.address import Address
 from server.net.errors import ClusterError
-from typed_raft.cli.client import Access, NodeClient
+from typed_raft.admin.membership import members_of, request_change
+from typed_raft.admin.node_client import Access, NodeClient
+from typed_raft.admin.status import status_of
 from typed_raft.cli.connecting import failover_hint
-from typed_raft.cli.members import members_of, request_change
-from typed_raft.cli.status import status_of
 from typed_raft.testing.cluster import LocalClusterError
 from typed_raft.testing.ports import HOST, reserved_ports
 from typed_raft.testing.process import NodeProcess

@@ -14,9 +14,10 @@ from server.backup.export import Export, open_export
 from server.backup.format import BackupError
 from server.net.address import Address
 from server.net.errors import ClusterError
+from typed_raft.admin.backup import open_backup
 from typed_raft.archive.locations import S3_HELP, is_archive, is_url, open_backup_file
 from typed_raft.archive.times import Target
-from typed_raft.cli.backup import NICENESS, open_backup, open_output, report_output
+from typed_raft.cli.backup import NICENESS, open_output, report_output
 from typed_raft.cli.configuration import has_address, parse_client_arguments
 from typed_raft.cli.progress import ProgressBar
 from typed_raft.cli.restore import add_until, check_until, read_archive

@@ -8,8 +8,8 @@ from server.net.address import Address
 from server.net.bind import loopback_warning
 from server.net.errors import ClusterError
 from server.security.invitation import Invitation
+from typed_raft.admin.membership import raft_command
 from typed_raft.cli.configuration import parse_client_arguments
-from typed_raft.cli.members import raft_command
 from typed_raft.cli.status import access_from, add_access
 from util.program_name import COMMAND
 

@@ -17,7 +17,7 @@ from server.net.bind import BACKLOG, is_loopback, listen
 from server.net.errors import ClusterError
 from server.net.tls import Tls
 from server.security.cert_renewal import CertificateReloader
-from typed_raft.cli.client import tls_context
+from typed_raft.admin.node_client import tls_context
 from typed_raft.cli.configuration import parse_settings, unknown_variables, with_origins
 from typed_raft.cli.start_options import add_metrics_hosts, addresses, megabytes, milliseconds
 from typed_raft.cli.status import access_from, add_access

@@ -16,11 +16,11 @@ from server.backup.salvage import open_newest_image
 from server.net.errors import ClusterError
 from server.peers.identity import FILE
 from storage import StorageError
+from typed_raft.admin.backup import describe_backup
 from typed_raft.archive.locations import S3_HELP, is_archive, is_url, open_backup_file
 from typed_raft.archive.replay import recover_state
 from typed_raft.archive.state import RecoveredState
 from typed_raft.archive.times import Target, parse_target
-from typed_raft.cli.backup import describe_backup
 from typed_raft.cli.progress import ProgressBar
 from util.exit_codes import exit_code_of
 from util.program_name import quoted

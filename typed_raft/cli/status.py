@@ -2,24 +2,18 @@
 
 import argparse
 import sys
-import threading
-import time
-from collections.abc import Mapping
-from contextlib import closing
-from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-import hiredis
 import msgspec
 
 from server.monitoring.cluster_health import ARCHIVE_AGE_MAX_S, ClusterHealth
-from server.monitoring.report import RAFT, State
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.tls import PASSWORD_FILE, tls_files
 from server.peers.clock_skew import describe_skew
-from typed_raft.cli.client import Access, NodeClient, UnconfirmedError
+from typed_raft.admin.node_client import Access
+from typed_raft.admin.status import ClusterStatus, NodeStatus, status_of
 from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.connecting import failover_hint
 from typed_raft.cli.status_watch import watch_health
@@ -28,44 +22,6 @@ from util.tables import aligned
 from util.text_files import read_input, text_of
 
 _TITLES: Final = ("node", "address", "role", "term", "applied", "lag", "release", "max data version", "health")
-
-UNREACHABLE_WAIT_S: Final = 1.0
-"""Maximum wait in seconds for the reply of a member that the cluster itself cannot reach."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class NodeStatus:
-    """One node's status from its `INFO`. `trouble` is the error message if the node could not be queried."""
-
-    node: str
-    address: str
-    leader: str = ""
-    term: int = 0
-    applied_index: int = 0
-    version: str = ""
-    knows: int | None = None
-    """The newest data version that the node can read; None if it does not report one."""
-    trouble: str = ""
-    is_unconfirmed: bool = False
-    """True if the node is running, but rejects logins until a leader has confirmed that its ACL users are current."""
-    other_cluster: str = ""
-    """The ID of the cluster that runs at the node's address, if that is not the node's own."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ClusterStatus:
-    """The status of all nodes. `serves` is True if the queried node completed a read, which requires a quorum."""
-
-    cluster: str
-    leader: str
-    serves: bool
-    nodes: tuple[NodeStatus, ...]
-    missing: str = ""
-    """Description of the loss of quorum as seen by the queried node; empty if it can reach a majority."""
-    clocks_ahead_ms: Mapping[str, int] = field(default_factory=dict)
-    """Milliseconds by which other nodes' clocks are ahead of the queried node's; only offsets above one second."""
-    health: ClusterHealth | None = None
-    """The queried node's assessment of the cluster; None if its release gives none."""
 
 
 def main(arguments: list[str]) -> int:
@@ -134,103 +90,6 @@ def read_password(file: Path) -> str:
         raise ClusterError(f"Cannot read {file}: {(error.strerror or str(error)).lower()}.") from None
     except UnicodeDecodeError as error:
         raise ClusterError(f"{file} is not valid {error.encoding.upper()} text.") from None
-
-
-def status_of(address: Address, access: Access) -> ClusterStatus:
-    """Get the member list from one node, then query every member. Raises ClusterError if the first cannot be
-    queried.
-    """
-    try:
-        with closing(NodeClient(address, access)) as client:
-            is_proxy, size = client.is_proxy(), client.ask("DBSIZE")
-            try:
-                facts = node_info(client)  # after the read, so that a lost leader has been detected
-            except ClusterError:  # a node that has just lost its majority closes its connections once
-                with closing(NodeClient(address, access)) as again:
-                    facts = node_info(again)
-    except UnconfirmedError as error:
-        only = NodeStatus(node="", address=str(address), trouble=str(error), is_unconfirmed=True)
-        return ClusterStatus(cluster="", leader="", serves=False, nodes=(only,), missing=error.missing)
-    # A user that may not read is refused only after its login was confirmed, which takes a majority, too.
-    serves = not isinstance(size, hiredis.ReplyError) or (str(size).startswith("NOPERM") and not facts.get("missing"))
-    places = dict(each.split("=", 1) for each in facts["members"].split(","))
-    if not is_proxy:
-        places[facts["node"]] = str(address)
-    health = health_in(facts)
-    return ClusterStatus(
-        cluster=facts["cluster"],
-        leader=facts["leader"],
-        serves=serves,
-        nodes=_nodes(facts["cluster"], places, access, health),
-        missing="" if serves else facts.get("missing", ""),
-        clocks_ahead_ms=_clocks(facts.get("clocks_ahead_ms", "")),
-        health=health,
-    )
-
-
-def health_in(facts: Mapping[str, str]) -> ClusterHealth | None:
-    """Decode the assessment of the cluster in the result of `node_info`; None from an older release."""
-    return msgspec.json.decode(facts["report"], type=ClusterHealth) if "report" in facts else None
-
-
-def _nodes(
-    cluster: str, places: Mapping[str, str], access: Access, health: ClusterHealth | None
-) -> tuple[NodeStatus, ...]:
-    """Query all members at once, so that a frozen one delays no other."""
-    found: dict[str, NodeStatus] = {}
-
-    def query(node: str) -> None:
-        found[node] = _node(cluster, node, places[node], access)
-
-    threads = {node: threading.Thread(target=query, args=(node,), daemon=True) for node in sorted(places)}
-    for thread in threads.values():
-        thread.start()
-    lost = {each.node for each in (health.members if health else ()) if each.state == State.UNREACHABLE}
-    deadline = time.monotonic() + UNREACHABLE_WAIT_S
-    for node, thread in threads.items():
-        thread.join(max(0.0, deadline - time.monotonic()) if node in lost else None)
-    return tuple(
-        found.get(node) or NodeStatus(node=node, address=places[node], trouble=f"No reply from {places[node]}.")
-        for node in threads
-    )
-
-
-def _clocks(reply: str) -> Mapping[str, int]:
-    return {node: int(ahead_ms) for node, ahead_ms in (each.split("=") for each in reply.split(",") if each)}
-
-
-def node_info(client: NodeClient) -> dict[str, str]:
-    """Return a node's `INFO server raft health`. Raises ClusterError if it is not a typed-raft node."""
-    reply = client.ask("INFO", "server", RAFT, "health")
-    if isinstance(reply, hiredis.ReplyError):
-        raise ClusterError(f"The node rejected INFO: {reply}.")
-    lines = reply.splitlines() if isinstance(reply, str) else []
-    facts = dict(line.split(":", 1) for line in lines if ":" in line)
-    if "cluster" not in facts:
-        raise ClusterError("The server is not a typed-raft node: its INFO has no cluster ID.")
-    return facts
-
-
-def _node(cluster: str, node: str, place: str, access: Access) -> NodeStatus:
-    try:
-        with closing(NodeClient(Address.parse(place), access)) as client:
-            facts: Mapping[str, str] = node_info(client)
-    except ClusterError as error:
-        return NodeStatus(
-            node=node, address=place, trouble=str(error), is_unconfirmed=isinstance(error, UnconfirmedError)
-        )
-    if (other := facts["cluster"]) != cluster:
-        trouble = f"{place} belongs to cluster {other[:8]}, not to cluster {cluster[:8]}."
-        return NodeStatus(node=node, address=place, trouble=trouble, other_cluster=other)
-    return NodeStatus(
-        node=node,
-        address=place,
-        leader=facts["leader"],
-        term=int(facts["term"]),
-        applied_index=int(facts["applied_index"]),
-        version=facts["typed_raft_version"],
-        knows=int(facts["knows"]) if "knows" in facts else None,
-    )
 
 
 def _table(status: ClusterStatus, *, is_protected: bool = False) -> str:

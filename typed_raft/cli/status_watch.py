@@ -3,26 +3,19 @@
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import Future
-from contextlib import closing, contextmanager, suppress
-from dataclasses import dataclass
-from threading import Thread
+from contextlib import contextmanager
 from typing import Final, Never
 
 import msgspec
 
-from kvstore.client.identity import ClusterIdentity, KnownCluster
-from server.monitoring.cluster_health import ClusterHealth, MemberHealth, duration_text, size_text
-from server.monitoring.history import Rates
+from server.monitoring.cluster_health import MemberHealth, duration_text, size_text
 from server.net.address import Address
-from server.net.errors import ClusterError
-from typed_raft.cli.client import Access, NodeClient
+from typed_raft.admin.node_client import Access
+from typed_raft.admin.overview import Overview, Poller, read_overview
 from util.tables import aligned
 from util.terminal import as_text
 
 INTERVAL_S: Final = 1.0
-REPLY_WAIT_S: Final = 1.5
-"""Maximum wait in seconds for a node's reply, after which the next node is asked."""
 
 _TITLES: Final = (
     "node",
@@ -36,106 +29,6 @@ _TITLES: Final = (
     "disk free",
     "certificate",
 )
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Overview:
-    """A node's reply, received at the Unix time `at`."""
-
-    health: ClusterHealth
-    traffic: Rates
-    at: float
-    ancestors: tuple[str, ...] = ()
-
-    @property
-    def identity(self) -> ClusterIdentity:
-        """The node's cluster."""
-        return ClusterIdentity(self.health.cluster, self.ancestors)
-
-
-def read_overview(address: Address, access: Access) -> Overview:
-    """Query one node. Raises ClusterError."""
-    with closing(NodeClient(address, access)) as client:
-        reply = client.ask("INFO", "raft", "health")
-    if not isinstance(reply, str):
-        raise ClusterError(f"The node rejected INFO: {reply}.")
-    facts = dict(line.split(":", 1) for line in reply.splitlines() if ":" in line)
-    if "report" not in facts:
-        raise ClusterError(f"{address} reports no health: --watch needs a release after 0.2.0.")
-    health = msgspec.json.decode(facts["report"], type=ClusterHealth)
-    traffic = msgspec.json.decode(facts["traffic"], type=Rates)
-    ancestors = tuple(filter(None, facts.get("ancestors", "").split(",")))
-    return Overview(health=health, traffic=traffic, at=time.time(), ancestors=ancestors)
-
-
-class Poller:
-    """Keeps the `latest` overview. It moves to another member if a node fails, or sees no available cluster.
-
-    Like a client, it keeps to one cluster, but follows a restore or a recovery. Raises ClusterError if the first node
-    cannot be queried.
-    """
-
-    def __init__(self, first: Address, read: Callable[[Address], Overview]) -> None:
-        self._read: Final = read
-        self._first = self._current = first
-        self._queries: Final[dict[Address, Future[Overview]]] = {}
-        self.latest = read(first)
-        self._first_node = self.latest.health.node
-        self._cluster: Final = KnownCluster()
-        self._cluster.adopt(self.latest.identity)
-        self.notes: list[str] = []
-        """Lines about the replacement of the cluster, and about other clusters seen in the latest `poll`."""
-        self.is_stale = False
-        """True if no node replied in the latest `poll`."""
-
-    def poll(self) -> None:
-        """Ask the members in turn until one sees an available cluster, since the current one may be cut off."""
-        members = self.latest.health.members
-        addresses = (self._first if each.node == self._first_node else Address.parse(each.address) for each in members)
-        replies: dict[Address, Overview] = {}
-        others: dict[Address, Overview] = {}
-        for address in dict.fromkeys((self._current, *addresses, self._first)):
-            with suppress(ClusterError, TimeoutError):
-                reply = self._ask(address)
-                (replies if reply.health.cluster == self._cluster.id else others)[address] = reply
-                if address in replies and reply.health.available:
-                    break
-        else:
-            replies = self._replacement(others) or replies
-        self.is_stale = not replies
-        if replies:
-            self._current, self.latest = max(replies.items(), key=lambda each: each[1].health.available)
-            self._cluster.adopt(self.latest.identity)
-        own = self._cluster.id
-        self.notes = [f"The {self._cluster.change}."] if self._cluster.replacements else []
-        self.notes += (
-            f"{address} belongs to cluster {each.health.cluster[:8]}, not to cluster {own[:8]}."
-            for address, each in others.items()
-            if each.health.cluster != own
-        )
-
-    def _replacement(self, others: dict[Address, Overview]) -> dict[Address, Overview]:
-        """Return the reply of an available cluster that may replace the present one, if there is one."""
-        for address, reply in others.items():
-            if reply.health.available and not self._cluster.objection(reply.identity):
-                self._first_node = reply.health.node if address == self._first else ""
-                return {address: reply}
-        return {}
-
-    def _ask(self, address: Address) -> Overview:
-        """Query a node on another thread. A frozen node is skipped while its previous query is unanswered."""
-        if address in self._queries and not self._queries[address].done():
-            raise TimeoutError
-        query = self._queries[address] = Future()
-
-        def run() -> None:
-            try:
-                query.set_result(self._read(address))
-            except Exception as error:  # noqa: BLE001  # it is raised in the caller
-                query.set_exception(error)
-
-        Thread(target=run, daemon=True).start()
-        return query.result(REPLY_WAIT_S)
 
 
 def watch_health(address: Address, access: Access, *, as_json: bool) -> Never:

@@ -22,7 +22,7 @@ from kvstore.rdb.reader import END, SELECT
 from kvstore.rdb.writer import encode_header, encode_key
 from server.net.address import Address
 from server.net.tls import describe_tls_error
-from typed_raft.cli.client import encode_commands, tls_context
+from typed_raft.admin.node_client import encode_commands, tls_context
 from typed_raft.migration.errors import InputError, describe_key
 from typed_raft.migration.seen_keys import SeenKeys
 

@@ -9,7 +9,7 @@ from hiredis import ReplyError
 
 from server.net.address import Address
 from server.net.errors import ClusterError
-from typed_raft.cli.client import Access, NodeClient
+from typed_raft.admin.node_client import Access, NodeClient
 from typed_raft.migration.errors import RefusedError
 
 RETRY_S: Final = 0.2

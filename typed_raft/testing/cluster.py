@@ -13,7 +13,7 @@ from typing import Final, Self, TypeVar
 
 from server.net.address import Address
 from server.net.errors import ClusterError
-from typed_raft.cli.client import Access, NodeClient
+from typed_raft.admin.node_client import Access, NodeClient
 from typed_raft.objects.loading import option_for
 from typed_raft.objects.replicated import Replicated
 from typed_raft.testing.links import CLIENTS, Relay

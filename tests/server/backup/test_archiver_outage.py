@@ -11,8 +11,8 @@ from server.backup import log_protocol
 from server.backup.archiver_table import Stored
 from server.backup.log_protocol import ArchiveAge
 from server.net.address import Address
-from typed_raft.cli.backup import request_backup
-from typed_raft.cli.client import Access
+from typed_raft.admin.backup import request_backup
+from typed_raft.admin.node_client import Access
 from typed_raft.command import main
 from typed_raft.testing import LocalCluster
 

@@ -23,13 +23,13 @@ from server.backup.log_sender import LogSender
 from server.net.address import Address
 from storage import SqliteStorage
 from storage.rows import entry_from
+from typed_raft.admin.node_client import Access
 from typed_raft.archive import bases
 from typed_raft.archive.archiver import Archiver
 from typed_raft.archive.local_store import LocalStore
 from typed_raft.archive.options import ArchiveOptions
 from typed_raft.archive.replay import recover_state
 from typed_raft.archive.source import Fetched
-from typed_raft.cli.client import Access
 
 START_MS = 1_798_761_600_000
 """2027-01-01T00:00:00Z."""

@@ -14,9 +14,9 @@ from server.backup import log_protocol
 from server.net.address import Address
 from tests.server.certificates import Authority
 from tests.sizes import sized
+from typed_raft.admin.backup import request_backup
+from typed_raft.admin.node_client import Access
 from typed_raft.archive.archiver import Archiver
-from typed_raft.cli.backup import request_backup
-from typed_raft.cli.client import Access
 from typed_raft.command import main
 
 pytestmark = pytest.mark.processes

@@ -16,6 +16,7 @@ from server.backup.format import BackupError
 from tests.sizes import sized
 from tests.typed_raft.archive.memory_store import FAULTS, Crash, MemoryStore
 from tests.typed_raft.archive.rig import Node, connect, records_of
+from typed_raft.admin.node_client import Access
 from typed_raft.archive import archiver, catalog, headers
 from typed_raft.archive.archiver import Archiver, WrongArchiveError
 from typed_raft.archive.clock_steps import StepDetector
@@ -25,7 +26,6 @@ from typed_raft.archive.options import ArchiveOptions
 from typed_raft.archive.replay import recover_state
 from typed_raft.archive.targets import find_state
 from typed_raft.archive.times import AtIndex, AtTime
-from typed_raft.cli.client import Access
 
 pytestmark = pytest.mark.sweep
 

@@ -14,8 +14,8 @@ from server.net.errors import ClusterError
 from server.net.tls import describe_tls_error
 from tests.server.certificates import Authority
 from tests.server.stage import address_of
-from typed_raft.cli.client import Access, NodeClient, tls_context
-from typed_raft.cli.members import raft_command
+from typed_raft.admin.membership import raft_command
+from typed_raft.admin.node_client import Access, NodeClient, tls_context
 
 
 @contextmanager

@@ -14,8 +14,8 @@ import pytest
 from benchmarks.support.nodes import ROOT
 from server.net.address import Address
 from server.net.errors import ClusterError
+from typed_raft.admin.status import ClusterStatus, NodeStatus
 from typed_raft.cli import demo
-from typed_raft.cli.status import ClusterStatus, NodeStatus
 
 
 def free_port() -> int:

@@ -7,6 +7,7 @@ import pytest
 from benchmarks.support.checked_clients import CheckedClients
 from benchmarks.support.growing_cluster import GrowingCluster
 from benchmarks.support.nodes import free_ports, until
+from typed_raft.admin import membership
 from typed_raft.cli import members, recover
 
 
@@ -84,7 +85,7 @@ def test_promote_command_reports_whether_the_node_was_a_voter_before(standing, t
         listed[1]["standing"] = "voter"
         return {"ruling": "done"}
 
-    monkeypatch.setattr(members, "raft_command", reply)
+    monkeypatch.setattr(membership, "raft_command", reply)
     assert said(capfd, members.promote, "127.0.0.1:7001", "0002") == (0, text)
 
 
@@ -92,7 +93,7 @@ def test_interrupted_remove_command_warns_that_the_membership_change_may_still_c
     def interrupted(*_) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(members, "raft_command", interrupted)
+    monkeypatch.setattr(membership, "raft_command", interrupted)
     assert members.remove(["127.0.0.1:7001", "0003"]) == 130
     assert "the change may still complete. Check the state with 'typed-raft members'" in capfd.readouterr().err
 

@@ -48,7 +48,7 @@ class Node:
 @pytest.fixture
 def said(monkeypatch, capsys):
     def run(**how) -> tuple[int, list[str]]:
-        monkeypatch.setattr(status, "NodeClient", type("Some", (Node,), how))
+        monkeypatch.setattr("typed_raft.admin.status.NodeClient", type("Some", (Node,), how))
         code, told = status.main([NODES["0001"]]), capsys.readouterr()
         return code, (told.out + told.err).splitlines()
 

@@ -9,8 +9,9 @@ from server.monitoring.history import Rates
 from server.net.address import Address
 from server.net.errors import ClusterError
 from tests.server.monitoring.views import KILLED, health_of, member
+from typed_raft.admin.overview import Overview, Poller
 from typed_raft.cli import status, status_watch
-from typed_raft.cli.status_watch import Overview, Poller, overview_text
+from typed_raft.cli.status_watch import overview_text
 
 TRAFFIC = Rates(requests_per_s=1234.4, failed=0, p50_ms=1.5, p99_ms=20)
 

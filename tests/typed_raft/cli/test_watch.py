@@ -8,9 +8,9 @@ import pytest
 
 from server.net.address import Address
 from server.net.errors import ClusterError
+from typed_raft.admin.node_client import Access, NodeClient, encode_commands
+from typed_raft.admin.watcher import Checkpoint, NotKeptError, Watcher
 from typed_raft.cli import watch as watching
-from typed_raft.cli.client import Access, NodeClient, encode_commands
-from typed_raft.cli.watch import Checkpoint, NotKeptError, Watcher
 
 PLACES = [Address.parse(f"127.0.0.1:{port}") for port in (7001, 7002)]
 
@@ -55,8 +55,8 @@ said: list[str] = []
 
 def watch(monkeypatch: pytest.MonkeyPatch, *nodes: Node, since: int | None) -> Watcher:
     said.clear()
-    monkeypatch.setattr(watching, "NodeClient", lambda address, _: nodes[PLACES.index(address)])
-    monkeypatch.setattr(watching, "RETRY_S", 0.0)
+    monkeypatch.setattr("typed_raft.admin.watcher.NodeClient", lambda address, _: nodes[PLACES.index(address)])
+    monkeypatch.setattr("typed_raft.admin.watcher.RETRY_S", 0.0)
     return Watcher(PLACES[0], Access(), since=since, say=said.append)
 
 
@@ -85,7 +85,7 @@ def test_watch_command_reports_a_missing_quorum_once(monkeypatch: pytest.MonkeyP
 def test_watch_command_reports_once_that_no_node_is_available(monkeypatch: pytest.MonkeyPatch) -> None:
     changes = watch(monkeypatch, Node(1, 3), Node(1, 3), since=2).changes()
     assert next(changes).index == 3
-    monkeypatch.setattr(watching, "NodeClient", gone := Unreachable())
+    monkeypatch.setattr("typed_raft.admin.watcher.NodeClient", gone := Unreachable())
     with pytest.raises(KeyboardInterrupt):
         next(changes)
     assert (said, gone.left) == (["no node is available: gone"], 0)
@@ -103,7 +103,7 @@ class Unreachable:
 
 def test_watch_command_refuses_a_database_index_out_of_range(monkeypatch: pytest.MonkeyPatch) -> None:
     """It must not show the changes of another database instead."""
-    monkeypatch.setattr(watching, "NodeClient", lambda *_: Node(1, 5))
+    monkeypatch.setattr("typed_raft.admin.watcher.NodeClient", lambda *_: Node(1, 5))
     assert Watcher(PLACES[0], Access(), db=15).since == 5
     with pytest.raises(ClusterError, match=r"^Cannot watch database 77: ERR DB index is out of range"):
         Watcher(PLACES[0], Access(), db=77)
@@ -144,9 +144,9 @@ def watch_members(monkeypatch: pytest.MonkeyPatch, nodes: dict[int, object], **s
             raise ClusterError("gone")
         return nodes[address.port]
 
-    monkeypatch.setattr(watching, "NodeClient", connect)
-    monkeypatch.setattr(watching, "RETRY_S", 0.0)
-    monkeypatch.setattr(watching, "MEMBERS_EVERY_S", 0.0)
+    monkeypatch.setattr("typed_raft.admin.watcher.NodeClient", connect)
+    monkeypatch.setattr("typed_raft.admin.watcher.RETRY_S", 0.0)
+    monkeypatch.setattr("typed_raft.admin.watcher.MEMBERS_EVERY_S", 0.0)
     return Watcher(Address.parse("127.0.0.1:1"), Access(), **(start or {"since": 0}))
 
 
@@ -208,7 +208,7 @@ def test_watch_command_prints_non_utf_8_bytes_without_loss(options, lines, monke
     )
     stream = Mock(**{"recv.side_effect": [info, start, info, changes, KeyboardInterrupt]})
     monkeypatch.setattr(NodeClient, "_connect", lambda *_: stream)
-    monkeypatch.setattr(watching, "MEMBERS_EVERY_S", math.inf)
+    monkeypatch.setattr("typed_raft.admin.watcher.MEMBERS_EVERY_S", math.inf)
     assert watching.main(["db1:7001", "--since", "0", *options]) == 130
     assert capsys.readouterr().out.splitlines() == lines
 

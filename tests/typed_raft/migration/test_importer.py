@@ -14,7 +14,7 @@ from server.net.address import Address
 from server.net.errors import ClusterError
 from tests.kvstore.commands.reference import Ours, request
 from tests.kvstore.commands.test_dump import comparable
-from typed_raft.cli.client import Access, encode_commands
+from typed_raft.admin.node_client import Access, encode_commands
 from typed_raft.migration import parts, target
 from typed_raft.migration.errors import RefusedError
 from typed_raft.migration.importer import Importer

@@ -13,7 +13,7 @@ from server.backup.selection import Selection
 from server.net.address import Address
 from tests.kvstore.commands.reference import request
 from tests.typed_raft.migration.test_importer import Cluster, normalized
-from typed_raft.cli.client import Access
+from typed_raft.admin.node_client import Access
 from typed_raft.migration import parts, target
 from typed_raft.migration.errors import RefusedError
 from typed_raft.migration.importer import Importer

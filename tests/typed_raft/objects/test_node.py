@@ -14,8 +14,8 @@ from server.net.address import Address
 from tests.typed_raft.objects.classes import Bank
 from tests.typed_raft.objects.waiting import has_ended, wait_until
 from typed_raft import Node, NodeError
-from typed_raft.cli import members
-from typed_raft.cli.client import Access
+from typed_raft.admin.membership import request_change
+from typed_raft.admin.node_client import Access
 from typed_raft.testing.ports import reserved_ports
 from util.installation import child_environment
 
@@ -81,7 +81,7 @@ def test_embedded_node_that_is_removed_from_its_cluster_is_not_restarted(tmp_pat
         with Node(tmp_path / "second", address=f"127.0.0.1:{port}", join=address, learner=True) as second:
             second.connect().get("key")
             old = second.pid
-            assert members.request_change("remove", "0002", Address.parse(address), Access()) is None
+            assert request_change("remove", "0002", Address.parse(address), Access()) is None
             wait_until(lambda: second.pid != old)
             assert second.pid is None
 

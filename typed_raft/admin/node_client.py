@@ -1,4 +1,4 @@
-"""A minimal blocking Redis client for the CLI: it sends requests, then waits for their replies."""
+"""A minimal blocking Redis client for one node: it sends requests, then waits for their replies."""
 
 import socket
 import ssl
@@ -12,6 +12,7 @@ import hiredis
 from kvstore.client.commands import local_error
 from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, identity_in_info
 from kvstore.commands.admin.acl_users import DEFAULT, UNCONFIRMED
+from server.monitoring.report import RAFT
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.tls import describe_tls_error
@@ -189,3 +190,15 @@ def _reason(address: Address, error: OSError) -> str:
             return f"{address} does not use TLS: omit --tls."
         return f"TLS connection to {address} failed: {describe_tls_error(error)}."
     return f"Cannot connect to {address}: {error.strerror or error}."
+
+
+def node_info(client: NodeClient) -> dict[str, str]:
+    """Return a node's `INFO server raft health`. Raises ClusterError if it is not a typed-raft node."""
+    reply = client.ask("INFO", "server", RAFT, "health")
+    if isinstance(reply, hiredis.ReplyError):
+        raise ClusterError(f"The node rejected INFO: {reply}.")
+    lines = reply.splitlines() if isinstance(reply, str) else []
+    facts = dict(line.split(":", 1) for line in lines if ":" in line)
+    if "cluster" not in facts:
+        raise ClusterError("The server is not a typed-raft node: its INFO has no cluster ID.")
+    return facts

@@ -1,0 +1,86 @@
+"""The `RAFT` commands: list the members, and change the membership or the leader."""
+
+import json
+import secrets
+import time
+from collections.abc import Callable, Mapping
+from contextlib import closing, suppress
+from itertools import cycle
+from typing import Any, Final
+
+from server.admin import PENDING
+from server.net.address import Address
+from server.net.errors import ClusterError
+from typed_raft.admin.node_client import Access, NodeClient
+
+CHANGE_TIMEOUT_S: Final = 30.0
+"""Maximum wait in seconds for a change. One that the leader has started still continues after the timeout."""
+
+RETRY_S: Final = 0.02
+
+
+def raft_command(address: Address, access: Access, *words: str) -> Mapping[str, Any]:
+    """Send a `RAFT` subcommand to a node, and return its parsed JSON reply. Raises ClusterError."""
+    with closing(NodeClient(address, access)) as client:
+        reply = client.ask("RAFT", *words)
+    if str(reply).startswith("NOPERM"):
+        raise ClusterError(f"Permission denied by {address}: user {access.user} may not run RAFT {words[0].upper()}.")
+    if not isinstance(reply, str):
+        raise ClusterError(f"{address} rejected the RAFT command: {reply}.")
+    found: Mapping[str, Any] = json.loads(reply)
+    return found
+
+
+def members_of(address: Address, access: Access) -> Mapping[str, Any]:
+    """Return the member list from the leader, or from the given node if no leader is reachable. Raises ClusterError."""
+    found = raft_command(address, access, "MEMBERS")
+    if found["leader_address"] and found["leader_address"] != str(address):
+        try:
+            of_leader = raft_command(Address.parse(found["leader_address"]), access, "MEMBERS")
+        except ClusterError:
+            return found
+        return {**found, **of_leader}  # a leader of an older release gives no `health`
+    return found
+
+
+def request_change(
+    verb: str, node: str, address: Address, access: Access, say: Callable[[str], object] = lambda _: None
+) -> str | None:
+    """Poll a membership change until it is decided, following redirects to the leader. `say` receives progress lines.
+
+    Return None on success, or else the message of the refusal or timeout. Raises ClusterError if the node cannot be
+    queried.
+    """
+    request_id, until, told = secrets.token_hex(4), time.monotonic() + CHANGE_TIMEOUT_S, ""
+    place, places = address, None
+    known = _member_addresses(address, access)  # before the change, which may remove the queried node
+    while time.monotonic() < until:
+        try:
+            found = raft_command(place, access, verb, *filter(None, (node, request_id)))
+        except ClusterError:
+            if places is None:
+                raise
+            place = next(places)  # the failed node may be the old leader or the removed node
+            time.sleep(RETRY_S)
+            continue
+        if found["ruling"] == "done":
+            return None
+        places = places or cycle(known)
+        if found["ruling"] == "refused":
+            return f"Refused: {found['reason']}."
+        if found["leader"]:
+            place = Address.parse(found["leader"])
+        elif found["reason"] not in {"", told, PENDING}:
+            told = found["reason"]
+            say(f"Waiting: {told}.\n")
+        time.sleep(RETRY_S)
+    why = f": {told}" if told else ""
+    return f"Timed out after {CHANGE_TIMEOUT_S:.0f} s{why}. Check the state with 'typed-raft members'."
+
+
+def _member_addresses(address: Address, access: Access) -> list[Address]:
+    """Return the addresses of all members, with `address` first; only `address` if the query fails."""
+    with suppress(ClusterError):
+        known = [Address.parse(each["address"]) for each in raft_command(address, access, "MEMBERS")["members"]]
+        return [address, *(each for each in known if each != address)]
+    return [address]
