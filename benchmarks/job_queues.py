@@ -29,8 +29,8 @@ from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.job_libraries import LIBRARIES, JobQueue
 from benchmarks.support.nodes import until
 from benchmarks.support.redis_sentinel import RedisWithSentinel
+from typed_raft.launcher.ports import HOST
 from typed_raft.testing import LocalCluster
-from typed_raft.testing.ports import HOST
 
 JOBS_PER_ROUND: Final = 200
 RECOVERY_S: Final = 150.0

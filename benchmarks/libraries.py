@@ -20,8 +20,8 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.support.command_line import benchmark_parser
-from typed_raft.testing.ports import free_ports
-from typed_raft.testing.process import NodeProcess
+from typed_raft.launcher.ports import free_ports
+from typed_raft.launcher.process import NodeProcess
 
 ROOT: Final = Path(__file__).resolve().parent.parent
 SERVES_S: Final = 30.0

@@ -8,7 +8,7 @@ from typing import Final
 from benchmarks.support.nodes import until
 from server.backup.format import BackupError
 from typed_raft.archive.catalog import open_catalog
-from typed_raft.testing.process import NodeProcess
+from typed_raft.launcher.process import NodeProcess
 from util.installation import child_environment
 
 

@@ -17,7 +17,7 @@ from types import TracebackType
 from typing import Final
 
 from benchmarks.support.throughput import Load, Throughput
-from typed_raft.testing.ports import free_ports
+from typed_raft.launcher.ports import free_ports
 
 PROGRAMS: Final = ("etcd", "etcdctl", "h2load")
 SERVES_S: Final = 30.0

@@ -7,9 +7,9 @@ from itertools import permutations
 from typing import Final, TypeAlias
 
 from benchmarks.support.nodes import Endpoint
+from typed_raft.launcher.ports import reserved_ports
 from typed_raft.testing.links import LinkState as LinkState  # noqa: PLC0414  # part of this module's interface
 from typed_raft.testing.links import Relay
-from typed_raft.testing.ports import reserved_ports
 
 Link: TypeAlias = tuple[int, int]
 """A directed link, as the indexes of the sending and the receiving node."""

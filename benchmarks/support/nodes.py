@@ -19,8 +19,8 @@ from redis.retry import Retry
 
 from benchmarks.support.elections import ElectionCheck, Stalls
 from simulator.real.processes import waited_s
-from typed_raft.testing.ports import free_ports as free_ports  # noqa: PLC0414  # part of this module's interface
-from typed_raft.testing.process import NodeProcess
+from typed_raft.launcher.ports import free_ports as free_ports  # noqa: PLC0414  # part of this module's interface
+from typed_raft.launcher.process import NodeProcess
 
 ROOT: Final = Path(__file__).resolve().parents[2]
 REPLY_TIMEOUT_S: Final = 6.0

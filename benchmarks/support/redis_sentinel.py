@@ -11,7 +11,7 @@ from redis.retry import Retry
 
 from benchmarks.support.failover_clients import running
 from benchmarks.support.nodes import until
-from typed_raft.testing.ports import HOST, reserved_ports
+from typed_raft.launcher.ports import HOST, reserved_ports
 
 SERVICE: Final = "typed-raft"
 """The service name, chosen so that clients have the same settings for both stores."""

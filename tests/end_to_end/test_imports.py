@@ -11,8 +11,8 @@ import redis
 
 from tests.layout import ROOT
 from tests.typed_raft.objects.waiting import wait_until
-from typed_raft.testing.ports import HOST, reserved_ports
-from typed_raft.testing.process import NodeProcess
+from typed_raft.launcher.ports import HOST, reserved_ports
+from typed_raft.launcher.process import NodeProcess
 
 pytestmark = pytest.mark.processes
 

@@ -22,9 +22,9 @@ from typed_raft.admin.membership import members_of, request_change
 from typed_raft.admin.node_client import Access, NodeClient
 from typed_raft.admin.status import status_of
 from typed_raft.cli.connecting import failover_hint
+from typed_raft.launcher.ports import HOST, reserved_ports
+from typed_raft.launcher.process import NodeProcess
 from typed_raft.testing.cluster import LocalClusterError
-from typed_raft.testing.ports import HOST, reserved_ports
-from typed_raft.testing.process import NodeProcess
 from typed_raft.testing.proxy import LocalProxy
 from util.program_name import COMMAND, quoted
 

@@ -14,11 +14,11 @@ from typing import Final, Self, TypeVar
 from server.net.address import Address
 from server.net.errors import ClusterError
 from typed_raft.admin.node_client import Access, NodeClient
+from typed_raft.launcher.ports import HOST, reserved_ports
+from typed_raft.launcher.process import NodeProcess
 from typed_raft.objects.loading import option_for
 from typed_raft.objects.replicated import Replicated
 from typed_raft.testing.links import CLIENTS, Relay
-from typed_raft.testing.ports import HOST, reserved_ports
-from typed_raft.testing.process import NodeProcess
 from util.systems import NEEDS_POSIX, is_posix
 
 POLL_S: Final = 0.02

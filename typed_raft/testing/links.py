@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final, Literal, TypeAlias
 
-from typed_raft.testing.process import GuardedGroup
+from typed_raft.launcher.process import GuardedGroup
 from util.installation import child_environment, python_command
 
 LinkState: TypeAlias = Literal["open", "closed", "stalled"]

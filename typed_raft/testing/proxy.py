@@ -9,9 +9,9 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
+from typed_raft.launcher.ports import HOST, reserved_ports
+from typed_raft.launcher.process import NodeProcess
 from typed_raft.testing.cluster import LocalClusterError
-from typed_raft.testing.ports import HOST, reserved_ports
-from typed_raft.testing.process import NodeProcess
 from util.installation import child_environment
 
 START_TIMEOUT_S: Final = 60.0

@@ -31,8 +31,8 @@ from typing import Final, get_args
 from server.net.address import Address
 from server.net.errors import ClusterError
 from server.net.hello import BackupRequest, HelloReader, LinkRequest, decode_hello
+from typed_raft.launcher.ports import HOST
 from typed_raft.testing.links import CLIENTS, LinkState
-from typed_raft.testing.ports import HOST
 
 LINK_STATES: Final[tuple[LinkState, ...]] = get_args(LinkState)
 

@@ -9,7 +9,7 @@ import boto3
 from botocore.exceptions import BotoCoreError, ClientError
 
 from benchmarks.support.nodes import free_ports, until
-from typed_raft.testing.process import NodeProcess
+from typed_raft.launcher.process import NodeProcess
 
 WEED = os.environ.get("WEED") or shutil.which("weed")
 BUCKET = "backups"

@@ -16,7 +16,7 @@ from tests.typed_raft.client.scripted import CLOSE, ISOLATED, ONE, SILENCE, UNAV
 from typed_raft import UnavailableError, UnknownOutcomeError
 from typed_raft.client.errors import is_transient
 from typed_raft.client.failover import time_limit
-from typed_raft.testing.ports import reserved_ports
+from typed_raft.launcher.ports import reserved_ports
 
 
 def test_python_client_skips_dead_frozen_and_isolated_nodes(stage):

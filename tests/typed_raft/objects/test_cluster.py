@@ -15,8 +15,8 @@ import typed_raft
 from tests.typed_raft.objects.classes import Bank, Lab, OverdrawnError
 from tests.typed_raft.objects.waiting import children_of, wait_until
 from typed_raft import ObjectError
+from typed_raft.launcher.ports import reserved_ports
 from typed_raft.testing import LocalCluster
-from typed_raft.testing.ports import reserved_ports
 from util.installation import child_environment, python_command
 
 pytestmark = pytest.mark.processes

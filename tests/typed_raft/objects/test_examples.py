@@ -13,8 +13,8 @@ import redis
 
 from tests.layout import ROOT
 from tests.typed_raft.objects.waiting import has_ended, wait_until
+from typed_raft.launcher.ports import reserved_ports
 from typed_raft.testing import LocalCluster
-from typed_raft.testing.ports import reserved_ports
 from util.installation import child_environment
 
 pytestmark = pytest.mark.processes

@@ -16,7 +16,7 @@ from tests.typed_raft.objects.waiting import has_ended, wait_until
 from typed_raft import Node, NodeError
 from typed_raft.admin.membership import request_change
 from typed_raft.admin.node_client import Access
-from typed_raft.testing.ports import reserved_ports
+from typed_raft.launcher.ports import reserved_ports
 from util.installation import child_environment
 
 pytestmark = pytest.mark.processes

@@ -12,9 +12,9 @@ import redis
 from tests.server.certificates import Authority
 from tests.sizes import sized
 from tests.typed_raft.proxy.test_proxy import HANG_S, get, wait_until
+from typed_raft.launcher.ports import free_ports
+from typed_raft.launcher.process import NodeProcess
 from typed_raft.testing import LocalCluster, LocalProxy
-from typed_raft.testing.ports import free_ports
-from typed_raft.testing.process import NodeProcess
 from util.installation import child_environment
 
 pytestmark = pytest.mark.processes

@@ -16,9 +16,9 @@ from tests.layout import ROOT
 from tests.typed_raft.proxy.test_proxy import HANG_S, client_of, wait_until
 from typed_raft.client.failover import time_limit
 from typed_raft.command import main
+from typed_raft.launcher.ports import free_ports
 from typed_raft.proxy import watcher
 from typed_raft.testing import LocalCluster, LocalProxy
-from typed_raft.testing.ports import free_ports
 
 pytestmark = pytest.mark.processes
 

@@ -17,8 +17,8 @@ import redis
 from tests.layout import ROOT
 from tests.server.certificates import Authority
 from typed_raft.cli import proxy as proxy_command
+from typed_raft.launcher.ports import free_ports
 from typed_raft.testing import LocalCluster, LocalProxy
-from typed_raft.testing.ports import free_ports
 
 pytestmark = pytest.mark.processes
 
