@@ -24,6 +24,6 @@ def require_environment() -> None:
 
 if __name__ == "__main__":
     require_environment()
-    from simulator.console.program import main
+    from simulator.cli.program import main
 
     sys.exit(main(sys.argv[1:]))

@@ -54,7 +54,7 @@ SUBCOMMANDS = (
         "create a new cluster from a surviving node after losing the majority",
     ),
     Subcommand(
-        "simulate", "simulator.console.program", "main", "run replicas through a fault scenario and check the results"
+        "simulate", "simulator.cli.program", "main", "run replicas through a fault scenario and check the results"
     ),
     Subcommand("grade", "simulator.grading.command", "main", "test any replica against each rule of Raft"),
     Subcommand(

@@ -15,9 +15,9 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from simulator.console.arguments import DEFAULT_PROGRAM, bounded_int, first_seed
-from simulator.console.batch import call_in_parallel
-from simulator.console.program import TOO_BUSY, exit_code_of_runs
+from simulator.cli.arguments import DEFAULT_PROGRAM, bounded_int, first_seed
+from simulator.cli.batch import call_in_parallel
+from simulator.cli.program import TOO_BUSY, exit_code_of_runs
 from simulator.grading.display import LiveProgress, Progress
 from simulator.grading.job import DEFAULT_PROTOCOL, PROTOCOLS, GradingJob, grade_rule
 from simulator.grading.report import Report, Result, as_json, as_junit, as_plain_text, rule_line

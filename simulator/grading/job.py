@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from audit.story import Story
-from simulator.console.job import TRAIL_VARIABLE, Job, NullDisplay, trail_directory
+from simulator.cli.job import TRAIL_VARIABLE, Job, NullDisplay, trail_directory
 from simulator.explain.conclusion import append_verdict
 from simulator.explain.formatting import explanation
 from simulator.grading.attempts import Attempts

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from audit.reading.directory import NodeTrail, Trails, read
-from simulator.console.program import main
+from simulator.cli.program import main
 
 _SCENARIO: Final = {
     "lifetime": 9,

@@ -14,7 +14,7 @@ import pytest
 
 from audit.__main__ import main as audit
 from audit.arguments import parse
-from simulator.console.program import main as simulator
+from simulator.cli.program import main as simulator
 from tests.documents import DOCS
 
 PAGE: Final = (DOCS / "debugging.md").read_text(encoding="utf-8")

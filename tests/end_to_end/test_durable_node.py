@@ -10,8 +10,8 @@ import pytest
 
 from messages.codec import stamp_of
 from messages.ids import NodeId
-from simulator.console.batch import run_in_parallel
-from simulator.console.job import Job
+from simulator.cli.batch import run_in_parallel
+from simulator.cli.job import Job
 from simulator.real.processes import GRACE_S
 from simulator.scenarios.config import Config, Tests
 from simulator.scenarios.events import RestartAll

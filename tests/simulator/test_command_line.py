@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from simulator.console.arguments import parse_arguments
-from simulator.console.program import main
+from simulator.cli.arguments import parse_arguments
+from simulator.cli.program import main
 from simulator.scenarios.built_in import SCENARIOS
 
 HERE = Path(__file__).parent

@@ -10,7 +10,7 @@ from typing import get_args
 import msgspec
 import pytest
 
-from simulator.console.arguments import parse_arguments
+from simulator.cli.arguments import parse_arguments
 from simulator.report.report import Report
 from simulator.report.request_stats import RequestStats
 from simulator.report.stats import Latency

@@ -9,7 +9,7 @@ from typing import ClassVar
 
 import pytest
 
-from simulator.console.job import NullDisplay
+from simulator.cli.job import NullDisplay
 from simulator.network.actions import Exit
 from simulator.network.cluster import State
 from simulator.real.hub import Hub

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from simulator.console.program import main
+from simulator.cli.program import main
 from simulator.report.output_paths import check_directory, check_file, write_file
 from simulator.scenarios.loading import ConfigError
 from tests.layout import ROOT

@@ -142,9 +142,9 @@ def test_virtual_time_simulator_does_not_import_the_fuzzer() -> None:
 def test_only_three_simulator_modules_import_replica_code_and_they_do_so_lazily() -> None:
     found = {name: replica_packages(imports_of(path)) for name, path in OUTER.items()}
     assert {name: known for name, known in found.items() if known} == {
-        "console/arguments": {"simulator.explore", "simulator.virtual"},
-        "console/program": {"simulator.explore"},
-        "console/job": {"simulator.virtual"},
+        "cli/arguments": {"simulator.explore", "simulator.virtual"},
+        "cli/program": {"simulator.explore"},
+        "cli/job": {"simulator.virtual"},
     }
     assert {name for name, path in OUTER.items() if replica_packages(imported_at_once(path))} == set()
 
@@ -152,7 +152,7 @@ def test_only_three_simulator_modules_import_replica_code_and_they_do_so_lazily(
 @pytest.mark.processes
 def test_importing_the_simulator_cli_loads_no_replica_code() -> None:
     unwanted = sorted((OURS - {"trail"}) | REPLICA_PACKAGES)
-    script = f"import sys, simulator.console.program; sys.exit(', '.join(sys.modules.keys() & set({unwanted})))"
+    script = f"import sys, simulator.cli.program; sys.exit(', '.join(sys.modules.keys() & set({unwanted})))"
     done = subprocess.run(
         [sys.executable, "-c", script], cwd=PACKAGE.parent, capture_output=True, text=True, check=False
     )

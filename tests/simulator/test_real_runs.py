@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from simulator.console.job import Job, NullDisplay, run_job
+from simulator.cli.job import Job, NullDisplay, run_job
 from simulator.real.processes import command_of
 from simulator.report.report import Report
 from simulator.scenarios.config import Config, Tests

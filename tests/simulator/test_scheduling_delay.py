@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from simulator.console import program
+from simulator.cli import program
 from simulator.network.cluster import State
 from simulator.real.processes import waited_s
 from simulator.report.report import Report

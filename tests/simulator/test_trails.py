@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from simulator.console.job import Job, NullDisplay, WorkerError, run_job
+from simulator.cli.job import Job, NullDisplay, WorkerError, run_job
 from simulator.real.processes import command_of
 from simulator.report import trails
 from simulator.report.report import Report

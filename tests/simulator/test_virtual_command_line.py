@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
-from simulator.console.arguments import parse_arguments
-from simulator.console.program import main
+from simulator.cli.arguments import parse_arguments
+from simulator.cli.program import main
 from simulator.scenarios.built_in import SCENARIOS
 
 ROOT = Path(__file__).parent.parent.parent

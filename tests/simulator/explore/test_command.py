@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from simulator.console.program import main
+from simulator.cli.program import main
 from simulator.explore.campaign import batches, command
 from simulator.explore.campaign.arguments import Options, duration_s, parse_arguments
 from simulator.explore.campaign.batches import CRASHED, SeedBatch, run_batch

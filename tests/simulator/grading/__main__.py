@@ -13,7 +13,7 @@ from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
-from simulator.console.arguments import DEFAULT_PROGRAM
+from simulator.cli.arguments import DEFAULT_PROGRAM
 from simulator.grading.job import GradingJob, play
 from simulator.grading.rules import RULES
 from simulator.grading.run import CONFIG

@@ -11,7 +11,7 @@ from multiprocessing.connection import Connection, wait
 from multiprocessing.context import SpawnContext
 from typing import Final, Generic, TypeVar
 
-from simulator.console.job import Job, NullDisplay, WorkerError, run_job
+from simulator.cli.job import Job, NullDisplay, WorkerError, run_job
 from simulator.real.hub import Display
 from simulator.real.interruption import InterruptedRunError, Interruption
 from simulator.real.orphans import work_for_parent

@@ -6,11 +6,11 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from simulator.console.arguments import Options, parse_arguments
-from simulator.console.batch import run_in_parallel, run_sequentially
-from simulator.console.display import LiveDisplay
-from simulator.console.job import Job, NullDisplay, WorkerError
-from simulator.console.plain import PlainDisplay
+from simulator.cli.arguments import Options, parse_arguments
+from simulator.cli.batch import run_in_parallel, run_sequentially
+from simulator.cli.display import LiveDisplay
+from simulator.cli.job import Job, NullDisplay, WorkerError
+from simulator.cli.plain import PlainDisplay
 from simulator.real.hub import Display
 from simulator.real.interruption import InterruptedRunError
 from simulator.real.processes import ProgramError

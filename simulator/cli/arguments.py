@@ -13,7 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from simulator.console.job import TRAIL_VARIABLE, Job
+from simulator.cli.job import TRAIL_VARIABLE, Job
 from simulator.real.hub import DATA_VARIABLE
 from simulator.real.processes import command_of
 from simulator.report.output_paths import check_directory, check_file
@@ -28,7 +28,7 @@ DEFAULT_PROGRAM: Final = ROOT / "node.py"
 _RANDOM: Final = ("random", "random-amnesia")
 """Names of scenarios that are generated from the seed."""
 _COMMANDS: Final = ("explore", "shrink")
-"""Subcommands, which are only valid as the first argument (see `simulator.console.program`)."""
+"""Subcommands, which are only valid as the first argument (see `simulator.cli.program`)."""
 _SEEDS: Final = 2**31
 _REPEAT_MAX: Final = 10_000
 _JOBS_MAX: Final = 64
