@@ -15,7 +15,7 @@ from messages.timer import Rang
 from messages.wire import Hello
 from recording import Recorder, RecordingDatagrams, RecordingRuntime
 from tests.actors.probes import AuditProbe
-from tests.actors.runtime_stage import GENEROUS_S, Stage
+from tests.actors.runtime.runtime_stage import GENEROUS_S, Stage
 from tests.actors.samples import ME
 from tests.recording.stage import NODE, CallbackActor, CountdownActor, Reader, RecordSink
 from trail.records import Payloads

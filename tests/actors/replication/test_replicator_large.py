@@ -4,7 +4,7 @@ import pytest
 
 from messages.consensus import AnswerOverdue, HeartbeatDue
 from messages.ids import LogIndex
-from tests.actors.replicator_stage import TERM, Stage, shape
+from tests.actors.replication.replicator_stage import TERM, Stage, shape
 from tests.actors.samples import index, put
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 from messages.address import Address
-from tests.actors.runtime_stage import GENEROUS_S, Breaker, Stage, next_of, staged
+from tests.actors.runtime.runtime_stage import GENEROUS_S, Breaker, Stage, next_of, staged
 
 
 @pytest.fixture

@@ -7,8 +7,8 @@ from typing import Final
 
 import pytest
 
-from tests.actors.replicator_stage import SETTINGS
-from tests.actors.snapshot_stage import RECORDS, SnapshotStage, chunk
+from tests.actors.replication.replicator_stage import SETTINGS
+from tests.actors.snapshots.snapshot_stage import RECORDS, SnapshotStage, chunk
 
 PAUSE_S: Final = 0.02
 

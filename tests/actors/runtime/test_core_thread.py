@@ -13,7 +13,7 @@ from actors.runtime.threads import ThreadRuntime
 from actors.runtime.udp import bound_socket
 from messages.address import Address, Forward
 from messages.socket_reader import Datagrams
-from tests.actors.runtime_stage import threads_that_die
+from tests.actors.runtime.runtime_stage import threads_that_die
 
 GENEROUS_S = 60.0
 """A timeout that only ends a hang."""

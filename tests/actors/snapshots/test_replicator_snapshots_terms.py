@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.actors.replicator_stage import TERM, shape
-from tests.actors.snapshot_stage import LAST, SnapshotStage, chunk
+from tests.actors.replication.replicator_stage import TERM, shape
+from tests.actors.snapshots.snapshot_stage import LAST, SnapshotStage, chunk
 
 
 @pytest.fixture

@@ -10,9 +10,9 @@ import pytest
 from actors.snapshots.transfer import RESENT_AT_ONCE_MAX
 from messages.consensus import AnswerOverdue, HeartbeatDue
 from messages.wire import InstallSnapshot
-from tests.actors.replicator_stage import SETTINGS, shape
+from tests.actors.replication.replicator_stage import SETTINGS, shape
 from tests.actors.samples import PEER
-from tests.actors.snapshot_stage import LAST, SnapshotStage, chunk
+from tests.actors.snapshots.snapshot_stage import LAST, SnapshotStage, chunk
 
 
 @pytest.fixture

@@ -5,7 +5,7 @@ import pytest
 from messages.consensus import HeartbeatDue
 from messages.ids import Term
 from messages.replicator import ScheduleHeartbeat
-from tests.actors.replicator_stage import TERM, Stage, shape
+from tests.actors.replication.replicator_stage import TERM, Stage, shape
 from tests.actors.samples import PEER, at
 
 

@@ -7,9 +7,9 @@ import pytest
 from messages.codec import records_checksum
 from messages.log_store import ReadChunk
 from messages.wire import InstallSnapshot
-from tests.actors.replicator_stage import SETTINGS, TERM, shape
+from tests.actors.replication.replicator_stage import SETTINGS, TERM, shape
 from tests.actors.samples import ME, PEER
-from tests.actors.snapshot_stage import LAST, RECORDS, SnapshotStage, chunk
+from tests.actors.snapshots.snapshot_stage import LAST, RECORDS, SnapshotStage, chunk
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ from messages.consensus import AnswerOverdue
 from messages.ids import LogIndex, Term
 from messages.replicator import Replicate
 from messages.wire import AppendEntries
-from tests.actors.replicator_stage import SETTINGS, TERM, Stage, shape
+from tests.actors.replication.replicator_stage import SETTINGS, TERM, Stage, shape
 from tests.actors.samples import PEER, at, puts
 
 

@@ -8,7 +8,7 @@ from messages.consensus import AnswerOverdue
 from messages.ids import Term
 from messages.log_store import ReadEntries
 from messages.timer import Rang
-from tests.actors.replicator_stage import TERM, Stage, shape
+from tests.actors.replication.replicator_stage import TERM, Stage, shape
 from tests.actors.samples import PEER, at
 
 

@@ -8,9 +8,9 @@ import pytest
 
 from messages.consensus import AnswerOverdue
 from messages.ids import Term
-from tests.actors.replicator_stage import SETTINGS, TERM, Stage, shape
+from tests.actors.replication.replicator_stage import SETTINGS, TERM, Stage, shape
 from tests.actors.samples import PEER, at
-from tests.actors.snapshot_stage import SnapshotStage
+from tests.actors.snapshots.snapshot_stage import SnapshotStage
 
 PATIENCE_S = 0.04
 

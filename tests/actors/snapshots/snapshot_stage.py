@@ -10,7 +10,7 @@ from messages.log_store import ReadChunk
 from messages.replicator import ChunkRead, ChunkTaken, Lead
 from messages.snapshot import Chunk, Record
 from messages.wire import AppendEntries, InstallSnapshot
-from tests.actors.replicator_stage import SETTINGS, TERM, Stage
+from tests.actors.replication.replicator_stage import SETTINGS, TERM, Stage
 from tests.actors.samples import at, index
 
 RECORDS: Final[tuple[Record, ...]] = tuple((f"v/{number}", str(number)) for number in range(6))

@@ -19,7 +19,7 @@ from messages.ids import NOBODY, ClientId, NodeId, RequestId
 from messages.socket_reader import Datagrams
 from messages.wire import Get, GetOk, Put, PutOk, Redirect
 from tests.actors.probes import AuditProbe
-from tests.actors.runtime_stage import GENEROUS_S
+from tests.actors.runtime.runtime_stage import GENEROUS_S
 
 NAMES: Final = (NodeId("0001"), NodeId("0002"), NodeId("0003"))
 CLIENT: Final = ClientId("0010")

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from actors.storage import MemoryStorage
 from messages.snapshot import Change, Record
-from tests.actors.snapshots_model import PATIENCE, PEERS, SnapshotsModel, UnsortedStorage
+from tests.actors.snapshots.snapshots_model import PATIENCE, PEERS, SnapshotsModel, UnsortedStorage
 from tests.sizes import sized
 
 Step = Callable[[SnapshotsModel], None]

@@ -6,7 +6,7 @@ import pytest
 
 from messages.consensus import AnswerOverdue
 from messages.replicator import LinkReported
-from tests.actors.replicator_stage import SETTINGS, TERM, Stage, shape
+from tests.actors.replication.replicator_stage import SETTINGS, TERM, Stage, shape
 from tests.actors.samples import at, index, put
 
 

@@ -8,7 +8,7 @@ import pytest
 from actors.runtime.clock import now
 from messages.ids import Instant
 from messages.timer import Rang
-from tests.actors.runtime_stage import GENEROUS_S, Stage, next_rang, staged, threads_that_die
+from tests.actors.runtime.runtime_stage import GENEROUS_S, Stage, next_rang, staged, threads_that_die
 
 
 @pytest.fixture

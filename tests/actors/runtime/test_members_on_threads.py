@@ -20,7 +20,7 @@ from messages.members import ReplaceMembers
 from recording import Recorder, RecordingDatagrams, RecordingRuntime, RecordingStorage
 from storage import SqliteStorage
 from tests.actors.probes import AuditProbe
-from tests.actors.runtime_stage import GENEROUS_S, Stage
+from tests.actors.runtime.runtime_stage import GENEROUS_S, Stage
 from tests.recording.stage import RecordSink
 
 ME, JOINER, CLIENT = NodeId("0001"), NodeId("0002"), "0010"

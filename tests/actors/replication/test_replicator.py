@@ -9,7 +9,7 @@ from messages.codec import entry_bytes
 from messages.ids import Term
 from messages.log_store import ReadEntries
 from messages.wire import AppendEntries
-from tests.actors.replicator_stage import SETTINGS, TERM, Stage, shape
+from tests.actors.replication.replicator_stage import SETTINGS, TERM, Stage, shape
 from tests.actors.samples import ME, PEER, at, index, puts
 
 
