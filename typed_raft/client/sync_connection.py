@@ -7,7 +7,7 @@ import socket
 import threading
 import time
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import cache
 from typing import Any, Final
@@ -29,6 +29,14 @@ from typed_raft.proxy.resolver import RESOLVER
 async def sleep(seconds: float) -> None:
     """Block the thread."""
     time.sleep(seconds)
+
+
+def _encode_numbers(words: Iterable[object]) -> list[object]:
+    """Return a command's words with the numbers as text.
+
+    Older versions of redis-py leave that to hiredis, which crashes the process if Ctrl-C interrupts the conversion.
+    """
+    return [repr(word).encode() if type(word) is int or isinstance(word, float) else word for word in words]
 
 
 class _Resolving(redis.Connection):
@@ -96,6 +104,12 @@ class _Connection(redis.Connection):
         if stream is None:
             raise NoNodeError("UNAVAILABLE the connection was closed")
         return stream
+
+    def send_command(self, *words: Any, **options: Any) -> None:
+        super().send_command(*_encode_numbers(words), **options)
+
+    def pack_commands(self, commands: Any) -> Any:
+        return super().pack_commands([_encode_numbers(words) for words in commands])
 
     def send_packed_command(self, command: Any, check_health: bool = True) -> None:
         stream = self._stream()

@@ -36,6 +36,18 @@ def test_the_reply_to_an_interrupted_request_does_not_reach_the_next_request(sta
     stage(store.aclose() if stage.module is typed_raft.asyncio else store.close())
 
 
+@pytest.mark.parametrize("sender", ["pool", "pipeline"])
+def test_an_interrupt_during_the_conversion_of_a_number_is_raised_and_does_not_crash_the_process(stage, sender):
+    class Number(float):
+        __repr__ = interrupt
+
+    store = stage.connect({})
+    sending = store.pipeline(transaction=False) if sender == "pipeline" else store
+    with pytest.raises(InterruptError):
+        stage(sending.set("n", Number()).execute() if sender == "pipeline" else sending.set("n", Number()))
+    stage(store.aclose() if stage.module is typed_raft.asyncio else store.close())
+
+
 def test_python_client_keeps_its_connection_open_after_replies_and_error_replies(stage):
     store = stage.connect({"INCRBY": b"-ERR no integer\r\n"})
     for _ in range(2):
