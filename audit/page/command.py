@@ -16,12 +16,12 @@ from audit.reading.records import Located
 from audit.reading.selection import add_directory, directory_of, read_and_warn
 from audit.reading.times import times_of
 from audit.reading.trails import Trails
-from audit.story import Story
 from audit.summary.collector import summary_of
 from audit.summary.network import summarize_network
 from audit.summary.text import text_of
 from audit.timeline.command import check_span
 from audit.timeline.text import Painter
+from trail.network.story import Story
 from util.text_files import STANDARD_STREAM
 
 SUMMARY_WIDTH: Final = 58

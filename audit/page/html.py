@@ -14,7 +14,7 @@ import msgspec
 from audit.page.network import NetworkInfo
 from audit.page.picture import picture
 from audit.reading.records import Located, Opened
-from audit.story import Story
+from trail.network.story import Story
 from util.text_files import STANDARD_STREAM
 
 ASSETS: Final = Path(__file__).parent / "assets"

@@ -11,7 +11,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from audit.story import Story
 from simulator.cli.job import TRAIL_VARIABLE, Job, NullDisplay, trail_directory
 from simulator.explain.conclusion import append_verdict
 from simulator.explain.formatting import explanation
@@ -29,6 +28,7 @@ from simulator.recording.network_trail import NetworkTrail
 from simulator.report import trails
 from simulator.report.verdict import Check
 from simulator.scenarios.loading import ConfigError
+from trail.network.story import Story
 
 _PAGE: Final = "page.html"
 

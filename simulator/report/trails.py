@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from audit.story import Story
 from simulator.report.verdict import Check
 from simulator.scenarios.loading import ConfigError
+from trail.network.story import Story
 
 CHECK_NAME = "trails verify"
 

@@ -1,4 +1,4 @@
-"""The report of a failure, for the page of its run. This module imports nothing else of the audit."""
+"""The report of a failure, which the simulator passes to the page of its run."""
 
 from __future__ import annotations
 
