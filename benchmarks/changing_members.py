@@ -29,7 +29,7 @@ from benchmarks.support.growing_cluster import GrowingCluster
 from benchmarks.support.isolation import RandomIsolation
 from benchmarks.support.namespaces import Machines, machines, run_in_namespaces
 from benchmarks.support.nodes import Node, until
-from server.net.address import Address
+from server.net.address import HostPort
 from typed_raft.admin.membership import request_change
 from typed_raft.admin.node_client import Access
 
@@ -141,7 +141,7 @@ class _Scenario:
     def _remove(self, node: Node) -> None:
         first = self._nodes.all[0]
         next(clients.gaps for each, clients in self._groups if each is node).suspend([node])
-        refusal = request_change("remove", self._nodes.name(node, first), Address.parse(first.name), self._access)
+        refusal = request_change("remove", self._nodes.name(node, first), HostPort.parse(first.name), self._access)
         if refusal is not None or node.wait() != 0:
             raise RuntimeError(refusal or f"The removed node exited with an error: {node.output}")
 
@@ -168,7 +168,7 @@ class _Scenario:
             for turn in range(self._turns):
                 known = others[turn % len(others)]
                 guest = self._nodes.joined(by=known)
-                refusal = request_change("remove", self._named(guest, known), Address.parse(known.name), self._access)
+                refusal = request_change("remove", self._named(guest, known), HostPort.parse(known.name), self._access)
                 if refusal is not None or guest.wait() != 0:
                     raise RuntimeError(refusal or f"The removed node exited with an error: {guest.output}")
         print(f"{self._turns} members joined and left during {cutting.count} isolations.")

@@ -20,7 +20,7 @@ from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 from messages.gateway import Connected, Received, Traffic
 from messages.ids import NodeId
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.clients import ClientLimits
 from server.peers.identity import Identity
 from server.peers.transport import Network
@@ -69,7 +69,7 @@ class Node:
     """A node's network layer with the stub gateway, polled in the same way as by the core thread."""
 
     def __init__(self, listener: socket.socket, clients_max: int) -> None:
-        me, address = NodeId("0001"), Address(host="127.0.0.1", port=listener.getsockname()[1])
+        me, address = NodeId("0001"), HostPort(host="127.0.0.1", port=listener.getsockname()[1])
         self.gateway: Final = Gateway()
         self._network: Final = Network(
             identity=Identity(cluster="benchmark", node=me, members={me: address}, disks={me: "disk"}),

@@ -22,7 +22,7 @@ from typing import Final, NamedTuple
 from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports
 from benchmarks.support.prometheus import Prometheus, is_installed
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from storage.connection import connect_read_only, state_of
 from typed_raft.admin.node_client import Access, NodeClient
@@ -73,7 +73,7 @@ class Load:
         while not self._is_over.wait(PAUSE_S):
             with (
                 contextlib.suppress(ClusterError),
-                contextlib.closing(NodeClient(Address.parse(node.name), Access())) as asking,
+                contextlib.closing(NodeClient(HostPort.parse(node.name), Access())) as asking,
             ):
                 while not self._is_over.wait(PAUSE_S):
                     number += 1

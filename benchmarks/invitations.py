@@ -33,7 +33,7 @@ from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.namespaces import BRIDGE, NAMES, PORT, address_of, machines, run_in_namespaces
 from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT, Endpoint, Node, until
 from benchmarks.support.packet_capture import PacketCapture
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.tls import CREDENTIALS_DIR
 from server.security.credentials import Credentials
 from typed_raft.admin.membership import request_change
@@ -231,7 +231,7 @@ class _Scenario:
         one, _, three = self._nodes
         shutil.copytree(three.directory / CREDENTIALS_DIR, self._directory / "stolen")
         access = Access(password=self._access["password"], authority=Path(self._access["ssl_ca_certs"]))
-        refusal = request_change("remove", "0003", Address.parse(one.name), access)
+        refusal = request_change("remove", "0003", HostPort.parse(one.name), access)
         if refusal is not None or three.wait(EXIT_TIMEOUT_S) != 0:
             raise RuntimeError(refusal or f"The removed node exited with an error: {three.output}")
         three.run()
@@ -250,7 +250,7 @@ class _Scenario:
             (stolen / name).unlink()
         forged = Credentials(stolen, timedelta(days=1))
         forged.ensure_key()
-        forged.renew(Address(host=address_of(2), port=PORT + 1))
+        forged.renew(HostPort(host=address_of(2), port=PORT + 1))
         options = ("--join", self._nodes[0].name, "--tls", str(stolen), "--password-file", str(stolen / "password"))
         self._expect_rejection(options, "presented a key that belongs to no member")
 

@@ -27,7 +27,7 @@ from benchmarks.support.checked_clients import outcome_of
 from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.growing_cluster import GrowingCluster
 from benchmarks.support.nodes import Node
-from server.net.address import Address
+from server.net.address import HostPort
 from typed_raft.admin.membership import members_of, request_change
 from typed_raft.admin.node_client import Access
 
@@ -78,7 +78,7 @@ class Transfers:
         self.refusals: Final[list[str]] = []
 
     def _leader(self) -> Node:
-        found = members_of(Address.parse(self._nodes.all[0].name), Access())
+        found = members_of(HostPort.parse(self._nodes.all[0].name), Access())
         address = next(each["address"] for each in found["members"] if each["node"] == found["leader"])
         return next(node for node in self._nodes.all if node.name == address)
 
@@ -92,7 +92,7 @@ class Transfers:
 
         def to_the_next(leader: Node) -> None:
             following = self._nodes.all[(self._nodes.all.index(leader) + 1) % len(self._nodes.all)]
-            refusal = request_change("transfer", names[following], Address.parse(leader.name), Access())
+            refusal = request_change("transfer", names[following], HostPort.parse(leader.name), Access())
             if refusal is not None:
                 raise RuntimeError(refusal)
 

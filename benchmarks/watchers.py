@@ -22,7 +22,7 @@ import redis
 
 from benchmarks.support.command_line import benchmark_parser
 from benchmarks.support.nodes import Nodes
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.node_client import Access
 from typed_raft.admin.watcher import Change, Watcher
@@ -71,7 +71,7 @@ class Writer(threading.Thread):
 class WatcherThread(threading.Thread):
     """Thread that records the change feed until the key `LAST` appears."""
 
-    def __init__(self, address: Address, since: int) -> None:
+    def __init__(self, address: HostPort, since: int) -> None:
         super().__init__(daemon=True)
         self._watcher: Final = Watcher(address, Access(), since=since)
         self.seen: Final[list[tuple[int, str | None]]] = []
@@ -129,7 +129,7 @@ def main() -> int:
         parser.error(f"--pause-ms must be between 0 and {PAUSE_MS_MAX}")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes:
-        endpoints = [Address.parse(node.endpoint.advertised) for node in nodes.all]
+        endpoints = [HostPort.parse(node.endpoint.advertised) for node in nodes.all]
         since = Watcher(endpoints[0], Access()).since
         viewers = [WatcherThread(endpoints[number % len(endpoints)], since) for number in range(options.watchers)]
         writers = [Writer(f"w{number}", nodes, options.pause_ms / 1000) for number in range(options.writers)]

@@ -10,7 +10,7 @@ from kvstore.wiring import ServingActors
 from messages.topology import NodeAddress
 from server.failover import FailoverPolicy
 from server.failover_master import Observation
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.hello import DISCOVERY
 from server.peers.transport import Network
 
@@ -30,7 +30,7 @@ class FailoverService:
     """
 
     def __init__(
-        self, address: Address, network: Network, serving: ServingActors, missing: Callable[[], str], wait_scale: float
+        self, address: HostPort, network: Network, serving: ServingActors, missing: Callable[[], str], wait_scale: float
     ) -> None:
         self._address: Final = address
         self._network: Final = network

@@ -17,7 +17,7 @@ from server.monitoring.auth import BasicAuth
 from server.monitoring.http_server import MetricsServer
 from server.monitoring.monitor import Monitor
 from server.monitoring.routes import MonitorRoutes
-from server.net.address import Address
+from server.net.address import HostPort
 from server.peers.transport import Network
 from server.security.provider import CredentialProvider
 
@@ -54,10 +54,10 @@ class MetricsEndpoint:
         if self._protection.tls is not None:
             self._server.use_tls(self._protection.tls.accepting)
 
-    def url(self, advertised: Address) -> str:
+    def url(self, advertised: HostPort) -> str:
         """Return the console's URL. An endpoint that listens on all interfaces gets the node's advertised host."""
         host, port, *_ = self._bound
-        address = Address(host=advertised.host if ipaddress.ip_address(host).is_unspecified else host, port=port)
+        address = HostPort(host=advertised.host if ipaddress.ip_address(host).is_unspecified else host, port=port)
         return f"{'http' if self._protection.tls is None else 'https'}://{address}/"
 
     def attach(self, monitor: Monitor, network: Network, users: Users) -> None:

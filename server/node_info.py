@@ -25,7 +25,7 @@ from messages.versions import NEWEST
 from server.admin import MembershipAdmin
 from server.monitoring.monitor import Monitor
 from server.monitoring.report import RAFT
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.peers.identity import Identity
 from server.peers.transport import Network
@@ -56,7 +56,7 @@ class NodeInfo:
     gateway: DetachableActor | None = None
     """The gateway actor. It and the attributes above are assigned at start-up, once those components exist."""
 
-    def __init__(self, identity: Identity, address: Address, memory_max: int | None, settings: Settings) -> None:
+    def __init__(self, identity: Identity, address: HostPort, memory_max: int | None, settings: Settings) -> None:
         self.identity = identity
         """The node's identity and member addresses; replaced when the membership or an address changes."""
         self._address: Final = address
@@ -149,7 +149,7 @@ class NodeInfo:
         """Return the IDs of the clusters from which this one descends, oldest first."""
         return self.serving.store.records.keyspace.settings.get(ANCESTORS, "").split()
 
-    def _of(self, node: NodeId) -> Address:
+    def _of(self, node: NodeId) -> HostPort:
         return self.identity.members[node]
 
     def config(self) -> Mapping[str, str]:

@@ -47,7 +47,7 @@ from server.monitoring.health_service import HealthService
 from server.monitoring.metrics import MetricSources
 from server.monitoring.monitor import Monitor, MonitoredRuntime
 from server.monitoring.probes import CommitProbe, RequestProbe, TimedStorage
-from server.net.address import Address as Place
+from server.net.address import HostPort
 from server.net.hello import ELECTION_TIMEOUT_MS, HEARTBEAT_MS, HelloReply, JoinRequest
 from server.node_info import NodeInfo
 from server.peers.identity import Identity
@@ -131,7 +131,7 @@ class NodeOptions:
     """Options of a node that already belongs to a cluster, derived from the command line."""
 
     directory: Path
-    address: Place
+    address: HostPort
     trail: Level
     """Audit trail level: `events` omits per-request events; `full` records everything."""
     password: bytes | None
@@ -148,7 +148,7 @@ class NodeOptions:
     """Factory of the invitation service; the default refuses all invitations."""
 
 
-class NodeProcess:
+class NodeServer:
     """A running node. It exits on SIGTERM or SIGINT, and on any unexpected error, after logging it (fail-stop)."""
 
     def __init__(self, identity: Identity, options: NodeOptions, log: Log) -> None:
@@ -216,7 +216,7 @@ class NodeProcess:
         if self._trail is not None and (self._options.trail == "full" or record["event"] not in PER_REQUEST_EVENTS):
             self._trail.write(record)
 
-    def run(self, network: Callable[[LogicalClock, "NodeProcess"], Network]) -> Never:
+    def run(self, network: Callable[[LogicalClock, "NodeServer"], Network]) -> Never:
         """Serve until a stop signal arrives or any thread fails, then exit the process."""
         stop_on_thread_failure(self.fail)
         intake = self._network = network(self._clock, self)

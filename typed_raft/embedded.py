@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, Self, TypeAlias
 
 import msgspec
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import tls_files
 from typed_raft.admin.node_client import Access, NodeClient
@@ -181,7 +181,7 @@ class Node:
             return False
         with (
             suppress(ClusterError),
-            closing(NodeClient(Address.parse(listening.address), _access(listening))) as client,
+            closing(NodeClient(HostPort.parse(listening.address), _access(listening))) as client,
         ):
             facts = dict(line.split(":", 1) for line in str(client.ask("INFO", "raft")).splitlines() if ":" in line)
             return "node" in facts and facts.get("leader") == facts["node"]

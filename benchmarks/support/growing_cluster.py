@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from benchmarks.support.nodes import Endpoint, Node, NodeGroup, free_ports, until
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.membership import members_of
 from typed_raft.admin.node_client import Access
@@ -43,7 +43,7 @@ class GrowingCluster(NodeGroup):
     def members(self, asked: Node) -> list[dict[str, Any]]:
         """Return the member list as `typed-raft members` reports it, or an empty list if the node cannot be queried."""
         try:
-            found: list[dict[str, Any]] = members_of(Address.parse(asked.endpoint.advertised), self._access)["members"]
+            found: list[dict[str, Any]] = members_of(HostPort.parse(asked.endpoint.advertised), self._access)["members"]
         except ClusterError:
             return []
         return found

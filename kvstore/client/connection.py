@@ -16,7 +16,7 @@ from kvstore.client.attachment import RETRY_PAUSE_S, Attachment, GiveUpError
 from kvstore.client.commands import ATTACH, BLOCKING_READS, NOT_QUEUED, Kind, kind_of, local_error, timeout_of
 from kvstore.client.frames import split_array, text_of
 from kvstore.client.link import Link, NodeLostError, Steps, Transport, check_outage
-from kvstore.client.nodes import Address, NodeList
+from kvstore.client.nodes import NodeAddress, NodeList
 from kvstore.client.turns import Turns, Wake
 from kvstore.client.witnesses import Ask
 from kvstore.resp import errors, notices
@@ -56,7 +56,7 @@ _RESOLVED: Final = b"+RESOLVED "
 
 
 @dataclass(slots=True, eq=False)
-class Session:
+class ClientSession:
     """The client's record of a session. One connection uses it at a time."""
 
     id: str
@@ -110,7 +110,7 @@ class ResumableConnection:
         *,
         timeout_s: float,
         reply_timeout_s: float = REPLY_TIMEOUT_S,
-        spare_sessions: list[Session] | None = None,
+        spare_sessions: list[ClientSession] | None = None,
         ask: Ask | None = None,
     ) -> None:
         self._transport: Final = transport
@@ -123,7 +123,7 @@ class ResumableConnection:
         self.requests: Final[deque[Request]] = deque()
         """The requests without a reply, in order."""
         self.submitted = 0
-        self._session: Session | None = None
+        self._session: ClientSession | None = None
         self._spare_sessions: Final = spare_sessions
         self._large_reply_min: Final = LARGE_REPLY_MIN if spare_sessions is None else POOL_LARGE_REPLY_MIN
         self._limit_s = self._expires_at = math.inf
@@ -159,7 +159,7 @@ class ResumableConnection:
         return min(self._link.fails_at, self._expires_at) if self.requests else self._link.fails_at
 
     @property
-    def address(self) -> Address | None:
+    def address(self) -> NodeAddress | None:
         """The address of the node that the connection has, or is trying."""
         return self._link.address
 
@@ -673,7 +673,7 @@ class ResumableConnection:
         self._link.send((["SESSION", "OPEN"],))
         reply = yield from self._next_reply()
         if reply[:1] == b"$":
-            self._session = Session(text_of(reply), sent_at, self._state.user)
+            self._session = ClientSession(text_of(reply), sent_at, self._state.user)
         elif reply.startswith(_NO_SESSIONS):
             self._nodes.has_no_sessions_until = self._link.now + UPGRADE_CHECK_S
         elif reply.startswith(b"-SESSIONSFULL"):
@@ -722,7 +722,7 @@ class ResumableConnection:
             self._state.record_exec(items)
             self._node.detach()  # this connection has restored the transaction, and lacks its effects
 
-    def _note_stored(self, session: Session, reply: bytes) -> None:
+    def _note_stored(self, session: ClientSession, reply: bytes) -> None:
         """Schedule the release of a delivered reply. A leader of 0.3.0 may have kept the one before instead."""
         delay_s = 0.0 if len(reply) >= self._large_reply_min else RELEASE_AFTER_S
         if len(reply) > SMALL_REPLY_MAX or session.release_at < math.inf:
@@ -775,7 +775,7 @@ class ResumableConnection:
         self._complete(b"+OK\r\n")
 
 
-def _take_spare(sessions: list[Session], user: str) -> Session | None:
+def _take_spare(sessions: list[ClientSession], user: str) -> ClientSession | None:
     """Remove and return a session of this user. With another user's, a lost reply would have an unknown outcome."""
     for session in sessions[::-1]:
         if session.user == user:

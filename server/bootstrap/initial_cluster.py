@@ -26,7 +26,7 @@ from messages.versions import NEWEST
 from server.backup.restore import restored_fingerprint, restored_version
 from server.bootstrap.join import JoiningNode, JoinMethod
 from server.bootstrap.responder import BootstrapResponder
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.bind import check_advertised
 from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, ClusterInfo, HelloReply, LinkRequest, MemberInfo, protocol_mismatch
@@ -49,8 +49,8 @@ If an existing cluster has lost the node at this address, its members dial it at
 def bootstrap_node(
     directory: Path,
     *,
-    address: Address,
-    cluster: tuple[Address, ...],
+    address: HostPort,
+    cluster: tuple[HostPort, ...],
     listener: socket.socket,
     tls: Tls | None = None,
     joining: JoinMethod | None = None,
@@ -114,8 +114,8 @@ def _locked(directory: Path) -> Iterator[None]:
 
 def _form_cluster(
     disk: str,
-    address: Address,
-    cluster: tuple[Address, ...],
+    address: HostPort,
+    cluster: tuple[HostPort, ...],
     restored: str,
     listener: socket.socket,
     tls: Tls | None,
@@ -138,7 +138,7 @@ def _form_cluster(
     return identity
 
 
-def _lost_member_error(link: LinkRequest, address: Address) -> str:
+def _lost_member_error(link: LinkRequest, address: HostPort) -> str:
     """Return the error text for a new directory at an address where an existing cluster expects a member.
 
     If the node started, clients of this address would see an empty store, and their writes would not reach the cluster.
@@ -159,7 +159,7 @@ class InitialClusterBootstrap:
         self._tls: Final = tls
         self._log: Final = log
         self._logged: Final[set[str]] = set()
-        self._others: Final = tuple(Address.parse(each) for each in me.cluster if each != me.address)
+        self._others: Final = tuple(HostPort.parse(each) for each in me.cluster if each != me.address)
         self._is_waiting = False
 
     def run(self) -> Identity:
@@ -190,7 +190,7 @@ class InitialClusterBootstrap:
         self._log_once(f"Waiting for {', '.join(each for each in self._me.cluster if each not in disks)}.")
         return None
 
-    def _ask(self, other: Address) -> HelloReply | None:
+    def _ask(self, other: HostPort) -> HelloReply | None:
         """Send the bootstrap request to one node; returns None if it is unreachable or refuses."""
         try:
             stream, reply = dial(other, self._me, self._tls)
@@ -219,7 +219,7 @@ class InitialClusterBootstrap:
             self._logged.add(text)
             self._log(LogMessage(level, "bootstrap.waiting", text))
 
-    def _joined(self, other: Address, founded: ClusterInfo) -> Identity:
+    def _joined(self, other: HostPort, founded: ClusterInfo) -> Identity:
         """Adopt the identity from an already formed cluster; raises ClusterError if this node is not a member."""
         if wrong := protocol_mismatch(founded.protocol, str(other), self._me.address):
             raise ClusterError(f"{wrong}.")

@@ -14,7 +14,7 @@ from typing import Final, Protocol
 from messages.ids import NodeId
 from messages.versions import NEWEST
 from server.bootstrap.responder import NO_CLUSTER_YET, BootstrapResponder
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, ClusterInfo, HelloReply, JoinRequest, RetryLater
 from server.net.tls import Tls
@@ -34,7 +34,7 @@ class JoinByAddress:
     With `votes`, the node becomes a voter once it has caught up. `replaces` is the id of a member that it replaces.
     """
 
-    places: tuple[Address, ...]
+    places: tuple[HostPort, ...]
     votes: bool = True
     replaces: NodeId | None = None
 
@@ -56,7 +56,7 @@ class JoiningNode:
     """The node that wants to join: its disk id, address, listening socket, TLS contexts and operator's log."""
 
     disk: str
-    address: Address
+    address: HostPort
     listener: socket.socket
     tls: Tls | None
     log: Callable[[str], None]
@@ -66,7 +66,7 @@ class JoinMethod(Protocol):
     """A way to join an existing cluster: by the address of a member, or by an invitation."""
 
     @property
-    def places(self) -> tuple[Address, ...]:
+    def places(self) -> tuple[HostPort, ...]:
         """The addresses of the members to contact; they need not be all members."""
 
     def enter(self, joining_node: JoiningNode) -> Identity:
@@ -77,13 +77,13 @@ class _JoinLoop:
     """Sends a join request to each given member in turn, and to the leader first once its address is known."""
 
     def __init__(
-        self, joiner: JoinRequest, places: tuple[Address, ...], tls: Tls | None, log: Callable[[str], None]
+        self, joiner: JoinRequest, places: tuple[HostPort, ...], tls: Tls | None, log: Callable[[str], None]
     ) -> None:
         self._joiner: Final = joiner
         self._places: Final = places
         self._tls: Final = tls
         self._log: Final = log
-        self._leader: Address | None = None
+        self._leader: HostPort | None = None
         self._last_logged = ""
 
     def run(self) -> Identity:
@@ -94,12 +94,12 @@ class _JoinLoop:
                 if isinstance(reply, ClusterInfo):
                     return self._identity(address, reply)
                 if isinstance(reply, RetryLater):
-                    self._leader = Address.parse(reply.leader) if reply.leader else address
+                    self._leader = HostPort.parse(reply.leader) if reply.leader else address
                     self._log_change(f"Waiting for {address}: {reply.reason or 'the leader is not known yet'}.")
                     break
             time.sleep(random.uniform(*RETRY_DELAY_S))
 
-    def _ask(self, address: Address) -> HelloReply | None:
+    def _ask(self, address: HostPort) -> HelloReply | None:
         """Send the join request to one node; returns None on a temporary failure, raises ClusterError if refused."""
         try:
             stream, reply = dial(address, self._joiner, self._tls)
@@ -119,7 +119,7 @@ class _JoinLoop:
         stream.close()
         return reply
 
-    def _identity(self, address: Address, founded: ClusterInfo) -> Identity:
+    def _identity(self, address: HostPort, founded: ClusterInfo) -> Identity:
         identity = identity_of(founded.cluster, self._joiner.disk, founded.members, founded.configuration)
         if identity is None:
             raise ClusterError(f"{address} accepted this node, but its member list does not include it.")

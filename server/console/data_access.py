@@ -22,7 +22,7 @@ from server.console.slow_commands import slow_commands
 from server.console.store_client import ConsoleError, StoreClient
 from server.console.streams import streams_page
 from server.monitoring.http_server import CHALLENGE, Request, Response, Route, json_response
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.tls import Tls
 from server.peers.identity import Identity
 
@@ -52,7 +52,7 @@ class DataAccess:
         host, port, *_ = listener.getsockname()
         if ipaddress.ip_address(host).is_unspecified:
             host = "::1" if listener.family == socket.AF_INET6 else "127.0.0.1"
-        self._address: Final = Address(host=host, port=port)
+        self._address: Final = HostPort(host=host, port=port)
         self._tls: Final = tls
         self._users: Final = users
         self._identity: Final = identity

@@ -7,7 +7,7 @@ from typing import Any, Final, TypeAlias
 
 import hiredis
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import Tls
 
@@ -39,7 +39,7 @@ _STATUSES: Final = {
 class StoreClient:
     """A blocking connection. All methods raise ConsoleError."""
 
-    def __init__(self, address: Address, tls: Tls | None, timeout_s: float) -> None:
+    def __init__(self, address: HostPort, tls: Tls | None, timeout_s: float) -> None:
         self._reader: Final = hiredis.Reader(encoding="latin-1")
         self._received = 0
         try:

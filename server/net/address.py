@@ -14,7 +14,7 @@ _SEPARATORS: Final = frozenset(" ,/")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class Address:
+class HostPort:
     """The host and port that a node advertises to peers and clients. Names are resolved again for every connection."""
 
     host: str
@@ -24,7 +24,7 @@ class Address:
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
     @classmethod
-    def parse(cls, text: str) -> "Address":
+    def parse(cls, text: str) -> "HostPort":
         """Parse `db1:7001`, `10.0.0.1:7001` or `[::1]:7001`; raises ClusterError."""
         host, colon, port = text.strip().rpartition(":")
         if host.startswith("[") and host.endswith("]"):

@@ -6,7 +6,7 @@ import socket
 from collections.abc import Iterable
 from typing import Final
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import Tls
 
@@ -22,7 +22,7 @@ def is_loopback(host: str) -> bool:
         return host == "localhost" or host.endswith(".localhost")
 
 
-def loopback_warning(address: Address) -> str | None:
+def loopback_warning(address: HostPort) -> str | None:
     """Return advice for the operator if other machines cannot join a node at `address` because it is loopback."""
     if not is_loopback(address.host):
         return None
@@ -32,7 +32,7 @@ def loopback_warning(address: Address) -> str | None:
     )
 
 
-def check_advertised(address: Address, others: Iterable[Address]) -> None:
+def check_advertised(address: HostPort, others: Iterable[HostPort]) -> None:
     """Raise ClusterError if the nodes at `others` could not reach this node at `address`."""
     if address.host in {"0.0.0.0", "::", "0", "*"}:  # noqa: S104 # the wildcard address is rejected, not bound
         raise ClusterError(
@@ -48,13 +48,13 @@ def check_advertised(address: Address, others: Iterable[Address]) -> None:
         )
 
 
-def local_address_towards(host: Address, port: int) -> Address:
+def local_address_towards(host: HostPort, port: int) -> HostPort:
     """Return `port` at the local IP address that the system would use to reach `host`. No packet is sent."""
     try:
         (family, kind, _, _, target), *_ = socket.getaddrinfo(host.host, host.port, type=socket.SOCK_DGRAM)
         with socket.socket(family, kind) as probe:
             probe.connect(target)
-            return Address(host=probe.getsockname()[0], port=port)
+            return HostPort(host=probe.getsockname()[0], port=port)
     except (OSError, UnicodeError) as error:
         reason = error.strerror if isinstance(error, OSError) else None
         raise ClusterError(
@@ -62,7 +62,7 @@ def local_address_towards(host: Address, port: int) -> Address:
         ) from None
 
 
-def check_protected(address: Address, tls: Tls | None) -> None:
+def check_protected(address: HostPort, tls: Tls | None) -> None:
     """Raise ClusterError if `address` is not loopback and has no TLS: traffic and passwords could be intercepted."""
     if tls is None and not is_loopback(address.host):
         raise ClusterError(
@@ -71,7 +71,7 @@ def check_protected(address: Address, tls: Tls | None) -> None:
         )
 
 
-def listen(address: Address, bind_to: Address | None = None, *, option: str = "--address") -> socket.socket:
+def listen(address: HostPort, bind_to: HostPort | None = None, *, option: str = "--address") -> socket.socket:
     """Open the listening socket at `bind_to`, or else for the advertised `address`; raises ClusterError.
 
     Without `bind_to`, an IP address of this machine is bound as it is. A host name, or an address that belongs to a NAT
@@ -94,7 +94,7 @@ def listen(address: Address, bind_to: Address | None = None, *, option: str = "-
         raise ClusterError(f"Cannot listen on {address}: {reason}.") from None
 
 
-def _listen_public(address: Address) -> socket.socket:
+def _listen_public(address: HostPort) -> socket.socket:
     try:
         family = socket.AF_INET6 if ipaddress.ip_address(address.host).version == 6 else socket.AF_INET
         return socket.create_server((address.host, address.port), family=family, backlog=BACKLOG)

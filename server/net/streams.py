@@ -6,7 +6,7 @@ import ssl
 from collections import deque
 from typing import Final
 
-from server.net.address import Address
+from server.net.address import HostPort
 
 WOULD_BLOCK: Final = (BlockingIOError, InterruptedError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 SLICE_BYTES: Final = 256 * 1024
@@ -26,13 +26,13 @@ def remote_address(stream: socket.socket) -> str:
         host, port, *_ = stream.getpeername()
     except OSError:
         return "an unknown address"
-    return str(Address(host=host.removeprefix("::ffff:"), port=port))
+    return str(HostPort(host=host.removeprefix("::ffff:"), port=port))
 
 
 def local_address(stream: socket.socket) -> str:
     """Return the local `host:port` of an open socket."""
     host, port, *_ = stream.getsockname()
-    return str(Address(host=host.removeprefix("::ffff:"), port=port))
+    return str(HostPort(host=host.removeprefix("::ffff:"), port=port))
 
 
 class FrameError(Exception):

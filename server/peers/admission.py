@@ -12,7 +12,7 @@ from typing import Final, Literal, TypeAlias
 
 from messages.ids import NodeId
 from messages.members import outdated, version_of
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import (
     MEMBERS,
@@ -47,7 +47,7 @@ class MembershipVerifier:
     thread.
     """
 
-    def __init__(self, registry: MemberRegistry, query: Callable[[Address], ClusterInfo]) -> None:
+    def __init__(self, registry: MemberRegistry, query: Callable[[HostPort], ClusterInfo]) -> None:
         self._registry: Final = registry
         self._query: Final = query
         self._confirmed: dict[str, NodeId] = {}
@@ -142,7 +142,7 @@ class Admission:
             raise ClusterError(wrong)
         if (removed := self._registry.identity.removed.get(hello.disk)) is not None:
             return Refusal(reason=f"node {removed} was removed; to join again, start with a new data directory")
-        Address.parse(hello.address)  # validate it: an invalid address in the log would stop every member
+        HostPort.parse(hello.address)  # validate it: an invalid address in the log would stop every member
         return self._join(hello)
 
     def _reply_to_link(self, sender: PeerInfo, owner: str | None) -> HelloReply:

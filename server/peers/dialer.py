@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Final, Protocol
 
 from messages.ids import NodeId
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import Hello, HelloReply, Lane, LinkRequest, PeerInfo, Refusal, Welcome, exchange_hello
 from server.net.tls import Tls, describe_tls_error
@@ -31,7 +31,7 @@ IDLE_TIMEOUT_S: Final = 5.0
 """Time in seconds after which a peer that neither reads nor sends is considered gone."""
 
 
-def connect_to(address: Address) -> socket.socket:
+def connect_to(address: HostPort) -> socket.socket:
     """Resolve `address` and open a TCP connection to it; raises OSError."""
     stream = socket.create_connection((address.host, address.port), timeout=CONNECT_TIMEOUT_S)
     try:
@@ -73,7 +73,7 @@ class TlsClient(Protocol):
         """Wrap a connected socket in TLS; raises OSError, or ClusterError if the server is not the expected one."""
 
 
-def dial(address: Address, hello: Hello, tls: TlsClient | None) -> tuple[socket.socket, HelloReply]:
+def dial(address: HostPort, hello: Hello, tls: TlsClient | None) -> tuple[socket.socket, HelloReply]:
     """Connect to `address`, send `hello`, and return the socket and the reply.
 
     Raises RefusedError for a refusal, and ClusterError for any other failure.
@@ -104,11 +104,11 @@ def _reason(error: Exception) -> str:
     return error.strerror.lower() if isinstance(error, OSError) and error.strerror else str(error)
 
 
-def _parse_addresses(others: Mapping[NodeId, str]) -> Iterator[tuple[NodeId, Address]]:
+def _parse_addresses(others: Mapping[NodeId, str]) -> Iterator[tuple[NodeId, HostPort]]:
     """Parse the addresses that a peer has reported, skipping invalid ones."""
     for node, address in others.items():
         with contextlib.suppress(ClusterError):
-            yield node, Address.parse(address)
+            yield node, HostPort.parse(address)
 
 
 class Dialer:
@@ -122,7 +122,7 @@ class Dialer:
         self,
         registry: MemberRegistry,
         admission: Admission,
-        cluster: Iterable[Address],
+        cluster: Iterable[HostPort],
         tls: Tls | None,
         removed: Callable[[], None] = lambda: None,
     ) -> None:
@@ -131,14 +131,14 @@ class Dialer:
         self._removed: Final = removed
         self._admission: Final = admission
         self._fallbacks: Final = tuple(each for each in cluster if str(each) != admission.me.address)
-        self._known: Final[dict[NodeId, Address]] = {}
+        self._known: Final[dict[NodeId, HostPort]] = {}
         """The address of each peer, as learned from the peer itself."""
-        self._reported: Final[dict[NodeId, Address]] = {}
+        self._reported: Final[dict[NodeId, HostPort]] = {}
         """The address of each peer, as reported by third nodes that are connected to it."""
         self._peer_infos: Final[dict[str, PeerInfo]] = {}
         """Each peer's description of itself from the latest handshake, by node id."""
 
-    def learn(self, node: NodeId, address: Address) -> None:
+    def learn(self, node: NodeId, address: HostPort) -> None:
         """Record an address that `node` itself has advertised or replied from."""
         self._known[node] = address
 
@@ -173,7 +173,7 @@ class Dialer:
             failed = failed or ClusterError(f"{address}: {objection}")
         raise failed or ClusterError("its address is unknown")
 
-    def _candidates(self, node: NodeId) -> tuple[Address, ...]:
+    def _candidates(self, node: NodeId) -> tuple[HostPort, ...]:
         """Return the addresses at which to look for `node`, the most likely first."""
         known = (each.get(node) for each in (self._known, self._registry.identity.members, self._reported))
         return tuple(dict.fromkeys((*filter(None, known), *self._fallbacks)))
@@ -182,7 +182,7 @@ class Dialer:
         """Return the disk id derived from the peer's certificate, if nodes are identified by their keys."""
         return None if self._tls is None else self._tls.owner(stream)
 
-    def _objection(self, node: NodeId, address: Address, reply: HelloReply, owner: str | None) -> str | None:
+    def _objection(self, node: NodeId, address: HostPort, reply: HelloReply, owner: str | None) -> str | None:
         """Return an error text unless `reply` is a valid welcome from `node`. Any member's address is recorded."""
         if not isinstance(reply, Welcome):
             return "unexpected handshake reply"

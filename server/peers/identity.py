@@ -24,7 +24,7 @@ import msgspec
 
 from messages.ids import NodeId
 from messages.members import Configuration, Member, at_version
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import MemberInfo
 from storage.atomic_file import write_atomically
@@ -49,7 +49,7 @@ class Identity:
 
     cluster: str
     node: NodeId
-    members: Mapping[NodeId, Address]
+    members: Mapping[NodeId, HostPort]
     disks: Mapping[NodeId, str]
     configuration: Configuration | None = None
     removed: Mapping[str, NodeId] = field(default_factory=dict)
@@ -84,7 +84,7 @@ class Identity:
         addresses = {
             each.node: self.members[each.node]
             if each.node in self.members and before.get(each.node) == each.address
-            else Address.parse(each.address)
+            else HostPort.parse(each.address)
             for each in configuration.members
         }
         disks = {each.node: each.disk for each in configuration.members}
@@ -197,7 +197,7 @@ def identity_of(
     return Identity(
         cluster=cluster,
         node=me,
-        members={each.node: Address.parse(each.address) for each in known},
+        members={each.node: HostPort.parse(each.address) for each in known},
         disks={each.node: each.disk for each in known},
         configuration=configuration,
     )

@@ -9,7 +9,7 @@ from typing import Final, Protocol, TypeAlias
 from structlog.typing import FilteringBoundLogger
 
 from messages.ids import Instant, NodeId
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import (
     RECEIPTS,
@@ -89,7 +89,7 @@ class InboundConnections:
         handler: HelloHandler,
         poller: Poller,
         bytes_max: int,
-        on_linked: Callable[[NodeId, Address], None],
+        on_linked: Callable[[NodeId, HostPort], None],
         audit: FilteringBoundLogger,
         log: Callable[[str], None],
         owner: Callable[[socket.socket], str | None] = lambda _: None,
@@ -215,7 +215,7 @@ class InboundConnections:
             self._drop(connection)  # not a link to this node: the reply is all that the sender needs
 
     def _link(self, connection: InboundConnection, hello: LinkRequest, me: NodeId) -> None:
-        sender, address = hello.sender, Address.parse(hello.sender.address)
+        sender, address = hello.sender, HostPort.parse(hello.sender.address)
         if objection := self._duplicate_process(sender, connection.last_active):
             raise ClusterError(objection)
         if hello.to == me:

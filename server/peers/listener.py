@@ -9,7 +9,7 @@ from structlog.typing import FilteringBoundLogger
 from actors.runtime.clock import now
 from messages.ids import Instant, NodeId
 from server.net.acceptor import Acceptor
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.clients import ClientConnections, ClientLimits
 from server.net.poller import READ, poller
 from server.net.streams import Waker
@@ -36,7 +36,7 @@ class Listener:
         listener: socket.socket,
         *,
         handler: HelloHandler,
-        on_linked: Callable[[NodeId, Address], None],
+        on_linked: Callable[[NodeId, HostPort], None],
         frame_bytes_max: int,
         limits: ClientLimits,
         tls: Tls | None,

@@ -8,7 +8,7 @@ from typing import Final
 
 from messages.ids import NodeId
 from messages.members import Configuration
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.peers.identity import Identity
 
@@ -37,7 +37,7 @@ class MemberRegistry:
         if self._identity != before:
             threading.Thread(target=self._write, name="node.json", daemon=True).start()
 
-    def update_address(self, node: NodeId, address: Address) -> None:
+    def update_address(self, node: NodeId, address: HostPort) -> None:
         """Record the address at which a member was reached, and save it if it has changed."""
         with self._lock:
             members = self._identity.members

@@ -22,7 +22,7 @@ from messages.members import Configuration
 from messages.socket_reader import Datagrams
 from messages.versions import NEWEST
 from messages.wire import AppendEntries, Forward, InstallSnapshot, Outbound
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.clients import ClientLimits
 from server.net.errors import ClusterError
 from server.net.hello import (
@@ -99,12 +99,12 @@ class Network:
         self,
         *,
         identity: Identity,
-        address: Address,
+        address: HostPort,
         listener: socket.socket,
         clock: LogicalClock,
         audit: FilteringBoundLogger,
         log: Callable[[str], None],
-        cluster: Iterable[Address] = (),
+        cluster: Iterable[HostPort] = (),
         save: Callable[[Identity], None] = lambda _: None,
         tls: Tls | None = None,
         framing: Framing = TCP,
@@ -260,7 +260,7 @@ class Network:
     def _all_links(self) -> tuple[OutboundLink, ...]:
         return tuple(link for links in self._links.values() for link in links.values())
 
-    def _query_cluster_info(self, address: Address) -> ClusterInfo:
+    def _query_cluster_info(self, address: HostPort) -> ClusterInfo:
         """Fetch the member list from the member at `address`; raises ClusterError."""
         me = self.admission.me
         stream, reply = dial(address, BootstrapRequest(disk=me.disk, address=me.address, cluster=()), self.tls)
@@ -454,7 +454,7 @@ class Network:
                 yield payload
         self._listener.inbound.payloads.clear()
 
-    def _on_peer_linked(self, node: NodeId, address: Address) -> None:
+    def _on_peer_linked(self, node: NodeId, address: HostPort) -> None:
         """Record the address of a peer that has just connected, and dial it at once, since it is evidently up."""
         self._dialer.learn(node, address)
         self.advertised = {**self.advertised, node: str(address)}
@@ -476,7 +476,7 @@ def _size_if_many_changes(message: Outbound) -> int:
     return 0
 
 
-def _own_peer_info(identity: Identity, address: Address, election_timeout_ms: int, heartbeat_ms: int) -> PeerInfo:
+def _own_peer_info(identity: Identity, address: HostPort, election_timeout_ms: int, heartbeat_ms: int) -> PeerInfo:
     """Build this process's description of itself for handshakes, with a new random process id."""
     return PeerInfo(
         features=(ATTACHMENTS, RELAY_FEATURE, MEMBERS, SUBSCRIBER_COUNTS, DISCOVERY, HEALTH, RECEIPTS),

@@ -18,7 +18,7 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Final, TypeVar
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import CA_CERTIFICATE, CA_KEY, CERTIFICATE, KEY, PASSWORD_FILE
 from server.security.ca import disk_of, fingerprint, is_current, new_authority, new_key, proof_of, sign_certificate
@@ -119,7 +119,7 @@ class Credentials:
             raise ClusterError(f"Cannot delete {self.folder / CA_KEY}: {error.strerror}.") from None
         self.store_password(secrets.token_hex(32).encode())
 
-    def renew(self, address: Address) -> bool:
+    def renew(self, address: HostPort) -> bool:
         """Issue a certificate for the node at `address` if it has none or needs a new one; returns True if it did."""
         hosts = tuple(dict.fromkeys(map(_ascii, (address.host, *self._names, socket.gethostname(), *LOOPBACK_NAMES))))
         authority = self._read(CA_CERTIFICATE)

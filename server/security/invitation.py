@@ -21,7 +21,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from actors.runtime.clock import now
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 
 VALID_S: Final = 3600.0
@@ -39,7 +39,7 @@ class Invitation:
     Both are hexadecimal, as is `secret`.
     """
 
-    address: Address
+    address: HostPort
     authority: str
     host: str
     secret: str
@@ -56,7 +56,7 @@ class Invitation:
             raise ClusterError("Invalid invitation: pass the whole line that `typed-raft invite` has printed.")
         rest = base64.urlsafe_b64decode(found["rest"] + "=")
         return cls(
-            address=Address.parse(found["address"]),
+            address=HostPort.parse(found["address"]),
             authority=found["authority"],
             host=rest[:_HALF_BYTES].hex(),
             secret=rest[_HALF_BYTES:].hex(),

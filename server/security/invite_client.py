@@ -10,7 +10,7 @@ from typing import Final
 from messages.ids import NodeId
 from messages.versions import NEWEST
 from server.bootstrap.join import RETRY_DELAY_S, JoiningNode
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import HelloReply, InviteAccepted, InvitedJoinRequest, RetryLater
 from server.net.tls import wrap_client
@@ -36,7 +36,7 @@ class JoinByInvitation:
     replaces: NodeId | None = None
 
     @property
-    def places(self) -> tuple[Address, ...]:
+    def places(self) -> tuple[HostPort, ...]:
         """The address of the member that issued the invitation, the only one to contact."""
         return (self.invitation.address,)
 
@@ -66,7 +66,7 @@ class JoinByInvitation:
         )
         return identity
 
-    def _try_join(self, address: Address) -> InviteAccepted | str:
+    def _try_join(self, address: HostPort) -> InviteAccepted | str:
         """Send the join request once; returns the acceptance, or a text with the reason to retry."""
         host = _PinnedTls(self.invitation.host)
         try:
@@ -82,7 +82,7 @@ class JoinByInvitation:
         reason = reply.reason if isinstance(reply, RetryLater) else "the leader is not known yet"
         return f"{self.invitation.address}: {reason}"
 
-    def _wrong_node_error(self, address: Address) -> ClusterError:
+    def _wrong_node_error(self, address: HostPort) -> ClusterError:
         """Build the error for the case that the node at the invitation's address did not issue the invitation.
 
         The join request is first resent without the secret, so that the other node logs the refusal too, and can name
@@ -96,7 +96,7 @@ class JoinByInvitation:
             pass
         return ClusterError(f"{self.invitation.address} is not the node that issued this invitation.")
 
-    def _request(self, address: Address, secret: str) -> InvitedJoinRequest:
+    def _request(self, address: HostPort, secret: str) -> InvitedJoinRequest:
         return InvitedJoinRequest(
             host=self.invitation.host,
             secret=secret,

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import (
     ClusterInfo,
@@ -41,7 +41,7 @@ class InviteServer:
     """
 
     def __init__(
-        self, address: Address, credentials: Credentials, tls: Tls, join: JoinHandler, identity: Callable[[], Identity]
+        self, address: HostPort, credentials: Credentials, tls: Tls, join: JoinHandler, identity: Callable[[], Identity]
     ) -> None:
         self._address: Final = address
         self._credentials: Final = credentials
@@ -121,7 +121,7 @@ class InviteServer:
         if not isinstance(reply, RetryLater) or not reply.leader:
             return reply
         try:
-            stream, reply = dial(Address.parse(reply.leader), joiner, self._tls)
+            stream, reply = dial(HostPort.parse(reply.leader), joiner, self._tls)
         except RefusedError as error:
             raise ClusterError(str(error)) from None
         except ClusterError as error:

@@ -5,7 +5,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.tls import PASSWORD_FILE, Tls, tls_from
 from server.security.ca import owner_of
 from server.security.cert_renewal import CHECK_INTERVAL_S, CertificateReloader
@@ -23,7 +23,7 @@ class ManagedProvider:
     With `founds`, this node starts a new cluster and creates its CA. A given `password` replaces the stored one.
     """
 
-    def __init__(self, credentials: Credentials, address: Address, password: bytes | None, *, founds: bool) -> None:
+    def __init__(self, credentials: Credentials, address: HostPort, password: bytes | None, *, founds: bool) -> None:
         self.tls: Tls | None = None
         self.password = password
         self.folder: Path | None = credentials.folder
@@ -61,7 +61,7 @@ class ManagedProvider:
             every_s = min(CHECK_INTERVAL_S, self._credentials.validity.total_seconds() / CHECKS_PER_VALIDITY)
             CertificateReloader(self._credentials.folder, self.tls, log, renew).start(every_s)
 
-    def invite_service_factory(self, address: Address) -> InviteServiceFactory:
+    def invite_service_factory(self, address: HostPort) -> InviteServiceFactory:
         """Return the factory of an `InviteServer`: every member can invite new nodes."""
         assert self.tls is not None
         return partial(InviteServer, address, self._credentials, self.tls)

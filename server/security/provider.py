@@ -4,7 +4,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Protocol
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.bind import check_protected, is_loopback
 from server.net.errors import ClusterError
 from server.net.tls import Tls, tls_from
@@ -35,7 +35,7 @@ class CredentialProvider(Protocol):
     def start_renewal(self, log: Callable[[str], None]) -> None:
         """Start picking up new certificates in the background while the node runs."""
 
-    def invite_service_factory(self, address: Address) -> InviteServiceFactory:
+    def invite_service_factory(self, address: HostPort) -> InviteServiceFactory:
         """Return the factory of the `InviteService` for this node, which invited nodes reach at `address`."""
 
 
@@ -53,7 +53,7 @@ class FileProvider:
         self.tls: Tls | None = None if folder is None else tls_from(folder)
         self.password = None if password_file is None else read_password(password_file)
 
-    def check(self, address: Address) -> None:
+    def check(self, address: HostPort) -> None:
         """Raise ClusterError if other machines can reach `address` and TLS or the password is missing."""
         check_protected(address, self.tls)
         if self.password is None and not is_loopback(address.host):
@@ -73,7 +73,7 @@ class FileProvider:
         if self.folder is not None and self.tls is not None:
             CertificateReloader(self.folder, self.tls, log).start()
 
-    def invite_service_factory(self, address: Address) -> InviteServiceFactory:
+    def invite_service_factory(self, address: HostPort) -> InviteServiceFactory:
         """Return the factory of a `NoInviteService`: without the CA key, this node cannot invite others."""
         del address
         return lambda _join, _identity: NoInviteService()

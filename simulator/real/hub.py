@@ -31,7 +31,7 @@ from simulator.network.actions import (
 from simulator.real.interruption import Interruption
 from simulator.real.pacing import PacedRequests
 from simulator.real.processes import GRACE_S, Output, Process, waited_s
-from simulator.real.sockets import Address, HubSocket
+from simulator.real.sockets import HubSocket, SocketAddress
 from simulator.recording.output_log import OutputLog
 from simulator.run.clock import RunClock
 from simulator.run.run import Run
@@ -98,7 +98,7 @@ class Hub:
         self._sockets: dict[NodeId, HubSocket] = {}
         self._requests: dict[NodeId, PacedRequests] = {}
         """Request pacing for replicas whose replies could overflow the socket buffer; other replicas are not paced."""
-        self._addresses: dict[NodeId, Address] = {}
+        self._addresses: dict[NodeId, SocketAddress] = {}
         self._processes: dict[NodeId, Process] = {}
         self._replaced: list[Process] = []
         """Exited processes that a restart has replaced."""

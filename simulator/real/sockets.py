@@ -13,7 +13,7 @@ from typing import Final, TypeAlias
 
 from simulator.real.receive_queue import waiting_bytes
 
-Address: TypeAlias = tuple[str, int]
+SocketAddress: TypeAlias = tuple[str, int]
 
 _BUFFER_BYTES: Final = 4 * 1024 * 1024
 _KEPT_BYTES_MAX: Final = 4 * _BUFFER_BYTES
@@ -51,9 +51,9 @@ class HubSocket:
     def __init__(self) -> None:
         self.socket: Final = open_socket()
         self._buffer_bytes: Final = self.socket.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF)
-        self._kept: Final[deque[tuple[bytes, Address]]] = deque()
+        self._kept: Final[deque[tuple[bytes, SocketAddress]]] = deque()
         self._kept_bytes = 0
-        self._unsent: Final[deque[tuple[bytes, Address]]] = deque()
+        self._unsent: Final[deque[tuple[bytes, SocketAddress]]] = deque()
         self._unsent_bytes = 0
         self._unread_bytes = 0.0
         """Upper bound on the unread bytes in the replica's receive buffer; last measured at `_measured_at`."""
@@ -95,7 +95,7 @@ class HubSocket:
                 self._kept.append((payload, address))
                 self._kept_bytes += len(payload)
 
-    def take(self) -> tuple[bytes, Address] | None:
+    def take(self) -> tuple[bytes, SocketAddress] | None:
         """Return the next datagram and its source address; None if there is none."""
         if not self._kept:
             try:
@@ -111,7 +111,7 @@ class HubSocket:
         """True if outbound datagrams are queued until the replica has read earlier ones."""
         return bool(self._unsent)
 
-    def send(self, payload: bytes, address: Address) -> None:
+    def send(self, payload: bytes, address: SocketAddress) -> None:
         """Send a datagram once it fits the replica's buffer; drop it if the outbound queue is full."""
         unread_bytes = self._unread_bytes + buffer_cost(payload)
         if unread_bytes <= self._buffer_bytes * _SHARE_TAKEN and not self._unsent:
@@ -128,7 +128,7 @@ class HubSocket:
             self._unsent_bytes -= len(payload)
             self._transmit(payload, address, self._unread_bytes + buffer_cost(payload))
 
-    def _transmit(self, payload: bytes, address: Address, unread_bytes: float) -> None:
+    def _transmit(self, payload: bytes, address: SocketAddress, unread_bytes: float) -> None:
         """Send a datagram, and set the estimate of the replica's unread bytes to `unread_bytes`."""
         self._unread_bytes = unread_bytes
         try:
@@ -137,7 +137,7 @@ class HubSocket:
             if error.errno not in _BUFFER_FULL:
                 raise
 
-    def look_ahead(self, address: Address) -> None:
+    def look_ahead(self, address: SocketAddress) -> None:
         """Measure the replica's unread bytes during idle time, if the estimate is past half its limit."""
         if self._unread_bytes > self._buffer_bytes * _SHARE_TAKEN / 2:
             self._measure_unread(address)
@@ -147,7 +147,7 @@ class HubSocket:
         self._unsent.clear()
         self._unsent_bytes = 0
 
-    def _fits(self, payload: bytes, address: Address) -> bool:
+    def _fits(self, payload: bytes, address: SocketAddress) -> bool:
         """Return True if the datagram fits in the allowed share of the replica's buffer, or that buffer is empty.
 
         The share is small so that replies also arrive a few at a time, since the simulator's buffer may be just as
@@ -158,7 +158,7 @@ class HubSocket:
             self._measure_unread(address)
         return self._unread_bytes <= room
 
-    def _measure_unread(self, address: Address) -> None:
+    def _measure_unread(self, address: SocketAddress) -> None:
         """Update the count of the replica's unread bytes from the OS, or estimate it from the elapsed time."""
         measured_at, self._measured_at = self._measured_at, time.monotonic()
         waiting = waiting_bytes(*address)

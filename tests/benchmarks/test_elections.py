@@ -8,7 +8,7 @@ import pytest
 from benchmarks.support import elections
 from benchmarks.support.elections import STALL_S, ElectionCheck, Stalls, UnexpectedElectionError
 from benchmarks.support.nodes import Endpoint, Nodes, free_ports, until
-from server.net.address import Address
+from server.net.address import HostPort
 from typed_raft.admin.membership import members_of, request_change
 from typed_raft.admin.node_client import Access
 
@@ -61,7 +61,7 @@ def test_benchmark_fails_on_an_unexpected_election_of_real_nodes(tmp_path, monke
     monkeypatch.setattr(elections, "STALL_S", float("inf"))
 
     def transfer(nodes: Nodes) -> bool:
-        address = Address.parse(nodes.leader().name)
+        address = HostPort.parse(nodes.leader().name)
         known = members_of(address, Access())
         other = next(each["node"] for each in known["members"] if each["node"] != known["leader"])
         return request_change("transfer", other, address, Access()) is None

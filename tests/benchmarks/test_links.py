@@ -5,7 +5,7 @@ import socket
 import pytest
 
 from benchmarks.support.links import Links, relayed
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.hello import BootstrapRequest, encode_hello
 from server.net.streams import frame
 from server.peers.dialer import connect_to
@@ -47,7 +47,7 @@ def ends(links):
     begin = encode_hello(BootstrapRequest(disk="d", address=one.advertised, cluster=()))
     with (
         socket.create_server(("127.0.0.1", other.port)) as server,
-        connect_to(Address.parse(other.advertised)) as dials,
+        connect_to(HostPort.parse(other.advertised)) as dials,
     ):
         dials.sendall(begin)
         stream, _ = server.accept()

@@ -25,7 +25,7 @@ from messages.members import version_of
 from messages.versions import SESSIONS, STREAMS
 from server.backup.image import stream_backup
 from server.backup.restore import adopt_restored, restored_version
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.tls import CREDENTIALS_DIR, tls_from
 from server.peers.identity import IdentityFile
 from server.security.ca import owner_of
@@ -235,7 +235,7 @@ def test_credentials_of_an_earlier_release_keep_the_node_identity(archive, tmp_p
     assert identity is not None
     assert known.disk == identity.disks[identity.node]
     assert known.password == b"open sesame"
-    assert known.renew(Address(host="db1", port=7001))
+    assert known.renew(HostPort(host="db1", port=7001))
     tls_from(known.folder, owner_of)
 
 

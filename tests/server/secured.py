@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from messages.ids import NodeId
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.tls import tls_from
 from server.peers.identity import Identity
 from server.security.ca import owner_of
@@ -35,7 +35,7 @@ def credentials(folder: Path, first: Credentials | None = None, lasts: timedelta
         made.create_secrets(b"open sesame")
     else:
         made.store_secrets(first.cluster_secrets)
-    made.renew(Address(host="127.0.0.1", port=7001))
+    made.renew(HostPort(host="127.0.0.1", port=7001))
     return made
 
 

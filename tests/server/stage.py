@@ -10,7 +10,7 @@ from messages.framing import Framing
 from messages.gateway import Traffic
 from messages.ids import NodeId
 from messages.socket_reader import Datagrams
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.clients import ClientLimits, Event
 from server.net.tls import Tls
 from server.peers.identity import Identity
@@ -41,12 +41,12 @@ def listening(host: str = "127.0.0.1", port: int = 0) -> socket.socket:
     return bound
 
 
-def address_of(bound: socket.socket) -> Address:
+def address_of(bound: socket.socket) -> HostPort:
     host, port, *_ = bound.getsockname()
-    return Address(host=host, port=port)
+    return HostPort(host=host, port=port)
 
 
-def identity(node: NodeId, members: Mapping[NodeId, Address], cluster: str = "c1") -> Identity:
+def identity(node: NodeId, members: Mapping[NodeId, HostPort], cluster: str = "c1") -> Identity:
     return Identity(cluster=cluster, node=node, members=members, disks={each: f"disk of {each}" for each in members})
 
 
@@ -57,7 +57,7 @@ class Node:
         self,
         who: Identity,
         bound: socket.socket,
-        cluster: Iterable[Address] = (),
+        cluster: Iterable[HostPort] = (),
         framing: Framing = TCP,
         limits: ClientLimits = ClientLimits(),  # noqa: B008  # it cannot be changed
         tls: Tls | None = None,

@@ -7,14 +7,14 @@ from kvstore.gateway.stale_reads import StaleReads
 from kvstore.gateway.stats import ClientStats
 from kvstore.store.state import AppliedState
 from messages.ids import NodeId
-from server.net.address import Address
+from server.net.address import HostPort
 from server.node_info import NodeInfo
 from server.peers.identity import Identity
 from server.process import SETTINGS
 
 
 def test_info_reports_keys_per_database_and_the_other_nodes(monkeypatch) -> None:
-    me, address, records = NodeId("0001"), Address(host="127.0.0.1", port=7001), AppliedState()
+    me, address, records = NodeId("0001"), HostPort(host="127.0.0.1", port=7001), AppliedState()
     records.keyspace.apply([("k/3.0/a", "s1::"), ("k/3.0/b", "s1:4102444800000:")])
     identity = Identity(cluster="c", node=me, members={me: address}, disks={me: "d"})
     facts = NodeInfo(identity, address, None, SETTINGS)

@@ -10,7 +10,7 @@ from actors.consensus.serving import ToStore
 from actors.settings import Settings
 from messages.ids import Instant, NodeId, Term
 from messages.leadership import Confirm, Confirmed
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import PeerInfo
 from server.peers.relay import REPORT_TIMEOUT_S, RelayRouter
@@ -100,7 +100,7 @@ def test_the_cli_waits_for_a_late_reply_while_the_node_answers_ping(monkeypatch:
                 second.sendall(b"+PONG\r\n")
 
         threading.Thread(target=serve, daemon=True).start()
-        node = node_client.NodeClient(Address(host="127.0.0.1", port=listener.getsockname()[1]), node_client.Access())
+        node = node_client.NodeClient(HostPort(host="127.0.0.1", port=listener.getsockname()[1]), node_client.Access())
         node._stream.settimeout(0.01)
         assert node.ask("GET", "key") == "late"
         node.close()

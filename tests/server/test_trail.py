@@ -10,7 +10,7 @@ import pytest
 
 from audit.__main__ import main
 from kvstore.session.auth import hash_of
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from tests.audit.test_page import block
 from tests.typed_raft.cli.test_demo import free_port
@@ -32,7 +32,7 @@ def asking(address, password=None):
 @contextlib.contextmanager
 def recorded_node(directory, *options):
     """Run a node with a full trail and yield its address; then stop it."""
-    address = Address(host="127.0.0.1", port=free_port())
+    address = HostPort(host="127.0.0.1", port=free_port())
     start = [sys.executable, "-m", "typed_raft", "start", str(directory), "--trail", "full", *options]
     process = subprocess.Popen([*start, "--address", str(address)], stderr=subprocess.DEVNULL)
     try:

@@ -10,7 +10,7 @@ import hiredis
 
 from server.backup.format import BackupReader, Head
 from server.backup.key_count import KeyCounter
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import IS_PROXY, NO_ACCESS, BackupReady, BackupRequest, Refusal, exchange_hello
 from server.net.tls import describe_tls_error
@@ -28,7 +28,7 @@ def describe_backup(head: Head, keys: KeyCounter, size: int) -> str:
     )
 
 
-def _confirm_current(address: Address, access: Access) -> None:
+def _confirm_current(address: HostPort, access: Access) -> None:
     """Complete a read at the node, so that a backup taken afterwards has all acknowledged writes."""
     with closing(NodeClient(address, access)) as client:
         answer = client.ask("TIME")
@@ -38,7 +38,7 @@ def _confirm_current(address: Address, access: Access) -> None:
 
 @contextmanager
 def open_backup(
-    address: Address, access: Access, keep: Callable[[bytes], object] | None = None
+    address: HostPort, access: Access, keep: Callable[[bytes], object] | None = None
 ) -> Iterator[BackupReader]:
     """Start to download a backup that has all acknowledged writes. `keep` receives its bytes."""
     _confirm_current(address, access)
@@ -49,7 +49,7 @@ def open_backup(
 
 @contextmanager
 def request_backup(
-    address: Address, access: Access, *, log: bool = False, timeout_s: float = IDLE_TIMEOUT_S
+    address: HostPort, access: Access, *, log: bool = False, timeout_s: float = IDLE_TIMEOUT_S
 ) -> Iterator[tuple[socket.socket, BackupReady]]:
     """Request a backup or the log, and yield the connection and the node's reply. Raises ClusterError or OSError."""
     password = (access.password or "").encode().decode("latin-1")

@@ -9,7 +9,7 @@ from itertools import cycle
 from typing import Any, Final
 
 from server.admin import PENDING
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.node_client import Access, NodeClient
 
@@ -19,7 +19,7 @@ CHANGE_TIMEOUT_S: Final = 30.0
 RETRY_S: Final = 0.02
 
 
-def raft_command(address: Address, access: Access, *words: str) -> Mapping[str, Any]:
+def raft_command(address: HostPort, access: Access, *words: str) -> Mapping[str, Any]:
     """Send a `RAFT` subcommand to a node, and return its parsed JSON reply. Raises ClusterError."""
     with closing(NodeClient(address, access)) as client:
         reply = client.ask("RAFT", *words)
@@ -31,12 +31,12 @@ def raft_command(address: Address, access: Access, *words: str) -> Mapping[str, 
     return found
 
 
-def members_of(address: Address, access: Access) -> Mapping[str, Any]:
+def members_of(address: HostPort, access: Access) -> Mapping[str, Any]:
     """Return the member list from the leader, or from the given node if no leader is reachable. Raises ClusterError."""
     found = raft_command(address, access, "MEMBERS")
     if found["leader_address"] and found["leader_address"] != str(address):
         try:
-            of_leader = raft_command(Address.parse(found["leader_address"]), access, "MEMBERS")
+            of_leader = raft_command(HostPort.parse(found["leader_address"]), access, "MEMBERS")
         except ClusterError:
             return found
         return {**found, **of_leader}  # a leader of an older release gives no `health`
@@ -44,7 +44,7 @@ def members_of(address: Address, access: Access) -> Mapping[str, Any]:
 
 
 def request_change(
-    verb: str, node: str, address: Address, access: Access, say: Callable[[str], object] = lambda _: None
+    verb: str, node: str, address: HostPort, access: Access, say: Callable[[str], object] = lambda _: None
 ) -> str | None:
     """Poll a membership change until it is decided, following redirects to the leader. `say` receives progress lines.
 
@@ -69,7 +69,7 @@ def request_change(
         if found["ruling"] == "refused":
             return f"Refused: {found['reason']}."
         if found["leader"]:
-            place = Address.parse(found["leader"])
+            place = HostPort.parse(found["leader"])
         elif found["reason"] not in {"", told, PENDING}:
             told = found["reason"]
             say(f"Waiting: {told}.\n")
@@ -78,9 +78,9 @@ def request_change(
     return f"Timed out after {CHANGE_TIMEOUT_S:.0f} s{why}. Check the state with 'typed-raft members'."
 
 
-def _member_addresses(address: Address, access: Access) -> list[Address]:
+def _member_addresses(address: HostPort, access: Access) -> list[HostPort]:
     """Return the addresses of all members, with `address` first; only `address` if the query fails."""
     with suppress(ClusterError):
-        known = [Address.parse(each["address"]) for each in raft_command(address, access, "MEMBERS")["members"]]
+        known = [HostPort.parse(each["address"]) for each in raft_command(address, access, "MEMBERS")["members"]]
         return [address, *(each for each in known if each != address)]
     return [address]

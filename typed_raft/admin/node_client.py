@@ -13,7 +13,7 @@ from kvstore.client.commands import local_error
 from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, identity_in_info
 from kvstore.commands.admin.acl_users import DEFAULT, UNCONFIRMED
 from server.monitoring.report import RAFT
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import describe_tls_error
 from server.net.tls_handshake import ONLY_TLS
@@ -38,7 +38,7 @@ class UnconfirmedError(ClusterError):
     `missing` describes the loss of quorum, if known.
     """
 
-    def __init__(self, address: Address, missing: str) -> None:
+    def __init__(self, address: HostPort, missing: str) -> None:
         super().__init__(f"{address} cannot confirm the current users{': ' if missing else ' yet'}{missing}.")
         self.missing: Final = missing
 
@@ -56,7 +56,7 @@ class NodeClient:
     """An authenticated connection to one node. Raises ClusterError if it cannot be opened, or breaks."""
 
     def __init__(
-        self, address: Address, access: Access, *, is_binary: bool = False, timeout_s: float | None = None
+        self, address: HostPort, access: Access, *, is_binary: bool = False, timeout_s: float | None = None
     ) -> None:
         """Connect and log in. `timeout_s` replaces `TIMEOUT_S`.
 
@@ -183,7 +183,7 @@ def tls_context(authority: Path) -> ssl.SSLContext:
         raise AccessError(f"Cannot read {authority}: {(error.strerror or str(error)).lower()}.") from None
 
 
-def _reason(address: Address, error: OSError) -> str:
+def _reason(address: HostPort, error: OSError) -> str:
     """Explain a failed connection attempt in one sentence."""
     if isinstance(error, ssl.SSLError):
         if error.reason == "WRONG_VERSION_NUMBER":

@@ -13,7 +13,7 @@ import msgspec
 from kvstore.client.identity import ClusterIdentity, KnownCluster
 from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.history import Rates
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.node_client import Access, NodeClient
 
@@ -36,7 +36,7 @@ class Overview:
         return ClusterIdentity(self.health.cluster, self.ancestors)
 
 
-def read_overview(address: Address, access: Access) -> Overview:
+def read_overview(address: HostPort, access: Access) -> Overview:
     """Query one node. Raises ClusterError."""
     with closing(NodeClient(address, access)) as client:
         reply = client.ask("INFO", "raft", "health")
@@ -58,10 +58,10 @@ class Poller:
     cannot be queried.
     """
 
-    def __init__(self, first: Address, read: Callable[[Address], Overview]) -> None:
+    def __init__(self, first: HostPort, read: Callable[[HostPort], Overview]) -> None:
         self._read: Final = read
         self._first = self._current = first
-        self._queries: Final[dict[Address, Future[Overview]]] = {}
+        self._queries: Final[dict[HostPort, Future[Overview]]] = {}
         self.latest = read(first)
         self._first_node = self.latest.health.node
         self._cluster: Final = KnownCluster()
@@ -74,9 +74,9 @@ class Poller:
     def poll(self) -> None:
         """Ask the members in turn until one sees an available cluster, since the current one may be cut off."""
         members = self.latest.health.members
-        addresses = (self._first if each.node == self._first_node else Address.parse(each.address) for each in members)
-        replies: dict[Address, Overview] = {}
-        others: dict[Address, Overview] = {}
+        addresses = (self._first if each.node == self._first_node else HostPort.parse(each.address) for each in members)
+        replies: dict[HostPort, Overview] = {}
+        others: dict[HostPort, Overview] = {}
         for address in dict.fromkeys((self._current, *addresses, self._first)):
             with suppress(ClusterError, TimeoutError):
                 reply = self._ask(address)
@@ -97,7 +97,7 @@ class Poller:
             if each.health.cluster != own
         )
 
-    def _replacement(self, others: dict[Address, Overview]) -> dict[Address, Overview]:
+    def _replacement(self, others: dict[HostPort, Overview]) -> dict[HostPort, Overview]:
         """Return the reply of an available cluster that may replace the present one, if there is one."""
         for address, reply in others.items():
             if reply.health.available and not self._cluster.objection(reply.identity):
@@ -105,7 +105,7 @@ class Poller:
                 return {address: reply}
         return {}
 
-    def _ask(self, address: Address) -> Overview:
+    def _ask(self, address: HostPort) -> Overview:
         """Query a node on another thread. A frozen node is skipped while its previous query is unanswered."""
         if address in self._queries and not self._queries[address].done():
             raise TimeoutError

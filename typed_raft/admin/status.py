@@ -12,7 +12,7 @@ import msgspec
 
 from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.report import State
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.node_client import Access, NodeClient, UnconfirmedError, node_info
 
@@ -55,7 +55,7 @@ class ClusterStatus:
     """The queried node's assessment of the cluster; None if its release gives none."""
 
 
-def status_of(address: Address, access: Access) -> ClusterStatus:
+def status_of(address: HostPort, access: Access) -> ClusterStatus:
     """Get the member list from one node, then query every member. Raises ClusterError if the first cannot be
     queried.
     """
@@ -120,7 +120,7 @@ def _clocks(reply: str) -> Mapping[str, int]:
 
 def _node(cluster: str, node: str, place: str, access: Access) -> NodeStatus:
     try:
-        with closing(NodeClient(Address.parse(place), access)) as client:
+        with closing(NodeClient(HostPort.parse(place), access)) as client:
             facts: Mapping[str, str] = node_info(client)
     except ClusterError as error:
         return NodeStatus(

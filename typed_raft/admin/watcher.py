@@ -9,7 +9,7 @@ from typing import Final
 import hiredis
 
 from kvstore.commands.changes import CLUSTER_DIGITS, CURSOR_BLOCK_MS_MAX, parse_cursor
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.node_client import Access, NodeClient, node_info
 
@@ -74,7 +74,7 @@ class Watcher:
 
     def __init__(
         self,
-        address: Address,
+        address: HostPort,
         access: Access,
         *,
         prefix: str = "",
@@ -105,7 +105,7 @@ class Watcher:
             self._learn_members(facts)
             self._start(client, is_now=since is None and self.cursor is None)
 
-    def _connected(self, address: Address) -> NodeClient:
+    def _connected(self, address: HostPort) -> NodeClient:
         client = NodeClient(address, self._access)
         try:
             if self._db and isinstance(refusal := client.ask("SELECT", str(self._db)), hiredis.ReplyError):
@@ -150,7 +150,7 @@ class Watcher:
         The current node's address and the one that the user gave are always kept.
         """
         if facts:
-            members = (Address.parse(each.split("=", 1)[1]) for each in facts["members"].split(","))
+            members = (HostPort.parse(each.split("=", 1)[1]) for each in facts["members"].split(","))
             wanted = dict.fromkeys((self._places[0], self._address, *members))
             self._places = [*dict.fromkeys((*(place for place in self._places if place in wanted), *wanted))]
 
@@ -160,8 +160,8 @@ class Watcher:
 
     def events(self) -> Iterator[Change | Checkpoint]:
         """Yield the changes, and a checkpoint after each reply that has moved the cursor. Raises NotKeptError."""
-        refused: dict[Address, NotKeptError] = {}
-        failures: dict[Address, int] = {}
+        refused: dict[HostPort, NotKeptError] = {}
+        failures: dict[HostPort, int] = {}
         while True:
             address = self._places[0]
             try:

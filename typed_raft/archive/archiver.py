@@ -10,7 +10,7 @@ from typing import Final, Never
 
 from server.backup.archiver_table import Stored
 from server.backup.format import BackupError
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.node_client import AccessError
 from typed_raft.archive.bases import BaseKeeper, Progress
@@ -82,7 +82,7 @@ class Archiver:
         self._members = self._latest.members if self._latest else ()
         self._complete_ms = next((times[1] for each in catalog.ranges()[::-1] if (times := each.times)), None)
         """The latest time up to which all writes can be restored, or else that of the first fetch."""
-        self._compacted: Final[set[Address]] = set()
+        self._compacted: Final[set[HostPort]] = set()
         """The nodes that no longer have the next entry."""
         self._reading: tuple[int, float] | None = None
         """The last cluster time that was read, and the monotonic time before that reading."""
@@ -157,10 +157,10 @@ class Archiver:
                 return
             time.sleep(RETRY_S)
 
-    def _addresses(self) -> Iterator[Address]:
+    def _addresses(self) -> Iterator[HostPort]:
         """Yield the given addresses, and then those of the members that are known by then."""
         yield from self._options.addresses
-        yield from (each for each in map(Address.parse, self._members) if each not in self._options.addresses)
+        yield from (each for each in map(HostPort.parse, self._members) if each not in self._options.addresses)
 
     def _follow_node(self, source: LogSource) -> bool:
         """Archive from one node. Return True after a stop, and False if the node lacks the next entry."""

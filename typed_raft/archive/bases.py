@@ -11,7 +11,7 @@ import msgspec
 
 from server.backup.format import BackupError, encode_blocks
 from server.backup.key_count import KeyCounter
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.backup import describe_backup, open_backup
 from typed_raft.admin.node_client import NodeClient
@@ -38,7 +38,7 @@ class Progress(NamedTuple):
     The log has no gap since the entry `since`. `read_at_s` is the monotonic time at which `now_ms` was read.
     """
 
-    address: Address
+    address: HostPort
     origin: Origin
     number: int
     since: int

@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from server.net.address import Address
+from server.net.address import HostPort
 from typed_raft.admin.node_client import Access
 from typed_raft.archive.store import FileStore
 
@@ -14,7 +14,7 @@ class ArchiveOptions:
     """The options of `typed-raft archive`. The clocks return seconds."""
 
     store: FileStore
-    addresses: tuple[Address, ...]
+    addresses: tuple[HostPort, ...]
     access: Access
     keep_s: int
     base_every_s: int

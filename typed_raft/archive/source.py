@@ -10,7 +10,7 @@ from messages.entry import Entry
 from server.backup import log_protocol
 from server.backup.archiver_table import LOCATION_BYTES_MAX, Stored
 from server.backup.log_protocol import ArchiveAge, LogEnd, LogRefusal, LogRequest, LogRows, Position
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from storage.rows import entry_from
 from typed_raft.admin.backup import request_backup
@@ -32,7 +32,7 @@ class Fetched(NamedTuple):
     received_ms: int
 
 
-def cluster_time_ms(client: NodeClient, address: Address) -> int:
+def cluster_time_ms(client: NodeClient, address: HostPort) -> int:
     """Read the leader's time. As a linearizable read, it also makes the node wait for all acknowledged writes."""
     reply = client.ask("TIME")
     if not isinstance(reply, list):
@@ -43,7 +43,7 @@ def cluster_time_ms(client: NodeClient, address: Address) -> int:
 class LogSource:
     """A client connection and a log connection to the same node."""
 
-    def __init__(self, address: Address, access: Access) -> None:
+    def __init__(self, address: HostPort, access: Access) -> None:
         self.address: Final = address
         with ExitStack() as stack, self._naming_errors():
             self._client: Final = stack.enter_context(closing(NodeClient(address, access, timeout_s=TIMEOUT_S / 2)))

@@ -8,7 +8,7 @@ from typing import Final
 
 from server.backup.format import BackupError
 from server.log import process_log
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from storage.errors import WrongDirectoryError
 from storage.lock import Lock
@@ -51,7 +51,7 @@ def _parse(arguments: list[str]) -> tuple[argparse.Namespace, ArchiveOptions]:
     parsed, _ = parse_settings(parser, arguments)
     if parsed.address is None or parsed.archive is None:
         parser.error("give a node's HOST:PORT and the archive's DIR")
-    addresses = tuple(dict.fromkeys(Address.parse(each) for each in parsed.address.strip(" ,").split(",")))
+    addresses = tuple(dict.fromkeys(HostPort.parse(each) for each in parsed.address.strip(" ,").split(",")))
     return parsed, ArchiveOptions(
         store=store_at(parsed.archive if is_url(parsed.archive) else Path(parsed.archive).absolute()),
         addresses=addresses,

@@ -9,7 +9,7 @@ from typing import Final
 from server.backup import log_protocol
 from server.backup.archiver_table import KnownArchiver
 from server.backup.log_protocol import ArchiverList, ArchiverRequest, LogRefusal
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.backup import request_backup
 from typed_raft.admin.node_client import Access, NodeClient
@@ -29,7 +29,7 @@ def main(arguments: list[str]) -> int:
     parsed = parse_client_arguments(_parser(), arguments)
 
     def do() -> int:
-        address, access = Address.parse(parsed.address), access_from(parsed)
+        address, access = HostPort.parse(parsed.address), access_from(parsed)
         with closing(NodeClient(address, access)) as client:
             client.ask("PING")  # its errors explain a missing password or TLS option
         found, lines = _ask(address, access, ArchiverRequest()), []
@@ -59,7 +59,7 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _ask(address: Address, access: Access, request: ArchiverRequest) -> ArchiverList:
+def _ask(address: HostPort, access: Access, request: ArchiverRequest) -> ArchiverList:
     try:
         with request_backup(address, access, log=True) as (stream, ready), stream.makefile("rb") as replies:
             if not ready.knows_archivers:

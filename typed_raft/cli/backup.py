@@ -10,7 +10,7 @@ from typing import Final
 
 from server.backup.format import BackupError, Head
 from server.backup.key_count import KeyCounter
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.backup import describe_backup, open_backup
 from typed_raft.admin.node_client import Access
@@ -31,7 +31,7 @@ def main(arguments: list[str]) -> int:
         os.nice(NICENESS)  # a node on this machine has priority
 
     def do() -> int:
-        address, access = Address.parse(parsed.address), access_from(parsed)
+        address, access = HostPort.parse(parsed.address), access_from(parsed)
         report_output(parsed.file, describe_backup(*fetch(address, access, parsed.file)))
         return 0
 
@@ -61,7 +61,7 @@ def report_output(path: Location, summary: str) -> None:
         sys.stdout.write(f"{path}: {summary}\n")
 
 
-def fetch(address: Address, access: Access, path: Location) -> tuple[Head, KeyCounter, int]:
+def fetch(address: HostPort, access: Access, path: Location) -> tuple[Head, KeyCounter, int]:
     """Download a backup to `path`, and return its header, key count and size in bytes.
 
     The data is verified as it arrives, and gets its final name only when complete. Raises ClusterError or BackupError.

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from util.installation import VARIABLE_PREFIX
 from util.text_files import STANDARD_STREAM, read_input, text_of
@@ -248,10 +248,10 @@ def _converted(setting: Setting, text: str, action: argparse.Action) -> object:
     elif setting.name == "objects":
         text = ",".join(_module_or_path(each.strip(), setting.base) for each in text.split(","))
     elif action.metavar == "HOST:PORT":
-        Address.parse(text)
+        HostPort.parse(text)
     elif setting.name in _ADDRESS_LISTS:
         for each in filter(str.strip, text.split(",")):
-            Address.parse(each)
+            HostPort.parse(each)
     elif action.metavar in {"TIME", "MB"}:
         may_be_months = action.metavar == "TIME" and text.endswith("M")  # the option's own parser refuses that
         text = re.sub(r"(?<=[0-9]) (?=[a-zM])", "", text if may_be_months else text.lower())

@@ -2,11 +2,11 @@
 
 from collections.abc import Iterable
 
-from server.net.address import Address
+from server.net.address import HostPort
 from util.program_name import COMMAND
 
 
-def failover_hint(addresses: Iterable[Address], *, is_protected: bool = False) -> str:
+def failover_hint(addresses: Iterable[HostPort], *, is_protected: bool = False) -> str:
     """Return a line with the two ways to use these nodes so that a failover goes unnoticed."""
     nodes = ",".join(map(str, addresses))
     note = " (with a password and TLS: see docs/connecting.md)" if is_protected else ""

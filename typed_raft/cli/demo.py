@@ -16,7 +16,7 @@ from typing import Final, TypeVar
 
 import hiredis
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.membership import members_of, request_change
 from typed_raft.admin.node_client import Access, NodeClient
@@ -43,40 +43,40 @@ T = TypeVar("T")
 class Nodes:
     """The demo's local node processes, each with its own data directory and log file."""
 
-    def __init__(self, directory: Path, addresses: tuple[Address, ...], consoles: tuple[Address, ...] = ()) -> None:
+    def __init__(self, directory: Path, addresses: tuple[HostPort, ...], consoles: tuple[HostPort, ...] = ()) -> None:
         """`consoles` has the address of each node's console, if they are to have one."""
         self.consoles: Final = dict(zip(addresses, consoles, strict=False))
         self.directory: Final = directory
         self.addresses: Final = addresses
-        self._processes: Final[dict[Address, NodeProcess]] = {}
+        self._processes: Final[dict[HostPort, NodeProcess]] = {}
         self._proxy: Final = contextlib.ExitStack()
         self.proxy_port = 0
 
-    def start(self, address: Address, *how: str) -> None:
+    def start(self, address: HostPort, *how: str) -> None:
         """Start or restart a node with the bootstrap options `how`; by default, `--cluster` with all addresses."""
         how = how or ("--cluster", ",".join(map(str, self.addresses)))
         process = self._processes[address] = NodeProcess(self.directory / f"node{self.addresses.index(address) + 1}")
         console = ("--metrics", str(self.consoles[address])) if self.consoles else ()
         process.run(*how, "--address", str(address), *console)
 
-    def start_proxy(self, addresses: list[Address]) -> Address:
+    def start_proxy(self, addresses: list[HostPort]) -> HostPort:
         """Start a proxy for these nodes, and return its address."""
         try:
             proxy = self._proxy.enter_context(LocalProxy(map(str, addresses), ("--timeout", f"{STEP_TIMEOUT_S:.0f}s")))
         except LocalClusterError as error:
             raise ClusterError(str(error)) from None
         self.proxy_port = proxy.port
-        return Address(host=proxy.host, port=proxy.port)
+        return HostPort(host=proxy.host, port=proxy.port)
 
-    def one(self) -> Address:
+    def one(self) -> HostPort:
         """Return the address of the node that has been running longest."""
         return next(address for address, process in self._processes.items() if process.is_running)
 
-    def kill(self, address: Address) -> None:
+    def kill(self, address: HostPort) -> None:
         """Kill a node with SIGKILL, so that it cannot shut down cleanly."""
         self._processes.pop(address).close()
 
-    def exit_code(self, address: Address) -> int | None:
+    def exit_code(self, address: HostPort) -> int | None:
         """Return the exit code of a node that has stopped by itself; None while it runs."""
         return self._processes[address].exit_code
 
@@ -109,7 +109,7 @@ class Nodes:
 class CounterClient(threading.Thread):
     """A client thread that sends `INCR` in a loop on one connection, and stops at the first error."""
 
-    def __init__(self, address: Address, is_over: threading.Event) -> None:
+    def __init__(self, address: HostPort, is_over: threading.Event) -> None:
         super().__init__(daemon=True)
         self._address: Final = address
         self._is_over: Final = is_over
@@ -145,7 +145,7 @@ def main(arguments: list[str]) -> int:
     directory = Path(tempfile.mkdtemp(prefix="typed-raft-demo-"))
     count = GROWN if parsed.grow else NODES
     reservation = ExitStack()
-    addresses = tuple(Address(host=HOST, port=port) for port in reservation.enter_context(reserved_ports(2 * count)))
+    addresses = tuple(HostPort(host=HOST, port=port) for port in reservation.enter_context(reserved_ports(2 * count)))
     nodes = Nodes(directory, addresses[:count], consoles=addresses[count:])
     code = 128 + signal.SIGINT
     try:
@@ -224,7 +224,7 @@ def _growth_demo(nodes: Nodes) -> bool:
     return _conclude(nodes, clients, ends, last)
 
 
-def _start_clients(nodes: Nodes, addresses: list[Address], ends: threading.Event) -> list[CounterClient]:
+def _start_clients(nodes: Nodes, addresses: list[HostPort], ends: threading.Event) -> list[CounterClient]:
     """Start a proxy that uses the first of `addresses`, and the clients behind it."""
     proxy = nodes.start_proxy(addresses)
     clients = [CounterClient(proxy, ends) for _ in range(CLIENTS)]
@@ -242,7 +242,7 @@ def _count_on(nodes: Nodes, clients: list[CounterClient], seconds: float) -> Non
     _check_clients(clients)
 
 
-def _current_leader(nodes: Nodes, asked: Address, earlier: Address) -> Address:
+def _current_leader(nodes: Nodes, asked: HostPort, earlier: HostPort) -> HostPort:
     """Return the current leader, and report it if it is no longer `earlier`, as can happen on an overloaded machine."""
     leader = nodes.until(lambda: _leader(nodes, asked), "a leader")
     if leader != earlier:
@@ -250,7 +250,7 @@ def _current_leader(nodes: Nodes, asked: Address, earlier: Address) -> Address:
     return leader
 
 
-def _catch_up(nodes: Nodes, node: Address, asked: Address) -> None:
+def _catch_up(nodes: Nodes, node: HostPort, asked: HostPort) -> None:
     """Wait until all nodes reply, and then until `node` has reached the highest applied index of that moment."""
     target = nodes.until(lambda: _highest_applied(asked), f"{node} to start")
 
@@ -261,7 +261,7 @@ def _catch_up(nodes: Nodes, node: Address, asked: Address) -> None:
     nodes.until(has_reached, f"{node} to catch up")
 
 
-def _highest_applied(asked: Address) -> int | None:
+def _highest_applied(asked: HostPort) -> int | None:
     """Return the cluster's highest applied index; None unless the cluster is available and every member replies."""
     status = status_of(asked, Access())
     if not status.serves or any(node.trouble for node in status.nodes):
@@ -269,19 +269,19 @@ def _highest_applied(asked: Address) -> int | None:
     return max(node.applied_index for node in status.nodes)
 
 
-def _has_voters(asked: Address, count: int, but: Address | None = None) -> Address | None:
+def _has_voters(asked: HostPort, count: int, but: HostPort | None = None) -> HostPort | None:
     """Return `asked` if the cluster has exactly `count` members, all voters, and `but` is not among them; else None."""
     known = members_of(asked, Access())["members"]
     voting = {each["address"] for each in known if each["standing"] == "voter"}
     return asked if len(voting) == len(known) == count and str(but) not in voting else None
 
 
-def _name(address: Address, asked: Address) -> str | None:
+def _name(address: HostPort, asked: HostPort) -> str | None:
     known = members_of(asked, Access())["members"]
     return next((str(each["node"]) for each in known if each["address"] == str(address)), None)
 
 
-def _remove(address: Address, asked: Address) -> bool | None:
+def _remove(address: HostPort, asked: HostPort) -> bool | None:
     """Request the removal of a member, and return True once it is done. A refusal may be temporary, so it gives
     None.
     """
@@ -289,7 +289,7 @@ def _remove(address: Address, asked: Address) -> bool | None:
     return name is None or request_change("remove", name, asked, Access()) is None or None
 
 
-def _conclude(nodes: Nodes, clients: list[CounterClient], ends: threading.Event, asked: Address) -> bool:
+def _conclude(nodes: Nodes, clients: list[CounterClient], ends: threading.Event, asked: HostPort) -> bool:
     """Stop the clients, and check the counter against their acknowledged increments. A failed read is retried."""
     ends.set()
     nodes.until(lambda: not any(client.is_alive() for client in clients) or None, "the clients to stop")
@@ -338,11 +338,11 @@ def _command() -> str:
     return quoted(beside_python) if beside_python.exists() and not shutil.which(COMMAND) else COMMAND
 
 
-def _leader(nodes: Nodes, asked: Address, but: Address | None = None) -> Address | None:
+def _leader(nodes: Nodes, asked: HostPort, but: HostPort | None = None) -> HostPort | None:
     """Return the leader's address once the cluster is available and the leader is not `but`; else None."""
     with contextlib.suppress(ClusterError):
         status = status_of(asked, Access())
-        leading = [Address.parse(node.address) for node in status.nodes if node.node == status.leader]
+        leading = [HostPort.parse(node.address) for node in status.nodes if node.node == status.leader]
         if status.serves and leading and leading[0] in nodes.addresses and leading[0] != but:
             return leading[0]
     return None

@@ -12,7 +12,7 @@ from kvstore.rdb.writer import REDIS_8_8_VERSION, encode_file
 from messages.versions import NEWEST
 from server.backup.export import Export, open_export
 from server.backup.format import BackupError
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.backup import open_backup
 from typed_raft.archive.locations import S3_HELP, is_archive, is_url, open_backup_file
@@ -70,7 +70,7 @@ def _open_source(parsed: argparse.Namespace, progress: ProgressBar) -> Iterator[
         with open_stored(parsed.address, parsed.until, progress) as (export, moment, _):
             yield export, moment
         return
-    address = Address.parse(parsed.address)
+    address = HostPort.parse(parsed.address)
     with ExitStack() as stack:
         with open_backup(address, access_from(parsed)) as backup:
             if backup.head.version > NEWEST:

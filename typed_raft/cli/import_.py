@@ -14,7 +14,7 @@ from typing import BinaryIO, Final
 
 from kvstore.rdb.primitives import RdbError
 from server.backup.format import BLOCK_BYTES, MAGIC, BackupError
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.archive.locations import S3_HELP, is_archive, is_url, open_input
 from typed_raft.cli.configuration import parse_client_arguments
@@ -68,7 +68,7 @@ def _has_password(argument: str) -> bool:
 
 def _run(parsed: argparse.Namespace, url: str | None) -> int:
     server = None if url is None else _server(parsed, url)
-    address = Address.parse(parsed.address)
+    address = HostPort.parse(parsed.address)
     if _SERVER_ADDRESS.fullmatch(parsed.source) and not os.path.lexists(parsed.source):
         raise InputError(f"There is no file {parsed.source}; for a running server, use redis://{parsed.source}.")
     with closing(Target(address, access_from(parsed))) as target, ExitStack() as files:

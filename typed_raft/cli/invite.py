@@ -4,7 +4,7 @@ import argparse
 import sys
 from typing import Final
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.bind import loopback_warning
 from server.net.errors import ClusterError
 from server.security.invitation import Invitation
@@ -36,7 +36,7 @@ def main(arguments: list[str]) -> int:
     add_access(parser)
     parsed = parse_client_arguments(parser, arguments)
     try:
-        found = raft_command(Address.parse(parsed.address), access_from(parsed), "INVITE")
+        found = raft_command(HostPort.parse(parsed.address), access_from(parsed), "INVITE")
     except ClusterError as error:
         sys.stderr.write(f"{error}\n")
         return 2

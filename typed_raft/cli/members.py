@@ -11,7 +11,7 @@ import msgspec
 from messages.ids import HEXADECIMAL, NOBODY
 from messages.versions import FIRST
 from server.monitoring.cluster_health import ClusterHealth
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.membership import members_of, request_change
 from typed_raft.admin.node_client import Access
@@ -66,7 +66,7 @@ def upgrade(arguments: list[str]) -> int:
     )
     parsed = parse_client_arguments(_parser("upgrade", description), arguments)
     return exit_code_of(
-        lambda: _run_change("upgrade", "", Address.parse(parsed.address), access_from(parsed)), ClusterError
+        lambda: _run_change("upgrade", "", HostPort.parse(parsed.address), access_from(parsed)), ClusterError
     )
 
 
@@ -82,7 +82,7 @@ def _change(verb: str, description: str, arguments: list[str]) -> int:
     parser.add_argument("node", metavar="NODE", help="node ID, such as 0003 (see 'typed-raft members')")
     parsed = parse_client_arguments(parser, arguments)
     return exit_code_of(
-        lambda: _run_change(verb, _name(parsed.node), Address.parse(parsed.address), access_from(parsed)), ClusterError
+        lambda: _run_change(verb, _name(parsed.node), HostPort.parse(parsed.address), access_from(parsed)), ClusterError
     )
 
 
@@ -96,7 +96,7 @@ def _name(text: str) -> str:
 # --- changes -------------------------------------------------------------------------------------------------------
 
 
-def _run_change(verb: str, node: str, address: Address, access: Access) -> int:
+def _run_change(verb: str, node: str, address: HostPort, access: Access) -> int:
     try:
         is_voter = verb == "promote" and _is_voter(node, address, access)
         refusal = request_change(verb, node, address, access, sys.stdout.write)
@@ -110,7 +110,7 @@ def _run_change(verb: str, node: str, address: Address, access: Access) -> int:
     return 0
 
 
-def _is_voter(node: str, address: Address, access: Access) -> bool:
+def _is_voter(node: str, address: HostPort, access: Access) -> bool:
     """Return True if the member list shows `node` as a voter; False if the list cannot be queried."""
     try:
         listed = members_of(address, access)["members"]
@@ -123,7 +123,7 @@ def _is_voter(node: str, address: Address, access: Access) -> bool:
 
 
 def _members(parsed: argparse.Namespace, access: Access) -> int:
-    found = members_of(Address.parse(parsed.address), access)
+    found = members_of(HostPort.parse(parsed.address), access)
     sys.stdout.write(f"{json.dumps(found)}\n" if parsed.json else _table(found))
     return 0 if found["leader"] else 1
 

@@ -12,7 +12,7 @@ from typing import Final
 
 from kvstore.client.nodes import NodeList
 from server.log import Log, process_log
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.bind import BACKLOG, is_loopback, listen
 from server.net.errors import ClusterError
 from server.net.tls import Tls
@@ -136,7 +136,7 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
     for number in (signal.SIGINT, *(each for each in TERMINATING if signal.getsignal(each) != signal.SIG_IGN)):
         loop.add_signal_handler(number, stop.set)
     given, access = addresses(parsed.nodes), access_from(parsed)
-    address = Address.parse(parsed.listen or DEFAULT_LISTEN) if parsed.listen or not parsed.socket else None
+    address = HostPort.parse(parsed.listen or DEFAULT_LISTEN) if parsed.listen or not parsed.socket else None
     if address in given:
         raise ClusterError(f"{address} is both --listen and a node's address; choose another port with --listen.")
     is_exposed = address is not None and not is_loopback(address.host)
@@ -157,7 +157,9 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
     if unix is not None:
         cleanup.callback(unix.remove_file)
     if parsed.metrics:
-        serve_metrics(listen(Address.parse(parsed.metrics), option="--metrics"), clients, watcher, parsed.metrics_hosts)
+        serve_metrics(
+            listen(HostPort.parse(parsed.metrics), option="--metrics"), clients, watcher, parsed.metrics_hosts
+        )
     tasks = [asyncio.create_task(watcher.run()), asyncio.create_task(clients.run())]
     for task in tasks:
         task.add_done_callback(lambda ended: ended.cancelled() or log.fail(ended.exception() or AssertionError()))
@@ -200,7 +202,7 @@ async def _serve(
     return servers
 
 
-def _listener_tls(folder: Path | None, exposed: Address | None, log: Log) -> Tls | None:
+def _listener_tls(folder: Path | None, exposed: HostPort | None, log: Log) -> Tls | None:
     if folder is None:
         if exposed is not None:
             raise ClusterError(

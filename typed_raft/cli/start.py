@@ -18,13 +18,13 @@ from server.backup.restore import RESTORED, adopt_restored
 from server.bootstrap.initial_cluster import bootstrap_node
 from server.bootstrap.join import JoinByAddress
 from server.log import Log, process_log
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.bind import listen, loopback_warning
 from server.net.errors import ClusterError
 from server.net.tls import CA_KEY, CREDENTIALS_DIR, KEY, PASSWORD_FILE, tls_files
 from server.peers.identity import FILE, Identity, IdentityFile
 from server.peers.transport import Network
-from server.process import STOP_SIGNALS, NodeOptions, NodeProcess
+from server.process import STOP_SIGNALS, NodeOptions, NodeServer
 from server.resources import memory_limit, use_one_heap
 from storage import DamageError, StorageError, WrongDirectoryError
 from storage.lock import Lock
@@ -101,7 +101,7 @@ def _start(parsed: Namespace, log: Log) -> Never:
         objects.node = who.node
         options = replace(options, objects=objects, classes=lambda: objects.classes)
         log.say(LogMessage("info", "objects.loaded", f"Serving the classes {', '.join(objects.classes)}."))
-    process = NodeProcess(who, options, log)
+    process = NodeServer(who, options, log)
     for remark in option_warnings(plan):
         log.say(LogMessage("warning", "start.notice", remark))
     for message in _ready_messages(who, plan, is_secure=parsed.secure):
@@ -185,7 +185,7 @@ def _options(parsed: Namespace, plan: StartPlan, metrics: "MetricsEndpoint | Non
     )
 
 
-def _serve(process: NodeProcess, who: Identity, plan: StartPlan, listener: socket.socket, log: Log) -> Never:
+def _serve(process: NodeServer, who: Identity, plan: StartPlan, listener: socket.socket, log: Log) -> Never:
     papers = IdentityFile(plan.directory)
     papers.save(who)
 
@@ -194,7 +194,7 @@ def _serve(process: NodeProcess, who: Identity, plan: StartPlan, listener: socke
         papers.save(who)
         process.moved(who)
 
-    def network(clock: LogicalClock, process: NodeProcess) -> Network:
+    def network(clock: LogicalClock, process: NodeServer) -> Network:
         """Build the node's network transport."""
         return Network(
             identity=who,
@@ -296,7 +296,7 @@ def _is_plain_text(password_file: Path) -> bool:
     return bool(content) and content == unmarked(content) and b"\r" not in content
 
 
-def _client_command(address: Address, tls: Path | None, password_file: Path | None) -> str:
+def _client_command(address: HostPort, tls: Path | None, password_file: Path | None) -> str:
     """Build the `redis-cli` command line that connects to this node from the same machine."""
     host = "" if address.host in {"127.0.0.1", "localhost"} else f"-h {address.host} "
     safely = "" if tls is None else f" --tls --cacert {quoted(tls_files(tls).authority)}"

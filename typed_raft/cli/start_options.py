@@ -15,7 +15,7 @@ from server.backup.archivers import LOG_BYTES_DEFAULT
 from server.backup.restore import restored_fingerprint
 from server.bootstrap.join import JoinByAddress, JoinMethod
 from server.monitoring.leader_priority import PRIORITY_MAX
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.bind import local_address_towards
 from server.net.errors import ClusterError
 from server.net.tls import CREDENTIALS_DIR
@@ -28,7 +28,7 @@ from storage.schema import DATABASE, data_files
 from util.durations import seconds_of
 from util.text_files import read_input, text_of
 
-DEFAULT: Final = Address(host="127.0.0.1", port=7001)
+DEFAULT: Final = HostPort(host="127.0.0.1", port=7001)
 
 MEGABYTES_MAX: Final = 1_000_000_000
 LIFETIME_S: Final = (10, 825 * 86_400)
@@ -254,9 +254,9 @@ def _lifetime(text: str) -> int:
     return seconds
 
 
-def addresses(text: str) -> tuple[Address, ...]:
+def addresses(text: str) -> tuple[HostPort, ...]:
     """Parse a comma-separated address list. A duplicate raises ClusterError, since it is probably a typo."""
-    found = tuple(Address.parse(each) for each in text.split(",") if each.strip())
+    found = tuple(HostPort.parse(each) for each in text.split(",") if each.strip())
     for address, count in Counter(found).items():
         if count > 1:
             raise ClusterError(f"{address} is listed {count} times; each node needs its own address.")
@@ -272,13 +272,13 @@ class StartPlan:
 
     directory: Path
     before: Identity | None
-    address: Address
-    listens_at: Address | None
-    cluster: tuple[Address, ...]
+    address: HostPort
+    listens_at: HostPort | None
+    cluster: tuple[HostPort, ...]
     joining: JoinMethod | None
     is_to_join: bool
     protection: CredentialProvider
-    metrics: Address | None
+    metrics: HostPort | None
     metrics_hosts: tuple[str, ...] = ()
     settings: Settings = SETTINGS
 
@@ -302,8 +302,8 @@ def _plan_of(parsed: argparse.Namespace) -> StartPlan:
     before = _stored_identity(directory) if (directory / FILE).exists() else None
     invitation = _invitation(parsed) if before is None else None
     address = _address(parsed, cluster, before, invitation)
-    listens_at = Address.parse(parsed.listen) if parsed.listen else None
-    metrics = Address.parse(parsed.metrics) if parsed.metrics else None
+    listens_at = HostPort.parse(parsed.listen) if parsed.listen else None
+    metrics = HostPort.parse(parsed.metrics) if parsed.metrics else None
     joining: JoinMethod | None = _joining(parsed)
     protection: CredentialProvider
     if parsed.secure or _is_invited(parsed) or (directory / CREDENTIALS_DIR).is_dir():
@@ -355,13 +355,13 @@ def _stored_identity(directory: Path) -> Identity | None:
 
 
 def _address(
-    parsed: argparse.Namespace, cluster: tuple[Address, ...], known: Identity | None, invitation: Invitation | None
-) -> Address:
+    parsed: argparse.Namespace, cluster: tuple[HostPort, ...], known: Identity | None, invitation: Invitation | None
+) -> HostPort:
     """Choose the node's address. In order of precedence: `--address`, the stored address, the local IP address that
     reaches the inviting member, the only address in `--cluster`, or the default.
     """
     if parsed.address:
-        return Address.parse(parsed.address)
+        return HostPort.parse(parsed.address)
     if known is not None:
         return known.members[known.node]
     if invitation is not None:
@@ -374,7 +374,7 @@ def _address(
 # --- bootstrap and join options ---------------------------------------------------------------------------------------
 
 
-def _check_bootstrap_options(parsed: argparse.Namespace, cluster: tuple[Address, ...]) -> None:
+def _check_bootstrap_options(parsed: argparse.Namespace, cluster: tuple[HostPort, ...]) -> None:
     """Raise ClusterError if the bootstrap and join options conflict."""
     is_invited = _is_invited(parsed)
     if not (parsed.join or is_invited) and (parsed.learner or parsed.replace):
@@ -426,7 +426,7 @@ def _invitation(parsed: argparse.Namespace) -> Invitation | None:
 
 
 def _secured(
-    parsed: argparse.Namespace, before: Identity | None, address: Address, invitation: Invitation | None
+    parsed: argparse.Namespace, before: Identity | None, address: HostPort, invitation: Invitation | None
 ) -> tuple[CredentialProvider, JoinMethod | None]:
     """Set up self-managed certificates, and return their provider and the join method, if any."""
     from server.security.credentials import Credentials  # noqa: PLC0415 # slow to import, and often not needed

@@ -8,7 +8,7 @@ from typing import Final
 import msgspec
 
 from server.monitoring.cluster_health import ARCHIVE_AGE_MAX_S, ClusterHealth
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import PASSWORD_FILE, tls_files
 from server.peers.clock_skew import describe_skew
@@ -31,8 +31,8 @@ def main(arguments: list[str]) -> int:
     def do() -> int:
         access = access_from(parsed)
         if parsed.watch:
-            watch_health(Address.parse(parsed.address), access, as_json=parsed.json)
-        status = status_of(Address.parse(parsed.address), access)
+            watch_health(HostPort.parse(parsed.address), access, as_json=parsed.json)
+        status = status_of(HostPort.parse(parsed.address), access)
         table = _table(status, is_protected=access.password is not None or access.authority is not None)
         sys.stdout.write(f"{msgspec.json.encode(status).decode()}\n" if parsed.json else table)
         return 0 if status.serves else 1
@@ -100,7 +100,7 @@ def _table(status: ClusterStatus, *, is_protected: bool = False) -> str:
     if not status.cluster:
         return f"{serves}\n{status.nodes[0].address} cannot show details until a leader has confirmed its users.\n"
     clocks = (f"{describe_skew(node, ms)} that of the queried node." for node, ms in status.clocks_ahead_ms.items())
-    addresses = [Address.parse(node.address) for node in status.nodes]
+    addresses = [HostPort.parse(node.address) for node in status.nodes]
     hint = [failover_hint(addresses, is_protected=is_protected)] if len(addresses) > 1 and status.serves else []
     heading = f"cluster {status.cluster[:8]}: {leader}, {serves}"
     strangers = (node.trouble for node in status.nodes if node.other_cluster)

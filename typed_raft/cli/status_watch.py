@@ -9,7 +9,7 @@ from typing import Final, Never
 import msgspec
 
 from server.monitoring.cluster_health import MemberHealth, duration_text, size_text
-from server.net.address import Address
+from server.net.address import HostPort
 from typed_raft.admin.node_client import Access
 from typed_raft.admin.overview import Overview, Poller, read_overview
 from util.tables import aligned
@@ -31,7 +31,7 @@ _TITLES: Final = (
 )
 
 
-def watch_health(address: Address, access: Access, *, as_json: bool) -> Never:
+def watch_health(address: HostPort, access: Access, *, as_json: bool) -> Never:
     """Show the cluster's health until interrupted. Raises ClusterError if the first node cannot be queried."""
     poller = Poller(address, lambda each: read_overview(each, access))
     with (_json_lines if as_json else _screen if sys.stdout.isatty() else _changes)() as show:

@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 
 from kvstore.commands.changes import INDEX_MAX, parse_cursor
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.watcher import (
     Change,
@@ -33,7 +33,7 @@ def main(arguments: list[str]) -> int:
 
     def do() -> int:
         """Print changes until no node can resume the feed at the position reached, and then return exit code 1."""
-        access, address = access_from(parsed), Address.parse(parsed.address)
+        access, address = access_from(parsed), HostPort.parse(parsed.address)
         watcher = Watcher(
             address,
             access,

@@ -17,8 +17,8 @@ import redis
 
 from kvstore.client.attachment import NONE_TRUSTED
 from kvstore.client.commands import FREE_SESSIONS, KINDS
-from kvstore.client.connection import Failure, ResumableConnection, Session
-from kvstore.client.nodes import Address, NodeList
+from kvstore.client.connection import ClientSession, Failure, ResumableConnection
+from kvstore.client.nodes import NodeAddress, NodeList
 from kvstore.resp.parser import Limits, ProtocolError, Request, RequestParser
 from typed_raft.client.errors import (
     NoNodeError,
@@ -30,7 +30,7 @@ from typed_raft.client.errors import (
 from typed_raft.client.options import check_options
 from typed_raft.client.runtime import log
 
-Addresses: TypeAlias = str | Iterable[str | Address]
+Addresses: TypeAlias = str | Iterable[str | NodeAddress]
 
 FAILOVER_TIMEOUT_S: Final = 10.0
 RETRY_PAUSE_S: Final = 0.1
@@ -54,7 +54,7 @@ def time_limit(seconds: float) -> Iterator[None]:
         _time_limit_s.set(previous)
 
 
-def _parse(address: str | Address) -> Address:
+def _parse(address: str | NodeAddress) -> NodeAddress:
     try:
         if not isinstance(address, str):
             host, port = address
@@ -80,10 +80,10 @@ class Cluster(NodeList):
         self.cluster.on_replaced = log.warning
         self.timeout_s: Final = timeout_s
         self.failover_timeout_s: Final = failover_timeout_s
-        self._spare_sessions: Final[dict[int, list[Session]]] = {}
+        self._spare_sessions: Final[dict[int, list[ClientSession]]] = {}
 
     @property
-    def spare_sessions(self) -> list[Session]:
+    def spare_sessions(self) -> list[ClientSession]:
         """The sessions of this process that no connection uses. A forked child does not see those of its parent."""
         return self._spare_sessions.setdefault(os.getpid(), [])
 

@@ -20,7 +20,7 @@ from hiredis import ReplyError
 from kvstore.rdb.primitives import VERSION, encode_length
 from kvstore.rdb.reader import END, SELECT
 from kvstore.rdb.writer import encode_header, encode_key
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.tls import describe_tls_error
 from typed_raft.admin.node_client import encode_commands, tls_context
 from typed_raft.migration.errors import InputError, describe_key
@@ -41,7 +41,7 @@ _FOOTER_BYTES: Final = 10
 class RedisSource:
     """The address and credentials of a running server. `db` is None for all databases."""
 
-    address: Address
+    address: HostPort
     uses_tls: bool
     user: str
     password: str | None = field(repr=False)
@@ -66,7 +66,7 @@ def parse_url(url: str) -> RedisSource:
         port, db = parts.port or 6379, parts.path.strip("/")
         if scheme.lower() in (*_PLAIN_SCHEMES, *_TLS_SCHEMES) and parts.hostname and not parts.query:
             return RedisSource(
-                address=Address(host=parts.hostname, port=port),
+                address=HostPort(host=parts.hostname, port=port),
                 uses_tls=scheme.lower() in _TLS_SCHEMES,
                 user=unquote_to_bytes(user).decode("latin-1"),
                 password=unquote_to_bytes(password).decode("latin-1") if credentials else None,

@@ -7,7 +7,7 @@ from typing import Final, TypeAlias, TypeVar
 
 from hiredis import ReplyError
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.node_client import Access, NodeClient
 from typed_raft.migration.errors import RefusedError
@@ -23,7 +23,7 @@ Command: TypeAlias = Sequence[str]
 class Target:
     """The cluster that is imported into. Strings are Latin-1. Raises ClusterError if the first node is unusable."""
 
-    def __init__(self, address: Address, access: Access) -> None:
+    def __init__(self, address: HostPort, access: Access) -> None:
         self.access: Final = access
         self._addresses = [address]
         self._client: NodeClient | None = NodeClient(address, access, is_binary=True)
@@ -38,7 +38,7 @@ class Target:
             raise
         self.facts: Final = dict(line.split(":", 1) for line in str(info).splitlines() if ":" in line)
         """The node's `INFO` fields; none if the user may not run `INFO`."""
-        members = (Address.parse(each.split("=", 1)[1]) for each in self.facts.get("members", "").split(",") if each)
+        members = (HostPort.parse(each.split("=", 1)[1]) for each in self.facts.get("members", "").split(",") if each)
         self._addresses += (member for member in members if member != address)
         self._clock_offset_s: Final = int(clock[0]) + int(clock[1]) / 1e6 - time.time() if type(clock) is list else 0
 

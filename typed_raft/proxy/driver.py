@@ -8,9 +8,9 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Final, Protocol, cast
 
-from kvstore.client.connection import REPLY_TIMEOUT_S, ResumableConnection, Session
+from kvstore.client.connection import REPLY_TIMEOUT_S, ClientSession, ResumableConnection
 from kvstore.client.link import UNTRUSTED
-from kvstore.client.nodes import Address, NodeList
+from kvstore.client.nodes import NodeAddress, NodeList
 from kvstore.client.witnesses import Question
 from kvstore.resp.parser import Request
 from typed_raft.proxy.resolver import RESOLVER, connect_by_name
@@ -46,7 +46,7 @@ class Driver:
         timeout_s: float,
         *,
         reply_timeout_s: float = REPLY_TIMEOUT_S,
-        spare_sessions: list[Session] | None = None,
+        spare_sessions: list[ClientSession] | None = None,
         keepalive: Mapping[int, int | bytes] | None = None,
     ) -> None:
         self.keepalive: Final = keepalive
@@ -106,7 +106,7 @@ class Driver:
 
     # --- the core's transport ----------------------------------------------------------------------------------
 
-    def connect(self, address: Address, /) -> None:
+    def connect(self, address: NodeAddress, /) -> None:
         """Start connecting to a node."""
         RESOLVER.prefetch(self._nodes.addresses)
         self._socket = _NodeSocket(self, address, self._tls)
@@ -188,7 +188,7 @@ class _WitnessCall:
 class _NodeSocket(asyncio.Protocol):
     """One connection to a node. It reports nothing after `abort`."""
 
-    def __init__(self, driver: Driver | _WitnessCall, address: Address, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, driver: Driver | _WitnessCall, address: NodeAddress, tls: ssl.SSLContext | None) -> None:
         self._driver: Driver | _WitnessCall | None = driver
         self._transport: asyncio.Transport | None = None
         self._unsent: Final[list[bytes]] = []
@@ -199,7 +199,7 @@ class _NodeSocket(asyncio.Protocol):
         stream = None if self._transport is None else self._transport.get_extra_info("socket")
         return -1 if stream is None else int(stream.fileno())
 
-    async def _connect(self, address: Address, tls: ssl.SSLContext | None) -> None:
+    async def _connect(self, address: NodeAddress, tls: ssl.SSLContext | None) -> None:
         try:
             await connect_by_name(partial(asyncio.get_running_loop().create_connection, lambda: self), address, tls)
         except (OSError, UnicodeError) as error:

@@ -11,7 +11,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, Self, TypeVar
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.node_client import Access, NodeClient
 from typed_raft.launcher.ports import HOST, reserved_ports
@@ -47,7 +47,7 @@ class LocalNode:
         self.directory: Final = directory
         """The node's data directory."""
         self._cluster: Final = cluster
-        self._direct: Final = Address(host=HOST, port=listening)
+        self._direct: Final = HostPort(host=HOST, port=listening)
         self._process: Final = NodeProcess(directory)
         self._is_paused = False
         self._is_cut_off = False

@@ -28,7 +28,7 @@ from functools import partial
 from random import Random
 from typing import Final, get_args
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import BackupRequest, HelloReader, LinkRequest, decode_hello
 from typed_raft.launcher.ports import HOST
@@ -151,7 +151,7 @@ class RelayedConnection:
             return CLIENTS
         if isinstance(greeting, BackupRequest):
             return CLIENTS
-        return Address.parse(greeting.sender.address if isinstance(greeting, LinkRequest) else greeting.address).port
+        return HostPort.parse(greeting.sender.address if isinstance(greeting, LinkRequest) else greeting.address).port
 
     def apply_state(self) -> None:
         """Close, pause or resume this connection according to the current state of its link."""

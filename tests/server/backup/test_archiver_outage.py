@@ -10,7 +10,7 @@ from benchmarks.support.nodes import Nodes
 from server.backup import log_protocol
 from server.backup.archiver_table import Stored
 from server.backup.log_protocol import ArchiveAge
-from server.net.address import Address
+from server.net.address import HostPort
 from typed_raft.admin.backup import request_backup
 from typed_raft.admin.node_client import Access
 from typed_raft.command import main
@@ -45,7 +45,7 @@ def test_archivers_command_lists_archivers_and_forgets_only_the_one_that_is_name
 
         assert run() == (0, "No archiver is known.\n")
         with (
-            request_backup(Address.parse(address), Access(), log=True) as (stream, _),
+            request_backup(HostPort.parse(address), Access(), log=True) as (stream, _),
             stream.makefile("rb") as replies,
         ):
             for name in ("aaaa1111", "aaaa2222", "bbbb1111"):

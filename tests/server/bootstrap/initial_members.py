@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from server.bootstrap.initial_cluster import bootstrap_node
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.tls import Tls
 from server.peers.identity import Identity
 from tests.server.stage import Node, Stage, address_of, bound_to
@@ -56,7 +56,7 @@ class InitialMembers(Stage):
         self._crashes = Crashes()
         self.patch = self._crashes.patch
 
-    def found(self, number: int, cluster: Sequence[Address] | None = None) -> Identity:
+    def found(self, number: int, cluster: Sequence[HostPort] | None = None) -> Identity:
         """Run the bootstrap in the test's own thread."""
         self.bounds[number].listen()
         return bootstrap_node(
@@ -68,7 +68,7 @@ class InitialMembers(Stage):
             log=self.said[number].append,
         )
 
-    def start(self, number: int, cluster: Sequence[Address] | None = None, crash_after: int = 0) -> "Future[Identity]":
+    def start(self, number: int, cluster: Sequence[HostPort] | None = None, crash_after: int = 0) -> "Future[Identity]":
         """Run the bootstrap in a thread; with `crash_after`, crash after that many write steps."""
 
         result: Future[Identity] = Future()

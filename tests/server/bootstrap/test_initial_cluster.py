@@ -15,7 +15,7 @@ from messages.versions import FIRST, NEWEST
 from server.backup.image import LogPosition
 from server.backup.restore import restore_into
 from server.bootstrap.initial_cluster import InitialClusterBootstrap, bootstrap_node
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, LinkRequest, PeerInfo
 from server.peers.dialer import RefusedError, dial
@@ -33,7 +33,7 @@ def three(tmp_path: Path) -> Iterator[InitialMembers]:
         yield members
 
 
-def check_agreed(identities: Sequence[Identity], addresses: Sequence[Address]) -> None:
+def check_agreed(identities: Sequence[Identity], addresses: Sequence[HostPort]) -> None:
     """Assert that all nodes agree on the cluster and its members, and that each is a member at its address."""
     assert len({each.cluster for each in identities}) == 1
     assert len({tuple(sorted(each.members.items())) for each in identities}) == 1
@@ -114,8 +114,8 @@ def test_new_data_directory_is_accessible_only_to_its_owner(tmp_path: Path, make
 
 def test_restart_keeps_the_stored_identity_and_takes_a_new_address(three: InitialMembers) -> None:
     before = three.results(*map(three.start, range(3)))[1]
-    three.addresses = (three.addresses[0], Address(host="127.0.0.1", port=1), three.addresses[2])
-    again = three.found(1, cluster=[Address(host="127.0.0.1", port=2)])
+    three.addresses = (three.addresses[0], HostPort(host="127.0.0.1", port=1), three.addresses[2])
+    again = three.found(1, cluster=[HostPort(host="127.0.0.1", port=2)])
     assert again.members == {**before.members, before.node: three.addresses[1]}
     assert (again.cluster, again.node) == (before.cluster, before.node)
 
@@ -211,7 +211,7 @@ class Interrupted:
 def test_directory_with_an_unfinished_join_does_not_bootstrap_a_cluster(tmp_path):
     """Its clients would find an empty store, while the operator believes that it is a member."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        here = Address(host="127.0.0.1", port=listener.getsockname()[1])
+        here = HostPort(host="127.0.0.1", port=listener.getsockname()[1])
 
         def start(joining=None):
             bootstrap_node(tmp_path, address=here, cluster=(), listener=listener, joining=joining, log=lambda _: None)

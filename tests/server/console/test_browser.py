@@ -12,7 +12,7 @@ import pytest
 
 from benchmarks.support.nodes import Nodes, endpoints_with_metrics
 from benchmarks.support.scraping import http_get
-from server.net.address import Address
+from server.net.address import HostPort
 from tests.audit.browser import PATIENCE_S, browser, chromium
 from tests.server.monitoring.conftest import fill_disk, metrics_of, name_of, on_small_disk
 from typed_raft.admin.membership import request_change
@@ -125,7 +125,7 @@ def test_web_console_shows_a_killed_leader_and_explains_the_election(nodes, page
     viewer, leader, _ = nodes.all
     page.open(viewer)
     name, row = name_of(leader), row_of(leader)
-    assert request_change("transfer", name, Address.parse(viewer.name), Access()) is None
+    assert request_change("transfer", name, HostPort.parse(viewer.name), Access()) is None
     page.shows("Leader", row)
     leader.kill()
     try:

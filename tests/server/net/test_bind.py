@@ -4,7 +4,7 @@ import socket
 
 import pytest
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.bind import check_advertised, check_protected, listen, local_address_towards
 from server.net.errors import ClusterError
 from server.net.streams import remote_address
@@ -15,8 +15,8 @@ from tests.server.stage import address_of, listening
     ("text", "host"), [("db1:7001", "db1"), ("10.0.0.1:7001", "10.0.0.1"), ("[::1]:7001", "::1"), ("DB1:7001", "db1")]
 )
 def test_address_parses_as_host_and_port(text: str, host: str) -> None:
-    assert Address.parse(text) == Address(host=host, port=7001)
-    assert str(Address.parse(text)) == text.lower()
+    assert HostPort.parse(text) == HostPort(host=host, port=7001)
+    assert str(HostPort.parse(text)) == text.lower()
 
 
 @pytest.mark.parametrize(
@@ -28,43 +28,43 @@ def test_address_parses_as_host_and_port(text: str, host: str) -> None:
 )
 def test_invalid_host_and_port_address_is_rejected(text: str) -> None:
     with pytest.raises(ClusterError, match="is not a valid address; use HOST:PORT"):
-        Address.parse(text)
+        HostPort.parse(text)
 
 
 @pytest.mark.parametrize("host", ["db1", "10.0.0.1", "fd00::1"])
 def test_non_loopback_address_requires_tls(host: str) -> None:
     with pytest.raises(ClusterError, match="traffic would be unencrypted; pass --tls a directory"):
-        check_protected(Address(host=host, port=7001), None)
-    check_protected(Address(host="127.0.0.1", port=7001), None)
+        check_protected(HostPort(host=host, port=7001), None)
+    check_protected(HostPort(host="127.0.0.1", port=7001), None)
 
 
 @pytest.mark.parametrize("host", ["0.0.0.0", "::"])
 def test_wildcard_address_cannot_be_advertised(host: str) -> None:
     with pytest.raises(ClusterError, match="is a wildcard address, which other nodes cannot connect to"):
-        check_advertised(Address(host=host, port=7001), ())
+        check_advertised(HostPort(host=host, port=7001), ())
 
 
 @pytest.mark.parametrize("hosts", [("127.0.0.1", "db2"), ("db1", "localhost"), ("::1", "10.0.0.1")])
 def test_loopback_address_cannot_be_advertised_to_other_machines(hosts: tuple[str, str]) -> None:
-    here, there = (Address(host=host, port=7001) for host in hosts)
+    here, there = (HostPort(host=host, port=7001) for host in hosts)
     with pytest.raises(ClusterError, match=r"is a loopback address, but .* is on another machine"):
         check_advertised(here, (here, there))
 
 
 def test_nodes_of_one_machine_may_use_loopback() -> None:
     check_advertised(
-        Address(host="localhost", port=1), [Address(host="127.0.0.1", port=2), Address(host="::1", port=3)]
+        HostPort(host="localhost", port=1), [HostPort(host="127.0.0.1", port=2), HostPort(host="::1", port=3)]
     )
 
 
 @pytest.mark.parametrize(("host", "own"), [("127.0.0.1", "127.0.0.1"), ("::1", "::1")])
 def test_local_address_is_the_one_that_routes_to_the_peer(host: str, own: str) -> None:
-    assert local_address_towards(Address(host=host, port=7001), 7009) == Address(host=own, port=7009)
+    assert local_address_towards(HostPort(host=host, port=7001), 7009) == HostPort(host=own, port=7009)
 
 
 def test_node_that_cannot_determine_its_local_address_asks_for_the_address_option() -> None:
     with pytest.raises(ClusterError, match=r"; or set this node's address with --address\.$"):
-        local_address_towards(Address(host="a" * 64, port=7001), 7001)
+        local_address_towards(HostPort(host="a" * 64, port=7001), 7001)
 
 
 def test_port_in_use_is_reported_with_the_option_to_change() -> None:
@@ -78,14 +78,14 @@ def test_port_in_use_is_reported_with_the_option_to_change() -> None:
 @pytest.mark.parametrize("host", ["127.0.0.1", "::1", "localhost"])
 def test_a_node_listens_at_its_own_address(host: str) -> None:
     with (
-        listen(Address(host=host, port=0)) as bound,
+        listen(HostPort(host=host, port=0)) as bound,
         socket.create_connection((host, bound.getsockname()[1])) as client,
     ):
         assert client.getpeername() == bound.getsockname()
 
 
 def test_listen_address_may_differ_from_the_advertised_address() -> None:
-    with listening() as forwarder, listen(address_of(forwarder), Address(host="127.0.0.1", port=0)) as bound:
+    with listening() as forwarder, listen(address_of(forwarder), HostPort(host="127.0.0.1", port=0)) as bound:
         assert bound.getsockname()[1] != forwarder.getsockname()[1]
 
 

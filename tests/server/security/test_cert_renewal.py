@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from cryptography.hazmat.primitives import serialization
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import Tls, tls_from
 from server.security.cert_renewal import CertificateReloader
@@ -40,7 +40,7 @@ def visit(stage: Stage, cluster: Secured) -> ssl.SSLSocket:
 def test_new_clients_see_a_renewed_certificate_and_old_ones_stay_connected(stage: Stage, tmp_path: Path) -> None:
     cluster = Secured(stage, tmp_path, 2)
     made, said = cluster.credentials[A], []
-    moved = Address(host="db9", port=7001)
+    moved = HostPort(host="db9", port=7001)
     reloader = CertificateReloader(made.folder, cluster.tls[A], said.append, lambda: made.renew(moved))
     before = visit(stage, cluster)
     reloader.check()
@@ -56,7 +56,7 @@ def test_new_clients_see_a_renewed_certificate_and_old_ones_stay_connected(stage
 def test_peers_connect_with_renewed_certificates(stage: Stage, tmp_path: Path) -> None:
     cluster = Secured(stage, tmp_path, 2)
     for name, made in cluster.credentials.items():
-        made.renew(Address(host="db9", port=7001))
+        made.renew(HostPort(host="db9", port=7001))
         cluster.tls[name].reload()
     one, two = cluster.nodes.values()
     one.network.start()
@@ -124,7 +124,7 @@ def test_encrypted_key_is_named_in_the_error_when_a_certificate_is_signed(name: 
     made = credentials(tmp_path / "secure")
     encrypt(made.folder / name)
     with pytest.raises(ClusterError, match=f"Cannot use .*{name}: the key is encrypted"):
-        made.renew(Address(host="db9", port=7001))
+        made.renew(HostPort(host="db9", port=7001))
 
 
 def test_certificate_reloading_continues_after_an_encrypted_key(files: Path) -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import CERTIFICATE, tls_from
 from server.security import ca
@@ -15,7 +15,7 @@ from server.security.ca import disk_of, new_authority, new_key, owner_of, proof_
 from server.security.credentials import Credentials
 from tests.server.secured import LASTS, credentials
 
-HERE = Address(host="db1", port=7001)
+HERE = HostPort(host="db1", port=7001)
 
 
 class Calendar(datetime):
@@ -106,7 +106,7 @@ def test_expired_certificate_is_renewed_at_startup(
 def test_a_node_that_moves_gets_a_certificate_for_its_new_address(tmp_path: Path) -> None:
     made = credentials(tmp_path / "tls")
     made.renew(HERE)
-    assert made.renew(Address(host="db9", port=7001))
+    assert made.renew(HostPort(host="db9", port=7001))
     assert b"db9" in shown(made)
 
 
@@ -123,7 +123,7 @@ def test_removed_node_discards_cluster_secrets_and_can_still_start(tmp_path: Pat
     assert made.password != b"open sesame"
     with pytest.raises(ClusterError, match=r"Cannot read .*authority\.key"):
         _ = made.cluster_secrets
-    assert not made.renew(Address(host="db9", port=7001))
+    assert not made.renew(HostPort(host="db9", port=7001))
     tls_from(made.folder, owner_of)
 
 
@@ -166,7 +166,7 @@ def test_ca_can_be_rotated_while_clients_trust_both(tmp_path: Path) -> None:
     old = (made.folder / "authority.pem").read_bytes()
     key = new_key()
     (made.folder / "authority.pem").write_bytes(old + new_authority(key))
-    assert not made.renew(Address(host="127.0.0.1", port=7001))
+    assert not made.renew(HostPort(host="127.0.0.1", port=7001))
     (made.folder / "authority.key").write_bytes(key)
     (made.folder / "authority.pem").write_bytes(new_authority(key) + old)
     assert made.renew(HERE)

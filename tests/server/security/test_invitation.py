@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.security.invitation import REMEMBERED_MAX, VALID_S, Invitation, IssuedInvitations
 from typed_raft.cli.invite import main
 
-INVITATION = Invitation(address=Address(host="db1", port=7001), authority="0a" * 32, host="1b" * 16, secret="2c" * 16)
+INVITATION = Invitation(address=HostPort(host="db1", port=7001), authority="0a" * 32, host="1b" * 16, secret="2c" * 16)
 
 
 class Clock:
@@ -72,7 +72,7 @@ def test_join_invitation_is_invalid_after_the_issuer_restarts(made: IssuedInvita
 
 @pytest.mark.parametrize(("host", "lines"), [("db1", 1), ("127.0.0.1", 2)])
 def test_invite_command_warns_about_a_loopback_address(host, lines, monkeypatch, capsys) -> None:
-    invitation = str(replace(INVITATION, address=Address(host=host, port=7001)))
+    invitation = str(replace(INVITATION, address=HostPort(host=host, port=7001)))
     monkeypatch.setattr("typed_raft.cli.invite.raft_command", lambda *_: {"invitation": invitation})
     assert main([f"{host}:7001"]) == 0
     said = capsys.readouterr()

@@ -13,7 +13,7 @@ import msgspec
 import pytest
 
 from server.bootstrap.join import JoiningNode
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import (
     ClusterInfo,
@@ -38,7 +38,7 @@ from tests.server.secured import LASTS, Secured, meanwhile
 from tests.server.stage import Stage, names
 
 A, B, C = names(3)
-NEW = Address(host="127.0.0.1", port=7009)
+NEW = HostPort(host="127.0.0.1", port=7009)
 
 
 @pytest.fixture

@@ -20,7 +20,7 @@ from server.backup.format import BackupReader
 from server.backup.image import LogPosition, stream_backup
 from server.backup.log_protocol import LogRows
 from server.backup.log_sender import LogSender
-from server.net.address import Address
+from server.net.address import HostPort
 from storage import SqliteStorage
 from storage.rows import entry_from
 from typed_raft.admin.node_client import Access
@@ -38,7 +38,7 @@ START_MS = 1_798_761_600_000
 class Node:
     """A cluster of one that also stands in for the archiver's `LogSource`. `states` has its records by log index."""
 
-    address = Address(host="db1", port=7001)
+    address = HostPort(host="db1", port=7001)
     cluster = "c" * 32
     members = ()
 

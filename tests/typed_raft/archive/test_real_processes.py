@@ -11,7 +11,7 @@ from benchmarks import point_in_time
 from benchmarks.support.archiver import ArchiverProcess
 from benchmarks.support.nodes import Endpoint, Nodes, free_ports, until
 from server.backup import log_protocol
-from server.net.address import Address
+from server.net.address import HostPort
 from tests.server.certificates import Authority
 from tests.sizes import sized
 from typed_raft.admin.backup import request_backup
@@ -108,7 +108,7 @@ def test_archiver_exits_with_2_for_wrong_options_or_a_wrong_archive(node, rig, t
 @pytest.mark.parametrize("data", [b"\xff\xff\xff\xff", b"\0\0\0\1\xc1", b"\0\0\0\1\x80"])
 def test_node_refuses_a_malformed_request_for_its_log(node, data) -> None:
     access = Access(password="secret", authority=node.directory.parent / "tls" / "authority.pem")
-    with request_backup(Address.parse(node.name), access, log=True) as (stream, _), stream.makefile("rb") as replies:
+    with request_backup(HostPort.parse(node.name), access, log=True) as (stream, _), stream.makefile("rb") as replies:
         stream.sendall(data)
         assert isinstance(log_protocol.read_reply(replies), log_protocol.LogRefusal)
     node.wait_until_serving()

@@ -9,7 +9,7 @@ from contextlib import closing, contextmanager, suppress
 import pytest
 
 from server.bootstrap.responder import LOADING
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import describe_tls_error
 from tests.server.certificates import Authority
@@ -19,7 +19,7 @@ from typed_raft.admin.node_client import Access, NodeClient, tls_context
 
 
 @contextmanager
-def answering(answer: bytes) -> Iterator[Address]:
+def answering(answer: bytes) -> Iterator[HostPort]:
     """A server that sends a fixed reply to its first connection."""
     with socket.create_server(("127.0.0.1", 0)) as server:
 
@@ -102,4 +102,4 @@ def test_certificate_host_name_mismatch_is_explained(dialled, tmp_path) -> None:
 def test_unusable_ca_file_is_named_in_the_error(name, sentence, tmp_path) -> None:
     (tmp_path / "x").write_text("x")
     with pytest.raises(ClusterError, match=sentence):
-        NodeClient(Address(host="127.0.0.1", port=1), Access(authority=tmp_path / name))
+        NodeClient(HostPort(host="127.0.0.1", port=1), Access(authority=tmp_path / name))

@@ -12,7 +12,7 @@ import hiredis
 import pytest
 
 from benchmarks.support.nodes import ROOT
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.status import ClusterStatus, NodeStatus
 from typed_raft.cli import demo
@@ -35,7 +35,7 @@ def test_demo_kills_the_leader_and_loses_no_increment(capfd) -> None:
     assert 0 < int(acknowledged) == int(value)
 
 
-ADDRESSES = tuple(Address(host="127.0.0.1", port=port) for port in (1, 2, 3))
+ADDRESSES = tuple(HostPort(host="127.0.0.1", port=port) for port in (1, 2, 3))
 """Only names: the tests that use them connect to nothing."""
 
 

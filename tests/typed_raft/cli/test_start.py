@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from messages.ids import NodeId
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import CREDENTIALS_DIR
 from server.peers.identity import Identity, IdentityFile
@@ -79,7 +79,7 @@ def test_start_command_refuses_a_subdirectory_of_a_data_directory(tmp_path) -> N
 
 
 def test_cluster_created_without_the_secure_option_cannot_be_restarted_with_it(tmp_path, capfd) -> None:
-    here = Address(host="127.0.0.1", port=7001)
+    here = HostPort(host="127.0.0.1", port=7001)
     papers = IdentityFile(tmp_path / "data")
     papers.save(
         Identity(cluster="c", node="0001", members={"0001": here}, disks={"0001": papers.disk}), has_begun=False
@@ -106,7 +106,7 @@ def test_credentials_without_a_cluster_do_not_bootstrap_a_new_one(way, sentence,
 @pytest.mark.parametrize("way", ["--join", "--invitation"])
 def test_node_with_a_lost_log_is_told_how_to_rejoin_with_replace(way, tmp_path, capfd) -> None:
     papers = IdentityFile(tmp_path / "data")
-    here = Address(host="127.0.0.1", port=7001)
+    here = HostPort(host="127.0.0.1", port=7001)
     papers.save(Identity(cluster="c", node="0001", members={"0001": here}, disks={"0001": papers.disk}))
     if way == "--invitation":
         credentials(papers.directory / CREDENTIALS_DIR)
@@ -157,7 +157,7 @@ def test_start_command_warns_about_ignored_options_and_variables(tmp_path, monke
     def told(*arguments) -> list[str]:
         return list(option_warnings(plan_of(parser().parse_args([str(tmp_path), *arguments]))))
 
-    here, there = Address(host="127.0.0.1", port=7001), Address(host="127.0.0.1", port=7002)
+    here, there = HostPort(host="127.0.0.1", port=7001), HostPort(host="127.0.0.1", port=7002)
     assert told("--cluster", f"{here},{there}", "--address", str(here)) == []
     papers = IdentityFile(tmp_path)
     alone = Identity(cluster="c", node="0001", members={"0001": here}, disks={"0001": papers.disk})

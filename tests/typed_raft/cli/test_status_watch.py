@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from server.monitoring.history import Rates
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from tests.server.monitoring.views import KILLED, health_of, member
 from typed_raft.admin.overview import Overview, Poller
@@ -22,7 +22,7 @@ class Nodes:
     def __init__(self) -> None:
         self.faults, self.asked, self.thawed = {}, [], threading.Event()
 
-    def read(self, address: Address) -> Overview:
+    def read(self, address: HostPort) -> Overview:
         self.asked.append(address.host)
         fault = self.faults.get(address.host)
         if fault == "killed":
@@ -45,7 +45,7 @@ def nodes():
 
 @pytest.mark.parametrize("fault", ["killed", "frozen", "cut off", "foreign"])
 def test_status_watch_moves_to_a_node_that_works_and_stays_there(nodes, fault) -> None:
-    poller = Poller(Address.parse("db1:7001"), nodes.read)
+    poller = Poller(HostPort.parse("db1:7001"), nodes.read)
     nodes.faults["db1"] = fault
     poller.poll()
     poller.poll()
@@ -53,7 +53,7 @@ def test_status_watch_moves_to_a_node_that_works_and_stays_there(nodes, fault) -
 
 
 def test_status_watch_shows_an_outage_and_then_that_no_node_replies(nodes) -> None:
-    poller = Poller(Address.parse("db1:7001"), nodes.read)
+    poller = Poller(HostPort.parse("db1:7001"), nodes.read)
     nodes.faults = {"db1": "killed", "db2": "cut off", "db3": "killed"}
     poller.poll()
     assert overview_text(poller.latest, is_stale=poller.is_stale).startswith("Unavailable: no quorum.\n")
@@ -84,7 +84,7 @@ def test_status_watch_prints_to_a_pipe_only_when_the_health_changes(monkeypatch,
 
 
 def test_status_watch_names_both_clusters_and_follows_a_restored_one_only_if_its_own_is_unavailable(nodes) -> None:
-    poller = Poller(Address.parse("db1:7001"), nodes.read)
+    poller = Poller(HostPort.parse("db1:7001"), nodes.read)
     nodes.faults = {"db1": "foreign", "db2": "restored"}
     poller.poll()
     stranger = "db1:7001 belongs to cluster x, not to cluster"

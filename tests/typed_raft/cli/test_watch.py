@@ -6,13 +6,13 @@ from unittest.mock import Mock
 import hiredis
 import pytest
 
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.node_client import Access, NodeClient, encode_commands
 from typed_raft.admin.watcher import Checkpoint, NotKeptError, Watcher
 from typed_raft.cli import watch as watching
 
-PLACES = [Address.parse(f"127.0.0.1:{port}") for port in (7001, 7002)]
+PLACES = [HostPort.parse(f"127.0.0.1:{port}") for port in (7001, 7002)]
 
 
 class Node:
@@ -138,7 +138,7 @@ def watch_members(monkeypatch: pytest.MonkeyPatch, nodes: dict[int, object], **s
     """A watcher of the node at port 1; the test fails instead of trying for ever."""
     tries = iter(range(100))
 
-    def connect(address: Address, _: Access) -> object:
+    def connect(address: HostPort, _: Access) -> object:
         assert next(tries, None) is not None, "the watcher neither continues nor ends"
         if address.port not in nodes:
             raise ClusterError("gone")
@@ -147,7 +147,7 @@ def watch_members(monkeypatch: pytest.MonkeyPatch, nodes: dict[int, object], **s
     monkeypatch.setattr("typed_raft.admin.watcher.NodeClient", connect)
     monkeypatch.setattr("typed_raft.admin.watcher.RETRY_S", 0.0)
     monkeypatch.setattr("typed_raft.admin.watcher.MEMBERS_EVERY_S", 0.0)
-    return Watcher(Address.parse("127.0.0.1:1"), Access(), **(start or {"since": 0}))
+    return Watcher(HostPort.parse("127.0.0.1:1"), Access(), **(start or {"since": 0}))
 
 
 def test_watch_command_survives_the_replacement_of_all_nodes(monkeypatch: pytest.MonkeyPatch) -> None:

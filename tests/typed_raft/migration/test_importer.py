@@ -10,7 +10,7 @@ from kvstore.rdb.model import Consumer, Group, Key, Library, Pending, StreamStat
 from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 from server.backup.export import open_export
-from server.net.address import Address
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from tests.kvstore.commands.reference import Ours, request
 from tests.kvstore.commands.test_dump import comparable
@@ -76,7 +76,7 @@ class Cluster:
         return [reader.gets() for _ in commands]
 
     def run(self, contents, *, replaces=False, skips_unsupported=False, between=lambda: None) -> Importer:
-        connection = target.Target(Address(host="node", port=1), Access())
+        connection = target.Target(HostPort(host="node", port=1), Access())
         importer = Importer(connection, replaces=replaces, skips_unsupported=skips_unsupported, say=self.said.append)
         importer.check(contents, lambda: None)
         between()
@@ -119,7 +119,7 @@ def test_import_writes_data_once_whichever_request_has_an_unknown_outcome(new_cl
 
 def test_import_does_not_continue_in_another_cluster_after_a_lost_connection(new_cluster):
     cluster = new_cluster()
-    connection = target.Target(Address(host="node", port=1), Access())
+    connection = target.Target(HostPort(host="node", port=1), Access())
     connection.close()
     cluster.id = "second"
     with pytest.raises(RefusedError, match="node:1 belongs to cluster second, not to cluster first"):

@@ -10,7 +10,7 @@ from kvstore.rdb.model import Key, Value
 from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 from server.backup.selection import Selection
-from server.net.address import Address
+from server.net.address import HostPort
 from tests.kvstore.commands.reference import request
 from tests.typed_raft.migration.test_importer import Cluster, normalized
 from typed_raft.admin.node_client import Access
@@ -187,7 +187,7 @@ def test_only_the_listed_changes_are_written(new_shop) -> None:
     for command in ("DEL deleted", "SET changed other", "HSET object:Shop:b/notes 0 v", "DEL object:Shop:a/orders"):
         shop.write(0, *command.split())
     before = dict(shop.records)
-    connection = target.Target(Address(host="node", port=1), Access())
+    connection = target.Target(HostPort(host="node", port=1), Access())
     importer = Importer(connection, replaces=True, skips_unsupported=False, say=print, on_change=listed.append)
     importer.check(keys, lambda: None)
     assert sorted(listed) == [

@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from server.net.address import Address
+from server.net.address import HostPort
 from tests.typed_raft.objects.classes import Bank
 from tests.typed_raft.objects.waiting import has_ended, wait_until
 from typed_raft import Node, NodeError
@@ -81,7 +81,7 @@ def test_embedded_node_that_is_removed_from_its_cluster_is_not_restarted(tmp_pat
         with Node(tmp_path / "second", address=f"127.0.0.1:{port}", join=address, learner=True) as second:
             second.connect().get("key")
             old = second.pid
-            assert request_change("remove", "0002", Address.parse(address), Access()) is None
+            assert request_change("remove", "0002", HostPort.parse(address), Access()) is None
             wait_until(lambda: second.pid != old)
             assert second.pid is None
 
