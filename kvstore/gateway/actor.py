@@ -339,8 +339,7 @@ class Gateway(Actor):
         data = session.outgoing()
         if data:
             self._connections.send(connection, data)
-        elif session.has_dropped_reply:
-            session.has_dropped_reply = False
+        elif session.take_dropped_reply():
             self._connections.send(connection, b"")
         if session.is_over:
             self._connections.close(connection)

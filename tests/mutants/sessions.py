@@ -4,23 +4,23 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_SESSION: Final = "kvstore/session/session.py"
+_DISPATCHER: Final = "kvstore/session/dispatcher.py"
+_REPLIES: Final = "kvstore/session/reply_queue.py"
 _REQUESTS: Final = "kvstore/resp/parser.py"
 
 SESSIONS: Final = (
     Mutant(
         name="replies-sent-out-of-order",
-        file=_SESSION,
-        right="        if number != self._replied:\n            self._out_of_order[number] = text\n "
-        "           return\n",
+        file=_REPLIES,
+        right="        if number != self.replied:\n            self._out_of_order[number] = text\n            return\n",
         wrong="",
         bug="Replies are sent as they complete, instead of in request order.",
         shows="In a pipeline, a local reply overtakes one from the leader.",
     ),
     Mutant(
         name="pipeline-continues-before-watch-returns",
-        file=_SESSION,
-        right="            and self._awaited is None\n",
+        file=_DISPATCHER,
+        right="            and output.awaited is None\n",
         wrong="",
         bug="The commands after WATCH start before the key's version is known.",
         shows="The transaction watches nothing, and executes although the key has changed.",
@@ -52,10 +52,10 @@ SESSIONS: Final = (
     ),
     Mutant(
         name="queued-replies-not-flushed",
-        file=_SESSION,
+        file=_REPLIES,
         right="        while self._out_of_order and (next_one := "
-        "self._out_of_order.pop(self._replied, None)) is not None:\n",
-        wrong="        if self._out_of_order and (next_one := self._out_of_order.pop(self._replied, "
+        "self._out_of_order.pop(self.replied, None)) is not None:\n",
+        wrong="        if self._out_of_order and (next_one := self._out_of_order.pop(self.replied, "
         "None)) is not None:\n",
         bug="Of the replies that waited for an earlier one, only the first is sent with it.",
         shows="A client sends a pipeline, and never gets the last replies.",

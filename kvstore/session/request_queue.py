@@ -1,0 +1,36 @@
+"""The input of one client connection: its parser, and the requests that have not started yet."""
+
+from collections import deque
+from typing import Final
+
+from kvstore.resp.parser import Limits, ProtocolError, Request, RequestParser
+
+
+class RequestQueue:
+    """The parsed requests of one connection, up to its first protocol error."""
+
+    def __init__(self) -> None:
+        self._parser: Final = RequestParser()
+        self.queued: Final[deque[Request]] = deque()
+        """Requests that were parsed and have not started yet."""
+        self.received = 0
+        """Total number of requests parsed on this connection."""
+        self.protocol_error: str | None = None
+        """The protocol error in the bytes after the last valid request, if any."""
+
+    @property
+    def position(self) -> int:
+        """The position on the connection, counted from 1, of the request that is being started."""
+        return self.received - len(self.queued)
+
+    def receive(self, data: bytes, limits: Limits) -> None:
+        """Parse bytes from the client, split at any point. Everything after a protocol error is ignored."""
+        if self.protocol_error is not None:
+            return
+        before = len(self.queued)
+        try:
+            self.queued.extend(self._parser.receive(data, limits))
+        except ProtocolError as error:
+            self.queued.extend(error.found)
+            self.protocol_error = str(error)
+        self.received += len(self.queued) - before
