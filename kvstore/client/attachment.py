@@ -7,7 +7,7 @@ from typing import Final
 from kvstore.client.frames import text_of
 from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, Sighting, identity_in, identity_in_info
 from kvstore.client.link import MESSAGES, SILENCE_S, UNTRUSTED, Cause, Link, NodeLostError, Steps, check_outage
-from kvstore.client.nodes import SURVEY_S, NodeAddress, NodeList, address_text
+from kvstore.client.nodes import SURVEY_S, NodeList, SocketAddress, address_text
 from kvstore.client.state import REQUIRED, ConnectionState
 from kvstore.resp.parser import Request
 
@@ -30,7 +30,7 @@ class _GapError(Exception):
 class _SurveyError(Exception):
     """A node's cluster would be the first, but the given addresses in `others` may belong to another one."""
 
-    def __init__(self, identity: ClusterIdentity, others: list[NodeAddress]) -> None:
+    def __init__(self, identity: ClusterIdentity, others: list[SocketAddress]) -> None:
         super().__init__()
         self.identity: Final = identity
         self.others: Final = others
@@ -63,7 +63,7 @@ class Attachment:
         self.silence_s = SILENCE_S
         """The limit on a node's silence during a request. It doubles whenever it is reached, for slow machines."""
         self.position_due = math.inf
-        self._reasons: Final[dict[NodeAddress, str]] = {}
+        self._reasons: Final[dict[SocketAddress, str]] = {}
         self._identity: ClusterIdentity | None = None
         """The cluster of the current node, if it has told."""
         self._needs_info = False
@@ -207,7 +207,7 @@ class Attachment:
                 silence_s = min(2 * silence_s, max(self._reply_timeout_s, SILENCE_S))
             yield from link.sleep(RETRY_PAUSE_S)
 
-    def _attach_to(self, address: NodeAddress, silence_s: float) -> Steps[None]:
+    def _attach_to(self, address: SocketAddress, silence_s: float) -> Steps[None]:
         while True:
             self._link.open(address)
             try:
@@ -220,7 +220,7 @@ class Attachment:
                         raise NodeLostError("refused", conflict) from None
             self.begin_outage()
 
-    def _ask_identity(self, address: NodeAddress) -> Steps[Sighting | None]:
+    def _ask_identity(self, address: SocketAddress) -> Steps[Sighting | None]:
         """Return the cluster of the node at an address; None if no node tells it in time."""
         link = self._link
         link.open(address)

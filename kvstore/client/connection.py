@@ -16,7 +16,7 @@ from kvstore.client.attachment import RETRY_PAUSE_S, Attachment, GiveUpError
 from kvstore.client.commands import ATTACH, BLOCKING_READS, NOT_QUEUED, Kind, kind_of, local_error, timeout_of
 from kvstore.client.frames import split_array, text_of
 from kvstore.client.link import Link, NodeLostError, Steps, Transport, check_outage
-from kvstore.client.nodes import NodeAddress, NodeList
+from kvstore.client.nodes import NodeList, SocketAddress
 from kvstore.client.turns import Turns, Wake
 from kvstore.client.witnesses import Ask
 from kvstore.resp import errors, notices
@@ -159,7 +159,7 @@ class ResumableConnection:
         return min(self._link.fails_at, self._expires_at) if self.requests else self._link.fails_at
 
     @property
-    def address(self) -> NodeAddress | None:
+    def address(self) -> SocketAddress | None:
         """The address of the node that the connection has, or is trying."""
         return self._link.address
 

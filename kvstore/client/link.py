@@ -9,7 +9,7 @@ from collections.abc import Callable, Generator, Iterable
 from typing import Final, Literal, Protocol, TypeAlias, TypeVar
 
 from kvstore.client.frames import ReplySplitter, encode, text_of
-from kvstore.client.nodes import NodeAddress, NodeList
+from kvstore.client.nodes import NodeList, SocketAddress
 from kvstore.client.witnesses import Ask, next_question_at
 from kvstore.resp import notices
 from kvstore.resp.parser import Request
@@ -38,7 +38,7 @@ MESSAGES: Final = tuple(
 class Transport(Protocol):
     """The sockets of a resumable connection: one to the application, and at most one to a node. No method blocks."""
 
-    def connect(self, address: NodeAddress, /) -> None:
+    def connect(self, address: SocketAddress, /) -> None:
         """Start connecting to a node. A failure is reported to `ResumableConnection.disconnected`."""
 
     def send(self, data: bytes, /) -> None:
@@ -77,7 +77,7 @@ class Link:
         """The time at which the waiting generator must run again, even without an event."""
         self.fails_at = math.inf
         """The time at which the latest wait for a reply ends with a failure, unless the node sends something."""
-        self.address: NodeAddress | None = None
+        self.address: SocketAddress | None = None
         """The node's address; None while the link is closed."""
         self.has_notices = False
         """False if the node has rejected `SESSION ATTACH`, as releases before 0.3.0 do."""
@@ -97,7 +97,7 @@ class Link:
         """The size of an incomplete reply."""
         return len(self._splitter.buffer)
 
-    def open(self, address: NodeAddress) -> None:
+    def open(self, address: SocketAddress) -> None:
         """Connect to a node."""
         self.close()
         self.address, self.has_notices = address, True

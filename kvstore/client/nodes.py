@@ -7,7 +7,7 @@ from typing import Final, TypeAlias
 from kvstore.client.identity import ClusterIdentity, KnownCluster, Sighting
 from kvstore.client.witnesses import Witnesses
 
-NodeAddress: TypeAlias = tuple[str, int]
+SocketAddress: TypeAlias = tuple[str, int]
 
 AVOID_S: Final = 10.0
 """Seconds after its failure for which a node is tried last."""
@@ -17,13 +17,13 @@ SURVEY_S: Final = 0.5
 """Maximum seconds for which the first connection waits to learn the cluster of another given address."""
 
 
-def address_text(address: NodeAddress) -> str:
+def address_text(address: SocketAddress) -> str:
     """Return `host:port`, with an IPv6 host in brackets."""
     host, port = address
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def _parse(reported: str) -> list[NodeAddress]:
+def _parse(reported: str) -> list[SocketAddress]:
     parts = (each.rpartition(":") for each in reported.split())
     return [(host.strip("[]"), int(port)) for host, _, port in parts if port.isdecimal()]
 
@@ -34,17 +34,17 @@ class NodeList:
     Given addresses are preferred, because a reported one may be unreachable from here. Threads may share the list.
     """
 
-    def __init__(self, given: Iterable[NodeAddress]) -> None:
+    def __init__(self, given: Iterable[SocketAddress]) -> None:
         self.given: Final = tuple(dict.fromkeys(given))
         self.addresses = self.given
         self.current = self.given[0]
-        self._failed_at: Final[dict[NodeAddress, float]] = {}
-        self._failed_since_contact: Final[set[NodeAddress]] = set()
+        self._failed_at: Final[dict[SocketAddress, float]] = {}
+        self._failed_since_contact: Final[set[SocketAddress]] = set()
         self.cluster: Final = KnownCluster()
         self.witnesses: Final = Witnesses()
-        self._surveyed: Final[dict[NodeAddress, str]] = {}
+        self._surveyed: Final[dict[SocketAddress, str]] = {}
         """The cluster ID at a given address; empty if it did not tell, or is an abandoned relative."""
-        self._silent_at: Final[dict[NodeAddress, float]] = {}
+        self._silent_at: Final[dict[SocketAddress, float]] = {}
         self.has_no_sessions_until = -math.inf
         """The time before which no session is requested, because the cluster's data version had none."""
 
@@ -52,12 +52,12 @@ class NodeList:
         """Adopt the members' addresses, given as `host:port` and separated by spaces."""
         self.addresses = tuple(dict.fromkeys((*self.given, *_parse(reported))))
 
-    def note_advertised(self, address: NodeAddress, members: str) -> None:
+    def note_advertised(self, address: SocketAddress, members: str) -> None:
         """Note the advertised address of the node at `address`, which is the last in its own list of `members`."""
         for advertised in _parse(members)[-1:]:
             self.witnesses.advertised[address] = advertised
 
-    def to_survey(self, address: NodeAddress, identity: ClusterIdentity, members: str) -> list[NodeAddress]:
+    def to_survey(self, address: SocketAddress, identity: ClusterIdentity, members: str) -> list[SocketAddress]:
         """Return the given addresses to ask for their cluster, before that of the node at `address` becomes the first.
 
         Usually there are none, because the node lists them all among its `members`.
@@ -67,7 +67,7 @@ class NodeList:
         known = {address, *_parse(members)}
         return [each for each in self.given if each not in known and self._surveyed.get(each) not in {"", identity.id}]
 
-    def note_survey(self, other: NodeAddress, found: Sighting | None, expected: ClusterIdentity) -> str:
+    def note_survey(self, other: SocketAddress, found: Sighting | None, expected: ClusterIdentity) -> str:
         """Note the cluster at a given address, if any. Return the conflict with `expected`, if any.
 
         A node without a majority counts too, because the real cluster may be restarting beside an empty one. It is
@@ -79,7 +79,7 @@ class NodeList:
             return ""
         return f"it belongs to cluster {expected.id[:8]}, but {address_text(other)} to cluster {seen[:8]}"
 
-    def admit(self, address: NodeAddress, identity: ClusterIdentity) -> str:
+    def admit(self, address: SocketAddress, identity: ClusterIdentity) -> str:
         """Adopt the cluster of the node at `address`, or return the reason why that node must not be used.
 
         A restored copy may run beside the original, so it replaces that only after all other addresses have failed.
@@ -95,23 +95,23 @@ class NodeList:
         cluster.adopt(identity)
         return ""
 
-    def leave(self, address: NodeAddress, now: float) -> None:
+    def leave(self, address: SocketAddress, now: float) -> None:
         """Note the failure of a node, and move on if it is the current one."""
         self._failed_at[address] = now
         self._failed_since_contact.add(address)
         if address == self.current:
             self.current = self._ranked(now)[0]
 
-    def note_silence(self, address: NodeAddress, now: float) -> None:
+    def note_silence(self, address: SocketAddress, now: float) -> None:
         """Note that a node seems to be frozen. Call `leave` next."""
         self._silent_at[address] = now
 
-    def candidates(self, now: float) -> list[NodeAddress]:
+    def candidates(self, now: float) -> list[SocketAddress]:
         """Return the addresses in the order in which to try them."""
         return list(dict.fromkeys((self.current, *self._ranked(now))))
 
-    def _ranked(self, now: float) -> list[NodeAddress]:
-        def rank(address: NodeAddress) -> tuple[int, float]:
+    def _ranked(self, now: float) -> list[SocketAddress]:
+        def rank(address: SocketAddress) -> tuple[int, float]:
             failed_at = self._failed_at.get(address, -math.inf)
             return 2 if now < failed_at + AVOID_S else int(address not in self.given), failed_at
 

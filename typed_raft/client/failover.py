@@ -18,7 +18,7 @@ import redis
 from kvstore.client.attachment import NONE_TRUSTED
 from kvstore.client.commands import FREE_SESSIONS, KINDS
 from kvstore.client.connection import ClientSession, Failure, ResumableConnection
-from kvstore.client.nodes import NodeAddress, NodeList
+from kvstore.client.nodes import NodeList, SocketAddress
 from kvstore.resp.parser import Limits, ProtocolError, Request, RequestParser
 from typed_raft.client.errors import (
     NoNodeError,
@@ -30,7 +30,7 @@ from typed_raft.client.errors import (
 from typed_raft.client.options import check_options
 from typed_raft.client.runtime import log
 
-Addresses: TypeAlias = str | Iterable[str | NodeAddress]
+Addresses: TypeAlias = str | Iterable[str | SocketAddress]
 
 FAILOVER_TIMEOUT_S: Final = 10.0
 RETRY_PAUSE_S: Final = 0.1
@@ -54,7 +54,7 @@ def time_limit(seconds: float) -> Iterator[None]:
         _time_limit_s.set(previous)
 
 
-def _parse(address: str | NodeAddress) -> NodeAddress:
+def _parse(address: str | SocketAddress) -> SocketAddress:
     try:
         if not isinstance(address, str):
             host, port = address

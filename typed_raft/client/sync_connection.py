@@ -15,7 +15,7 @@ from typing import Any, Final
 import redis
 
 from kvstore.client.connection import REPLY_TIMEOUT_S
-from kvstore.client.nodes import NodeAddress
+from kvstore.client.nodes import SocketAddress
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, time_limit
 from typed_raft.client.options import check_connection
@@ -86,7 +86,7 @@ class _Connection(redis.Connection):
         self.pid = os.getpid()
         return SyncStream(self._cluster, self._open_socket)
 
-    def _open_socket(self, address: NodeAddress, timeout_s: float) -> socket.socket:
+    def _open_socket(self, address: SocketAddress, timeout_s: float) -> socket.socket:
         """Connect to a node with redis-py's options for TCP and TLS."""
         RESOLVER.prefetch(self._cluster.addresses)
         self.host, self.port = address

@@ -16,7 +16,7 @@ import redis
 
 from kvstore.client.connection import ResumableConnection
 from kvstore.client.frames import ReplySplitter
-from kvstore.client.nodes import NodeAddress
+from kvstore.client.nodes import SocketAddress
 from kvstore.client.witnesses import Question
 from kvstore.resp.parser import Request
 from typed_raft.client.failover import Cluster, Stream
@@ -30,7 +30,7 @@ _WITNESS_TIMEOUT_S: Final = 0.1
 _WOULD_BLOCK: Final = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 _Selector: Final = getattr(selectors, "PollSelector", selectors.SelectSelector)  # these need no file descriptor
 
-Opener: TypeAlias = Callable[[NodeAddress, float], socket.socket]
+Opener: TypeAlias = Callable[[SocketAddress, float], socket.socket]
 """A function that connects to a node within a number of seconds."""
 
 
@@ -40,12 +40,12 @@ class _Sockets:
     def __init__(self, deliver: Callable[[bytes], None], close: Callable[[str], None]) -> None:
         self.deliver: Final = deliver
         self.close: Final = close
-        self.wanted: NodeAddress | None = None
+        self.wanted: SocketAddress | None = None
         self.node: socket.socket | None = None
         self.unsent: Final[deque[memoryview]] = deque()
         self._pid: Final = os.getpid()
 
-    def connect(self, address: NodeAddress, /) -> None:
+    def connect(self, address: SocketAddress, /) -> None:
         self.wanted = address
 
     def send(self, data: bytes, /) -> None:
@@ -134,11 +134,11 @@ class SyncStream(Stream):
         """Return the maximum wait of `recv`."""
         return self._timeout_s
 
-    def getsockname(self) -> NodeAddress:
+    def getsockname(self) -> SocketAddress:
         """Return the local address, for redis-py's debug log."""
         return ("", 0) if (node := self._sockets.node) is None else node.getsockname()
 
-    def getpeername(self) -> NodeAddress:
+    def getpeername(self) -> SocketAddress:
         """Return the node's address."""
         return self.core.address or self._cluster.current
 
@@ -230,7 +230,7 @@ class SyncStream(Stream):
                 is_drained = not self._wait(end)
         self._is_intact = True
 
-    def _connect(self, address: NodeAddress) -> None:
+    def _connect(self, address: SocketAddress) -> None:
         sockets = self._sockets
         sockets.wanted = None
         try:

@@ -10,7 +10,7 @@ from functools import partial
 from typing import Final, Never
 
 from kvstore.client.commands import ATTACH, kind_of, refusal
-from kvstore.client.nodes import NodeAddress, NodeList
+from kvstore.client.nodes import NodeList, SocketAddress
 from kvstore.client.turns import Turns
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Request
 from server.net.hello import IS_PROXY, MAGIC, Refusal, encode_hello
@@ -311,7 +311,7 @@ class Client(asyncio.Protocol):
         elif self._core.is_done:  # possibly after an error, which skips the usual report
             self.on_progress()
 
-    def stop_trying(self, address: NodeAddress) -> None:
+    def stop_trying(self, address: SocketAddress) -> None:
         """Move a new connection on from a node that another connection has seen fail."""
         if self._core.requests and not self._core.is_authenticated and self._core.address == address:
             self._driver.on_loss("no reply in time")

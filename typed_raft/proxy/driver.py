@@ -10,7 +10,7 @@ from typing import Final, Protocol, cast
 
 from kvstore.client.connection import REPLY_TIMEOUT_S, ClientSession, ResumableConnection
 from kvstore.client.link import UNTRUSTED
-from kvstore.client.nodes import NodeAddress, NodeList
+from kvstore.client.nodes import NodeList, SocketAddress
 from kvstore.client.witnesses import Question
 from kvstore.resp.parser import Request
 from typed_raft.proxy.resolver import RESOLVER, connect_by_name
@@ -106,7 +106,7 @@ class Driver:
 
     # --- the core's transport ----------------------------------------------------------------------------------
 
-    def connect(self, address: NodeAddress, /) -> None:
+    def connect(self, address: SocketAddress, /) -> None:
         """Start connecting to a node."""
         RESOLVER.prefetch(self._nodes.addresses)
         self._socket = _NodeSocket(self, address, self._tls)
@@ -188,7 +188,7 @@ class _WitnessCall:
 class _NodeSocket(asyncio.Protocol):
     """One connection to a node. It reports nothing after `abort`."""
 
-    def __init__(self, driver: Driver | _WitnessCall, address: NodeAddress, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, driver: Driver | _WitnessCall, address: SocketAddress, tls: ssl.SSLContext | None) -> None:
         self._driver: Driver | _WitnessCall | None = driver
         self._transport: asyncio.Transport | None = None
         self._unsent: Final[list[bytes]] = []
@@ -199,7 +199,7 @@ class _NodeSocket(asyncio.Protocol):
         stream = None if self._transport is None else self._transport.get_extra_info("socket")
         return -1 if stream is None else int(stream.fileno())
 
-    async def _connect(self, address: NodeAddress, tls: ssl.SSLContext | None) -> None:
+    async def _connect(self, address: SocketAddress, tls: ssl.SSLContext | None) -> None:
         try:
             await connect_by_name(partial(asyncio.get_running_loop().create_connection, lambda: self), address, tls)
         except (OSError, UnicodeError) as error:

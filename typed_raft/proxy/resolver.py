@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Final, TypeVar
 
-from kvstore.client.nodes import NodeAddress
+from kvstore.client.nodes import SocketAddress
 
 T = TypeVar("T")
 
@@ -63,7 +63,7 @@ class Resolver:
         self._known: Final[dict[str, list[str]]] = {}
         self._latest: Final[dict[str, _Lookup]] = {}
 
-    def prefetch(self, addresses: Iterable[NodeAddress]) -> None:
+    def prefetch(self, addresses: Iterable[SocketAddress]) -> None:
         """Start looking up the names that are unknown, because the resolver may be down when they are needed."""
         for host, _ in addresses:
             if host not in self._known and not _is_ip(host):
@@ -122,7 +122,7 @@ class Resolver:
 RESOLVER: Final = Resolver()
 
 
-async def connect_by_name(opener: Callable[..., Awaitable[T]], address: NodeAddress, tls: ssl.SSLContext | None) -> T:
+async def connect_by_name(opener: Callable[..., Awaitable[T]], address: SocketAddress, tls: ssl.SSLContext | None) -> T:
     """Call a function like `asyncio.open_connection` with each IP address of a host, until one accepts."""
     host, port = address
     *others, last = await RESOLVER.resolve_async(host)

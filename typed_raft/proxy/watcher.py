@@ -9,7 +9,7 @@ from typing import Final, Never
 
 from kvstore.client.frames import ReplySplitter, encode, text_of
 from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, Sighting, identity_in, identity_in_info
-from kvstore.client.nodes import SURVEY_S, NodeAddress, NodeList, address_text
+from kvstore.client.nodes import SURVEY_S, NodeList, SocketAddress, address_text
 from kvstore.resp import notices
 from server.net.tls_handshake import ONLY_TLS
 from typed_raft.proxy.driver import describe
@@ -60,7 +60,7 @@ class Watcher:
 
     async def _check_current(self) -> Never:
         """Check one node after another."""
-        loop, reasons = asyncio.get_running_loop(), dict[NodeAddress, str]()
+        loop, reasons = asyncio.get_running_loop(), dict[SocketAddress, str]()
         while True:
             address = self._nodes.current
             try:
@@ -89,10 +89,10 @@ class Watcher:
                 elif found is not None:
                     self._said.pop(name, None)
 
-    async def _identities(self, addresses: list[NodeAddress], timeout_s: float) -> list[Sighting | None]:
+    async def _identities(self, addresses: list[SocketAddress], timeout_s: float) -> list[Sighting | None]:
         """Return the cluster of the node at each address; None if no node tells it in time."""
 
-        async def ask(address: NodeAddress) -> Sighting | None:
+        async def ask(address: SocketAddress) -> Sighting | None:
             with suppress(OSError, ValueError, _UnfitError):
                 async with asyncio.timeout(timeout_s):
                     with closing(await self._connect(address)) as node:
@@ -104,10 +104,10 @@ class Watcher:
 
         return await asyncio.gather(*map(ask, addresses))
 
-    async def _connect(self, address: NodeAddress) -> "_Node":
+    async def _connect(self, address: SocketAddress) -> "_Node":
         return _Node(*await connect_by_name(asyncio.open_connection, address, self._tls), self._nodes)
 
-    async def _follow(self, address: NodeAddress, on_success: Callable[[], None]) -> None:
+    async def _follow(self, address: SocketAddress, on_success: Callable[[], None]) -> None:
         """Check a node until it fails or is no longer the current one."""
         async with asyncio.timeout(CHECK_TIMEOUT_S):
             node = await self._connect(address)
@@ -132,7 +132,7 @@ class Watcher:
                     await anonymous.call("RESET")  # a connection keeps its login when the password changes
                     self.needs_password = (await anonymous.call("PING")).startswith(b"-NOAUTH")
 
-    async def _greet(self, node: "_Node", address: NodeAddress) -> None:
+    async def _greet(self, node: "_Node", address: SocketAddress) -> None:
         await node.attach()
         identity = identity_in(await node.call(*ASK_IDENTITY))
         if identity is not None and (objection := self._nodes.cluster.objection(identity)):
@@ -155,7 +155,7 @@ class Watcher:
             self._nodes.learn(members)
         RESOLVER.prefetch(self._nodes.addresses)
 
-    async def _admit(self, address: NodeAddress, identity: ClusterIdentity, members: str) -> None:
+    async def _admit(self, address: SocketAddress, identity: ClusterIdentity, members: str) -> None:
         """Adopt the cluster of a node, or raise `_UnfitError`."""
         others = self._nodes.to_survey(address, identity, members)
         for other, found in zip(others, await self._identities(others, SURVEY_S), strict=True):

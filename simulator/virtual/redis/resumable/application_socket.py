@@ -11,7 +11,7 @@ from typing import Final
 
 from kvstore.client.connection import ResumableConnection
 from kvstore.client.frames import ReplySplitter
-from kvstore.client.nodes import NodeAddress, NodeList
+from kvstore.client.nodes import NodeList, SocketAddress
 from kvstore.client.witnesses import Question
 from kvstore.resp.parser import Limits, RequestParser
 from messages.ids import NodeId
@@ -138,7 +138,7 @@ class ApplicationSocket:
 
     # --- the link ----------------------------------------------------------------------------------------------
 
-    def connect(self, address: NodeAddress) -> None:
+    def connect(self, address: SocketAddress) -> None:
         """Connect to a node."""
         name, now = NodeId(address[0]), self._clients.now
         is_refused = now < self._crashed.get(name, -math.inf) + _CRASHED_S
