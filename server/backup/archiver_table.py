@@ -11,7 +11,7 @@ Count: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
 
 
 class Stored(msgspec.Struct, frozen=True, kw_only=True):
-    """The last entry that is durable in the archive `id`. `location` is its path or URL, for people."""
+    """The last entry that is durable in an archive. `id` differs between its copies. `location` is for people."""
 
     id: Annotated[str, msgspec.Meta(min_length=1, max_length=64)]
     location: Annotated[str, msgspec.Meta(max_length=LOCATION_BYTES_MAX)]

@@ -1,5 +1,6 @@
 """The archiver: follows the committed log of a cluster, through any of its nodes, and writes it in segments."""
 
+import hashlib
 import secrets
 import threading
 import time
@@ -305,7 +306,9 @@ class Archiver:
             self._complete_ms = asked_ms if is_current else latest.until_ms
         elif self._complete_ms is None:
             self._complete_ms = asked_ms
-        stored = Stored(id=latest.archive, location=self._place, index=latest.end.index) if latest.archive else None
+        # Copies of an archive share its ID, but each has its own progress.
+        id_ = hashlib.sha256(f"{latest.archive} {self._place}".encode(errors="replace")).hexdigest()[:32]
+        stored = Stored(id=id_, location=self._place, index=latest.end.index) if latest.archive else None
         source.report_age(asked_ms + int(1000 * (self._options.monotonic() - read_at_s)) - self._complete_ms, stored)
 
     def _say(self, level: Level, event: str, text: str) -> None:

@@ -1,10 +1,14 @@
 """The archiver against a storage that retains its entries."""
 
+import shutil
+from dataclasses import replace
+
 import pytest
 
 from messages.batch import Batch
 from messages.entry import Entry
 from tests.sizes import sized
+from tests.typed_raft.archive.rig import TimedDirectory
 
 
 @pytest.mark.sweep
@@ -25,3 +29,15 @@ def test_outage_leaves_a_gap_only_beyond_the_nodes_bound(rig, bytes_max, has_gap
     rig.tick()
     assert ("archive.gap" in rig.events()) == has_gap
     assert rig.state()["k/0.0/key"].endswith(f"::{count}")
+
+
+def test_copy_of_an_archive_reports_its_progress_under_another_id(rig, tmp_path) -> None:
+    original = rig.node.stored.id
+    rig.restart()
+    rig.tick()
+    assert rig.node.stored.id == original
+    copy = shutil.copytree(rig.archive, tmp_path / "copy")
+    rig.options = replace(rig.options, store=TimedDirectory(copy, rig.wall_clock))
+    rig.restart()
+    rig.tick()
+    assert rig.node.stored.id != original
