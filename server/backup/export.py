@@ -59,6 +59,12 @@ class Export:
         keys = (records.prefix(db, self._generations.get(db, 0)) for db in range(DATABASES))
         return sum(self._stored.count(prefix.encode()) for prefix in (records.LIBRARY, *keys))
 
+    def strings(self, db: int, prefix: str) -> Iterator[tuple[str, str]]:
+        """Yield the strings whose keys begin with a prefix that ends in ASCII, as the rest of the key and the value."""
+        for rest, content in self._under(records.prefix(db, self._generations.get(db, 0)) + prefix):
+            if content[0] == STRING:
+                yield rest, content[records.data_start(content) :]
+
     def rdb_version(self) -> int:
         """Return the oldest RDB version of Redis that can hold the data."""
         for db in range(DATABASES):

@@ -76,9 +76,12 @@ def _run(parsed: argparse.Namespace, url: str | None) -> int:
         target.close()  # it may have been idle for long
         is_stored = isinstance(source, StoredInput)
         lists = parsed.dry_run and (is_stored or parsed.match is not None)
+        replaces = parsed.replace or (parsed.until is not None and _is_undo(source, target))
         importer = Importer(
             target,
-            replaces=parsed.replace or (parsed.until is not None and _is_undo(source, target)),
+            replaces=replaces,
+            pattern=parsed.match,
+            is_lock_key=source.is_lock_key if replaces and isinstance(source, StoredInput) else lambda _: False,
             skips_unsupported=parsed.skip_unsupported,
             say=_say,
             on_change=_list if lists else (lambda _: None) if is_stored else None,
@@ -208,6 +211,8 @@ def _summary(importer: Importer, origin: str, *, is_dry_run: bool) -> str:
         f"{'To be deleted' if is_dry_run else 'Deleted'} from replaced objects": importer.surplus,
         "Left out as unsupported": importer.unsupported,
         "Left out as expired or empty": importer.expired,
+        "Expired keys that exist in the cluster, and keep their current values": importer.kept,
+        "Left out as keys of locks": importer.lock_keys,
     }
     lines += (f"{note}: {count:,}." for note, count in notes.items() if count)
     return "".join(f"{line}\n" for line in lines)

@@ -10,16 +10,17 @@ from typing import Final, TypeVar
 
 from kvstore.commands.scripting import libraries
 from kvstore.execution.errors import CommandError
+from kvstore.execution.glob import matcher
 from kvstore.keyspace.collection import COLLECTION_BYTES, MEMBER_BYTES
 from kvstore.keyspace.database import RECORD_BYTES
 from kvstore.keyspace.records import DATABASES
-from kvstore.rdb.model import Item, Key, Library, UnsupportedError
+from kvstore.rdb.model import Item, Key, Library, UnsupportedError, Value
 from typed_raft.migration import comparison, writing
 from typed_raft.migration.errors import RefusedError, describe_key, describe_object, quoted
 from typed_raft.migration.object_keys import ObjectKeys
 from typed_raft.migration.object_spool import ObjectName, ObjectSpool
 from typed_raft.migration.object_writing import ObjectWriter
-from typed_raft.migration.parts import Batch, LargeKey, Part, Splitter
+from typed_raft.migration.parts import ITEMS_MAX, Batch, LargeKey, Part, Splitter, has_expired
 from typed_raft.migration.target import Target, check_replies
 from util.terminal import as_text
 
@@ -32,7 +33,8 @@ class Importer:
     """One import. `say` receives a line for each key that is unsupported or would be overwritten.
 
     With `on_change`, even keys that may be replaced are compared first. It receives a line for each change to be made,
-    and nothing else is written.
+    and nothing else is written. `pattern` is the glob that has selected the input. Keys for which `is_lock_key` holds
+    are left out.
     """
 
     def __init__(
@@ -43,6 +45,8 @@ class Importer:
         skips_unsupported: bool,
         say: Callable[[str], None],
         on_change: Callable[[str], object] | None = None,
+        pattern: str | None = None,
+        is_lock_key: Callable[[Key], bool] = lambda _: False,
     ) -> None:
         self._target: Final = target
         self._replaces: Final = replaces
@@ -50,6 +54,8 @@ class Importer:
         self._skips_unsupported: Final = skips_unsupported
         self._say: Final = say
         self._on_change: Final = on_change
+        self._matches: Final = None if pattern is None else matcher(pattern)
+        self._is_lock_key: Final = is_lock_key
         self._now_ms: Final = target.now_ms()
         self._left_out: Final[set[int]] = set()
         """The numbers of the parts that need no writing, because they are unsupported or in the cluster already."""
@@ -72,11 +78,15 @@ class Importer:
         """The number of keys to be deleted, because they belong to a replaced object and the source lacks them."""
         self.unsupported = 0
         self.expired = 0
+        self.lock_keys = 0
+        self.kept = 0
+        """The number of expired keys that exist in the cluster, and keep their current values there."""
 
     def check(self, contents: Iterable[Key | Library], advance: Callable[[], None]) -> None:
         """Read all input and compare it with the cluster. Raise RefusedError if it cannot be imported."""
         splitter = Splitter(self._now_ms, self._report_unsupported)
-        for number, part in enumerate(_reporting(splitter.parts(self._spooling(contents, advance)), advance)):
+        others = self._noting_kept(self._spooling(contents, advance))
+        for number, part in enumerate(_reporting(splitter.parts(others), advance)):
             if not (self._check_library(part) if isinstance(part, Library) else self._check_keys(number, part)):
                 self._left_out.add(number)
         self.expired += splitter.expired
@@ -88,7 +98,7 @@ class Importer:
 
     def write(self, contents: Iterable[Key | Library], advance: Callable[[], None]) -> None:
         """Write the same input that `check` has read. Raise RefusedError if the import stops part-way."""
-        others = (each for each in contents if self._owner_of(each) is None)
+        others = (each for each in contents if self._owner_of(each) is None and self._is_imported(each))
         for number, part in enumerate(_reporting(Splitter(self._now_ms, lambda *_: None).parts(others), advance)):
             if number in self._left_out:
                 continue
@@ -107,6 +117,30 @@ class Importer:
         writer.flush()
 
     # --- ordinary keys -----------------------------------------------------------------------------------------
+
+    def _is_imported(self, each: Key | Library) -> bool:
+        return not isinstance(each, Key) or (self._is_selected(each) and not self._is_lock_key(each))
+
+    def _is_selected(self, key: Key) -> bool:
+        """Return False for an ordinary key that the source has selected only because it is named like an object's."""
+        return self._matches is None or bool(self._matches(key.name))
+
+    def _noting_kept(self, contents: Iterable[Key | Library]) -> Iterator[Key | Library]:
+        """Yield the contents, and report the keys that would be replaced if their TTL had not run out."""
+        expired: list[Key] = []
+        for each in contents:
+            if self._replaces and self._on_change and isinstance(each, Key) and has_expired(each, self._now_ms):
+                if expired and (expired[0].db != each.db or len(expired) == ITEMS_MAX):
+                    self._report_kept(expired)
+                expired.append(each._replace(value=Value(each.value.type, [])))
+            yield each
+        self._report_kept(expired)
+
+    def _report_kept(self, expired: list[Key]) -> None:
+        for key in comparison.existing(self._target, expired[0].db, expired) if expired else ():
+            self.kept += 1
+            self._report_change(f"keep {describe_key(key.db, key.name)}: its old TTL has run out")
+        expired.clear()
 
     def _check_keys(self, number: int, part: Batch | LargeKey) -> bool:
         """Check a part, and return True if it must be written."""
@@ -158,10 +192,13 @@ class Importer:
         return self._object_keys.owner_of(each) if isinstance(each, Key) and each.db < DATABASES else None
 
     def _spooling(self, contents: Iterable[Key | Library], advance: Callable[[], None]) -> Iterator[Key | Library]:
-        """Yield the contents other than the keys of objects, which are set aside."""
+        """Yield the contents to be imported, other than the keys of objects, which are set aside."""
         for each in contents:
             if (owner := self._owner_of(each)) is None:
-                yield each
+                if self._is_imported(each):
+                    yield each
+                elif isinstance(each, Key):
+                    self.lock_keys += self._is_selected(each)
             elif isinstance(each, Key) and not each.name.endswith(writing.STAGING_SUFFIX):
                 try:
                     self._spool.add(owner, each)

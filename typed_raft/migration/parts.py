@@ -69,7 +69,7 @@ class Splitter:
 
     def _read(self, key: Key) -> tuple[Key, int, int] | LargeKey | None:
         """Return a small key with the number and the size of its items, or a large key, or None to leave it out."""
-        if key.expires_at_ms is not None and key.expires_at_ms <= self._now_ms:
+        if has_expired(key, self._now_ms):
             self.expired += 1
             return None
         try:
@@ -105,6 +105,11 @@ class Splitter:
             count, size = _measure_groups(value.stream)
             if count > PENDING_MAX or size > _GROUP_BYTES_MAX:
                 raise UnsupportedError(f"{count:,} pending entries and consumers, too many for one request")
+
+
+def has_expired(key: Key, now_ms: int) -> bool:
+    """Return True if a key's TTL has run out."""
+    return key.expires_at_ms is not None and key.expires_at_ms <= now_ms
 
 
 def chunks(items: Iterable[Item]) -> Iterator[list[Item]]:

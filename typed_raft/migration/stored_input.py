@@ -5,6 +5,7 @@ from typing import Final
 
 from kvstore.rdb.model import Key, Library
 from server.backup.export import Export
+from typed_raft.migration.lock_keys import is_lock_key
 
 
 class StoredInput:
@@ -26,3 +27,7 @@ class StoredInput:
     def contents(self, pattern: str | None = None) -> Iterator[Key | Library]:
         """Start a pass over the keys and libraries, or over the keys that a glob selects."""
         return self._export.contents(pattern)
+
+    def is_lock_key(self, key: Key) -> bool:
+        """Return True if a key belongs to a `Lock`."""
+        return is_lock_key(self._export, key.db, key.name)

@@ -11,6 +11,7 @@ from benchmarks.support.archiver import ArchiverProcess
 from typed_raft import Map, Replicated, command, query
 from typed_raft.archive.replay import recover_state
 from typed_raft.command import main
+from typed_raft.migration.target import Target
 from typed_raft.testing import LocalCluster
 
 pytestmark = pytest.mark.processes
@@ -126,6 +127,56 @@ def test_backup_is_imported_but_overwrites_only_on_request(archived, undo, tmp_p
     with pytest.raises(SystemExit):
         main(["import", backup, address, *until])
     assert "--until needs" in capsys.readouterr().err
+
+
+def test_undo_leaves_a_lock_with_its_current_holder(archived, tmp_path, capsys) -> None:
+    store, address, *_ = archived
+    store.flushall()
+    backup, own = str(tmp_path / "b"), {"api:token": "7", "api:owner": "ann", "api:lease:1": "1"}
+    store.mset(own)
+    with typed_raft.Lock(store, "api:lock", ttl_s=3600):
+        assert main(["backup", address, backup]) == 0
+    store.delete(*own)
+    with typed_raft.Lock(store, "api:lock", ttl_s=3600):
+        held = {key: store.dump(key) for key in store.keys("*")}
+        for options in ([], ["--match", "*:queue"]):
+            assert main(["import", backup, address, "--replace", *options]) == 0
+            assert {key: store.dump(key) for key in store.keys("*") if key not in own} == held
+    assert store.mget(own) == list(own.values())
+    assert [each for each in capsys.readouterr().out.splitlines() if "locks" in each] == [
+        f"Left out as keys of locks: {count}." for count in (5, 1)
+    ]
+
+
+def test_undo_reports_a_key_that_stays_because_its_old_ttl_has_run_out(archived, tmp_path, capsys, monkeypatch) -> None:
+    store, address, *_ = archived
+    store.flushall()
+    for name in ("renewed", "gone"):
+        store.set(name, "old", ex=3600)
+    assert main(["backup", address, str(tmp_path / "b")]) == 0
+    later_ms = store.pexpiretime("gone") + 1
+    monkeypatch.setattr(Target, "now_ms", lambda _: later_ms)
+    store.flushall()
+    store.set("renewed", "new")
+    capsys.readouterr()
+    for options in (["--dry-run"], []):
+        assert main(["import", str(tmp_path / "b"), address, "--replace", *options]) == 0
+    lines = capsys.readouterr().out.splitlines()
+    assert lines[0] == 'keep key "renewed": its old TTL has run out'
+    assert lines[-1] == "Expired keys that exist in the cluster, and keep their current values: 1."
+    assert store.mget("renewed", "gone") == ["new", None]
+
+
+@pytest.mark.parametrize("command", ["backup", "export"])
+def test_match_selects_no_siblings_of_a_key_that_is_only_named_like_an_object(archived, tmp_path, command) -> None:
+    store, address, *_ = archived
+    store.flushall()
+    store.mset({"object:Photo:1": "a", "object:Photo:1/small": "b", "object:Photo:1/large": "c"})
+    assert main([command, address, source := str(tmp_path / ("b" if command == "backup" else "b.jsonl"))]) == 0
+    for pattern, key in (("*/small", "object:Photo:1/small"), ("*:1", "object:Photo:1")):
+        store.flushall()
+        assert main(["import", source, address, "--match", pattern]) == 0
+        assert store.keys() == [key]
 
 
 def test_undo_to_a_state_that_the_archive_lacks_writes_nothing(archived, capsys) -> None:
