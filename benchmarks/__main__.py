@@ -22,15 +22,11 @@ SERVER: Final = {
     "bulk": Benchmark("2 min", "CPU time of large commands, a restart after them, pipelined SET and a first start"),
     "churn": Benchmark("10 min", "peak memory and disk while data is overwritten and deleted, and nodes restart"),
     "cluster": Benchmark("3 min", "throughput, latency and CPU time of SET and GET, compared with etcd if installed"),
-    "commands": Benchmark("1 min", "CPU time per command, and memory per key"),
-    "connections": Benchmark("1 min", "memory per idle connection, and network CPU time per request"),
     "console": Benchmark("3 min", "CPU time of an open console, and duration of its searches, on 1,000,000 keys"),
     "expiry": Benchmark("4 min", "latency while 1,000,000 keys expire in the same second"),
     "fixture": Benchmark("1 min", "start-up time of the test fixture LocalCluster, relative to one node"),
-    "hard-clients": Benchmark("2 min", "memory and latency with numerous, slow or misbehaving clients"),
     "large-commands": Benchmark("12 min", "elections and errors while every command runs on the largest data"),
     "large-store": Benchmark("5 min", "restart, catch-up and join times with 1 GB of data (needs 6 GB of disk)"),
-    "large-values": Benchmark("1 min", "effect of 8 MB values on small requests"),
     "listeners": Benchmark("2 min", "CPU time of writes and PUBLISH beside subscribers, patterns and idle watchers"),
     "lua-libraries": Benchmark("1 min", "CPU time of cjson and cmsgpack in scripts, compared with Redis"),
     "members": Benchmark("5 min", "cost of adding to and deleting collections of 1,000,000 members"),
@@ -43,6 +39,7 @@ SERVER: Final = {
     "sessions": Benchmark("1 min", "rate of SET with a session and through the proxy, relative to plain SET"),
     "slow-follower": Benchmark("1 min", "write latency while one follower is slowed by 20 ms"),
     "steady-load": Benchmark("60 min", "elections, errors and resource growth under an application's load, with TLS"),
+    "trail": Benchmark("1 min", "rate of SET with each level of the audit trail"),
     "transfers": Benchmark("1 min", "write interruption during leadership transfers"),
 }
 FAULT_TESTS: Final = {
@@ -54,33 +51,19 @@ FAULT_TESTS: Final = {
     ),
     "coordination": Benchmark("2 min", "Lock, Election and watch while nodes and holders are killed and paused"),
     "exactly-once": Benchmark("12 min", "counters, Celery and a subscriber through the proxy or connect, under faults"),
-    "figures": Benchmark("10 min", "accuracy of the metrics that Prometheus scrapes, under kills"),
     "invitations": Benchmark("2 min", "joining by invitation, certificate renewal, rejection of a removed node"),
     "job-queues": Benchmark(
         "4 min", "jobs of RQ and BullMQ that are lost in ten kills, here or on Redis with Sentinel"
     ),
-    "libraries": Benchmark("2 min", "redis-cli, redis-benchmark and redis-py versions against the installed package"),
     "object-faults": Benchmark("2 min", "exactly-once transfers in a replicated object during 30 faults"),
     "object-migration": Benchmark("3 min", "a Map's migration during a rolling restart, or its delay of other clients"),
     "point-in-time": Benchmark("2 min", "restores from an archive after nodes and the archiver were killed"),
     "locks": Benchmark("2 min", "Lock with 200 waiters, 10,000 names, a client of 0.2.0, and under gunicorn"),
     "watchers": Benchmark("10 min", "exactly-once change feed during 200 kills (far longer on a slow machine)"),
-    "while-killing": Benchmark("varies", "any client command that you give, while nodes are killed"),
-}
-REPLICA: Final = {
-    "catching-up": Benchmark("3 min", "latency while a follower that missed 100,000 entries installs a snapshot"),
-    "crash": Benchmark("13 min", "durability of acknowledged writes through 200 rounds of SIGKILL"),
-    "durable": Benchmark("5 min", "entries per disk commit, and the latency that durability adds"),
-    "latency": Benchmark("4 min", "median write latency relative to a minimal baseline"),
-    "restarts": Benchmark("3 min", "disk usage, memory and restart time after 1,000,000 entries"),
-    "simulator": Benchmark("26 min", "all simulator targets: messages, latency, failover, cluster size"),
-    "trail": Benchmark("6 min", "overhead of the audit trail"),
-    "virtual": Benchmark("1 min", "speed of the virtual-time simulator relative to real time"),
 }
 GROUPS: Final[Mapping[str, Mapping[str, Benchmark]]] = {
     "Server performance": SERVER,
     "Server fault and compatibility tests": FAULT_TESTS,
-    "Raft replica (node.py) and simulator": REPLICA,
 }
 NAMES: Final = tuple(name for group in GROUPS.values() for name in group)
 

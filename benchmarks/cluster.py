@@ -5,8 +5,8 @@ request in flight on each: ours by `redis-benchmark`, etcd's by `h2load`. Keys a
 spreads over 1,000 keys, and etcd's has one. A write is on the disks of a majority before its reply, and a majority
 confirms each read. A second table has the CPU time of our three nodes per request, on Linux.
 
-Also measured are requests through a follower, pipelines of 16 requests, and two single-process baselines without
-persistence: a minimal Python server (`benchmarks/least.py`) and Redis. The output has the medians of all rounds.
+Also measured are requests through a follower, pipelines of 16 requests, and a single Redis without persistence.
+The output has the medians of all rounds.
 """
 
 import csv
@@ -34,7 +34,7 @@ LOADS: Final = (
     *(Load(kind=kind, connections=connections) for kind in KINDS for connections in (1, 8, 64, 512)),
     *(Load(kind=kind, connections=64, pipeline=16) for kind in KINDS),
 )
-BASELINES: Final = ("Python baseline", "single Redis")
+BASELINES: Final = ("single Redis",)
 BYTES: Final = 32
 KEYS: Final = 1000
 KEY: Final = "__rand_int__".rjust(BYTES, "K")
@@ -99,11 +99,6 @@ class BaselineServer(RedisEndpoint):
 def redis_command(port: int) -> Sequence[str]:
     """Return the command line of a Redis server without persistence."""
     return "redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", ""
-
-
-def python_baseline_command(port: int) -> Sequence[str]:
-    """Return the command line of the minimal Python server."""
-    return sys.executable, "-m", "benchmarks.least", str(port)
 
 
 def measure(stores: list[Store], rounds: int) -> dict[tuple[Load, str], Throughput]:
@@ -189,9 +184,8 @@ def main() -> int:
             stores.append(stack.enter_context(Etcd(directory / "etcd")))
         else:
             print(f"Skipping etcd, which requires {', '.join(PROGRAMS)}.")
-        stores.append(stack.enter_context(BaselineServer(BASELINES[0], python_baseline_command)))
         if shutil.which("redis-server") is not None:
-            stores.append(stack.enter_context(BaselineServer(BASELINES[1], redis_command)))
+            stores.append(stack.enter_context(BaselineServer(BASELINES[0], redis_command)))
         found = measure(stores, options.rounds)
     print("Requests per second; then the median and p99 latency.")
     print(f"\n{table(found)}")

@@ -8,7 +8,7 @@ import pytest
 from benchmarks.__main__ import NAMES, main
 from benchmarks.support.nodes import ROOT
 
-HELPER_PROGRAMS = {"floor", "least", "relay"}
+HELPER_PROGRAMS = set()
 
 
 @pytest.fixture(autouse=True)
@@ -34,8 +34,8 @@ def test_command_line_options_are_passed_to_the_named_benchmark(name: str, capsy
 
 
 def test_unknown_benchmark_is_an_error_with_a_suggestion(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["latancy"]) == 2
-    assert "Unknown benchmark 'latancy'. Did you mean 'latency'?" in capsys.readouterr().err
+    assert main(["sesions"]) == 2
+    assert "Unknown benchmark 'sesions'. Did you mean 'sessions'?" in capsys.readouterr().err
 
 
 @pytest.mark.processes

@@ -136,10 +136,7 @@ def power_failures(trails: Path, seed: int, slowdown: int) -> Job:
 
 @pytest.mark.parametrize("seed", range(1, 1 + sized(2)))
 def test_power_failure_of_all_replicas_loses_no_write(seed: int, tmp_path: Path) -> None:
-    """Safety must hold in every run; one with too little progress is repeated with a slower schedule.
-
-    `make bench-crash` runs hundreds of these.
-    """
+    """Safety must hold in every run; one with too little progress is repeated with a slower schedule."""
     for slowdown in (1, 3, 9):
         (report,) = run_in_parallel([power_failures(tmp_path, seed, slowdown)], 1)
         failed = {check.name: check.detail for check in report.checks if not check.held}

@@ -20,7 +20,7 @@ from simulator.scenarios.built_in import SCENARIOS
 
 HERE = Path(__file__).parent
 ROOT = HERE.parent.parent
-FLOOR = str(ROOT / "benchmarks" / "floor.py")
+FLOOR = str(ROOT / "tests" / "simulator" / "replicas" / "floor.py")
 FAST = (
     '{"lifetime": 5, "replicas": 3, "requests": 30, "start_wait": 1, "end_wait": 0.2, "mix": 0.5, '
     '"burst": 2, "shared_keys": 4}'

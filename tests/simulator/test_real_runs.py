@@ -21,7 +21,7 @@ from tests.simulator.stage import broken
 pytestmark = pytest.mark.processes
 
 HERE = Path(__file__).parent
-FLOOR = HERE.parent.parent / "benchmarks" / "floor.py"
+FLOOR = HERE / "replicas" / "floor.py"
 MISBEHAVING = HERE / "replicas" / "misbehaving.py"
 
 

@@ -22,7 +22,7 @@ from simulator.scenarios.loading import ConfigError
 from tests.simulator.stage import broken
 
 ROOT = Path(__file__).resolve().parent.parent.parent
-FLOOR = ROOT / "benchmarks" / "floor.py"
+FLOOR = ROOT / "tests" / "simulator" / "replicas" / "floor.py"
 SHORT = Config(
     lifetime=30.0,
     replicas=3,

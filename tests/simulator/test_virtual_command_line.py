@@ -17,7 +17,7 @@ from simulator.cli.program import main
 from simulator.scenarios.built_in import SCENARIOS
 
 ROOT = Path(__file__).parent.parent.parent
-FLOOR = str(ROOT / "benchmarks" / "floor.py")
+FLOOR = str(ROOT / "tests" / "simulator" / "replicas" / "floor.py")
 SHORT = '"lifetime": 5, "replicas": 3, "requests": 20, "start_wait": 2, "mix": 0.5, "shared_keys": 4'
 AMNESIA = ("--virtual", "random-amnesia", "--seed", "1", "--repeat", "3")
 """Runs with amnesiac restarts, of which at least one violates a rule."""

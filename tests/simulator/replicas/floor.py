@@ -1,4 +1,4 @@
-"""Latency baseline: the smallest replica that speaks the simulator protocol.
+"""The smallest replica that speaks the simulator protocol.
 
 Replica 0000 is the permanent leader. It replies to a put once a majority, itself included, has acknowledged it, and
 serves gets from its map; the others redirect to it. There is no log, election or retransmission, so a lost message is a
