@@ -17,7 +17,7 @@ SOAK_ROUNDS ?= 200
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help run demo story check test soak types lint unit pythons explore mutants bench \
+.PHONY: help run demo story check test soak types lint unit pythons explore mutants bench campaigns \
 	docs docs-serve docs-types environment lock clean remake
 
 help: ## list the targets
@@ -36,11 +36,12 @@ check: types lint ## the quick loop: types, lint, and the tests without real pro
 
 test: types lint unit ## types, lint and all tests, with a sample of each sweep; stops at the first that fails
 
-soak: environment ## all tests with sweeps at full size, 10,000 random scenarios, all mutants, 200 real faults (takes long)
+soak: environment ## all tests with sweeps at full size, 10,000 random scenarios, all mutants, all campaigns (takes hours)
 	SOAK=$(SOAK_SCALE) $(PYTEST)
 	$(IN_ENVIRONMENT) -m simulator explore --seed 0 --seeds $(SOAK_SEEDS)
 	$(IN_ENVIRONMENT) -m tests.mutants --tries 0 --seeds $(SOAK_MUTANT_SEEDS)
-	$(IN_ENVIRONMENT) -m benchmarks cluster-kills --rounds $(SOAK_ROUNDS) --minutes inf
+	$(IN_ENVIRONMENT) -m tests.campaigns cluster-kills --seed 2 --rounds $(SOAK_ROUNDS) --minutes inf
+	$(IN_ENVIRONMENT) -m tests.campaigns all
 
 types: environment ## mypy, strict, over all code and tests/typing; the stubs of pykka against pykka
 	$(IN_ENVIRONMENT) -m mypy --config-file mypy.ini
@@ -62,11 +63,14 @@ explore: environment ## a thousand random scenarios in virtual time, on every co
 mutants: environment ## inject known bugs into copies of the code, and report in runs/mutants.md which are caught (slow)
 	@mkdir -p runs && $(IN_ENVIRONMENT) -m tests.mutants --afresh --out runs/mutants.md
 
-bench: environment ## list the benchmarks; `make bench-NAME` or `python -m benchmarks NAME` runs one
+bench: environment ## list the benchmarks and what each measures; `make bench-NAME` or `python -m benchmarks NAME` runs one
 	@$(IN_ENVIRONMENT) -m benchmarks
 
 bench-%: environment
 	@$(IN_ENVIRONMENT) -m benchmarks $*
+
+campaigns: environment ## list the fault campaigns; `python -m tests.campaigns NAME` runs one
+	@$(IN_ENVIRONMENT) -m tests.campaigns
 
 docs: $(DOCS_TOOLS) ## build the manual as a searchable site in site/; a broken link or a page left out fails
 	@$(MKDOCS) build

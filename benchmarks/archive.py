@@ -17,10 +17,10 @@ from statistics import median
 from typing import Final
 
 from benchmarks.cluster import RedisEndpoint
-from benchmarks.support.archiver import ArchiverProcess
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import Nodes
-from benchmarks.support.throughput import Load
+from tests.harness.archiver import ArchiverProcess
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import Nodes
+from tests.harness.throughput import Load
 from typed_raft.archive.files import segment_head
 from typed_raft.archive.local_store import LocalStore
 

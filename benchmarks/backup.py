@@ -22,8 +22,8 @@ from typing import Final
 
 import redis
 
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import ROOT, Endpoint, Node, Nodes, free_ports
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import ROOT, Endpoint, Node, Nodes, free_ports
 
 VALUE_BYTES: Final = 10_000
 BATCH_SIZE: Final = 100

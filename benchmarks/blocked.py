@@ -17,8 +17,8 @@ from pathlib import Path
 from statistics import median
 from typing import Final
 
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import Node, Nodes
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import Node, Nodes
 
 CLIENTS: Final = 1_000
 ROUNDS: Final = 15

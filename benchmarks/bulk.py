@@ -20,8 +20,8 @@ from itertools import chain, product
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import ROOT, Endpoint, Node, free_ports, until
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import ROOT, Endpoint, Node, free_ports, until
 
 SET_LOAD: Final = ("-t", "set", "-c", "64", "-P", "16", "-r", "1000", "-d", "32")
 SET_TURNS: Final = 6

@@ -22,8 +22,8 @@ from typing import Final, TypeAlias
 
 import redis
 
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import READY_TIMEOUT_S, Client, Node, Nodes
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import READY_TIMEOUT_S, Client, Node, Nodes
 
 MEMORY_MB: Final = (2.5, 100)
 DISK_MB: Final = (2, 1000)

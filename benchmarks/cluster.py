@@ -24,10 +24,10 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final
 
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.etcd import PROGRAMS, Etcd, is_installed
-from benchmarks.support.nodes import ROOT, Node, Nodes, free_ports, until
-from benchmarks.support.throughput import Kind, Load, Store, Throughput
+from tests.harness.command_line import benchmark_parser
+from tests.harness.etcd import PROGRAMS, Etcd, is_installed
+from tests.harness.nodes import ROOT, Node, Nodes, free_ports, until
+from tests.harness.throughput import Kind, Load, Store, Throughput
 
 KINDS: Final[tuple[Kind, ...]] = ("SET", "GET")
 LOADS: Final = (

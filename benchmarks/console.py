@@ -18,9 +18,9 @@ from typing import Final
 
 import redis
 
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import Node, Nodes, endpoints_with_metrics
-from benchmarks.support.scraping import http_get
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import Node, Nodes, endpoints_with_metrics
+from tests.harness.scraping import http_get
 
 SHARE_MAX: Final = 0.05
 PERIOD_S: Final = 10

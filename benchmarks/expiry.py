@@ -19,9 +19,9 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from benchmarks.support.background import Background
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import Node, Nodes
+from tests.harness.background import Background
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import Node, Nodes
 
 GONE_S: Final = 30.0
 WAIT_S: Final = 0.05

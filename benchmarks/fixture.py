@@ -15,8 +15,8 @@ from pathlib import Path
 from statistics import median
 from typing import Final
 
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import Endpoint, Nodes, free_ports
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import Endpoint, Nodes, free_ports
 from typed_raft.testing import LocalCluster
 
 RATIO_MAX: Final = 2.0

@@ -27,9 +27,9 @@ from typing import Final
 
 import redis
 
-from benchmarks.support.background import Background
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports
+from tests.harness.background import Background
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import Endpoint, Node, Nodes, free_ports
 
 RESTART_MAX_S: Final = 15.0
 CATCH_UP_MAX_S: Final = 60.0

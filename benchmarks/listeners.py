@@ -19,8 +19,8 @@ from pathlib import Path
 from statistics import median
 from typing import Final
 
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import Client, Endpoint, Node, Nodes, free_ports, until
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import Client, Endpoint, Node, Nodes, free_ports, until
 
 RATIO_MAX: Final = 1.2
 LISTENERS: Final = (

@@ -17,11 +17,11 @@ from typing import Final, NamedTuple
 import msgspec
 import redis
 
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.failover_clients import running
-from benchmarks.support.nodes import until
 from kvstore.lua.engine import Engine, sha1hex
 from kvstore.lua.runner import TIME_LIMIT_MS
+from tests.campaigns.support.failover_clients import running
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import until
 from util.tables import aligned
 
 JOB_ARGUMENTS: Final = ["bull:jobs:", "", "send-email", 1_767_225_600_000.0, None, None, None, None, None]

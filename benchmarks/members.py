@@ -18,8 +18,8 @@ from statistics import median
 from typing import Final
 
 from benchmarks.expiry import LatencyClients, cpu_wait_s, format_latencies
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import Node, Nodes
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import Node, Nodes
 
 MEMBERS: Final = 1_000_000
 FEW: Final = 10

@@ -17,11 +17,11 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import ROOT, Node, Nodes
 from kvstore.rdb.model import Key, Value
 from kvstore.rdb.primitives import VERSION
 from kvstore.rdb.writer import encode_file
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import ROOT, Node, Nodes
 from typed_raft.admin.node_client import encode_commands
 
 KEYS: Final = 1_000_000

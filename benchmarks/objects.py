@@ -19,10 +19,10 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
-from benchmarks.support.bank import LUA_INCREMENTS, LUA_TRANSFER
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import Nodes
 from kvstore.client.frames import encode
+from tests.harness.bank import LUA_INCREMENTS, LUA_TRANSFER
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import Nodes
 
 SECONDS: Final = 2.0
 ACCOUNTS: Final = 1000
@@ -84,7 +84,7 @@ def main() -> int:
     options = parser.parse_args()
     with (
         tempfile.TemporaryDirectory() as directory,
-        Nodes(Path(directory), options=("--objects", "benchmarks.support.bank")) as nodes,
+        Nodes(Path(directory), options=("--objects", "tests.harness.bank")) as nodes,
         nodes.leader().endpoint.connect() as store,
     ):
         port = nodes.leader().endpoint.port
@@ -115,7 +115,7 @@ def main() -> int:
                 loads = {name: load(requests, count) for name, requests in kinds.items()}
                 compare(f"{count} at a time", loads, options.rounds)
     if options.pysyncobj:
-        program = Path(__file__).parent / "support" / "pysyncobj_bank.py"
+        program = Path(__file__).with_name("pysyncobj_bank.py")
         subprocess.run([options.pysyncobj, "-P", program, str(options.rounds)], check=True)  # noqa: S603  # the user's
     return 0
 

@@ -13,8 +13,6 @@ import time
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from benchmarks.support.command_cases import CASES, SCRIPT, STRING_BYTES_PER_MEMBER, Case, key, member, words_of
-from benchmarks.support.command_line import benchmark_parser
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.records import GENERATION, KEY, STRING, collection_id_of
 from kvstore.store.change_buffer import expand
@@ -26,6 +24,8 @@ from messages.ids import Term
 from messages.leadership import Usable
 from messages.snapshot import Change
 from messages.versions import NEWEST
+from tests.harness.command_cases import CASES, SCRIPT, STRING_BYTES_PER_MEMBER, Case, key, member, words_of
+from tests.harness.command_line import benchmark_parser
 
 FACTOR: Final = 10
 TOLERANCE: Final = 3.0

@@ -17,9 +17,9 @@ from itertools import count
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import Node, Nodes
 from kvstore.client.frames import encode, text_of
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import Node, Nodes
 from typed_raft.testing import LocalProxy
 
 KEYS: Final = 1000

@@ -15,9 +15,9 @@ from collections import defaultdict
 from pathlib import Path
 from typing import Final
 
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.links import relayed
-from benchmarks.support.nodes import Client, Nodes
+from tests.harness.command_line import benchmark_parser
+from tests.harness.links import relayed
+from tests.harness.nodes import Client, Nodes
 
 RATIO_MAX: Final = 1.5
 WRITES: Final = 500

@@ -4,9 +4,9 @@ import tempfile
 from pathlib import Path
 
 from benchmarks.cluster import RedisEndpoint
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.nodes import Endpoint, Nodes, free_ports
-from benchmarks.support.throughput import Load
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import Endpoint, Nodes, free_ports
+from tests.harness.throughput import Load
 
 if __name__ == "__main__":
     benchmark_parser("trail", __doc__).parse_args()

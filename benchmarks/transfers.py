@@ -22,12 +22,12 @@ from typing import Final, TypeAlias
 
 import redis
 
-from benchmarks.support.background import Background
-from benchmarks.support.checked_clients import outcome_of
-from benchmarks.support.command_line import benchmark_parser
-from benchmarks.support.growing_cluster import GrowingCluster
-from benchmarks.support.nodes import Node
 from server.net.address import HostPort
+from tests.harness.background import Background
+from tests.harness.checked_clients import outcome_of
+from tests.harness.command_line import benchmark_parser
+from tests.harness.growing_cluster import GrowingCluster
+from tests.harness.nodes import Node
 from typed_raft.admin.membership import members_of, request_change
 from typed_raft.admin.node_client import Access
 

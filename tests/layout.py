@@ -27,7 +27,7 @@ MAY_IMPORT: Mapping[str, Set[str]] = {
     "audit": {*_CORE, "kvstore", "linearizability"},
     "simulator": {*_CORE, "kvstore", "linearizability", "audit"},
     "typed_raft": {*_CORE, "kvstore", "server", "linearizability", "audit"},
-    "benchmarks": {*_CORE, "node", "kvstore", "server", "linearizability", "audit", "simulator", "typed_raft"},
+    "benchmarks": {*_CORE, "node", "kvstore", "server", "linearizability", "audit", "simulator", "typed_raft", "tests"},
     "tests": {*_CORE, "node", "kvstore", "server", "linearizability", "audit", "simulator", "typed_raft", "benchmarks"},
 }
 """The root packages that each may import, besides itself and `util`."""

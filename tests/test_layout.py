@@ -50,7 +50,7 @@ def test_packages_import_each_other_only_in_the_allowed_direction() -> None:
         ("actors/bad.py", "def late():\n    from trail import Trail"),
         ("node.py", "from simulator import run"),
         ("simulator/bad.py", "from node import main"),
-        ("benchmarks/bad.py", "from tests.actors import probes"),
+        ("server/bad.py", "from tests.harness import nodes"),
         ("elsewhere/bad.py", "import messages"),
     ],
 )

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from benchmarks.support.nodes import ROOT
+from tests.harness.nodes import ROOT
 from util import systems
 
 

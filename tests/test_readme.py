@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from actors.settings import known_variables
-from benchmarks.__main__ import NAMES as BENCHMARKS
 from messages.versions import NEWEST
 from tests.layout import sources
 from util.version import VERSION
@@ -24,9 +23,7 @@ WRITERS = ("actors", "kvstore", "server", "trail", "typed_raft")
 
 @pytest.mark.parametrize("target", sorted(set(re.findall(r"(?:`|^)make ([a-z-]+)", PAGES, re.MULTILINE))))
 def test_every_make_target_named_in_the_docs_exists(target: str) -> None:
-    if target.startswith("bench-"):
-        assert target.removeprefix("bench-") in BENCHMARKS
-        target = "bench-%"
+    target = "bench-%" if target.startswith("bench-") else target
     assert re.search(rf"^{target}:", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE)
 
 

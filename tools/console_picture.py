@@ -13,9 +13,9 @@ from typing import Final
 
 import redis
 
-from benchmarks.support.background import Background
-from benchmarks.support.nodes import ROOT, Node, Nodes, endpoints_with_metrics
-from benchmarks.support.screenshot import screenshot
+from tests.harness.background import Background
+from tests.harness.nodes import ROOT, Node, Nodes, endpoints_with_metrics
+from tests.harness.screenshot import screenshot
 
 PICTURE: Final = ROOT / "docs" / "console.png"
 WINDOW_SIZE: Final = "1200,985"

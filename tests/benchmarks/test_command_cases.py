@@ -1,10 +1,10 @@
 """The scaling and large-commands benchmarks cover the table of commands, with cases that succeed."""
 
-from benchmarks.large_commands import names_in, plan
 from benchmarks.scaling import Dataset, verdict
-from benchmarks.support.command_cases import CASES, Case
-from benchmarks.support.nodes import ROOT
 from kvstore.commands.table import COMMANDS, find
+from tests.campaigns.large_commands import names_in, plan
+from tests.harness.command_cases import CASES, Case
+from tests.harness.nodes import ROOT
 
 ALL = [each for command in COMMANDS.values() for each in command.subcommands or (command,)]
 ALL = [each for each in ALL if not each.name.endswith("|help")]  # their replies are constant

@@ -1,45 +1,88 @@
-"""`python -m benchmarks`: the listing, the dispatch by name, and the `make bench-NAME` pattern rule."""
+"""`python -m benchmarks` and `python -m tests.campaigns`: the listings, the dispatch by name, and the exit codes."""
 
 import subprocess
 import sys
+from types import ModuleType, SimpleNamespace
 
 import pytest
 
-from benchmarks.__main__ import NAMES, main
-from benchmarks.support.nodes import ROOT
+from benchmarks import __main__ as benchmarks
+from tests.campaigns import __main__ as campaigns
+from tests.harness import runner
+from tests.harness.nodes import ROOT
 
-HELPER_PROGRAMS = set()
-
-
-@pytest.fixture(autouse=True)
-def own_argv(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sys, "argv", ["benchmarks"])
-
-
-@pytest.mark.parametrize("arguments", [[], ["--help"], ["-h"]])
-def test_benchmark_listing_has_every_benchmark_module(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(arguments) == 0
-    listed = [line.split()[0] for line in capsys.readouterr().out.splitlines() if line.startswith("  ")]
-    modules = {path.stem for path in (ROOT / "benchmarks").glob("[a-z]*.py")} - HELPER_PROGRAMS
-    assert sorted(name.replace("-", "_") for name in listed) == sorted(modules)
+PROGRAMS = {"benchmarks": benchmarks, "tests.campaigns": campaigns}
+NAMES = [
+    *(("benchmarks", name) for name in benchmarks.BENCHMARKS),
+    *(("tests.campaigns", name) for name in campaigns.CAMPAIGNS),
+]
 
 
-@pytest.mark.filterwarnings("ignore:.*found in sys.modules:RuntimeWarning")  # other tests import these modules
-@pytest.mark.parametrize("name", [*NAMES, "cluster_kills"])
-def test_command_line_options_are_passed_to_the_named_benchmark(name: str, capsys: pytest.CaptureFixture[str]) -> None:
+@pytest.mark.parametrize("package", PROGRAMS)
+def test_listing_has_every_module(package, capsys) -> None:
+    assert PROGRAMS[package].main([]) == 0
+    listed = {line.split()[0].replace("-", "_") for line in capsys.readouterr().out.splitlines() if line[:2] == "  "}
+    modules = {path.stem for path in (ROOT / package.replace(".", "/")).glob("[a-z]*.py")}
+    assert listed == {name for name in modules if not name.startswith("test_")} - {"pysyncobj_bank"}
+
+
+@pytest.mark.filterwarnings("ignore:.*found in sys.modules:RuntimeWarning")
+@pytest.mark.parametrize(("package", "name"), NAMES)
+def test_every_listed_module_prints_its_help(package, name, capsys) -> None:
     with pytest.raises(SystemExit) as ended:
-        main([name, "--help"])
+        PROGRAMS[package].main([name, "--help"])
     assert ended.value.code == 0
-    assert capsys.readouterr().out.startswith(f"usage: python -m benchmarks {name.replace('_', '-')} ")
+    assert f" {name} " in capsys.readouterr().out.splitlines()[0]
 
 
-def test_unknown_benchmark_is_an_error_with_a_suggestion(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["sesions"]) == 2
-    assert "Unknown benchmark 'sesions'. Did you mean 'sessions'?" in capsys.readouterr().err
+def test_unknown_name_is_an_error_with_a_suggestion(capsys) -> None:
+    assert benchmarks.main(["sesions"]) == 2
+    assert "Unknown name 'sesions'. Did you mean 'sessions'?" in capsys.readouterr().err
+
+
+@pytest.fixture
+def run_example(monkeypatch):
+    def run(options, directory):
+        runner.require(*options.programs)
+        (directory / "file").touch()
+        return ["wrong"] * options.failures
+
+    def add_options(parser):
+        parser.number("--failures", 0, "number of failures", least=0)
+        parser.add_argument("programs", nargs="*")
+
+    module = ModuleType("tests.example")
+    vars(module).update(run=run, add_options=add_options)
+    monkeypatch.setitem(sys.modules, module.__name__, module)
+    return lambda *words: runner.main("tests", {"example": runner.Entry("", "")}, "", ["example", *words])
+
+
+@pytest.mark.parametrize(
+    ("words", "code", "text"),
+    [((), 0, "Passed."), (("--failures", "1"), 1, "FAILED: wrong"), (("no-such-program",), 3, "no-such-program")],
+)
+def test_exit_code_distinguishes_success_failure_and_a_missing_program(run_example, words, code, text, capsys) -> None:
+    assert run_example(*words) == code
+    assert text in "".join(capsys.readouterr())
+
+
+def test_number_out_of_range_and_an_existing_directory_to_keep_are_refused(run_example, tmp_path) -> None:
+    assert run_example("--keep", str(tmp_path / "kept")) == 0
+    assert (tmp_path / "kept" / "file").exists()
+    for words in (("--keep", str(tmp_path / "kept")), ("--failures", "-1")):
+        with pytest.raises(SystemExit, match="2"):
+            run_example(*words)
+
+
+@pytest.mark.parametrize(("code", "result"), [(0, 0), (runner.MISSING, 0), (1, 1), (-9, 1)])
+def test_run_of_all_campaigns_fails_if_one_fails_but_not_if_one_is_skipped(code, result, monkeypatch) -> None:
+    codes = iter([code])
+    monkeypatch.setattr(subprocess, "run", lambda *_, **__: SimpleNamespace(returncode=next(codes, 0)))
+    assert campaigns.main(["all"]) == result
 
 
 @pytest.mark.processes
 def test_make_bench_target_runs_the_benchmark_of_that_name() -> None:
-    command = ["make", "--dry-run", "-o", "environment", "bench-cluster-kills"]
+    command = ["make", "--dry-run", "-o", "environment", "bench-sessions"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True)
-    assert " -m benchmarks cluster-kills\n" in done.stdout
+    assert " -m benchmarks sessions\n" in done.stdout

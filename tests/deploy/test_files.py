@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from benchmarks.support.namespaces import namespaces_available
+from tests.harness.namespaces import namespaces_available
 from typed_raft.cli import proxy
 from typed_raft.cli.configuration import parse_settings, unknown_variables
 

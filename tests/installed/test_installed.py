@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.support.nodes import Endpoint, Nodes, free_ports
 from simulator.explore.campaign.batches import code_digest
 from tests import layout
+from tests.harness.nodes import Endpoint, Nodes, free_ports
 from tests.installed.environment import GENEROUS_S, ROOT, Environment, first_datagram
 from typed_raft import VERSION
 from typed_raft.command import SUBCOMMANDS

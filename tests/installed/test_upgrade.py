@@ -16,14 +16,14 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from actors.snapshots.records import configuration_record
-from benchmarks.support.checked_clients import CheckedClients
-from benchmarks.support.counting import command_of, counter
-from benchmarks.support.nodes import Node, Nodes, until
 from messages.codec import framed
 from messages.entry import Entry
 from messages.ids import Term
 from messages.members import Configuration, Member
 from messages.versions import NEWEST
+from tests.campaigns.support.counting import command_of, counter
+from tests.harness.checked_clients import CheckedClients
+from tests.harness.nodes import Node, Nodes, until
 from tests.installed.environment import ROOT, Environment, made_in
 from tests.messages.test_attachments import append
 from tests.sizes import SOAK, sampled

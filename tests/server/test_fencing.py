@@ -10,7 +10,7 @@ from random import Random
 
 import pytest
 
-from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT, Nodes
+from tests.harness.nodes import READY_TIMEOUT_S, ROOT, Nodes
 from tests.sizes import sized
 
 pytestmark = pytest.mark.processes

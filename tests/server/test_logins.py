@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from benchmarks.support.nodes import Nodes, free_ports, until
+from tests.harness.nodes import Nodes, free_ports, until
 from typed_raft.cli import status
 
 

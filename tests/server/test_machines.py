@@ -1,4 +1,4 @@
-"""Three machines with TLS, made of network namespaces: short runs of the trials in `benchmarks`."""
+"""Three machines with TLS, made of network namespaces: short runs of two campaigns."""
 
 import os
 import shutil
@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.support.namespaces import namespaces_available
-from benchmarks.support.nodes import ROOT
+from tests.harness.namespaces import namespaces_available
+from tests.harness.nodes import ROOT
 
 pytestmark = pytest.mark.processes
 
@@ -42,11 +42,19 @@ def run_trial(scratch: Path, timeout_s: float, module: str, *options: str) -> st
 
 def test_tls_cluster_across_machines_loses_no_write_and_leaks_no_plaintext(tmp_path) -> None:
     said = run_trial(
-        tmp_path, 120, "benchmarks.cluster_machines", "--rounds", "1", "--clients", "2", "--only", "kill the leader"
+        tmp_path,
+        120,
+        "tests.campaigns.cluster_machines",
+        "--rounds",
+        "1",
+        "--clients",
+        "2",
+        "--only",
+        "kill the leader",
     )
     assert "The capture contains no key, value or password, and a certificate from another CA was rejected." in said
 
 
 def test_machines_join_by_invitation_and_renew_certificates_without_leaks(tmp_path) -> None:
-    said = run_trial(tmp_path, 300, "benchmarks.invitations", "--lifetime", "20")
+    said = run_trial(tmp_path, 300, "tests.campaigns.invitations", "--lifetime", "20")
     assert "No acknowledged write was lost, and no secret was captured." in said

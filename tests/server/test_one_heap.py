@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.support.nodes import ROOT, Endpoint, Nodes, free_ports
+from tests.harness.nodes import ROOT, Endpoint, Nodes, free_ports
 
 pytestmark = [
     pytest.mark.processes,

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.support.nodes import ROOT, free_ports
+from tests.harness.nodes import ROOT, free_ports
 from tests.server.test_log import PATIENCE_S, fill
 
 pytestmark = pytest.mark.processes

@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.support.checked_clients import CheckedClients
-from benchmarks.support.elections import STALL_S, Stalls
-from benchmarks.support.links import relayed
-from benchmarks.support.nodes import READY_TIMEOUT_S, Nodes
+from tests.harness.checked_clients import CheckedClients
+from tests.harness.elections import STALL_S, Stalls
+from tests.harness.links import relayed
+from tests.harness.nodes import READY_TIMEOUT_S, Nodes
 
 pytestmark = pytest.mark.processes
 

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 import redis
 
-from benchmarks.support.links import RelayedLinks, relayed
-from benchmarks.support.nodes import Node, Nodes, until
+from tests.harness.links import RelayedLinks, relayed
+from tests.harness.nodes import Node, Nodes, until
 from tests.sizes import sized
 
 pytestmark = pytest.mark.processes

@@ -7,9 +7,9 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from benchmarks.support.checked_clients import CheckedClients
-from benchmarks.support.nodes import Nodes, until
 from kvstore.commands.scripting.scripts import CRASHED
+from tests.harness.checked_clients import CheckedClients
+from tests.harness.nodes import Nodes, until
 
 pytestmark = pytest.mark.processes
 

@@ -5,12 +5,12 @@ import sys
 
 import pytest
 
-from benchmarks import archiver_outage
-from benchmarks.support.nodes import Nodes
 from server.backup import log_protocol
 from server.backup.archiver_table import Stored
 from server.backup.log_protocol import ArchiveAge
 from server.net.address import HostPort
+from tests.campaigns import archiver_outage
+from tests.harness.nodes import Nodes
 from typed_raft.admin.backup import request_backup
 from typed_raft.admin.node_client import Access
 from typed_raft.command import main

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.support.nodes import Nodes, endpoints_with_metrics
-from benchmarks.support.scraping import http_get
 from server.net.address import HostPort
 from tests.audit.browser import PATIENCE_S, browser, chromium
+from tests.harness.nodes import Nodes, endpoints_with_metrics
+from tests.harness.scraping import http_get
 from tests.server.monitoring.conftest import fill_disk, metrics_of, name_of, on_small_disk
 from typed_raft.admin.membership import request_change
 from typed_raft.admin.node_client import Access

@@ -11,8 +11,8 @@ from urllib.parse import urlencode
 import pytest
 
 import typed_raft
-from benchmarks.support.nodes import Endpoint, Nodes, free_ports, until
 from server.console import keys
+from tests.harness.nodes import Endpoint, Nodes, free_ports, until
 
 pytestmark = pytest.mark.processes
 

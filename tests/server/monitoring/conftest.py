@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import redis
 
-from benchmarks.support.nodes import Node, Nodes, endpoints_with_metrics
+from tests.harness.nodes import Node, Nodes, endpoints_with_metrics
 
 
 @pytest.fixture(scope="package")

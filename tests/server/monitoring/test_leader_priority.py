@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from benchmarks.support.nodes import Nodes, endpoints_with_metrics, until
 from server.monitoring.leader_priority import MEMORY_S, STABLE_S, LeaderPriority
 from server.monitoring.report import State
+from tests.harness.nodes import Nodes, endpoints_with_metrics, until
 from tests.server.monitoring.views import KILLED, health_of, member
 from tests.sizes import sized
 from typed_raft.cli import status

@@ -7,8 +7,8 @@ from collections.abc import Callable
 import pytest
 import redis
 
-from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT, Node
-from benchmarks.support.scraping import Scrape, http_get
+from tests.harness.nodes import READY_TIMEOUT_S, ROOT, Node
+from tests.harness.scraping import Scrape, http_get
 from tests.server.monitoring.conftest import metrics_of, name_of
 
 pytestmark = pytest.mark.processes

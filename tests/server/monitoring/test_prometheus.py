@@ -8,9 +8,9 @@ from contextlib import closing
 
 import pytest
 
-from benchmarks.support.archiver import ArchiverProcess
-from benchmarks.support.nodes import READY_TIMEOUT_S, ROOT
-from benchmarks.support.prometheus import JOB, Prometheus, is_installed
+from tests.harness.archiver import ArchiverProcess
+from tests.harness.nodes import READY_TIMEOUT_S, ROOT
+from tests.harness.prometheus import JOB, Prometheus, is_installed
 from tests.server.monitoring.conftest import metrics_of
 
 pytestmark = pytest.mark.processes

@@ -6,9 +6,9 @@ from contextlib import suppress
 
 import pytest
 
-from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports, until
-from benchmarks.support.scraping import Scrape, http_get
 from tests.documents import DOCS
+from tests.harness.nodes import Endpoint, Node, Nodes, free_ports, until
+from tests.harness.scraping import Scrape, http_get
 from tests.server.monitoring.conftest import fill_disk, metrics_of, name_of, on_small_disk
 from typed_raft.cli import members, status
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import boto3
 from botocore.exceptions import BotoCoreError, ClientError
 
-from benchmarks.support.nodes import free_ports, until
+from tests.harness.nodes import free_ports, until
 from typed_raft.launcher.process import NodeProcess
 
 WEED = os.environ.get("WEED") or shutil.which("weed")

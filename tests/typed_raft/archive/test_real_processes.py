@@ -7,11 +7,11 @@ from contextlib import closing
 
 import pytest
 
-from benchmarks import point_in_time
-from benchmarks.support.archiver import ArchiverProcess
-from benchmarks.support.nodes import Endpoint, Nodes, free_ports, until
 from server.backup import log_protocol
 from server.net.address import HostPort
+from tests.campaigns import point_in_time
+from tests.harness.archiver import ArchiverProcess
+from tests.harness.nodes import Endpoint, Nodes, free_ports, until
 from tests.server.certificates import Authority
 from tests.sizes import sized
 from typed_raft.admin.backup import request_backup

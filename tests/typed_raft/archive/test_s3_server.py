@@ -10,9 +10,9 @@ from random import Random
 import pytest
 import redis
 
-from benchmarks.support.archiver import ArchiverProcess
-from benchmarks.support.nodes import Endpoint, Nodes, free_ports, until
 from server.backup.format import BackupError
+from tests.harness.archiver import ArchiverProcess
+from tests.harness.nodes import Endpoint, Nodes, free_ports, until
 from tests.sizes import SOAK
 from tests.typed_raft.archive.s3_server import BUCKET, READER, WEED, S3Server, use_endpoint
 from typed_raft.archive import s3_store

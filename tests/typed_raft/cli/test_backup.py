@@ -9,9 +9,9 @@ from dataclasses import replace
 import pytest
 import redis
 
-from benchmarks.support.nodes import ROOT, Endpoint, Node, Nodes, free_ports
 from server.bootstrap.initial_cluster import _objection
 from server.net.hello import BootstrapRequest
+from tests.harness.nodes import ROOT, Endpoint, Node, Nodes, free_ports
 from tests.server.backup.reading import ask, records_in
 from tests.server.certificates import Authority
 

@@ -11,9 +11,9 @@ from types import SimpleNamespace
 import hiredis
 import pytest
 
-from benchmarks.support.nodes import ROOT
 from server.net.address import HostPort
 from server.net.errors import ClusterError
+from tests.harness.nodes import ROOT
 from typed_raft.admin.status import ClusterStatus, NodeStatus
 from typed_raft.cli import demo
 

@@ -4,9 +4,9 @@ import signal
 
 import pytest
 
-from benchmarks.support.checked_clients import CheckedClients
-from benchmarks.support.growing_cluster import GrowingCluster
-from benchmarks.support.nodes import free_ports, until
+from tests.harness.checked_clients import CheckedClients
+from tests.harness.growing_cluster import GrowingCluster
+from tests.harness.nodes import free_ports, until
 from typed_raft.admin import membership
 from typed_raft.cli import members, recover
 

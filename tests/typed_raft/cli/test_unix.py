@@ -12,7 +12,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from benchmarks.support.nodes import ROOT, free_ports
+from tests.harness.nodes import ROOT, free_ports
 from tests.test_other_systems import without_posix
 from typed_raft.cli import restore
 

@@ -14,10 +14,10 @@ from contextlib import contextmanager
 import pytest
 
 import typed_raft
-from benchmarks.coordination import discard_history
-from benchmarks.support.lock_programs import gunicorn
-from benchmarks.support.nodes import ROOT
-from benchmarks.support.watched_prefix import PREFIX, WatchedPrefix
+from tests.campaigns.coordination import discard_history
+from tests.campaigns.support.lock_programs import gunicorn
+from tests.campaigns.support.watched_prefix import PREFIX, WatchedPrefix
+from tests.harness.nodes import ROOT
 from typed_raft.testing import LocalCluster
 
 pytestmark = pytest.mark.processes

@@ -12,7 +12,7 @@ from random import Random
 import pytest
 import redis
 
-from benchmarks.support.nodes import Endpoint, Node, Nodes, free_ports, until
+from tests.harness.nodes import Endpoint, Node, Nodes, free_ports, until
 from tests.kvstore.commands.reference import SERVER, VERSION, started
 from tests.kvstore.rdb.parsing import parsed
 from typed_raft import command

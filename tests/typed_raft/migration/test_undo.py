@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 import typed_raft
-from benchmarks.support.archiver import ArchiverProcess
+from tests.harness.archiver import ArchiverProcess
 from typed_raft import Map, Replicated, command, query
 from typed_raft.archive.replay import recover_state
 from typed_raft.command import main

@@ -11,7 +11,7 @@ from contextlib import suppress
 import pytest
 import redis
 
-from benchmarks.support.nodes import ROOT, until
+from tests.harness.nodes import ROOT, until
 from typed_raft.testing import LocalCluster, LocalClusterError, LocalNode, ports
 
 PASSWORD = "correct horse"

@@ -1,1 +1,0 @@
-"""Support code for the benchmarks and for tests with real processes: cluster launchers, clients and faults."""

@@ -1,0 +1,50 @@
+"""`python -m tests.campaigns NAME [OPTION ...]`: run one fault campaign, run all, or list them."""
+
+import subprocess
+import sys
+from collections.abc import Sequence
+from typing import Final
+
+from tests.harness import runner
+from tests.harness.runner import Entry
+
+CAMPAIGNS: Final = {
+    "archiver-outage": Entry("3 min", "the archive and the nodes' disks after an archiver's long outage"),
+    "changing-members": Entry("2 min", "nodes join, leave, are replaced and move, in network namespaces"),
+    "client-failover": Entry("7 min", "recovery of client libraries when the node that they use is lost"),
+    "cluster-kills": Entry("3 min", "consistency while nodes are killed, frozen and partitioned"),
+    "cluster-machines": Entry("2 min", "the faults of cluster-kills with TLS, and a check that traffic is encrypted"),
+    "coordination": Entry("2 min", "Lock, Election and watch while nodes and holders are killed and frozen"),
+    "exactly-once": Entry("12 min", "counters, Celery and a subscriber through the proxy or connect, under faults"),
+    "invitations": Entry("2 min", "joining by invitation, certificate renewal, rejection of a removed node"),
+    "job-queues": Entry("4 min", "jobs of RQ and BullMQ that are lost in ten kills, here or on Redis with Sentinel"),
+    "large-commands": Entry("12 min", "elections and errors while every command runs on the largest data"),
+    "locks": Entry("2 min", "Lock with 200 waiters, 10,000 names, a client of 0.2.0, and under gunicorn"),
+    "object-faults": Entry("2 min", "exactly-once transfers in a replicated object during 30 faults"),
+    "object-migration": Entry("3 min", "a Map's migration during a rolling restart, or its delay of other clients"),
+    "point-in-time": Entry("2 min", "restores from an archive after nodes and the archiver were killed"),
+    "rolling-restart": Entry("1 min", "write delays in a rolling restart that waits for /readyz, with 200 MB missed"),
+    "steady-load": Entry("60 min", "elections, errors and resource growth under an application's load, with TLS"),
+    "watchers": Entry("10 min", "exactly-once change feed during 200 kills (far longer on a slow machine)"),
+}
+_FOOTER: Final = "The name `all` runs every campaign with its defaults, and skips those that lack a program or package."
+
+
+def run_all() -> int:
+    """Run each campaign in its own process, print the verdicts, and return the exit code."""
+    verdicts = {}
+    for name in CAMPAIGNS:
+        print(f"\n--- {name} ---", flush=True)
+        code = subprocess.run((sys.executable, "-m", "tests.campaigns", name), check=False).returncode
+        verdicts[name] = {0: "passed", runner.MISSING: "skipped"}.get(code, "FAILED")
+    runner.print_table(*verdicts.items())
+    return int("FAILED" in verdicts.values())
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run the named campaign, and return the exit code."""
+    return run_all() if list(arguments) == ["all"] else runner.main("tests.campaigns", CAMPAIGNS, _FOOTER, arguments)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

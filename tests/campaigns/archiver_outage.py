@@ -1,0 +1,122 @@
+"""An archiver that is down for long, and one that never returns.
+
+The archiver of three nodes is killed. A client writes one entry at a time, and all nodes are restarted halfway. Then
+the archiver's node is killed, and the archiver continues at another: the archive must have no gap, and restore the last
+write. It is then stopped for good. Further writes must not make a node's database larger than its bound allows, and
+`archivers --forget` must reach every node.
+
+The exit code is 0 if all of this holds, otherwise 1.
+"""
+
+import sys
+import tempfile
+import time
+from contextlib import closing
+from pathlib import Path
+from typing import Final
+
+from storage.schema import DATABASE
+from tests.harness.archiver import ArchiverProcess
+from tests.harness.command_line import benchmark_parser
+from tests.harness.nodes import Node, Nodes, until
+from typed_raft.archive.catalog import open_catalog
+from typed_raft.archive.replay import recover_state
+from typed_raft.command import main as typed_raft
+
+BOUND_MB: Final = 40
+VALUE_BYTES: Final = 1000
+"""Size of the values that exceed the bound. The 10,000 entries that Raft keeps anyway take a third of it."""
+
+SLACK_BYTES: Final = 2_000_000
+"""Allowance for the snapshot, the entries after it, and the database's free pages."""
+
+
+def write(node: Node, entries: int, value: str) -> None:
+    """Write this number of entries."""
+    with node.endpoint.connect(retries=True) as client:
+        for _ in range(entries):
+            client.set("key", value)
+
+
+def database_bytes(node: Node) -> int:
+    """Return the size of a node's database."""
+    return next(node.directory.glob(f"*/{DATABASE}")).stat().st_size
+
+
+def check_outage(nodes: Nodes, archiver: ArchiverProcess, entries: int) -> list[str]:
+    """Keep the archiver down for `entries` entries, and return what went wrong."""
+    archiver.kill()
+    write(nodes.leader(), entries // 2, "v")
+    for node in nodes.all:
+        node.kill()
+    for node in nodes.all:
+        node.start()
+    for node in nodes.all:
+        node.wait_until_serving()
+    write(nodes.leader(), entries - entries // 2, "v")
+    write(nodes.leader(), 1, "last")
+    nodes.all[0].kill()
+    archiver.start()
+    archiver.wait_until_complete(int(1000 * time.time()))
+    archiver.kill()
+    nodes.all[0].start()
+    nodes.all[0].wait_until_serving()
+    ranges = open_catalog(archiver.directory).ranges()
+    print(f"After an outage of {entries:,} entries, the archive has {len(ranges) - 1} gaps.")
+    with closing(recover_state(archiver.directory, None, print).records()) as records:
+        has_last = (records.get(b"k/0.0/key") or b"").endswith(b"last")
+    return ["the archive has a gap"] * (len(ranges) > 1) + ["the last write is missing"] * (not has_last)
+
+
+def check_bound(nodes: Nodes) -> list[str]:
+    """Write more than the bound, and return what went wrong."""
+    leader, peak = nodes.leader(), 0
+    for _ in range(BOUND_MB * 1_100_000 // VALUE_BYTES // 100):
+        write(leader, 100, "v" * VALUE_BYTES)
+        peak = max(peak, *map(database_bytes, nodes.all))
+    until(lambda: all("Deleting the entries after" in node.output for node in nodes.all), "no node logs the bound")
+    print(f"With --archive-log {BOUND_MB}, the largest database took {peak / 1e6:.1f} MB.")
+    return ["a database exceeded the bound"] * (peak > BOUND_MB * 1_000_000 + SLACK_BYTES)
+
+
+def check_forgetting(nodes: Nodes, archive: Path) -> list[str]:
+    """Forget the archiver while a node is down. Raises TimeoutError unless all nodes do."""
+
+    def is_forgotten(node: Node) -> bool:
+        with node.endpoint.connect() as client:
+            return "no longer kept" in node.output and "archive_age_seconds" not in client.info("metrics")
+
+    nodes.all[2].kill()
+    failed = typed_raft(["archivers", nodes.all[0].name, "--forget", str(archive)])
+    nodes.all[2].start()
+    nodes.all[2].wait_until_serving()
+    until(lambda: failed or all(map(is_forgotten, nodes.all)), "a node still knows the archiver")
+    return ["the archiver cannot be forgotten"] * bool(failed)
+
+
+def run(nodes: Nodes, directory: Path, entries: int, *, exceeds_bound: bool) -> list[str]:
+    """Start the nodes, run the test with an archive in `directory`, and return what went wrong."""
+    with nodes, closing(ArchiverProcess(directory / "archive", nodes.all[0].name)) as archiver:
+        nodes.elections.end()
+        archiver.start()
+        archiver.wait_until_complete(0)
+        until(lambda: all("for the archiver" in node.output for node in nodes.all), "a node knows no archiver")
+        wrong = check_outage(nodes, archiver, entries)
+        return wrong + (check_bound(nodes) if exceeds_bound else []) + check_forgetting(nodes, archiver.directory)
+
+
+def main() -> int:
+    """Run the test, and return the exit code."""
+    parser = benchmark_parser("archiver-outage", __doc__)
+    parser.add_argument("--entries", type=int, default=100_000, help="entries during the outage (default: 100,000)")
+    parser.add_argument("--no-bound", action="store_true", help="skip the writes that exceed the bound")
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory() as temporary:
+        nodes = Nodes(Path(temporary), options=("--archive-log", str(BOUND_MB)))
+        wrong = run(nodes, Path(temporary), options.entries, exceeds_bound=not options.no_bound)
+    print("\n".join(wrong) or "All checks passed.")
+    return 1 if wrong else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

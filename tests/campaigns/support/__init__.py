@@ -1,0 +1,1 @@
+"""The clients, programs and checks that belong to single campaigns."""

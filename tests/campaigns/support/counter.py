@@ -1,0 +1,55 @@
+"""The Python clients of `exactly_once.py`; `counting.py` describes their interface."""
+
+import asyncio
+import os
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+import redis
+
+import typed_raft
+import typed_raft.asyncio
+
+PAUSE_S = 0.005
+
+
+def main(name: str, key: str) -> None:
+    """Count with the client `name`."""
+    settings: dict[str, Any] = {"username": os.environ["USERNAME"] or None, "password": os.environ["PASSWORD"]}
+    if authority := os.environ["AUTHORITY"]:
+        settings |= {"ssl": True, "ssl_ca_certs": authority}
+    if name == "connect-asyncio":
+        return asyncio.run(_count_async(key, settings))
+    if name == "connect":
+        store = typed_raft.connect(os.environ["NODES"], **settings)
+    else:
+        if timeout := os.environ["TIMEOUT"]:
+            settings["socket_timeout"] = float(timeout)
+        store = redis.Redis("localhost", int(os.environ["PORT"]), **settings)
+    while not Path("stop").exists():
+        try:
+            print(store.incr(key), flush=True)
+            if name == "connect" and Path("locate").exists():
+                print("at", store.info("raft")["address"], flush=True)
+        except redis.RedisError as error:
+            print(f"{type(error).__name__}: {error}", flush=True)
+        time.sleep(PAUSE_S)
+    return None
+
+
+async def _count_async(key: str, settings: dict[str, Any]) -> None:
+    async with typed_raft.asyncio.connect(os.environ["NODES"], **settings) as store:
+        while not Path("stop").exists():
+            try:
+                print(await store.incr(key), flush=True)
+                if Path("locate").exists():
+                    print("at", (await store.info("raft"))["address"], flush=True)
+            except redis.RedisError as error:
+                print(f"{type(error).__name__}: {error}", flush=True)
+            await asyncio.sleep(PAUSE_S)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,131 @@
+"""Client processes that each increment one key, and the check of their counts.
+
+A client gets its key as the last argument, and `PORT` (the proxy's) or `NODES`, `USERNAME`, `PASSWORD`, `AUTHORITY`
+and `TIMEOUT` as variables; an empty one leaves the library's default. It prints a line with each reply or error, until
+its directory has a file `stop`. While there is a file `locate`, a client of `connect` also prints `at` and its node.
+"""
+
+import os
+import shutil
+import subprocess
+import sys
+import threading
+import time
+from bisect import bisect_right
+from collections import deque
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from itertools import pairwise
+from pathlib import Path
+from typing import Final
+
+from tests.campaigns.support.failover_clients import running
+from tests.harness.nodes import ROOT
+
+THROUGH_PROXY: Final = ("redis-py", "ioredis", "go-redis", "redis-rb", "glide")
+DIRECT: Final = ("connect", "connect-asyncio")
+
+INSTALLATION: Final = {
+    "ioredis": "install node, and run `npm install --prefix DIR ioredis` for --packages DIR",
+    "go-redis": "install go, and go-redis 9 in GOPATH, as Debian's golang-github-redis-go-redis-dev does",
+    "redis-rb": "install ruby, and run `gem install redis`",
+    "glide": "run `python -m venv DIR/venv && DIR/venv/bin/pip install valkey-glide` for --packages DIR",
+}
+_SOURCE: Final = Path(__file__).with_name("counter.py")
+
+
+def command_of(name: str, directory: Path, packages: Path) -> Sequence[str] | None:
+    """Return the command that runs a client, after building it in `directory`; None if it is not installed."""
+    command: Sequence[str]
+    if name == "ioredis":
+        variable = f"NODE_PATH={packages / 'node_modules'}"
+        check = ["env", variable, "node", "-e", "require('ioredis')"]
+        command = ("env", variable, "node", str(_SOURCE.with_suffix(".cjs")))
+    elif name == "redis-rb":
+        check, command = ["ruby", "-e", "require 'redis'"], ("ruby", str(_SOURCE.with_suffix(".rb")))
+    elif name == "glide":
+        python = str(packages / "venv/bin/python")
+        check, command = [python, "-c", "import glide"], (python, "-P", str(_SOURCE.with_name("counter_glide.py")))
+    elif name == "go-redis":
+        (source := directory / "src/counter").mkdir(parents=True)
+        shutil.copy(_SOURCE.with_suffix(".go"), source)
+        (source / "go.mod").write_text("module counter\n", "ascii")  # without it, an import cannot end in /v9
+        variable = f"GOPATH={directory}:{os.environ.get('GOPATH', '/usr/share/gocode')}"
+        command = (str(directory / "go-counter"),)
+        check = ["env", variable, "GO111MODULE=off", "CGO_ENABLED=0", "go", "build", "-o", *command, "counter"]
+    else:
+        return ("env", f"PYTHONPATH={ROOT}", sys.executable, "-P", str(_SOURCE), name)
+    is_installed = shutil.which(check[0]) and not subprocess.run(check, capture_output=True, check=False).returncode
+    return command if is_installed else None
+
+
+class Counter:
+    """A running client, and what it has reported."""
+
+    def __init__(self, name: str, key: str, process: "subprocess.Popen[str]", log: Path) -> None:
+        self.name: Final = name
+        self.key: Final = key
+        self.times: Final[list[float]] = []
+        """The time of each acknowledged increment."""
+        self.errors: Final[list[str]] = []
+        self.wrong: Final[list[str]] = []
+        """The replies that show a lost or repeated increment. One that ended in an error may have executed."""
+        self.node = ""
+        self._unreported: Final[deque[str]] = deque()
+        self._last = self._in_doubt = 0
+        self._process: Final = process
+        self._log: Final = log
+        self._reader: Final = threading.Thread(target=self._read, daemon=True)
+        self._reader.start()
+
+    def _read(self) -> None:
+        assert self._process.stdout is not None
+        for line in map(str.strip, self._process.stdout):
+            if line.isdecimal():
+                self._check(int(line), 1)
+                self.times.append(time.monotonic())
+            elif line.startswith("at "):
+                self.node = line.removeprefix("at ")
+            else:
+                self.errors.append(line)
+                self._unreported.append(line)
+                self._in_doubt += 1
+
+    def _check(self, count: int, step: int) -> None:
+        if not step <= count - self._last <= step + self._in_doubt:
+            self.wrong.append(f"{count} followed {self._last} and {self._in_doubt} errors")
+            self._unreported.append(self.wrong[-1])
+        self._last, self._in_doubt = count, 0
+
+    @property
+    def is_running(self) -> bool:
+        """True until the client's last line has been read."""
+        return self._reader.is_alive()
+
+    def has_counted(self, since: float, count: int = 5) -> bool:
+        """Return True if `count` increments were acknowledged after `since`; raises RuntimeError after a crash."""
+        if not self.is_running:
+            raise RuntimeError(f"{self.name} has exited: {self._log.read_text('utf-8', 'replace')[-2000:]}")
+        return len(self.times) >= count and self.times[-count] > since
+
+    def longest_wait_s(self, since: float) -> float:
+        """Return the longest time between two acknowledgements that ended after `since`."""
+        times = self.times[max(0, bisect_right(self.times, since) - 1) :]
+        return max(after - before for before, after in pairwise(times))
+
+    def new_failures(self) -> Iterator[str]:
+        """Yield the errors and wrong counts that have not been yielded before."""
+        while self._unreported:
+            yield f"{self.name}: {self._unreported.popleft()}"
+
+    def check_total(self, stored: int) -> None:
+        """Compare the final value of the key with the last reply."""
+        self._check(stored, 0)
+
+
+@contextmanager
+def counter(name: str, command: Sequence[str], variables: Mapping[str, str], directory: Path) -> Iterator[Counter]:
+    """Run a client in `directory`."""
+    key, log = f"count:{name}", directory / f"{name}.log"
+    with running(("env", *map("=".join, variables.items()), *command, key), log, directory) as process:
+        yield Counter(name, key, process, log)

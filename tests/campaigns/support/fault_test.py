@@ -1,0 +1,212 @@
+"""The fault test shared by `cluster_kills` and `cluster_machines`: random faults under load, then consistency
+checks.
+"""
+
+import argparse
+import statistics
+import time
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import UTC, datetime
+from random import Random
+from typing import Final
+
+from server.process import TRAIL_FLUSH_S
+from tests.campaigns.support.round_evidence import RoundEvidence
+from tests.harness.checked_clients import PAUSE_S, CheckedClients, Outcome, Route
+from tests.harness.elections import Stalls
+from tests.harness.fault_injector import NETWORK_FAULTS, NODE_FAULTS, FaultInjector
+from tests.harness.links import Links
+from tests.harness.nodes import Endpoint, Nodes
+from typed_raft.client.failover import FAILOVER_TIMEOUT_S
+from typed_raft.testing.proxy import LocalProxy
+
+GAP_S: Final = 1.5
+"""Maximum gap between replies, in seconds, for clients of a running node that reaches a majority."""
+
+SLOW_FAILOVER_S: Final = 2.5
+"""Seconds of waiting through `connect` or the proxy from which a round's evidence is kept.
+
+A wait is a violation from the default time limit of `connect`.
+"""
+
+_WITHOUT_MAJORITY: Final = ("kill all", "cut any ways", "cut any ways, again and again")
+"""The faults during which there may be no majority, so that their duration is deducted for these limits."""
+
+SLOWEST: Final = 5
+"""The number of rounds with the longest gaps that the report names."""
+
+OUTPUT_MAX: Final = 4000
+"""Maximum number of characters of a crashed node's output in the report."""
+
+_SUCCESS: Final = (
+    "No acknowledged write was lost or executed twice, the history is linearizable, no request timed out, "
+    "and none failed through connect or the proxy."
+)
+
+
+def add_arguments(parser: argparse.ArgumentParser, rounds: int) -> None:
+    """Add the fault test's options to a parser; `rounds` is the default of `--rounds`."""
+    parser.add_argument(
+        "--rounds", type=int, default=rounds, metavar="N", help=f"maximum number of faults (default: {rounds})"
+    )
+    parser.add_argument("--seed", type=int, default=1, metavar="N", help="random seed for the faults (default: 1)")
+    parser.add_argument(
+        "--minutes", type=float, default=10, metavar="M", help="time limit for new faults (default: 10)"
+    )
+    parser.add_argument(
+        "--only", default="", metavar="WORDS", help="inject only faults whose name contains WORDS, such as 'kill'"
+    )
+    parser.add_argument("--clients", type=int, default=4, metavar="N", help="pinned clients per node (default: 4)")
+    parser.add_argument(
+        "--failover-clients", type=int, default=2, metavar="N", help="clients of `connect` per node (default: 2)"
+    )
+    parser.add_argument("--proxy-clients", type=int, default=4, metavar="N", help="clients of the proxy (default: 4)")
+    parser.add_argument(
+        "--pause",
+        type=float,
+        default=1000 * PAUSE_S,
+        metavar="MS",
+        help="maximum pause between a client's requests; a longer one needs less CPU (default: %(default)g)",
+    )
+    parser.add_argument("--retries", action="store_true", help="let pinned clients retry, as redis-py does by default")
+
+
+def proxy_for(nodes: Nodes) -> LocalProxy:
+    """Return a proxy for these nodes, which is not started yet. It uses TLS if they do."""
+    endpoints = [node.endpoint for node in nodes.all]
+    authority = endpoints[0].access.get("ssl_ca_certs")
+    return LocalProxy((f"{each.host}:{each.port}" for each in endpoints), ("--tls", authority) if authority else ())
+
+
+def wait_table(kinds: Mapping[str, str], waits_s: Mapping[Route, Mapping[str, float]]) -> str:
+    """Return a table of the median and maximum wait per kind of fault and route. Kinds and waits are keyed by round."""
+    routes = "".join(f"{route.capitalize():>17}" for route in waits_s)
+    lines = [f"{'Longest wait of a round, median / maximum':<42}{'Rounds':>6}{routes}"]
+    for kind, count in sorted(Counter(kinds.values()).items()):
+        names = [name for name in kinds if kinds[name] == kind]
+        cells = (_spread([waits[name] for name in names if name in waits]) for waits in waits_s.values())
+        lines.append(f"{kind:<42}{count:>6}" + "".join(f"{cell:>17}" for cell in cells))
+    return "\n".join(lines)
+
+
+def _spread(waits_s: Sequence[float]) -> str:
+    return f"{statistics.median(waits_s):.2f} / {max(waits_s):.2f} s" if waits_s else "-"
+
+
+def _summary(outcomes: Counter[Outcome]) -> str:
+    return (
+        f"{outcomes['done']:,} requests succeeded, {outcomes['not done']:,} were not executed, "
+        f"{outcomes['unknown'] + outcomes['lost']:,} have an unknown outcome"
+    )
+
+
+class FaultTest:
+    """A test that injects random faults into a cluster under load, and then checks consistency and availability."""
+
+    def __init__(self, options: argparse.Namespace, nodes: Nodes, links: Links, proxy: LocalProxy) -> None:
+        self._options: Final = options
+        self._nodes: Final = nodes
+        self._links: Final = links
+        self._proxy: Final = proxy
+        self._kinds: Final[dict[str, str]] = {}
+        """The kind of fault of each round, keyed by the round's name."""
+        self._evidence: Final = RoundEvidence(nodes.all)
+        self._violations: Final[list[str]] = []
+        access = {name: value for name, value in nodes.all[0].endpoint.access.items() if not name.startswith("ssl")}
+        self.clients: Final = CheckedClients(
+            nodes.all,
+            each=options.clients,
+            failover=options.failover_clients,
+            proxied=options.proxy_clients,
+            proxy=Endpoint(port=proxy.port, access=access),
+            seed=options.seed,
+            retries=options.retries,
+            note=self._evidence.note,
+        )
+
+    def run(self) -> bool:
+        """Run the test, print the report, and return true if there was no violation."""
+        try:
+            self._run_rounds()
+            found = [*self.clients.failures, *self._final_violations()]
+        except Exception as error:
+            self._keep("aborted", [f"The run was aborted by {error!r}"])
+            raise
+        if found:
+            self._keep("end", found)
+        print(self._report())
+        print("\n".join((*self._violations, *found)) or _SUCCESS)
+        return not (self._violations or found)
+
+    def _run_rounds(self) -> None:
+        random = Random(f"{self._options.seed}/kills")
+        until = time.monotonic() + self._options.minutes * 60
+        chosen = [kind for kind in NODE_FAULTS + NETWORK_FAULTS if self._options.only in kind]
+        self.clients.pause_s = self._options.pause / 1000
+        with self.clients:
+            injector = FaultInjector(self._nodes, self._links, self.clients, random, self._evidence.note)
+            self.clients.reset_failover_clients()
+            while len(self._kinds) < self._options.rounds and time.monotonic() < until and not self._nodes.failed:
+                self._run_round(injector, random.choice(chosen))
+
+    def _run_round(self, injector: FaultInjector, kind: str) -> None:
+        """Inject one fault, and keep the evidence if the round was slow or had a violation."""
+        clients, number = self.clients, len(self._kinds) + 1
+        name = f"round {number} at {datetime.now(UTC):%H:%M:%S} UTC, {kind}"
+        self._kinds[name] = kind
+        self._evidence.note(name)
+        for gaps in clients.gaps_by_route.values():
+            gaps.during = name
+        stalls = Stalls(lambda: filter(None, (node.pid for node in self._nodes.all)))
+        try:
+            began = time.monotonic()
+            injector.run(kind)
+            outage_s = time.monotonic() - began if kind in _WITHOUT_MAJORITY else 0.0
+            clients.reset_failover_clients()
+        finally:
+            stall = f"longest stall of a node: {stalls.stop():.2f} s, summed over its threads"
+            self._evidence.note(f"end of round {number}: {stall}")
+        found, slow = (
+            [f"{texts.pop(0)}, during: {name}" for _ in range(len(texts))] for texts in (clients.failures, clients.late)
+        )
+        waits_s = {route: gaps.longest_s.get(name, 0.0) for route, gaps in clients.gaps_by_route.items()}
+        if (waited_s := waits_s.pop("pinned")) > GAP_S:
+            found.append(f"Clients of a running node with a majority waited {waited_s:.2f} s ({stall}), during: {name}")
+        for route, waited_s in waits_s.items():
+            if waited_s > outage_s + SLOW_FAILOVER_S:
+                messages = found if waited_s > outage_s + FAILOVER_TIMEOUT_S else slow
+                messages.append(f"A {route} client waited {waited_s:.2f} s ({stall}), during: {name}")
+        self._violations.extend(found)
+        if found or slow:
+            self._keep(f"round-{number}", found + slow)
+
+    def _keep(self, name: str, reasons: Sequence[str]) -> None:
+        time.sleep(2 * TRAIL_FLUSH_S)
+        folder = self._evidence.save(name, reasons, {"proxy": self._proxy.log})
+        print(f"{reasons[0].splitlines()[0]}\n  Times, logs and trails are in {folder}", flush=True)
+
+    def _final_violations(self) -> Iterator[str]:
+        """Yield a message for each crashed node and each consistency violation."""
+        for node in self._nodes.failed:
+            yield f"Node {node.name} crashed. Its output:\n{node.output[-OUTPUT_MAX:]}"
+            node.start()
+            node.wait_until_serving()
+        yield from self.clients.violations()
+
+    def _report(self) -> str:
+        clients, gaps_s = self.clients, self.clients.gaps.longest_s
+        repeated = f", {clients.repeated:,} resent" if self._options.retries else ""
+        slowest = sorted(gaps_s.keys() & self._kinds, key=gaps_s.__getitem__, reverse=True)[:SLOWEST]
+        lines = (
+            f"{len(self._kinds)} rounds. {_summary(clients.outcomes)}{repeated}.",
+            *(f"  {count:,} times: {words}" for words, count in clients.errors.most_common()),
+            *(f"{route.capitalize()}: {_summary(each)}." for route, each in clients.outcomes_by_route.items()),
+            f"The proxy moved to another node {self._proxy.log.count('Clients use the node at') - 1} times.",
+            wait_table(self._kinds, {route: gaps.longest_s for route, gaps in clients.gaps_by_route.items()}),
+            "Pinned: the time without a reply at a running node that reached a majority.",
+            "Connect, proxy: one client's time without a reply, even while no node had a majority.",
+            f"Longest reply gap at a running node that reached a majority: {max(gaps_s.values()):.2f} s.",
+            *(f"  {gaps_s[name]:.2f} s: {name}" for name in slowest),
+        )
+        return "\n".join(lines)
