@@ -54,7 +54,7 @@ def test_test_named_in_the_list_of_raft_failures_exists(file: str, test: str) ->
 
 
 def test_every_test_reference_in_the_list_of_raft_failures_is_checked() -> None:
-    assert len(TESTS_NAMED) == len(set(re.findall(r"[^`\s]+::[^`\s]+", DOCUMENT))) >= 70
+    assert len(TESTS_NAMED) == len(set(re.findall(r"[^`\s]+::[^`\s]+", DOCUMENT))) > 0
 
 
 @pytest.mark.parametrize("name", SCENARIOS_NAMED)

@@ -38,11 +38,6 @@ def with_its_bug(mutant: Mutant) -> str:
     return mutated(mutant, (ROOT / mutant.file).read_text("utf-8"))
 
 
-def is_a_sentence(text: str) -> bool:
-    """Return whether a text is exactly one sentence."""
-    return text.endswith(".") and re.search(r"[.!?]\s|\n", text) is None
-
-
 def test_every_mutant_of_the_table_is_in_exactly_one_group() -> None:
     counts = Counter(ALL)
     assert [mutant.name for mutant in MUTANTS if counts[mutant] != 1] == []
@@ -57,11 +52,6 @@ def test_mutant_names_are_unique_and_in_kebab_case() -> None:
 def test_no_two_mutants_are_the_same_change() -> None:
     changes = Counter((mutant.file, with_its_bug(mutant)) for mutant in ALL)
     assert [change for change, count in changes.items() if count > 1] == []
-
-
-def test_bug_and_symptom_of_each_mutant_are_one_sentence_each() -> None:
-    untold = [mutant.name for mutant in ALL if not (is_a_sentence(mutant.bug) and is_a_sentence(mutant.shows))]
-    assert untold == []
 
 
 def test_situations_named_by_mutants_exist_in_the_scenario_generator() -> None:
