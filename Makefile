@@ -47,9 +47,10 @@ types: environment ## mypy, strict, over all code and tests/typing; the stubs of
 	$(IN_ENVIRONMENT) -m mypy --config-file mypy.ini
 	$(IN_ENVIRONMENT) -m mypy.stubtest pykka --ignore-missing-stub --mypy-config-file mypy.ini
 
-lint: environment ## ruff: rules, and format
+lint: environment ## ruff: rules, and format; import-linter: the layers in .importlinter
 	$(IN_ENVIRONMENT) -m ruff check .
 	$(IN_ENVIRONMENT) -m ruff format --check .
+	.venv/bin/lint-imports --no-cache --no-logo
 
 unit: environment ## pytest, on every core; TESTS='...' selects, with pytest's arguments
 	$(PYTEST) $(TESTS)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator, Mapping, Set
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache
 from graphlib import CycleError, TopologicalSorter
@@ -11,46 +11,6 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 
-_CORE = {"messages", "actors", "storage", "trail", "recording"}
-
-MAY_IMPORT: Mapping[str, Set[str]] = {
-    "util": set(),
-    "messages": set(),
-    "trail": set(),
-    "linearizability": set(),
-    "actors": {"messages"},
-    "storage": {"messages", "actors"},
-    "recording": {"messages", "actors", "trail"},
-    "node": _CORE,
-    "kvstore": {"messages", "actors"},
-    "server": {*_CORE, "kvstore"},
-    "audit": {*_CORE, "kvstore", "linearizability"},
-    "simulator": {*_CORE, "kvstore", "linearizability", "audit"},
-    "typed_raft": {*_CORE, "kvstore", "server", "linearizability", "audit"},
-    "benchmarks": {*_CORE, "node", "kvstore", "server", "linearizability", "audit", "simulator", "typed_raft", "tests"},
-    "tests": {*_CORE, "node", "kvstore", "server", "linearizability", "audit", "simulator", "typed_raft", "benchmarks"},
-}
-"""The root packages that each may import, besides itself and `util`."""
-
-LAYERS: Mapping[str, tuple[str, ...]] = {
-    "kvstore": (
-        "work",
-        "resp",
-        "client",
-        "rdb",
-        "keyspace",
-        "lua",
-        "objects",
-        "execution",
-        "commands",
-        "executor",
-        "session",
-        "store",
-        "gateway",
-    ),
-    "server": ("net", "peers", "backup", "monitoring", "console", "bootstrap", "security"),
-}
-"""The parts of a package, lowest first. A part imports only lower ones; modules not listed may import all."""
 
 IMPURE_MODULES = frozenset(
     {"asyncio", "datetime", "multiprocessing", "os", "secrets", "socket", "subprocess", "threading", "time", "uuid"}
@@ -105,33 +65,6 @@ def imported(tree: ast.AST) -> Iterator[tuple[ast.stmt, str, tuple[str, ...]]]:
             yield from ((node, alias.name, ()) for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and node.module is not None and not node.level:
             yield node, node.module, tuple(alias.name for alias in node.names)
-
-
-def imports_against_the_direction(source: Source) -> list[str]:
-    """Imports point one way; a package that the table does not know may import none of ours."""
-    allowed = MAY_IMPORT.get(source.package, frozenset()) | {source.package, "util"}
-    return [
-        source.complaint(node, f"{source.package} must not import {module}")
-        for node, module, _ in imported(source.tree)
-        if (top := module.split(".")[0]) in MAY_IMPORT and top not in allowed
-    ]
-
-
-def imports_of_higher_layers(source: Source) -> list[str]:
-    """Within a package of `LAYERS`, imports point downwards, so there is no cycle between its folders."""
-    layers = LAYERS[source.package]
-
-    def height(module: str) -> int:
-        part = [*module.split("."), ""][1]
-        return layers.index(part) if part in layers else len(layers)
-
-    return [
-        source.complaint(node, f"{module_of(source)} must not import {name}")
-        for node, module, taken in imported(source.tree)
-        if module.split(".")[0] == source.package
-        for name in ([module] if "." in module else [f"{module}.{each}" for each in taken])
-        if height(name) > height(module_of(source))
-    ]
 
 
 def modules_without_docstring(source: Source) -> list[str]:

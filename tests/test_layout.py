@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from configparser import ConfigParser
 
 import pytest
 
@@ -37,42 +38,6 @@ def handler(body: str) -> Source:
     return actor(f"class Clerk:\n    def on_receive(self, message: Note) -> None:\n{indented}\n")
 
 
-def test_packages_import_each_other_only_in_the_allowed_direction() -> None:
-    assert complaints(layout.imports_against_the_direction, SOURCES) == []
-
-
-@pytest.mark.parametrize(
-    ("path", "text"),
-    [
-        ("messages/bad.py", "from actors.runtime.threads import now"),
-        ("actors/bad.py", "import simulator.run.run"),
-        ("actors/bad.py", "from node import main"),
-        ("actors/bad.py", "def late():\n    from trail import Trail"),
-        ("node.py", "from simulator import run"),
-        ("simulator/bad.py", "from node import main"),
-        ("server/bad.py", "from tests.harness import nodes"),
-        ("elsewhere/bad.py", "import messages"),
-    ],
-)
-def test_layout_lint_reports_import_against_the_package_order(path: str, text: str) -> None:
-    assert len(layout.imports_against_the_direction(Source(path=path, text=text))) == 1
-
-
-def test_layout_lint_allows_imports_along_the_package_order() -> None:
-    text = "import ast\nfrom messages.wire import Put\nfrom actors import ports\nfrom . import sibling"
-    assert layout.imports_against_the_direction(actor(text)) == []
-
-
-def test_imports_between_the_folders_of_a_package_point_one_way() -> None:
-    layered = tuple(source for source in SOURCES if source.package in layout.LAYERS)
-    assert complaints(layout.imports_of_higher_layers, layered) == []
-
-
-@pytest.mark.parametrize("text", ["from kvstore.store.actor import Store", "from kvstore import wiring"])
-def test_layout_lint_reports_import_of_a_higher_layer(text: str) -> None:
-    assert len(layout.imports_of_higher_layers(Source(path="kvstore/resp/bad.py", text=text))) == 1
-
-
 def test_product_has_no_import_cycle() -> None:
     assert layout.circle_of_imports(PRODUCT) == []
 
@@ -83,8 +48,20 @@ def test_layout_lint_reports_import_cycle() -> None:
     assert set(layout.circle_of_imports((here, there))) == {"audit.here", "audit.there"}
 
 
-def test_every_package_has_an_entry_in_the_table_of_allowed_imports() -> None:
-    assert {source.package for source in SOURCES} == set(layout.MAY_IMPORT)
+def test_import_linter_checks_every_package() -> None:
+    settings = ConfigParser()
+    settings.read(ROOT / ".importlinter")
+    packages = {source.package for source in SOURCES} - {"node"}
+    assert set(settings["importlinter"]["root_packages"].split()) == packages
+    assert set(re.findall(r"\w+", settings["importlinter:contract:packages"]["layers"])) == packages
+
+
+def test_replica_for_simulators_imports_only_the_raft_packages() -> None:
+    """import-linter reads only packages, and `node.py` is in none."""
+    (node,) = (source for source in SOURCES if source.package == "node")
+    imported = {module.partition(".")[0] for _, module, _ in layout.imported(node.tree)}
+    ours = imported & {source.package for source in SOURCES}
+    assert ours <= {"actors", "messages", "recording", "storage", "trail", "util"}
 
 
 def test_every_product_module_has_a_docstring() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 import subprocess
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
@@ -48,12 +48,6 @@ INNER = {
     for room in ("explore", "virtual")
     for path in sorted((PACKAGE / room).rglob("*.py"))
 }
-OUTER = {
-    path.relative_to(PACKAGE).with_suffix("").as_posix(): path
-    for path in sorted(PACKAGE.rglob("*.py"))
-    if path.relative_to(PACKAGE).parts[0] not in {"explore", "virtual"}
-}
-"""All other modules, which do not import the replica."""
 
 
 def names_in(nodes: Iterable[ast.AST]) -> set[str]:
@@ -73,25 +67,9 @@ def imports_of(path: Path) -> set[str]:
     return names_in(ast.walk(ast.parse(path.read_text())))
 
 
-def imported_at_once(path: Path) -> set[str]:
-    """Those that are imported with the file; not those that only a call needs."""
-
-    def outside(node: ast.AST) -> Iterator[ast.AST]:
-        for child in ast.iter_child_nodes(node):
-            if not isinstance(child, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda):
-                yield child
-                yield from outside(child)
-
-    return names_in(outside(ast.parse(path.read_text())))
-
-
 def tops(names: Iterable[str]) -> set[str]:
-    """The root packages of these modules, except for the network trail, which does not depend on any replica."""
-    return {name.partition(".")[0] for name in names if not name.startswith("trail.network")}
-
-
-def replica_packages(names: Iterable[str]) -> set[str]:
-    return {".".join(name.split(".")[:2]) for name in names} & REPLICA_PACKAGES
+    """The root packages of these modules."""
+    return {name.partition(".")[0] for name in names}
 
 
 def core_modules() -> set[str]:
@@ -111,42 +89,13 @@ def path_of(name: str) -> Path:
 
 
 @pytest.mark.parametrize("name", sorted(core_modules()))
-def test_simulator_core_imports_no_io_and_no_replica_code(name: str) -> None:
-    names = imports_of(path_of(name))
-    assert tops(names) & FORBIDDEN == set()
-    assert replica_packages(names) == set()
+def test_simulator_core_imports_no_io(name: str) -> None:
+    assert tops(imports_of(path_of(name))) & FORBIDDEN == set()
 
 
 def test_simulator_core_includes_clients_network_script_and_verdict() -> None:
     parts = ("clients.clients", "network.network", "network.router", "run.script", "report.verdict", "run.links")
     assert {f"simulator.{name}" for name in parts} <= core_modules()
-
-
-@pytest.mark.parametrize("name", OUTER)
-def test_generic_simulator_modules_do_not_import_the_replica(name: str) -> None:
-    """The exception is the module that reads our replicas' trails, and only on request."""
-    assert tops(imports_of(OUTER[name])) & OURS == ({"audit"} if name == "report/trails" else set())
-
-
-@pytest.mark.parametrize("name", INNER)
-def test_only_the_simulators_virtual_time_modules_import_audit_and_none_imports_node(name: str) -> None:
-    allowed = OURS - ({"node"} if name.startswith("virtual/") else {"node", "audit"})
-    assert tops(imports_of(INNER[name])) & OURS <= allowed
-
-
-def test_virtual_time_simulator_does_not_import_the_fuzzer() -> None:
-    found = {name: replica_packages(imports_of(path)) for name, path in INNER.items() if name.startswith("virtual/")}
-    assert {name for name, known in found.items() if "simulator.explore" in known} == set()
-
-
-def test_only_three_simulator_modules_import_replica_code_and_they_do_so_lazily() -> None:
-    found = {name: replica_packages(imports_of(path)) for name, path in OUTER.items()}
-    assert {name: known for name, known in found.items() if known} == {
-        "cli/arguments": {"simulator.explore", "simulator.virtual"},
-        "cli/program": {"simulator.explore"},
-        "cli/job": {"simulator.virtual"},
-    }
-    assert {name for name, path in OUTER.items() if replica_packages(imported_at_once(path))} == set()
 
 
 @pytest.mark.processes
