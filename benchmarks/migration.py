@@ -20,9 +20,9 @@ from typing import Final, NamedTuple
 from kvstore.rdb.model import Key, Value
 from kvstore.rdb.primitives import VERSION
 from kvstore.rdb.writer import encode_file
+from server.net.resp_connection import encode_commands
 from tests.harness.command_line import benchmark_parser
 from tests.harness.nodes import ROOT, Node, Nodes
-from typed_raft.admin.node_client import encode_commands
 
 KEYS: Final = 1_000_000
 RATIO_MIN: Final = 0.7

@@ -13,10 +13,11 @@ from typing import TYPE_CHECKING, Any, Final, Self, TypeAlias
 
 import msgspec
 
+from kvstore.client.identity import parse_info
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import tls_files
-from typed_raft.admin.node_client import Access, NodeClient
+from typed_raft.admin.node_client import Access, NodeClient, is_leader_in
 from typed_raft.launcher.process import EXIT_TIMEOUT_S, GuardedGroup
 from typed_raft.objects.loading import option_for
 from typed_raft.objects.replicated import Replicated
@@ -183,8 +184,7 @@ class Node:
             suppress(ClusterError),
             closing(NodeClient(HostPort.parse(listening.address), _access(listening))) as client,
         ):
-            facts = dict(line.split(":", 1) for line in str(client.ask("INFO", "raft")).splitlines() if ":" in line)
-            return "node" in facts and facts.get("leader") == facts["node"]
+            return is_leader_in(parse_info(client.ask("INFO", "raft")))
         return False
 
     def connect(self, **options: Any) -> "redis.Redis":  # noqa: ANN401  # those of redis-py

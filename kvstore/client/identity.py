@@ -1,6 +1,5 @@
 """The identity of a cluster as its nodes report it, and the rule by which a client keeps to one cluster."""
 
-import re
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
@@ -9,8 +8,6 @@ from kvstore.client.frames import text_of
 ASK_IDENTITY: Final = ["SESSION", "CLUSTER"]
 ASK_INFO: Final = ["INFO", "raft"]
 """The substitute for `ASK_IDENTITY` at a proxy, or at a node of release 0.3.0 or earlier. It needs a permission."""
-
-_INFO_FIELD: Final = re.compile(r"^(cluster|ancestors):([\w,]*)\r$", re.MULTILINE)
 
 
 class ClusterIdentity(NamedTuple):
@@ -37,9 +34,15 @@ def identity_in(reply: bytes) -> ClusterIdentity | None:
     return ClusterIdentity(ids[0], tuple(ids[1:])) if ids else None
 
 
+def parse_info(reply: object) -> dict[str, str]:
+    """Return the fields in the text of `INFO`; none if the reply is no text."""
+    lines = reply.split("\r\n") if isinstance(reply, str) else []
+    return dict(line.split(":", 1) for line in lines if ":" in line)
+
+
 def identity_in_info(reply: bytes) -> ClusterIdentity | None:
     """Parse the reply to `ASK_INFO`; return None if it names no cluster."""
-    fields = dict(_INFO_FIELD.findall(reply.decode("latin-1")))
+    fields = parse_info(reply.decode("latin-1"))
     ancestors = tuple(filter(None, fields.get("ancestors", "").split(",")))
     return ClusterIdentity(fields["cluster"], ancestors) if fields.get("cluster") else None
 

@@ -1,6 +1,5 @@
 """The console's Redis connection to a node, with the viewer's login."""
 
-import socket
 from collections.abc import Iterable, Sequence
 from http import HTTPStatus
 from typing import Any, Final, TypeAlias
@@ -9,6 +8,7 @@ import hiredis
 
 from server.net.address import HostPort
 from server.net.errors import ClusterError
+from server.net.resp_connection import ConnectionClosedError, RespConnection, open_stream
 from server.net.tls import Tls
 
 RECEIVED_BYTES_MAX: Final = 32 * 1024 * 1024
@@ -36,24 +36,15 @@ _STATUSES: Final = {
 }
 
 
-class StoreClient:
+class StoreClient(RespConnection):
     """A blocking connection. All methods raise ConsoleError."""
 
     def __init__(self, address: HostPort, tls: Tls | None, timeout_s: float) -> None:
-        self._reader: Final = hiredis.Reader(encoding="latin-1")
         self._received = 0
         try:
-            stream = socket.create_connection((address.host, address.port), timeout=timeout_s)
-            if tls is not None:
-                with stream:  # wrapping detaches it
-                    stream = tls.dial(stream)
+            super().__init__(open_stream(address, timeout_s, None if tls is None else tls.dial))
         except (OSError, ClusterError) as error:
             raise ConsoleError(f"Cannot connect to {address}: {error}.") from None
-        self._stream: Final = stream
-
-    def close(self) -> None:
-        """Close the connection."""
-        self._stream.close()
 
     def call(self, *words: str | int) -> Reply:
         """Run a command. An error reply raises."""
@@ -72,23 +63,20 @@ class StoreClient:
         return [None if isinstance(reply, hiredis.ReplyError) else reply for reply in replies]
 
     def _exchange(self, commands: Sequence[Words]) -> list[Reply]:
-        encoded = (tuple(str(word).encode("latin-1") for word in words) for words in commands)
         try:
-            self._stream.sendall(b"".join(map(hiredis.pack_command, encoded)))  # type: ignore[arg-type] # incomplete stub
-            return [self._next_reply() for _ in commands]
+            return list(self.exchange(commands))
+        except ConnectionClosedError:
+            raise ConsoleError("The node closed the connection.") from None
         except OSError as error:
             raise ConsoleError(f"The node did not reply: {error}.") from None
 
-    def _next_reply(self) -> Reply:
-        while (reply := self._reader.gets()) is False:
-            if not (data := self._stream.recv(256 * 1024)):
-                raise ConsoleError("The node closed the connection.")
-            self._received += len(data)
-            if self._received > RECEIVED_BYTES_MAX:
-                text = f"This page has over {RECEIVED_BYTES_MAX >> 20} MB of data; read it with a Redis client."
-                raise ConsoleError(text, HTTPStatus.UNPROCESSABLE_ENTITY)
-            self._reader.feed(data)
-        return reply
+    def _receive(self) -> bytes:
+        data = super()._receive()
+        self._received += len(data)
+        if self._received > RECEIVED_BYTES_MAX:
+            text = f"This page has over {RECEIVED_BYTES_MAX >> 20} MB of data; read it with a Redis client."
+            raise ConsoleError(text, HTTPStatus.UNPROCESSABLE_ENTITY)
+        return data
 
 
 def _failure(reply: hiredis.ReplyError) -> ConsoleError:

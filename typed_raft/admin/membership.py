@@ -5,12 +5,12 @@ import secrets
 import time
 from collections.abc import Callable, Mapping
 from contextlib import closing, suppress
-from itertools import cycle
 from typing import Any, Final
 
 from server.admin import PENDING
 from server.net.address import HostPort
 from server.net.errors import ClusterError
+from typed_raft.admin.failover import Failover
 from typed_raft.admin.node_client import Access, NodeClient
 
 CHANGE_TIMEOUT_S: Final = 30.0
@@ -52,35 +52,26 @@ def request_change(
     queried.
     """
     request_id, until, told = secrets.token_hex(4), time.monotonic() + CHANGE_TIMEOUT_S, ""
-    place, places = address, None
-    known = _member_addresses(address, access)  # before the change, which may remove the queried node
-    while time.monotonic() < until:
+    nodes, has_begun = Failover((address,)), False
+    with suppress(ClusterError):  # before the change, which may remove the queried node
+        nodes.learn(HostPort.parse(each["address"]) for each in raft_command(address, access, "MEMBERS")["members"])
+    for place in nodes.attempts(RETRY_S):
+        if time.monotonic() >= until:
+            break
         try:
             found = raft_command(place, access, verb, *filter(None, (node, request_id)))
         except ClusterError:
-            if places is None:
-                raise
-            place = next(places)  # the failed node may be the old leader or the removed node
-            time.sleep(RETRY_S)
-            continue
+            if has_begun:
+                continue  # the failed node may be the old leader or the removed node
+            raise
+        has_begun = True
         if found["ruling"] == "done":
             return None
-        places = places or cycle(known)
         if found["ruling"] == "refused":
             return f"Refused: {found['reason']}."
-        if found["leader"]:
-            place = HostPort.parse(found["leader"])
-        elif found["reason"] not in {"", told, PENDING}:
+        nodes.prefer(HostPort.parse(found["leader"]) if found["leader"] else place)
+        if not found["leader"] and found["reason"] not in {"", told, PENDING}:
             told = found["reason"]
             say(f"Waiting: {told}.\n")
-        time.sleep(RETRY_S)
     why = f": {told}" if told else ""
     return f"Timed out after {CHANGE_TIMEOUT_S:.0f} s{why}. Check the state with 'typed-raft members'."
-
-
-def _member_addresses(address: HostPort, access: Access) -> list[HostPort]:
-    """Return the addresses of all members, with `address` first; only `address` if the query fails."""
-    with suppress(ClusterError):
-        known = [HostPort.parse(each["address"]) for each in raft_command(address, access, "MEMBERS")["members"]]
-        return [address, *(each for each in known if each != address)]
-    return [address]

@@ -2,25 +2,26 @@
 
 import socket
 import ssl
-from collections.abc import Iterable, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 import hiredis
 
 from kvstore.client.commands import local_error
-from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, identity_in_info
+from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, parse_info
 from kvstore.commands.admin.acl_users import DEFAULT, UNCONFIRMED
 from server.monitoring.report import RAFT
 from server.net.address import HostPort
 from server.net.errors import ClusterError
+from server.net.resp_connection import ConnectionClosedError, RespConnection, open_stream
 from server.net.tls import describe_tls_error
 from server.net.tls_handshake import ONLY_TLS
 
 TIMEOUT_S: Final = 5.0
 PING_TIMEOUT_S: Final = 1.0
-SEND_BYTES: Final = 256 * 1024
 TIMEOUTS_MAX: Final = 20
 """Maximum wait for one reply, as a multiple of `TIMEOUT_S`: enough for the longest `--election-timeout`."""
 
@@ -52,7 +53,7 @@ class Access:
     authority: Path | None = None
 
 
-class NodeClient:
+class NodeClient(RespConnection):
     """An authenticated connection to one node. Raises ClusterError if it cannot be opened, or breaks."""
 
     def __init__(
@@ -64,15 +65,14 @@ class NodeClient:
         per byte.
         """
         self._address: Final = address
-        self._encoding = "utf-8"
-        self._reader: Final = hiredis.Reader(encoding="utf-8", errors="surrogateescape")
         self._access: Final = access
         self._context: Final = None if access.authority is None else tls_context(access.authority)
         try:
-            self._stream: Final = self._connect(timeout_s or TIMEOUT_S)
+            super().__init__(self._connect(timeout_s or TIMEOUT_S))
         except OSError as error:
             is_tls = isinstance(error, ssl.SSLError) and not isinstance(error, ssl.SSLEOFError)
             raise (AccessError if is_tls else ClusterError)(_reason(address, error)) from None
+        self.set_encoding("utf-8")
         try:
             if access.password is not None or access.user != DEFAULT:
                 self.ask("AUTH", access.user, access.password or "")
@@ -80,15 +80,12 @@ class NodeClient:
             self.close()
             raise
         if is_binary:
-            self._encoding = "latin-1"
-            self._reader.set_encoding(self._encoding)
+            self.set_encoding("latin-1")
 
     def _connect(self, timeout_s: float) -> socket.socket:
-        stream = socket.create_connection((self._address.host, self._address.port), timeout=timeout_s)
-        if self._context is None:
-            return stream
-        with stream:  # wrapping detaches it
-            return self._context.wrap_socket(stream, server_hostname=self._address.host)
+        context = self._context
+        wrap = None if context is None else partial(context.wrap_socket, server_hostname=self._address.host)
+        return open_stream(self._address, timeout_s, wrap)
 
     def _receive(self) -> bytes:
         """Receive the next bytes of a reply.
@@ -97,13 +94,13 @@ class NodeClient:
         """
         for _ in range(TIMEOUTS_MAX - 1):
             try:
-                return self._stream.recv(65_536)
+                return super()._receive()
             except TimeoutError:
                 with self._connect(PING_TIMEOUT_S) as other:
                     other.sendall(b"PING\r\n")
                     if not other.recv(1):
                         raise
-        return self._stream.recv(65_536)
+        return super()._receive()
 
     def ask(self, *words: str) -> object:
         """Send a command and return its reply. Error replies are returned too, but login, TLS and startup
@@ -113,13 +110,14 @@ class NodeClient:
 
     def ask_all(self, commands: Sequence[Sequence[str]]) -> list[object]:
         """Send commands as a pipeline, and return their replies as `ask` does."""
-        request = memoryview(encode_commands(commands, self._encoding))
         try:
-            for start in range(0, len(request), SEND_BYTES):  # the timeout applies to each call
-                self._stream.sendall(request[start : start + SEND_BYTES])
+            return list(map(self._checked, self.exchange(commands)))
+        except ConnectionClosedError:
+            raise ClusterError(f"{self._address} closed the connection.") from None
         except OSError as error:
             raise ClusterError(f"No reply from {self._address}: {error.strerror or error}.") from None
-        return [self._next_reply() for _ in commands]
+        except hiredis.ProtocolError:
+            raise ClusterError(f"{self._address} does not speak the Redis protocol: is it a node's address?") from None
 
     def is_proxy(self) -> bool:
         """Return True if the address is that of a `typed-raft proxy`, which keeps `SESSION` for itself."""
@@ -131,28 +129,20 @@ class NodeClient:
             return reply.partition(" ")[0]
         if str(reply).startswith("UNAVAILABLE"):
             raise ClusterError(f"{self._address}: {reply}.")
-        identity = identity_in_info(str(self.ask(*ASK_INFO)).encode(errors="replace"))
-        return "" if identity is None else identity.id
+        return parse_info(self.ask(*ASK_INFO)).get("cluster", "")
 
-    def _next_reply(self) -> object:
-        try:
-            while (answer := self._reader.gets()) is False:
-                if not (data := self._receive()):
-                    raise ClusterError(f"{self._address} closed the connection.")
-                self._reader.feed(data)
-        except OSError as error:
-            raise ClusterError(f"No reply from {self._address}: {error.strerror or error}.") from None
-        except hiredis.ProtocolError:
-            raise ClusterError(f"{self._address} does not speak the Redis protocol: is it a node's address?") from None
-        if isinstance(answer, hiredis.ReplyError) and str(answer).startswith(("NOAUTH", "WRONGPASS")):
+    def _checked(self, reply: object) -> object:
+        """Return a reply, unless it is an error that every command on this connection would get."""
+        error = str(reply) if isinstance(reply, hiredis.ReplyError) else ""
+        if error.startswith(("NOAUTH", "WRONGPASS")):
             raise AccessError(self._locked_out())
-        if isinstance(answer, hiredis.ReplyError) and str(answer).endswith(ONLY_TLS):
+        if error.endswith(ONLY_TLS):
             raise AccessError(f"{self._address} requires TLS: use --tls with the cluster's authority.pem.")
-        if isinstance(answer, hiredis.ReplyError) and str(answer).startswith(LOADING):
-            raise ClusterError(f"{self._address} is not ready: {str(answer).removeprefix(LOADING)}.")
-        if isinstance(answer, hiredis.ReplyError) and str(answer).startswith(UNCONFIRMED):
-            raise UnconfirmedError(self._address, str(answer).removeprefix(UNCONFIRMED).removeprefix("; "))
-        return answer
+        if error.startswith(LOADING):
+            raise ClusterError(f"{self._address} is not ready: {error.removeprefix(LOADING)}.")
+        if error.startswith(UNCONFIRMED):
+            raise UnconfirmedError(self._address, error.removeprefix(UNCONFIRMED).removeprefix("; "))
+        return reply
 
     def _locked_out(self) -> str:
         """Build the message for a missing or wrong password."""
@@ -161,16 +151,6 @@ class NodeClient:
             return f"{self._address} rejected the login of user {user}: check --user and --password-file."
         whose = "a password" if user == DEFAULT else f"the password of user {user}"
         return f"{self._address} requires {whose}: use --password-file."
-
-    def close(self) -> None:
-        """Close the connection."""
-        self._stream.close()
-
-
-def encode_commands(commands: Iterable[Sequence[str]], encoding: str) -> bytes:
-    """Encode commands as RESP arrays."""
-    encoded = (tuple([word.encode(encoding, "surrogateescape") for word in words]) for words in commands)
-    return b"".join(map(hiredis.pack_command, encoded))  # type: ignore[arg-type] # its stub allows only one word
 
 
 def tls_context(authority: Path) -> ssl.SSLContext:
@@ -197,8 +177,18 @@ def node_info(client: NodeClient) -> dict[str, str]:
     reply = client.ask("INFO", "server", RAFT, "health")
     if isinstance(reply, hiredis.ReplyError):
         raise ClusterError(f"The node rejected INFO: {reply}.")
-    lines = reply.splitlines() if isinstance(reply, str) else []
-    facts = dict(line.split(":", 1) for line in lines if ":" in line)
+    facts = parse_info(reply)
     if "cluster" not in facts:
         raise ClusterError("The server is not a typed-raft node: its INFO has no cluster ID.")
     return facts
+
+
+def members_in(facts: Mapping[str, str]) -> dict[str, HostPort]:
+    """Return the members' addresses by node ID, from the fields of `INFO raft`."""
+    pairs = (each.split("=", 1) for each in facts.get("members", "").split(",") if each)
+    return {node: HostPort.parse(address) for node, address in pairs}
+
+
+def is_leader_in(facts: Mapping[str, str]) -> bool:
+    """Return True if the fields of `INFO raft` are those of a node that regards itself as the leader."""
+    return "node" in facts and facts.get("leader") == facts["node"]

@@ -1,7 +1,7 @@
 """The health and the traffic of a cluster, polled from any member that replies."""
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from contextlib import closing, suppress
 from dataclasses import dataclass
@@ -10,11 +10,12 @@ from typing import Final
 
 import msgspec
 
-from kvstore.client.identity import ClusterIdentity, KnownCluster
+from kvstore.client.identity import ClusterIdentity, KnownCluster, parse_info
 from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.history import Rates
 from server.net.address import HostPort
 from server.net.errors import ClusterError
+from typed_raft.admin.failover import Failover
 from typed_raft.admin.node_client import Access, NodeClient
 
 REPLY_WAIT_S: Final = 1.5
@@ -42,7 +43,7 @@ def read_overview(address: HostPort, access: Access) -> Overview:
         reply = client.ask("INFO", "raft", "health")
     if not isinstance(reply, str):
         raise ClusterError(f"The node rejected INFO: {reply}.")
-    facts = dict(line.split(":", 1) for line in reply.splitlines() if ":" in line)
+    facts = parse_info(reply)
     if "report" not in facts:
         raise ClusterError(f"{address} reports no health: --watch needs a release after 0.2.0.")
     health = msgspec.json.decode(facts["report"], type=ClusterHealth)
@@ -58,9 +59,10 @@ class Poller:
     cannot be queried.
     """
 
-    def __init__(self, first: HostPort, read: Callable[[HostPort], Overview]) -> None:
+    def __init__(self, first: HostPort, read: Callable[[HostPort], Overview], others: Sequence[HostPort] = ()) -> None:
         self._read: Final = read
-        self._first = self._current = first
+        self._first: Final = first
+        self._nodes: Final = Failover((first, *others))
         self._queries: Final[dict[HostPort, Future[Overview]]] = {}
         self.latest = read(first)
         self._first_node = self.latest.health.node
@@ -74,10 +76,10 @@ class Poller:
     def poll(self) -> None:
         """Ask the members in turn until one sees an available cluster, since the current one may be cut off."""
         members = self.latest.health.members
-        addresses = (self._first if each.node == self._first_node else HostPort.parse(each.address) for each in members)
+        self._nodes.learn(HostPort.parse(each.address) for each in members if each.node != self._first_node)
         replies: dict[HostPort, Overview] = {}
         others: dict[HostPort, Overview] = {}
-        for address in dict.fromkeys((self._current, *addresses, self._first)):
+        for address in self._nodes.addresses:
             with suppress(ClusterError, TimeoutError):
                 reply = self._ask(address)
                 (replies if reply.health.cluster == self._cluster.id else others)[address] = reply
@@ -87,7 +89,7 @@ class Poller:
             replies = self._replacement(others) or replies
         self.is_stale = not replies
         if replies:
-            self._current, self.latest = max(replies.items(), key=lambda each: each[1].health.available)
+            self._nodes.current, self.latest = max(replies.items(), key=lambda each: each[1].health.available)
             self._cluster.adopt(self.latest.identity)
         own = self._cluster.id
         self.notes = [f"The {self._cluster.change}."] if self._cluster.replacements else []

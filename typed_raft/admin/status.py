@@ -14,7 +14,7 @@ from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.report import State
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from typed_raft.admin.node_client import Access, NodeClient, UnconfirmedError, node_info
+from typed_raft.admin.node_client import Access, NodeClient, UnconfirmedError, members_in, node_info
 
 UNREACHABLE_WAIT_S: Final = 1.0
 """Maximum wait in seconds for the reply of a member that the cluster itself cannot reach."""
@@ -72,7 +72,7 @@ def status_of(address: HostPort, access: Access) -> ClusterStatus:
         return ClusterStatus(cluster="", leader="", serves=False, nodes=(only,), missing=error.missing)
     # A user that may not read is refused only after its login was confirmed, which takes a majority, too.
     serves = not isinstance(size, hiredis.ReplyError) or (str(size).startswith("NOPERM") and not facts.get("missing"))
-    places = dict(each.split("=", 1) for each in facts["members"].split(","))
+    places = {node: str(member) for node, member in members_in(facts).items()}
     if not is_proxy:
         places[facts["node"]] = str(address)
     health = health_in(facts)

@@ -1,7 +1,7 @@
 """A client of the change feed that fails over between the members of a cluster."""
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 from typing import Final
@@ -11,7 +11,8 @@ import hiredis
 from kvstore.commands.changes import CLUSTER_DIGITS, CURSOR_BLOCK_MS_MAX, parse_cursor
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from typed_raft.admin.node_client import Access, NodeClient, node_info
+from typed_raft.admin.failover import Failover
+from typed_raft.admin.node_client import Access, NodeClient, members_in, node_info
 
 BLOCK_MS: Final = CURSOR_BLOCK_MS_MAX
 """Maximum wait for a change in milliseconds; the empty reply after it shows that the node is alive."""
@@ -69,7 +70,7 @@ class Watcher:
 
     It starts after the log index `since`, at a `cursor`, with all current keys (`initial`), or else with the next
     change. The attributes `since` and `cursor` hold the position reached. `say` is called once with the reason when the
-    feed stalls, such as a loss of quorum.
+    feed stalls, such as a loss of quorum. `others` are further addresses of the cluster.
     """
 
     def __init__(
@@ -83,15 +84,15 @@ class Watcher:
         say: Callable[[str], object] = lambda _: None,
         cursor: str | None = None,
         initial: bool = False,
+        others: Sequence[HostPort] = (),
     ) -> None:
         """Connect, and resolve the start position. Raises ClusterError if the node cannot be queried."""
-        self._address: Final = address
         self._access: Final = access
         self._prefix: Final = prefix
         self._db: Final = db
         self._say: Final = say
         self._said = ""
-        self._places = [address]
+        self._nodes: Final = Failover((address, *others))
         self._members_at = 0.0
         self._cluster = ""
         self._is_complete = not initial
@@ -145,14 +146,9 @@ class Watcher:
             raise
 
     def _learn_members(self, facts: dict[str, str]) -> None:
-        """Update the addresses to fail over to from the member list in the `INFO` fields `facts`.
-
-        The current node's address and the one that the user gave are always kept.
-        """
+        """Update the addresses to fail over to from the member list in the `INFO` fields `facts`."""
         if facts:
-            members = (HostPort.parse(each.split("=", 1)[1]) for each in facts["members"].split(","))
-            wanted = dict.fromkeys((self._places[0], self._address, *members))
-            self._places = [*dict.fromkeys((*(place for place in self._places if place in wanted), *wanted))]
+            self._nodes.learn(members_in(facts).values())
 
     def changes(self) -> Iterator[Change]:
         """Yield all changes from the current position on. Raises NotKeptError."""
@@ -162,8 +158,7 @@ class Watcher:
         """Yield the changes, and a checkpoint after each reply that has moved the cursor. Raises NotKeptError."""
         refused: dict[HostPort, NotKeptError] = {}
         failures: dict[HostPort, int] = {}
-        while True:
-            address = self._places[0]
+        for address in self._nodes.attempts(RETRY_S):
             try:
                 with closing(self._connected(address)) as client:
                     for events in self._replies(client):
@@ -174,19 +169,19 @@ class Watcher:
                 refused[address] = error
             except ClusterError as error:
                 failures[address] = failures.get(address, 0) + 1
-                if not refused and all(place in failures for place in self._places):
+                if not refused and all(place in failures for place in self._nodes.addresses):
                     self._tell(f"no node is available: {error}".removesuffix("."))
-                time.sleep(RETRY_S)
-            if refused and all(place in refused or failures.get(place, 0) >= ROUNDS_MAX for place in self._places):
+            if refused and all(
+                each in refused or failures.get(each, 0) >= ROUNDS_MAX for each in self._nodes.addresses
+            ):
                 raise next(reversed(refused.values()))
-            self._places.append(self._places.pop(0))
 
     def _replies(self, client: NodeClient) -> Iterator[Iterator[Change | Checkpoint]]:
         """Yield the events of each reply from one node, until that node fails or loses its quorum."""
         cluster = self._facts(client).get("cluster", "")[:CLUSTER_DIGITS]
         if cluster and self._cluster and cluster != self._cluster:
             raise NotKeptError(
-                f"The position belongs to cluster {self._cluster}, and {self._places[0]} is in cluster {cluster}: "
+                f"The position belongs to cluster {self._cluster}, and {self._nodes.current} is in cluster {cluster}: "
                 "it was restored, recovered or replaced."
             )
         has_cursors = True
@@ -227,11 +222,11 @@ class Watcher:
             ]
         text = str(reply)
         if text.startswith(_NO_CURSORS):
-            raise _NoCursorsError(f"{self._places[0]} runs a release that cannot send the state: upgrade it.")
+            raise _NoCursorsError(f"{self._nodes.current} runs a release that cannot send the state: upgrade it.")
         if not isinstance(reply, hiredis.ReplyError) or text.startswith("UNAVAILABLE"):
             if missing := self._facts(client).get("missing"):
                 self._tell(missing)
-            raise ClusterError(f"{self._places[0]}: {text.removeprefix('UNAVAILABLE ')}.")
+            raise ClusterError(f"{self._nodes.current}: {text.removeprefix('UNAVAILABLE ')}.")
         text = text.removeprefix("ERR ").removeprefix("RESYNC ")
         raise NotKeptError(f"{text[:1].upper()}{text[1:]}.")
 

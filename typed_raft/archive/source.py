@@ -14,7 +14,7 @@ from server.net.address import HostPort
 from server.net.errors import ClusterError
 from storage.rows import entry_from
 from typed_raft.admin.backup import request_backup
-from typed_raft.admin.node_client import Access, NodeClient, node_info
+from typed_raft.admin.node_client import Access, NodeClient, members_in, node_info
 
 TIMEOUT_S: Final = 3.0
 """Maximum silence of a node in seconds. It is short, because the other nodes compact their logs meanwhile."""
@@ -99,4 +99,4 @@ class LogSource:
 
 
 def _addresses(facts: dict[str, str]) -> tuple[str, ...]:
-    return tuple(each.partition("=")[2] for each in facts["members"].split(","))
+    return tuple(map(str, members_in(facts).values()))

@@ -17,12 +17,14 @@ from urllib.parse import unquote_to_bytes, urlsplit
 import hiredis
 from hiredis import ReplyError
 
+from kvstore.client.identity import parse_info
 from kvstore.rdb.primitives import VERSION, encode_length
 from kvstore.rdb.reader import END, SELECT
 from kvstore.rdb.writer import encode_header, encode_key
 from server.net.address import HostPort
+from server.net.resp_connection import CHUNK_BYTES, ConnectionClosedError, RespConnection, encode_commands, open_stream
 from server.net.tls import describe_tls_error
-from typed_raft.admin.node_client import encode_commands, tls_context
+from typed_raft.admin.node_client import tls_context
 from typed_raft.migration.errors import InputError, describe_key
 from typed_raft.migration.seen_keys import SeenKeys
 
@@ -32,7 +34,6 @@ IDLE_TIMEOUT_S: Final = 600.0
 """Maximum silence of the source in seconds. It sends nothing while it writes its snapshot."""
 
 _PLAIN_SCHEMES, _TLS_SCHEMES = ("redis", "valkey"), ("rediss", "valkeys")
-_READ_BYTES: Final = 256 * 1024
 _SCAN_COUNT: Final = "200"
 _FOOTER_BYTES: Final = 10
 
@@ -104,13 +105,12 @@ def download(source: RedisSource, file: BinaryIO, say: Callable[[str], None], ad
         raise InputError(f"{source.address} does not speak the Redis protocol; for TLS, use rediss://.") from None
 
 
-class _Server:
+class _Server(RespConnection):
     """An authenticated connection to the source."""
 
     def __init__(self, source: RedisSource) -> None:
         self.address: Final = source.address
-        self._reader: Final = hiredis.Reader(encoding="latin-1")
-        self._stream: Final = _connect(source)
+        super().__init__(_connect(source))
         try:
             self._log_in(source)
         except BaseException:
@@ -126,23 +126,13 @@ class _Server:
             raise InputError(f"{self.address} requires a password: use --source-password-file, or put it in the URL.")
         self._stream.settimeout(IDLE_TIMEOUT_S)
 
-    def close(self) -> None:
-        self._stream.close()
-
     def ask(self, *commands: Sequence[str]) -> list[object]:
         """Send commands together, and return their replies."""
-        return list(self._replies(commands))
+        return list(self.exchange(commands))
 
     def each(self, command: str, names: list[str]) -> Iterator[object]:
         """Send a command for each key, and yield the replies one at a time, since they may be large."""
-        return self._replies([(command, name) for name in names])
-
-    def _replies(self, commands: Sequence[Sequence[str]]) -> Iterator[object]:
-        self._stream.sendall(encode_commands(commands, "latin-1"))
-        for _ in commands:
-            while (reply := self._reader.gets()) is False:
-                self._reader.feed(_required(self._stream.recv(_READ_BYTES)))
-            yield reply
+        return self.exchange([(command, name) for name in names])
 
     def sync(self, file: BinaryIO, advance: Callable[[], None]) -> str | None:
         """Copy a snapshot to `file`, or return the server's refusal."""
@@ -158,7 +148,7 @@ class _Server:
                 raise InputError(f"{self.address} cannot send a snapshot: {ascii(head.decode('latin-1'))[2:-1]}")
             mark, left, tail = found[1], int(found[2] or 0), b""
             while tail != mark if mark else left:
-                data = _required(incoming.read1(_READ_BYTES if mark else min(left, _READ_BYTES)))
+                data = _required(incoming.read1(CHUNK_BYTES if mark else min(left, CHUNK_BYTES)))
                 file.write(data)
                 left, tail = left - len(data), (tail + data[-40:])[-40:]
                 advance()
@@ -175,7 +165,7 @@ def _connect(source: RedisSource) -> socket.socket:
         except OSError as error:
             raise InputError(f"Cannot load {source.certificate} with its key: {error.strerror or error}.") from None
     try:
-        stream = socket.create_connection((source.address.host, source.address.port), timeout=CONNECT_TIMEOUT_S)
+        stream = open_stream(source.address, CONNECT_TIMEOUT_S)
     except OSError as error:
         raise InputError(f"Cannot connect to {source.address}: {error.strerror or error}.") from None
     if context is None:
@@ -186,7 +176,7 @@ def _connect(source: RedisSource) -> socket.socket:
 
 def _required(data: bytes) -> bytes:
     if not data:
-        raise ConnectionResetError("the server closed the connection")
+        raise ConnectionClosedError
     return data
 
 
@@ -216,7 +206,7 @@ def _databases(server: _Server) -> list[int]:
     (info,) = server.ask(("INFO", "keyspace"))
     if isinstance(info, ReplyError):
         raise InputError(f"{server.address} refused to list its databases; name one in the URL, as in /0.")
-    return [int(number) for number in re.findall(r"^db(\d+):", str(info), re.MULTILINE)]
+    return [int(name[2:]) for name in parse_info(info) if re.fullmatch(r"db\d+", name)]
 
 
 def _dump_keys(server: _Server, db: int) -> Iterator[tuple[str, int | None, bytes]]:

@@ -7,9 +7,11 @@ from typing import Final, TypeAlias, TypeVar
 
 from hiredis import ReplyError
 
+from kvstore.client.identity import parse_info
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from typed_raft.admin.node_client import Access, NodeClient
+from typed_raft.admin.failover import Failover
+from typed_raft.admin.node_client import Access, NodeClient, members_in
 from typed_raft.migration.errors import RefusedError
 
 RETRY_S: Final = 0.2
@@ -23,9 +25,9 @@ Command: TypeAlias = Sequence[str]
 class Target:
     """The cluster that is imported into. Strings are Latin-1. Raises ClusterError if the first node is unusable."""
 
-    def __init__(self, address: HostPort, access: Access) -> None:
+    def __init__(self, address: HostPort, access: Access, others: Sequence[HostPort] = ()) -> None:
         self.access: Final = access
-        self._addresses = [address]
+        self._nodes: Final = Failover((address, *others))
         self._client: NodeClient | None = NodeClient(address, access, is_binary=True)
         self._db = 0
         self._stranger = ""
@@ -36,10 +38,9 @@ class Target:
         except ClusterError:
             self.close()
             raise
-        self.facts: Final = dict(line.split(":", 1) for line in str(info).splitlines() if ":" in line)
+        self.facts: Final = parse_info(info)
         """The node's `INFO` fields; none if the user may not run `INFO`."""
-        members = (HostPort.parse(each.split("=", 1)[1]) for each in self.facts.get("members", "").split(",") if each)
-        self._addresses += (member for member in members if member != address)
+        self._nodes.learn(members_in(self.facts).values())
         self._clock_offset_s: Final = int(clock[0]) + int(clock[1]) / 1e6 - time.time() if type(clock) is list else 0
 
     def now_ms(self) -> int:
@@ -52,19 +53,18 @@ class Target:
 
     def retry(self, db: int, attempt: Callable[[], _T], timeout_s: float = UNAVAILABLE_MAX_S) -> _T:
         """Call `attempt`, which uses `ask_once`, until it raises no ClusterError, at one node after another."""
-        end = None
-        while True:
+        end, cause = None, ""
+        for _ in self._nodes.attempts(RETRY_S):
             try:
                 self._select(db)
                 return attempt()
             except ClusterError as error:
                 self.close()
+                cause = f"{error}{'' if str(error) in self._stranger else self._stranger}"
                 end = end or time.monotonic() + timeout_s
                 if time.monotonic() >= end:
-                    cause = f"{error}{'' if str(error) in self._stranger else self._stranger}"
-                    raise RefusedError(f"The cluster was unavailable for {timeout_s:.0f} s: {cause}") from None
-                self._addresses.append(self._addresses.pop(0))
-                time.sleep(RETRY_S)
+                    break
+        raise RefusedError(f"The cluster was unavailable for {timeout_s:.0f} s: {cause}")
 
     def ask_once(self, commands: Sequence[Command]) -> list[object]:
         """Send commands on the current connection. Raise ClusterError if one has failed for lack of a leader."""
@@ -77,10 +77,10 @@ class Target:
 
     def _select(self, db: int) -> None:
         if self._client is None:
-            self._client, self._db = NodeClient(self._addresses[0], self.access, is_binary=True), 0
+            self._client, self._db = NodeClient(self._nodes.current, self.access, is_binary=True), 0
             found = self._client.cluster_id()
             if found and self.cluster not in {"", found}:  # a restored cluster too may lack the keys written so far
-                text = f"{self._addresses[0]} belongs to cluster {found[:8]}, not to cluster {self.cluster[:8]}."
+                text = f"{self._nodes.current} belongs to cluster {found[:8]}, not to cluster {self.cluster[:8]}."
                 self._stranger = f" {text}"
                 raise ClusterError(text)
         if db != self._db:

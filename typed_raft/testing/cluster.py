@@ -11,9 +11,10 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, Self, TypeVar
 
+from kvstore.client.identity import parse_info
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from typed_raft.admin.node_client import Access, NodeClient
+from typed_raft.admin.node_client import Access, NodeClient, is_leader_in
 from typed_raft.launcher.ports import HOST, reserved_ports
 from typed_raft.launcher.process import NodeProcess
 from typed_raft.objects.loading import option_for
@@ -133,9 +134,7 @@ class LocalNode:
         return isinstance(self._ask("DBSIZE"), int)
 
     def _claims_leadership(self) -> bool:
-        lines = str(self._ask("INFO", "raft")).splitlines()
-        facts = dict(line.split(":", 1) for line in lines if ":" in line)
-        return "node" in facts and facts.get("leader") == facts["node"]
+        return is_leader_in(parse_info(self._ask("INFO", "raft")))
 
     def _leads(self) -> bool:
         """Return True if the node is the leader. The read in between makes a deposed leader notice its successor."""

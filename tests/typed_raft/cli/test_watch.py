@@ -8,7 +8,8 @@ import pytest
 
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from typed_raft.admin.node_client import Access, NodeClient, encode_commands
+from server.net.resp_connection import encode_commands
+from typed_raft.admin.node_client import Access, NodeClient
 from typed_raft.admin.watcher import Checkpoint, NotKeptError, Watcher
 from typed_raft.cli import watch as watching
 

@@ -12,9 +12,10 @@ from kvstore.session.session import Session
 from server.backup.export import open_export
 from server.net.address import HostPort
 from server.net.errors import ClusterError
+from server.net.resp_connection import encode_commands
 from tests.kvstore.commands.reference import Ours, request
 from tests.kvstore.commands.test_dump import comparable
-from typed_raft.admin.node_client import Access, encode_commands
+from typed_raft.admin.node_client import Access
 from typed_raft.migration import parts, target
 from typed_raft.migration.errors import RefusedError
 from typed_raft.migration.importer import Importer
