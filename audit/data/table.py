@@ -1,6 +1,6 @@
 """Human-readable output of `audit log`."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 import msgspec
@@ -11,6 +11,7 @@ from messages.entry import Entry
 from messages.members import Member
 from messages.snapshot import Change
 from storage.rows import Identity, RecordRow, State, entry_from, record_from, text_of
+from util.tables import aligned
 
 _WIDTH_MAX: Final = 60
 _DAMAGED: Final = "DAMAGED"
@@ -80,7 +81,7 @@ def _records(shown: StoredState, rows: Sequence[RecordRow]) -> Iterator[str]:
     """Yield a table of the snapshot's records, one per line, and a warning if records are missing."""
     cells = [(_plain(text_of(row[0])), _content(row)) for row in rows]
     if cells:
-        yield from _aligned([_TITLES_OF_RECORDS, *cells], numbers=0)
+        yield from (f"  {line}" for line in aligned([_TITLES_OF_RECORDS, *cells]))
     if shown.state is not None and shown.lacks_records():
         yield f"  {_MISSING}: {len(rows)} of {shown.state.records} records found"
 
@@ -94,7 +95,7 @@ def _entries(shown: StoredState) -> Iterator[str]:
     lines = [(row[0], (str(row[0]), *_cells(entry_from(row)))) for row in shown.entries]
     lines += [(first, (_numbers((first, last)), _MISSING, "", "", "", "")) for first, last in shown.gaps()]
     if lines:
-        yield from _aligned([_TITLES, *(cells for _, cells in sorted(lines))], numbers=2)
+        yield from (f"  {line}" for line in aligned([_TITLES, *(cells for _, cells in sorted(lines))], right=(0, 1)))
 
 
 def _cells(entry: Entry | None) -> tuple[str, ...]:
@@ -130,13 +131,3 @@ def _plain(text: str) -> str:
     if not text or not text.isprintable() or text != text.strip():
         text = msgspec.json.encode(text.encode("utf-8", "replace").decode()).decode()
     return text if len(text) <= _WIDTH_MAX else f"{text[: _WIDTH_MAX - 3]}..."
-
-
-def _aligned(rows: Iterable[tuple[str, ...]], *, numbers: int) -> Iterator[str]:
-    """Yield the rows as aligned lines. The first `numbers` columns are right-aligned, the rest left-aligned."""
-    table = [*rows]
-    widths = [max(map(len, column)) for column in zip(*table, strict=True)]
-    for row in table:
-        right = [cell.rjust(width) for cell, width in zip(row[:numbers], widths[:numbers], strict=True)]
-        left = [cell.ljust(width) for cell, width in zip(row[numbers:], widths[numbers:], strict=True)]
-        yield f"  {'  '.join([*right, *left])}".rstrip()

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from audit.summary.requests import Latency
+from util.tables import ALL_BUT_FIRST, aligned
 
 
 class Row(str):
@@ -20,8 +21,5 @@ def latency_line(kind: str, latency: Latency, where: str) -> str:
 
 
 def table(rows: Sequence[Sequence[str]]) -> Iterator[Row]:
-    """Yield `rows` as aligned text: the first column is left-aligned and all others are right-aligned."""
-    widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
-    for first, *others in rows:
-        cells = [first.ljust(widths[0]), *(cell.rjust(width) for cell, width in zip(others, widths[1:], strict=True))]
-        yield Row("  ".join(cells).rstrip())
+    """Return `rows` as aligned text: the first column is left-aligned and all others are right-aligned."""
+    return map(Row, aligned(rows, right=ALL_BUT_FIRST))

@@ -21,6 +21,7 @@ from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.loading import ConfigError
 from util.exit_codes import exit_code_of
 from util.systems import NEEDS_POSIX, is_posix
+from util.tables import aligned
 from util.terminal import as_text, show_any_character
 
 TOO_BUSY: Final = 3
@@ -69,9 +70,7 @@ def _do(options: Options) -> int:
 
 
 def _list() -> int:
-    width = max(map(len, SCENARIOS))
-    for name, scenario in SCENARIOS.items():
-        print(f"{name:<{width}}  {scenario.description}")
+    print(*aligned([(name, scenario.description) for name, scenario in SCENARIOS.items()]), sep="\n")
     return 0
 
 

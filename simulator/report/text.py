@@ -11,6 +11,7 @@ from simulator.report.report import ReplicaStats, Report
 from simulator.report.rule_titles import heading
 from simulator.report.stats import Benchmark, Latency
 from util.program_name import command, quoted
+from util.tables import ALL_BUT_FIRST, aligned
 
 _INDENT: Final = "  "
 _JOURNAL_SHOWN: Final = 60
@@ -62,7 +63,7 @@ def summary_table(reports: Sequence[Report]) -> str:
     broken = sum(not report.passed for report in reports) - busy
     counts = ((broken, "did not hold"), (busy, "on a machine too busy to judge"))
     verdict = ", ".join(f"{count} {what}" for count, what in counts if count) or "all held"
-    return f"{_aligned([_COLUMNS, *rows])}\n{len(reports)} runs: {verdict}.\n"
+    return "\n".join((*aligned([_COLUMNS, *rows], right=ALL_BUT_FIRST), f"{len(reports)} runs: {verdict}.\n"))
 
 
 def _row(scenario: str, reports: Sequence[Report]) -> tuple[str, ...]:
@@ -97,16 +98,6 @@ def _worst(latencies_ms: Iterable[float], digits: int) -> str:
 def _ms(latency: Latency, value_ms: float, width: int) -> str:
     """Format a latency value at a fixed width, or 'none' at the same width if there are no samples."""
     return f"{value_ms:{width}.2f} ms" if latency.count else "none".rjust(width + 3)
-
-
-def _aligned(rows: Sequence[Sequence[str]]) -> str:
-    widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
-    lines = []
-    for first, *others in rows:
-        cells = [first.ljust(widths[0])]
-        cells += [cell.rjust(width) for cell, width in zip(others, widths[1:], strict=True)]
-        lines.append("  ".join(cells).rstrip())
-    return "\n".join(lines)
 
 
 def _full_lines(report: Report) -> Iterator[str]:

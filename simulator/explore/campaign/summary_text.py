@@ -7,6 +7,7 @@ from typing import Final
 
 from simulator.explore.campaign.coverage import Coverage
 from simulator.explore.campaign.summary import CampaignReport, Failure
+from util.tables import aligned
 
 FAILURES_SHOWN: Final = 10
 _INDENT: Final = "  "
@@ -67,17 +68,14 @@ def _statistics(report: CampaignReport) -> Iterator[str]:
 
 
 def _counts(counts: dict[str, int]) -> Iterator[str]:
-    width = max(map(len, counts), default=0)
-    for name, count in counts.items():
-        yield f"{name:<{width}}  {count:>12,}"
+    return aligned([(name, f"{count:>12,}") for name, count in counts.items()])
 
 
 def _coverage(found: Coverage) -> Iterator[str]:
     total = len(found.exercised) + len(found.never)
     title = f"Branches of the actors: {len(found.exercised)} of {total} exercised, {len(found.never)} never"
     yield from _section(title, _counts({each.event: each.count for each in found.exercised}))
-    width = max((len(each.event) for each in found.never), default=0)
-    never = (f"{each.event:<{width}}  {each.remark or each.place}" for each in found.never)
+    never = aligned([(each.event, each.remark or each.place) for each in found.never])
     yield from _section("Never exercised", never)
     unknown = _counts({each.event: each.count for each in found.unknown})
     yield from _section("Logged, but not found in the source", unknown)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 
 import msgspec
@@ -11,6 +11,7 @@ from simulator.explore.shrinking.shrinking import ShrinkResult
 from simulator.explore.shrinking.trials import Failure
 from simulator.scenarios.events import AnyEvent, type_of
 from util.program_name import command, quoted
+from util.tables import ALL_BUT_FIRST, aligned
 
 
 def text_of(shrunk: ShrinkResult, out: Path, trails: Path | None) -> str:
@@ -29,7 +30,7 @@ def _lines(shrunk: ShrinkResult) -> Iterator[str]:
     why = "no move was left to try" if shrunk.is_done else "the budget was used up"
     yield f"{shrunk.tries:,} tries, until {why}: {shrunk.factor:.1f} times fewer steps."
     yield ""
-    yield from _table([("", "before", "after"), *_figures(before, after)])
+    yield from aligned([("", "before", "after"), *_figures(before, after)], right=ALL_BUT_FIRST)
     yield ""
     yield str(after.finding)
     yield f"at {after.finding.at:.3f} s, step {after.steps:,}, with seed {after.seed}"
@@ -51,13 +52,6 @@ def _figures(before: Failure, after: Failure) -> Iterator[tuple[str, str, str]]:
         ("virtual seconds", lambda failure: round(failure.virtual_s, 3)),
     ):
         yield name, f"{of(before):,}", f"{of(after):,}"
-
-
-def _table(rows: Sequence[Sequence[str]]) -> Iterator[str]:
-    widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
-    for first, *others in rows:
-        cells = [cell.rjust(width) for cell, width in zip(others, widths[1:], strict=True)]
-        yield "  ".join([first.ljust(widths[0]), *cells])
 
 
 def _circumstances(failure: Failure) -> Iterator[str]:
