@@ -35,7 +35,7 @@ MIGRATE: Final = "__migrate__"
 _RELOAD_PAUSE_S: Final = 0.1
 """Seconds between attempts of a call while the leader imports its classes again, which the node limits."""
 
-_BATCH_PAUSE_MAX_S: Final = 0.02
+_BATCH_PAUSE_MAX_S: Final = 0.1
 """Maximum seconds between the batches of a migration, in which the leader is free for other clients."""
 
 _SCAN_COUNT: Final = 1000

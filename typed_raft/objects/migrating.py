@@ -15,11 +15,10 @@ PROGRESS: Final = "$migration"
 """The entry of the hash of plain fields that holds the position of an unfinished migration."""
 
 _BATCH_S: Final = 0.01
-_BATCH_ELAPSED_S: Final = 0.1
 _BATCH_BYTES: Final = 1 << 20
-"""The CPU time, elapsed time and size of values after which a batch ends. Other requests wait for a batch.
+"""The time and the size of values after which a batch ends. Other requests wait for a batch.
 
-The times count from its first value, so that a batch makes progress on a busy machine too.
+The time counts from its first value, so that a batch makes progress on a busy machine too.
 """
 
 
@@ -60,16 +59,11 @@ class _Batch:
     def __init__(self, state: State) -> None:
         self.count = 0
         self._state: Final = state
-        self._began_at = self._began_at_cpu = 0.0
+        self._began_at = 0.0
         self._bytes = 0
 
     def _is_full(self) -> bool:
-        if not self._bytes or self._bytes > _BATCH_BYTES:
-            return bool(self._bytes)
-        elapsed_s = time.monotonic() - self._began_at
-        return elapsed_s > _BATCH_S and (
-            elapsed_s > _BATCH_ELAPSED_S or time.thread_time() - self._began_at_cpu > _BATCH_S
-        )
+        return self._bytes > _BATCH_BYTES or (self._bytes > 0 and time.monotonic() - self._began_at > _BATCH_S)
 
     def convert(self, placement: Placement, cursor: int) -> int | None:
         """Convert values of a field from a scan position on. Return the next position, or None at the field's end."""
@@ -105,6 +99,6 @@ class _Batch:
         entry = self._state.entry(placement, hash_, name)
         if entry.text is not None:
             if not self._bytes:
-                self._began_at, self._began_at_cpu = time.monotonic(), time.thread_time()
+                self._began_at = time.monotonic()
             self._bytes += len(entry.text)
             self.count += self._state.save_if_outdated(entry)
