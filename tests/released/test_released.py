@@ -16,6 +16,7 @@ from actors.key_values import KeyValues
 from actors.snapshots.records import Image
 from audit.__main__ import main
 from kvstore.executor import BatchExecutor
+from kvstore.keyspace.ancestry import ANCESTORS
 from kvstore.store.state import AppliedState
 from messages.call import Call
 from messages.consensus import RestoredChunk
@@ -140,6 +141,11 @@ def test_node_directory_of_an_earlier_release_opens_with_all_data(archive, tmp_p
     users = tmp_path / "users.json"
     assert dict(records.keyspace.users) == (json.loads(users.read_text()) if users.exists() else {})
     assert main(["summary", str(tmp_path / "node" / "trail")]) == 0
+
+
+def test_restored_node_of_an_earlier_release_knows_its_ancestor(tmp_path) -> None:
+    unpack(Path(__file__).parent / "cluster_9_restored.tar.xz", tmp_path)
+    assert records_of(tmp_path / "node").keyspace.settings[ANCESTORS] == "45a7cd715569f046663637d7ea9397fc"
 
 
 @pytest.mark.parametrize("archive", BACKUPS, ids=lambda archive: archive.name)
