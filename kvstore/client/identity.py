@@ -36,7 +36,7 @@ def identity_in(reply: bytes) -> ClusterIdentity | None:
 
 def parse_info(reply: object) -> dict[str, str]:
     """Return the fields in the text of `INFO`; none if the reply is no text."""
-    lines = reply.split("\r\n") if isinstance(reply, str) else []
+    lines = reply.splitlines() if isinstance(reply, str) else []
     return dict(line.split(":", 1) for line in lines if ":" in line)
 
 
