@@ -33,92 +33,119 @@ from messages.sizes import PART_BYTES_MAX
 
 DIFFERENCES: Final = {
     "Connections and server": (
-        "`HELLO` and `INFO` report version 7.2.4 and mode standalone, since clients check. Followers report role "
-        "master too, [while they reach a majority](sentinel.md#what-a-node-tells-its-clients).",
-        "`SENTINEL`, `CLUSTER` and `ROLE` serve [failover](sentinel.md), and are in the ACL category `@connection`.",
+        "`HELLO` and `INFO` report version 7.2.4 and the mode `standalone`, because clients check these values.",
+        "Followers report the role `master` too, [as long as they reach a "
+        "majority](sentinel.md#what-a-node-tells-its-clients).",
+        "`SENTINEL`, `CLUSTER` and `ROLE` exist so that clients can [find another node after a "
+        "failure](sentinel.md). They are in the ACL category `@connection`.",
         "`READONLY` enables [stale reads](clients.md#stale-reads) without cluster mode; writes still work.",
         "`CONFIG GET` knows only the few settings that clients ask for. A user that may run `CLUSTER NODES` may also "
         "run `CONFIG GET databases`.",
-        "`CONFIG SET` changes `maxmemory` and `notify-keyspace-events`, durably and for all nodes. The two "
-        "`slowlog-*` settings change on one node until it restarts; set them in a separate command.",
-        "Above the memory limit, `LMOVE` and its variants work, and so does a `SET` that only changes a TTL. So "
-        "workers can empty a queue that has filled the store.",
-        "`SYNC` and `REPLCONF` serve only `redis-cli --rdb`, for a user with all permissions.",
-        "`COMMAND` has no tips; `COMMAND DOCS` has no arguments or complexity.",
+        "`CONFIG SET` changes `maxmemory` and `notify-keyspace-events` on all nodes, and the change survives a "
+        "restart.",
+        "`CONFIG SET` changes the two `slowlog-*` settings on one node only, until that node restarts. Do not "
+        "combine them with other settings in one command.",
+        "Above the memory limit, `LMOVE` and its variants still work, and so does a `SET` that only changes a TTL. "
+        "This lets workers empty a queue that has filled the store.",
+        "`SYNC` and `REPLCONF` work only as far as `redis-cli --rdb` needs them, and require a user with all "
+        "permissions.",
+        "`COMMAND` returns no command tips, and `COMMAND DOCS` describes neither arguments nor complexity.",
         "`TIME` returns [cluster time](guarantees.md), in whole milliseconds.",
-        "`ACL SETUSER` has no selectors, and ignores `sanitize-payload`. Rules for unsupported Redis commands are "
-        "stored without effect.",
-        "`ACL LIST` omits the password from the password file. [Users](cluster.md#users) covers `resetpass`, login "
-        "delays and closed connections.",
+        "`ACL SETUSER` does not support selectors, and ignores `sanitize-payload`. Rules for Redis commands that "
+        "this store lacks are stored, but have no effect.",
+        "`ACL LIST` does not show the password that comes from the password file. [Users](cluster.md#users) "
+        "describes the differences in `resetpass`, in the delay after a failed login, and in when connections are "
+        "closed.",
     ),
     "Diagnostics": (
         "`CLIENT`, `MONITOR`, `SLOWLOG`, `ACL LOG`, `MEMORY STATS`, `CONFIG RESETSTAT` and the counters of `INFO` "
-        "cover one node and its clients, without the commands inside scripts. `MULTI` rejects those that affect other "
-        "clients or return a log.",
-        "Durations in `SLOWLOG` and `INFO commandstats` run from arrival to reply, including replication. Blocking "
-        "commands are not timed. The slow log's default threshold is 100 ms, and a batched pipeline is one entry.",
+        "cover only the node that you are connected to, and its clients. They leave out the commands that scripts "
+        "run.",
+        "Those of these commands that affect other clients or return a log are not allowed in a transaction.",
+        "`SLOWLOG` and `INFO commandstats` measure a command from its arrival to its reply, so the time includes "
+        "replication. Blocking commands are not timed.",
+        "The slow log's default threshold is 100 ms. A pipeline that the node executes as one batch appears as one "
+        "entry.",
         "`INFO` omits what is not measured, such as `keyspace_hits` and `expired_keys`.",
         f"`MONITOR` shows up to {monitor.ARGUMENTS_MAX} arguments of {monitor.ARGUMENT_BYTES_MAX:,} bytes. A monitor "
         "that reads too slowly is disconnected.",
-        "`CLIENT UNBLOCK` may return 1 for a client that is just being served; that client keeps its result.",
-        "`SAVE` and `BGSAVE` write no file and `LASTSAVE` returns the current time, since acknowledged writes are on "
-        "disk.",
+        "`CLIENT UNBLOCK` may return 1 for a client that is being served at that very moment. That client still gets "
+        "its result.",
+        "`SAVE` and `BGSAVE` write no file, and `LASTSAVE` returns the current time, because every acknowledged "
+        "write is already on disk.",
     ),
     "Keys and values": (
-        "`SCAN` and its variants examine at most 1,000 names, whatever `COUNT` says. Cursors work on any node.",
+        "`SCAN` and its variants examine at most 1,000 names per call, whatever `COUNT` says. A cursor works on any "
+        "node.",
         "`HGETALL`, `HKEYS` and `HVALS` have no reliable order, even for small hashes.",
-        "`COPY` refuses a collection of over [48 MB](#limits), counting about 20 bytes more for each member.",
-        f"`MOVE` and `SWAPDB` rewrite what they move, and refuse over {REWRITTEN_MAX:,} keys, members and field TTLs.",
-        "Hash field TTLs follow Redis 7.4; `HGETEX`, `HSETEX` and `HGETDEL` follow Redis 8. `HLEN` never counts "
-        f"expired fields; commands on a whole hash are briefly refused when over {FIELDS_MAX:,} have just expired. "
-        "`CHANGES` reports a field's expiry, but not its TTL.",
-        "`DUMP` does not compress; a hash with field TTLs needs Redis 7.4. `RESTORE` ignores `IDLETIME` and `FREQ`. "
-        "Its payload counts as one value; [import](migrating.md) larger keys.",
-        "A key set with a past `EXAT` or `PXAT` never exists, for `DBSIZE` or `WATCH`.",
+        "`COPY` refuses a collection of more than [48 MB](#limits). Each member counts as its own size plus about 20 "
+        "bytes.",
+        f"`MOVE` and `SWAPDB` rewrite all the data that they move. They refuse to move more than {REWRITTEN_MAX:,} "
+        "keys, members and field TTLs in total.",
+        "The TTLs of hash fields work as in Redis 7.4, and `HGETEX`, `HSETEX` and `HGETDEL` as in Redis 8. `HLEN` "
+        "never counts expired fields. `CHANGES` reports that a field has expired, but does not report its TTL.",
+        f"If more than {FIELDS_MAX:,} fields of a hash have just expired, commands on the whole hash are briefly "
+        "refused.",
+        "`DUMP` does not compress its output. To load the dump of a hash with field TTLs, Redis must be 7.4 or newer.",
+        "`RESTORE` ignores `IDLETIME` and `FREQ`. Its payload is subject to the size limit of one value; for larger "
+        "keys, use [`typed-raft import`](migrating.md).",
+        "A key that is set with an `EXAT` or `PXAT` in the past is never created, so `DBSIZE` and `WATCH` do not see "
+        "it.",
         "`KEYS` and `RANDOMKEY` are briefly refused when over 10,000 keys have just expired.",
         "`KEYS **` also matches the empty key.",
         "`FLUSHALL` and `FLUSHDB` are equally fast with `SYNC` and `ASYNC`.",
-        "`OBJECT ENCODING` reports the encoding of a freshly set value, even after `APPEND`.",
+        "`OBJECT ENCODING` reports the encoding that the value would have if it had just been set, even after "
+        "`APPEND`.",
         "`INCRBYFLOAT` rejects hexadecimal numbers and numbers of 4,000 digits.",
         "`ZADD` and `ZINCRBY` treat a score of -0 as 0.",
-        "Lexicographic ranges are exact even if scores differ (unspecified in Redis); they then scan the set.",
-        "Scores always have their shortest form, which Redis sometimes misses. Those stored by release 0.1.0 keep "
-        "17 digits.",
+        "Lexicographic ranges of a sorted set are exact even if the scores differ, a case that Redis leaves "
+        "unspecified. The command then scans the whole set.",
+        "Scores are printed in their shortest exact form, where Redis sometimes prints more digits. Scores that "
+        "release 0.1.0 stored keep their 17 digits.",
         "`PFCOUNT` does not cache its result in the value.",
-        "`SORT` compares bytes, whatever the locale, and orders ties and unsorted sets alphabetically.",
-        "Blocking commands skip clients whose node has disconnected or been silent for 3 seconds, until it returns.",
+        "`SORT` compares bytes, whatever the locale is. It puts ties, and the members of a set that it is told not "
+        "to sort, in alphabetical order.",
+        "A blocked client is not served while its node is disconnected from the leader or has been silent for 3 "
+        "seconds.",
     ),
     "Streams": (
-        "`~` trims in multiples of 100 entries, or of 4 kB, so the count can differ from Redis'.",
+        "Approximate trimming (`~`) removes entries in multiples of 100 entries or of 4 kB, so it may remove a "
+        "different number than Redis would.",
         "With `~`, one trim removes at most 10,000 entries unless `LIMIT` is given, as in Redis.",
-        "`XINFO STREAM` derives `radix-tree-keys` and `radix-tree-nodes` from the length.",
-        "`XGROUP SETID` wakes blocked consumers. It and `XGROUP DESTROY` count as changes for `WATCH`.",
+        "`XINFO STREAM` computes `radix-tree-keys` and `radix-tree-nodes` from the stream's length.",
+        "`XGROUP SETID` wakes blocked consumers. For `WATCH`, both `XGROUP SETID` and `XGROUP DESTROY` count as "
+        "changes.",
     ),
     "Transactions and pub/sub": (
-        "`EXEC` also replies nil if a watched key did not exist, and the leader has changed since, or 16 MB of "
-        "other missing keys (about 75,000) have been watched.",
+        "If a watched key did not exist, `EXEC` can reply nil although the key has not changed. That happens if the "
+        "leader has changed since the `WATCH`, or if clients have since watched 16 MB of other missing keys (about "
+        "75,000).",
         "`EXEC` fails as a whole and changes nothing if a command has an internal error.",
         "`SUBSCRIBE` and its variants are not allowed in transactions.",
         "`PUBLISH` and `PUBSUB` count the subscribers of all nodes, and need a leader.",
         "Shard channels span the whole cluster.",
-        "`WAIT` and `WAITAOF` count the nodes that have the writes on disk, less one. A majority always has them. In "
-        "transactions and scripts, the count may be too low.",
-        "There are no key-miss or new-key notifications.",
+        "`WAIT` and `WAITAOF` return the number of nodes that have the writes on disk, minus one. A majority of the "
+        "nodes always has them. In transactions and scripts, the number may be too low.",
+        "There are no keyspace notifications for key misses or new keys.",
     ),
     "Scripts": (
         "A script that ends in an error changes nothing, even if it returns the error itself.",
-        "A script that exceeds a limit is aborted; other clients wait instead of getting `BUSY`.",
-        "`SCRIPT LOAD` is refused when the cache is full. Scripts cached by `EVAL` are evicted, oldest first.",
-        "Errors name an unknown command, but give no line number for a tail call.",
-        "`INFO`, `COMMAND`, `READONLY` and `READWRITE` are not allowed, because they concern one node.",
-        "A vararg function with more than 3 named parameters is [rewritten](../SECURITY.md), which uses one of Lua's "
-        "200 locals and one of its 60 upvalues.",
+        "A script that exceeds a limit is aborted. While a script runs, other clients wait instead of getting `BUSY`.",
+        "When the script cache is full, `SCRIPT LOAD` is refused. Scripts that `EVAL` has cached are evicted, oldest "
+        "first.",
+        "If a script calls an unknown command, the error names that command. An error in a tail call has no line "
+        "number.",
+        "`INFO`, `COMMAND`, `READONLY` and `READWRITE` are not allowed in scripts, because they concern only one node.",
+        "A Lua function that takes `...` and more than 3 named parameters is [rewritten for safety](../SECURITY.md). "
+        "The rewritten function uses one of the 200 local variables and one of the 60 upvalues that Lua allows.",
         "`redis.log` has no effect.",
         "Above the memory limit, scripts may add data as in Redis, but only up to a "
         "[hard limit](operations.md#how-much-memory-do-i-need). A function or `#!lua` script without `allow-oom` may "
         "still read and delete.",
-        "The settings of `cjson` last for one script. `server` is an alias of `redis`, as in Valkey.",
-        "Functions have the limits and rollback of scripts. `FUNCTION KILL` always replies `NOTBUSY`.",
+        "Changes to the settings of `cjson` last only until the script ends.",
+        "In scripts, `server` is an alias of `redis`, as in Valkey.",
+        "Functions have the same limits as scripts, and are also rolled back if they fail. `FUNCTION KILL` always "
+        "replies `NOTBUSY`.",
         "Each `FCALL` runs the library's top-level code again, so its variables keep no state. Keep that code short.",
     ),
 }
@@ -129,8 +156,10 @@ _PAGE: Final = """\
 
 <!-- Generated by `python -m tools.command_reference > docs/commands.md`. -->
 
-These commands behave as in Redis 7.2, except as listed below. `COMMAND DOCS name` summarizes each, and `HELP` lists
-subcommands. These are not from Redis: `CHANGES` ([change feed](clients.md#change-feed)), `RAFT`
+These commands behave as in Redis 7.2, except as listed below. `COMMAND DOCS name` summarizes a command, and the
+subcommand `HELP`, as in `ACL HELP`, lists a command's subcommands.
+
+These commands do not exist in Redis: `CHANGES` ([change feed](clients.md#change-feed)), `RAFT`
 ([membership](cluster.md)), `SESSION` ([sessions](sessions.md)) and `OCALL` ([objects](objects.md#other-languages)).
 
 ## Supported commands
@@ -155,13 +184,16 @@ subcommands. These are not from Redis: `CHANGES` ([change feed](clients.md#chang
 |---|---|
 {limits}
 
-An oversized value or request is a protocol error and closes the connection, as in Redis. Exceeding the limit on
-encoded bytes gives `ERR` and changes nothing; control characters in strings under {long:,} bytes count six times.
-Before authentication, a request may have 10 arguments of 16 kB. Memory and connection limits are in
-[operations.md](operations.md#how-much-memory-do-i-need).
+As in Redis, a value or request that is too large is a protocol error, and closes the connection.
 
-Other clients [wait for a large command](performance.md#known-costs). Their writes also wait while its changes are saved
-in the snapshot.
+*Encoded bytes* are the size of the data in the messages between nodes. In a string of less than {long:,} bytes, each
+control character counts as six bytes. A command that exceeds this limit gets `ERR`, and changes nothing.
+
+Before a client has logged in, its requests may have at most 10 arguments of 16 kB each. For the limits on memory and
+connections, see [How much memory do I need?](operations.md#how-much-memory-do-i-need)
+
+While a large command runs, [other clients wait](performance.md#known-costs). Their writes also wait while the command's
+changes are saved in the snapshot.
 """
 
 
@@ -202,10 +234,10 @@ def text() -> str:
         "Bytes per value": VALUE_BYTES_MAX,
         "Arguments per request": Limits().arguments_max,
         "Bytes per request": Limits().request_bytes_max,
-        "Encoded bytes of a request or transaction, its changes other than deletions, or its reply": PART_BYTES_MAX,
-        "`BITOP`: sources times bytes of the longest": BITOP_BYTES_MAX,
+        "Encoded bytes of a request or transaction, of its changes except deletions, or of its reply": PART_BYTES_MAX,
+        "`BITOP`: number of source keys times the bytes of the longest": BITOP_BYTES_MAX,
         "`LCS`: bytes per string": LCS_BYTES_MAX,
-        "`LCS`: product of both lengths": LCS_CELLS_MAX,
+        "`LCS`: product of the lengths of both strings": LCS_CELLS_MAX,
         "`SORT`: lookups for `BY` and `GET`": SORT_LOOKUPS_MAX,
         "Bytes per script": TEXT_BYTES_MAX,
         "CPU milliseconds for a request's scripts (`--script-time-limit`)": TIME_LIMIT_MS,
@@ -217,7 +249,7 @@ def text() -> str:
         "Bytes per function name, or first line of a library": FUNCTION_NAME_BYTES_MAX,
         "`CHANGES`: log entries kept": CHANGED_ENTRIES_MAX,
         "`CHANGES`: bytes kept": CHANGED_CHARACTERS_MAX,
-        "`CHANGES`: members of renamed collections per entry (or about 1 MB)": RENAMED_MEMBERS_MAX,
+        "`CHANGES`: members of renamed collections in one log entry (at most about 1 MB)": RENAMED_MEMBERS_MAX,
         "`CHANGES`: milliseconds of `BLOCK` with a cursor": CURSOR_BLOCK_MS_MAX,
     }
     return _PAGE.format(
