@@ -22,6 +22,7 @@ nav:
       - connecting.md
       - clients.md
       - sentinel.md
+      - cluster-mode.md
       - python.md
       - objects.md
       - embedding.md

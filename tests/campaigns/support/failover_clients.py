@@ -23,13 +23,13 @@ _PARTS: Final = {"subscriber": ("redis-py-sentinel",), "django": ("redis-py-sent
 
 
 def snippets() -> dict[str, str]:
-    """Return the code examples of `docs/sentinel.md`, by the name in the `<!-- snippet: NAME -->` before each."""
-    text = (ROOT / "docs" / "sentinel.md").read_text("utf-8")
+    """Return the code examples of Sentinel and Cluster mode, by the name in the `<!-- snippet: NAME -->` before each."""
+    text = "".join((ROOT / "docs" / page).read_text("utf-8") for page in ("sentinel.md", "cluster-mode.md"))
     return dict(re.findall(r"^<!-- snippet: (\S+) -->\n```\w+\n(.*?)^```", text, re.DOTALL | re.MULTILINE))
 
 
 def source_of(name: str) -> str:
-    """Return the source code, from `docs/sentinel.md`, that creates the Redis client `name`."""
+    """Return the source code, from the manual, that creates the Redis client `name`."""
     found = snippets()
     if name in NODE_JS:
         return f"{found['js']}{found[name]}export {{ store }};\n"
