@@ -10,6 +10,7 @@ from msgspec import UNSET
 from kvstore.commands import transactions
 from kvstore.commands.admin.acl_users import DEFAULT, DIGEST_CALL, digest_reply
 from kvstore.commands.admin.permissions import Permissions, is_rule, permissions_of
+from kvstore.commands.scripting.timers import Attempt, run_timer
 from kvstore.commands.sessions.lifecycle import SESSION_SUBCOMMANDS
 from kvstore.commands.sessions.run import execute_in_session
 from kvstore.commands.streams import reading
@@ -269,6 +270,21 @@ class BatchExecutor:
             if count >= fields_max or context.overlay.bytes >= bytes_max:
                 return count, True
         return count, False
+
+    def run_timer(self, db: int, key: str) -> Attempt:
+        """Run the first due timer of the replicated object with this key, if it has one."""
+        self._context.begin()
+        self._context.use(db, 2)
+        self._work += _COMMAND_WORK
+        try:
+            attempt = run_timer(self._context, key)
+            if self._context.overlay.saved_bytes:
+                self._context.overlay.finish_oversized()
+        except Exception as error:  # noqa: BLE001 - a bug must not stop a replica
+            self._context.overlay.abandon()
+            self.failures.append(Failure(call=Call(db=db, protocol=2, arguments=("OCALL", key)), error=error))
+            return Attempt(is_deferred=True)
+        return attempt
 
     def execute(self, call: Call, between: Callable[[], None] = lambda: None) -> str:
         """Execute one call after the earlier ones of the batch, and return its RESP reply as Latin-1 text.

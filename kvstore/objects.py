@@ -21,6 +21,10 @@ PLAIN_FIELDS: Final = ""
 KEYS_METHOD: Final = "__keys__"
 """The query that returns the suffixes of all keys that an object of a class can have, for `typed-raft import`."""
 
+TIMERS: Final = "$timers"
+DUE: Final = "$due"
+"""The fields of the hash and of the sorted set that hold an object's timers (see `kvstore.timers`)."""
+
 RAISED: Final = "RAISED"
 NO_METHOD: Final = "NOMETHOD"
 ABORTED: Final = "ABORTED"
@@ -48,6 +52,11 @@ def object_of(key: str) -> str | None:
     return None if (found := OBJECT_KEY.match(key)) is None else found[0]
 
 
+def lacks_class(reply: str) -> bool:
+    """Return True if an error reply says that the node does not serve the object's class."""
+    return re.match(rf"{NO_METHOD} node \S+ has no class ", reply) is not None
+
+
 class MethodCall(msgspec.Struct, frozen=True, array_like=True):
     """A call of a method. `arguments` is a JSON array or object, and `name` is the object's."""
 
@@ -56,6 +65,11 @@ class MethodCall(msgspec.Struct, frozen=True, array_like=True):
     arguments: str
     is_read_only: bool
     name: str = ""
+    now_ms: int = 0
+    uncertainty_ms: int = 0
+    """Cluster time, and the milliseconds by which the true time may be later."""
+    attempt: int = 0
+    """The number of a timer's attempt, from 1; 0 for the call of a client."""
 
 
 class Read(msgspec.Struct, frozen=True, array_like=True):
@@ -64,6 +78,8 @@ class Read(msgspec.Struct, frozen=True, array_like=True):
     field: str
     names: tuple[str, ...] = ()
     cursor: int | None = None
+    edge: int = 0
+    """For the sorted set `DUE`: the number of its first members to read, or if negative, of its last."""
 
 
 class Found(msgspec.Struct, frozen=True, array_like=True):

@@ -40,6 +40,8 @@ __all__ = [
     "Remove",
     "Rename",
     "Replicated",
+    "Timer",
+    "TimerInfo",
     "ToMap",
     "UnavailableError",
     "UnknownOutcomeError",
@@ -75,6 +77,7 @@ if TYPE_CHECKING:
     from typed_raft.objects.map import Map
     from typed_raft.objects.migrations import Convert, Migration, Remove, Rename, ToMap
     from typed_raft.objects.replicated import Replicated, command, query
+    from typed_raft.objects.timers import Timer, TimerInfo
 else:  # a type checker that sees `__getattr__` accepts every misspelled name
     _client_attribute = _lazy_attributes(
         __name__,
@@ -97,6 +100,7 @@ else:  # a type checker that sees `__getattr__` accepts every misspelled name
             "typed_raft.objects.errors": ("ObjectError", "RemoteError"),
             "typed_raft.objects.map": ("Map",),
             "typed_raft.objects.replicated": ("Replicated", "command", "query"),
+            "typed_raft.objects.timers": ("Timer", "TimerInfo"),
             "typed_raft.objects.migrations": ("Convert", "Migration", "Remove", "Rename", "ToMap"),
         },
     )

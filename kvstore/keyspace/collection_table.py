@@ -8,6 +8,7 @@ from kvstore.keyspace.collection import CollectionGarbage, CommittedCollection
 from kvstore.keyspace.expiry_index import ExpiryIndex
 from kvstore.keyspace.records import FIELD_EXPIRIES
 from kvstore.keyspace.sorted_index import SCORE_LENGTH, sort_key_of
+from kvstore.keyspace.timer_index import DUE_SUFFIX, TimerIndex
 from messages.snapshot import Change
 
 _BULK_MIN: Final = 16
@@ -34,6 +35,7 @@ class CollectionTable:
         """The IDs of the hashes that have fields with a TTL, by the earliest expiry time."""
         self._earliest: Final[dict[str, int]] = {}
         """The time under which each hash is in `expiry_index`."""
+        self.timers: Final = TimerIndex()
         self._freeing: CollectionGarbage | None = None
         """The collection that is being freed, after the database was flushed."""
 
@@ -69,6 +71,8 @@ class CollectionTable:
         self.bytes += members.bytes
         if collection_id[0] == FIELD_EXPIRIES:
             self._maybe_unreferenced[collection_id] = None
+        elif members.key_name.endswith(DUE_SUFFIX):
+            self.timers.changed[collection_id] = None
 
     def refer(self, collection_id: str, key_name: str) -> None:
         """Increment a collection's reference count: a key now refers to it."""
@@ -76,10 +80,14 @@ class CollectionTable:
         members.keys += 1
         if members.key_name != key_name:  # an equal name would be a second copy in memory
             members.key_name = key_name
+            if key_name.endswith(DUE_SUFFIX):
+                self.timers.changed[collection_id] = None
 
     def release(self, collection_id: str) -> None:
         """Decrement a collection's reference count: a key no longer refers to it."""
         self._members[collection_id].keys -= 1
+        if collection_id in self.timers.entries:
+            self.timers.changed[collection_id] = None
         self._maybe_unreferenced[collection_id] = None
 
     def collect_garbage(self) -> list[CollectionGarbage]:
@@ -98,6 +106,8 @@ class CollectionTable:
             has_ttls = self._index_by_expiry(collection_id)
             if not has_ttls:
                 garbage.append(self._detach(FIELD_EXPIRIES + collection_id))
+        if self.timers.changed:
+            self.timers.refresh(self._members)
         return garbage
 
     def _detach(self, collection_id: str) -> CollectionGarbage:

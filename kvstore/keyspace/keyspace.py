@@ -24,6 +24,7 @@ from kvstore.keyspace.records import (
     runs,
 )
 from kvstore.keyspace.session_table import SessionTable
+from kvstore.keyspace.timer_index import TimerIndex
 from messages.snapshot import Change
 
 
@@ -46,6 +47,8 @@ class Keyspace:
         """Estimated memory use of all keys, collections and function libraries, in bytes."""
         self.has_field_ttls = False
         """True if any hash field has a TTL."""
+        self.timers: dict[int, TimerIndex] = {}
+        """The index of each database in which a replicated object has timers, by database number."""
         self.garbage: Final = GarbageQueue()
         self.scripts: Final[dict[str, str]] = {}
         """The records of the script cache, by record name; there are few."""
@@ -99,14 +102,17 @@ class Keyspace:
             self._put_user(name.removeprefix(USER), content)
 
     def _collect_garbage(self) -> None:
-        """Detach the collections that no key refers to, and update `bytes` and `has_field_ttls`."""
-        self.bytes, self.has_field_ttls = self._functions_bytes, False
+        """Detach the collections that no key refers to, and update `bytes`, `has_field_ttls` and `timers`."""
+        self.bytes, self.has_field_ttls, timers = self._functions_bytes, False, {}
         for database in self._databases:
             if database.collections.bytes:
                 for garbage in database.collections.collect_garbage():
                     self.garbage.add(garbage, garbage.count, garbage.bytes)
                 self.has_field_ttls |= database.collections.expiry_index.count > 0
+                if database.collections.timers.entries:
+                    timers[database.db] = database.collections.timers
             self.bytes += database.bytes + database.collections.bytes
+        self.timers = timers
 
     def _put_plain(self, table: dict[str, str], name: str, content: str | None) -> None:
         if content is None:

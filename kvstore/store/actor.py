@@ -355,7 +355,7 @@ class Store(Actor):
                 self._leading.count_replicas(message.indexes)
 
     def _on_timer(self, message: Rang) -> None:
-        """Continue queued requests, key expiry and snapshot writing, which run in steps so as not to delay clients."""
+        """Continue queued requests, key expiry, timers and snapshot writing, in steps that do not delay clients."""
         if not self._alarm.has_fired(message):
             return
         if self._leading is not None:
@@ -363,6 +363,8 @@ class Store(Actor):
                 self._leading.resume(*self._leader_time(message.at))
             self._expire(self._leading, message.at)
             self._end_report_wait(message.at)
+            if self._records.keyspace.timers:
+                self._leading.run_timers(*self._leader_time(message.at))
         if self._records.keyspace.garbage.bytes >= GARBAGE_BYTES:
             self._pace_freeing(message.at)
         if self._leading is None or not self._leading.has_retries:

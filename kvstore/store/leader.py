@@ -24,6 +24,7 @@ from kvstore.store.key_expiry import KeyExpiry
 from kvstore.store.reply_sender import Reply, ReplySender, chunk_replies, logged_bytes, logged_replies
 from kvstore.store.scheduler import AcceptedRequest, Backlogs, Client, Executed, Scheduler
 from kvstore.store.state import AppliedState
+from kvstore.store.timer_runner import TimerRunner
 from kvstore.store.turns import Turns
 from messages import batch as entries
 from messages.address import Address
@@ -108,6 +109,9 @@ class LeaderState:
         self._now = (Instant(0.0), 0, 0)
         """Monotonic time, cluster time, and its uncertainty in milliseconds."""
         self._expiry: Final = KeyExpiry(records.keyspace)
+        self._timers: Final = TimerRunner(records.keyspace, wake_by)
+        self._was_batch_full = False
+        """True if the latest batch had no space left for timers, which then get the next entry."""
 
     # --- incoming requests -------------------------------------------------------------------------------------
 
@@ -275,13 +279,15 @@ class LeaderState:
             serve_blocked()
         self._waiting.release(blocked)
         self._reply(blocked)
+        is_spent = batch.work >= BATCH_WORK
+        self._was_batch_full = batch.bytes + reply_bytes >= BATCH_BYTES
+        self._timers.run(batch, *self._now[:2], BATCH_BYTES - reply_bytes)
         if batch.has_changes:
             self._propose(batch, done)
         else:
             self._waiting.release(done)
             if done:
                 self._confirm(done, batch)
-        is_spent = batch.work >= BATCH_WORK
         if queue is self._waiting.arrivals and (queue or is_spent):
             self._yield_after(done)
         if is_spent or queue is self._waiting.backlogs:
@@ -372,6 +378,18 @@ class LeaderState:
             self._expire_some()
         return self._expiry.has_more
 
+    def run_timers(self, at: Instant, unix_ms: int, uncertainty_ms: int = 0) -> None:
+        """Run due timers in an entry of their own. While entries follow each other, timers join those instead."""
+        self._now = (at, unix_ms, uncertainty_ms)
+        if self._in_flight is None and self._timers.is_due(at, unix_ms):
+            self._timers.run(batch := self._batch(), at, unix_ms, BATCH_BYTES)
+            if batch.has_changes:
+                self._propose(batch, [])
+            else:
+                self._audit_failures(batch)
+        if self._in_flight is None:
+            self._timers.set_alarm(at, unix_ms)
+
     def propose_empty(self) -> None:
         """Propose an entry without changes, unless one is in flight. A snapshot can only advance with the log."""
         if self._in_flight is None:
@@ -415,6 +433,9 @@ class LeaderState:
             self._reply(done, only_locally=has_new_settings)
             if not self._turns.is_paused:
                 self._batch_wait.begin(answered=busy_before - len(self._waiting.busy), waiting=len(self._waiting.busy))
+            if self._was_batch_full:
+                self._was_batch_full = False
+                self.run_timers(*self._now)
             if self._expiry.is_behind:
                 self._expire_some()
             self._execute_waiting()
@@ -422,6 +443,8 @@ class LeaderState:
                 self._expire_some()
             else:
                 self._wake_by(self._now[0])
+            if self._in_flight is None:
+                self._timers.set_alarm(*self._now[:2])
 
     def confirmed(self, number: int) -> None:
         """Reply to the reads that waited for leadership confirmation `number` or an earlier one."""

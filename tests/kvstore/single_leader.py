@@ -2,6 +2,7 @@
 
 from actors.settings import CLUSTER, Settings
 from kvstore.keyspace.records import SETTING
+from kvstore.objects import NO_OBJECTS
 from kvstore.store.actor import Store
 from kvstore.store.leader import LeaderState
 from kvstore.store.state import AppliedState
@@ -21,7 +22,10 @@ NOW_MS = 5_000
 class Leader:
     """A leader of one term that gets requests from node `0002`. Its proposals are committed at once."""
 
-    def __init__(self, *changes: tuple[str, str], batch_wait_s: float = 0.0) -> None:
+    def __init__(
+        self, *changes: tuple[str, str], batch_wait_s: float = 0.0, objects=NO_OBJECTS, memory_max=None
+    ) -> None:
+        self.at, self.now_ms, self.uncertainty_ms = Instant(1.0), NOW_MS, 0
         self.records, self.wire, self.entries, self.said = AppliedState(), Wire(), [], []
         self.records.apply(Entry(term=1, batch=Batch(changes=changes, answers=())))
         self.consensus = Probe()
@@ -35,7 +39,8 @@ class Leader:
             datagrams=self.wire,
             consensus=self.consensus,
             gateway=Probe(),
-            memory_max=None,
+            memory_max=memory_max,
+            objects=objects,
             wake_by=self.alarms.append,
             batch_wait_s=batch_wait_s,
         )
@@ -61,12 +66,13 @@ class Leader:
         first, self._asked = self._asked + 1, self._asked + len(calls)
         names = {"src": "0002", "dst": "0001", "leader": "0001", "asker": "p"}
         asked = tuple(Asked(connection=connection, call=call) for call in calls)
-        self.led.take([Forward(**names, term=1, first=first, settled=first - 1, asked=asked)], Instant(1.0), NOW_MS)
+        forward = Forward(**names, term=1, first=first, settled=first - 1, asked=asked)
+        self.led.take([forward], self.at, self.now_ms, self.uncertainty_ms)
 
     def ring(self) -> None:
         """Fire the timer until the leader waits for something else."""
         while self.alarms:
-            self.led.resume(self.alarms.pop(), NOW_MS)
+            self.led.resume(self.alarms.pop(), self.now_ms)
 
     def commit(self) -> None:
         """Commit every proposal, and confirm the leadership for every read."""

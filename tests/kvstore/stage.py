@@ -49,7 +49,8 @@ class DelayedConnections:
 class Stage:
     """A cluster, and the clients that are connected to its nodes."""
 
-    def __init__(self, seed: int, size: int = 3, settings=CLUSTER) -> None:
+    def __init__(self, seed: int, size: int = 3, settings=CLUSTER, objects=None) -> None:
+        self._objects = objects
         self.clients: dict[int, Client] = {}
         self.gateways = {}
         self.stores = {}
@@ -59,7 +60,10 @@ class Stage:
 
     def _wire(self, node, replica, *, started_at):
         application = ServingActors(
-            process=f"{replica.me}.{node.incarnation}", connections=DelayedConnections(self, node), node=StubNode()
+            process=f"{replica.me}.{node.incarnation}",
+            connections=DelayedConnections(self, node),
+            node=StubNode(),
+            objects=self._objects,
         )
 
         def build(runtime, replica, to) -> None:

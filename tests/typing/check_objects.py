@@ -1,12 +1,13 @@
 """Uses of replicated objects that mypy must accept, and errors that it must find. Never run: only mypy reads it."""
 
 from dataclasses import field
+from datetime import timedelta
 from decimal import Decimal
 from typing import assert_type
 
 import typed_raft
 import typed_raft.asyncio
-from typed_raft import Convert, Map, Rename, Replicated, command, query
+from typed_raft import Convert, Map, Rename, Replicated, Timer, TimerInfo, command, query
 
 
 class Bank(Replicated):
@@ -21,6 +22,18 @@ class Bank(Replicated):
     @query
     def balance(self, account: str) -> int:
         return self.balances.get(account, 0)
+
+
+class Savings(Bank):
+    @command
+    def promise(self, account: str) -> None:
+        assert_type(self.call_later(timedelta(days=1), self.deposit, account, amount=5), Timer)
+        assert_type(self.cancel_timer(self.call_at(self.cluster_time, self.deposit, account)), bool)
+        assert_type(self.list_timers(failed=True), list[TimerInfo])
+        self.call_later(1, self.deposit, 5)  # type: ignore[arg-type]  # a wrong argument
+        self.call_later(1, self.deposit)  # type: ignore[call-arg]  # a missing argument
+        self.call_at(5, self.deposit, account)  # type: ignore[arg-type]  # no datetime
+        self.call_later(1, print)  # type: ignore[arg-type]  # no command
 
 
 def with_threads() -> None:

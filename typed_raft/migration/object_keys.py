@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from kvstore.objects import KEY_PREFIX, KEYS_METHOD, NO_METHOD, object_of
+from kvstore.objects import KEY_PREFIX, KEYS_METHOD, NO_METHOD, lacks_class, object_of
 from kvstore.rdb.model import Key
 from typed_raft.migration.errors import RefusedError, describe_object
 from typed_raft.migration.object_spool import ObjectName
@@ -91,7 +91,7 @@ class ObjectKeys:
             declared = msgspec.json.decode(reply.encode("latin-1"), type=list[str])
             return _Class({each.encode().decode("latin-1") for each in declared}, "")
         error = str(reply)
-        if error.startswith("ERR unknown command") or (error.startswith(NO_METHOD) and " has no class " in error):
+        if error.startswith("ERR unknown command") or lacks_class(error):
             return None
         return _Class(set(), "" if error.startswith(NO_METHOD) else error)
 

@@ -12,6 +12,7 @@ import msgspec
 
 from kvstore.keyspace.scan_cursor import scan_position
 from kvstore.objects import (
+    DUE,
     KEY_PREFIX,
     KEYS_METHOD,
     MAP_SEPARATOR,
@@ -21,10 +22,13 @@ from kvstore.objects import (
     MethodResult,
     Read,
     Reader,
+    Write,
     object_of,
 )
+from kvstore.timers import TimerRecord
 from typed_raft.objects.copies import forget_copies, note_copy
 from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, decode_error
+from typed_raft.objects.local_clock import LocalClock
 from typed_raft.objects.map_view import MapView
 from typed_raft.objects.schema import Schema
 from typed_raft.objects.zones import WITH_ZONES
@@ -139,7 +143,7 @@ def list_names(schema: Schema, stored_as: str, prefix: str) -> Exchange[list[str
     """Return the sorted names of a class's objects that hold data."""
     start = f"{KEY_PREFIX}{stored_as}:"
     pattern = re.sub(r"[][*?\\]", r"\\\g<0>", start + prefix).encode() + b"*"
-    slots = {"", *schema.fields, *(step.path for step in schema.steps)}  # 0.3.0 may have stored only Maps
+    slots = {"", DUE, *schema.fields, *(step.path for step in schema.steps)}  # 0.3.0 may have stored only Maps
     names, cursor = set(), 0
     while True:
         cursor, keys = yield from _request("SCAN", cursor, "MATCH", pattern, "COUNT", _SCAN_COUNT)
@@ -237,6 +241,7 @@ class Memory:
         self._execute: Final = execute
         self._name: Final = name.encode().decode("latin-1")
         self.hashes: Final[dict[str, dict[str, str]]] = {} if shared is None else shared.hashes
+        self.clock: Final[LocalClock] = LocalClock() if shared is None else shared.clock
         self._lock: Final[threading.RLock] = threading.RLock() if shared is None else shared._lock
         self._orders: Final[dict[str, list[str]]] = {} if shared is None else shared._orders
         """The names of each hash in the scan order of a cluster, so that no test relies on another order."""
@@ -250,26 +255,43 @@ class Memory:
                 self._orders.clear()
                 return b""
             method, arguments = (each.decode("latin-1") for each in words[2:])
-            result = self._execute(
-                MethodCall("", method, arguments, words[0] == "OCALL_RO", self._name), self._read, {}
-            )
-            for write in result.writes:
-                entries = self.hashes.setdefault(write.field, {})
-                if write.is_cleared or None in write.entries.values() or not write.entries.keys() <= entries.keys():
-                    self._orders.pop(write.field, None)
-                if write.is_cleared:
-                    entries.clear()
-                for entry, value in write.entries.items():
-                    if value is None:
-                        del entries[entry]
-                    else:
-                        entries[entry] = value
+            result = self._run(method, arguments, is_read_only=words[0] == "OCALL_RO")
+            self._write(result.writes)
         if result.is_error:
             raise ObjectError(result.reply.encode("latin-1").decode())
         return result.reply.encode("latin-1")
 
+    def advance(self, duration_ms: int) -> Generator[str, None, None]:
+        """Move the clock and run the timers that become due. Yield the error reply of each attempt that fails."""
+
+        def run(timer: TimerRecord) -> MethodResult:
+            return self._run(timer.method.encode().decode("latin-1"), bytes(timer.arguments).decode("latin-1"))
+
+        with self._lock:
+            yield from self.clock.advance(duration_ms, self.hashes, run, self._write)
+
+    def _run(self, method: str, arguments: str, *, is_read_only: bool = False) -> MethodResult:
+        call = MethodCall("", method, arguments, is_read_only, self._name, self.clock.now_ms)
+        return self._execute(call, self._read, {})
+
+    def _write(self, writes: tuple[Write, ...]) -> None:
+        for write in writes:
+            entries = self.hashes.setdefault(write.field, {})
+            if write.is_cleared or None in write.entries.values() or not write.entries.keys() <= entries.keys():
+                self._orders.pop(write.field, None)
+            if write.is_cleared:
+                entries.clear()
+            for entry, value in write.entries.items():
+                if value is None:
+                    entries.pop(entry, None)
+                else:
+                    entries[entry] = value
+
     def _read(self, read: Read) -> Found:
         entries = self.hashes.get(read.field, {})
+        if read.edge:
+            ranked = sorted(entries.items(), key=lambda each: (float(each[1]), each[0]), reverse=read.edge < 0)
+            return Found(len(entries), dict(ranked[: abs(read.edge)]))
         if read.cursor is None:
             return Found(len(entries), {name: entries.get(name) for name in read.names})
         if (order := self._orders.get(read.field)) is None:

@@ -43,6 +43,10 @@ class Hash:
             self._read((name,))
         return self._stored[name]
 
+    def current(self, read: Read) -> dict[str, str | None]:
+        """Return the entries of a read, and all that the call has changed."""
+        return self._reader(read).entries | self.changed
+
     def count(self, *, is_lenient: bool = False) -> int:
         """Return the number of stored entries. With `is_lenient`, a key of another type has none."""
         if self._count is None:

@@ -4,7 +4,8 @@ import inspect
 import typing
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
+from datetime import datetime, timedelta
 from functools import partial, update_wrapper
 from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, cast, overload
 
@@ -12,13 +13,14 @@ import msgspec
 
 from kvstore.objects import KEYS_METHOD, NO_METHOD, Found, MethodCall, MethodResult, Reader
 from typed_raft.objects.copies import checked
-from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, encode_error
+from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, decode_error, encode_error
 from typed_raft.objects.handles import MIGRATE, Client, Connection, Handle, Memory, Operation, list_names
 from typed_raft.objects.migrating import migrate_batch
 from typed_raft.objects.migrations import Migration, changes_of, steps_of
 from typed_raft.objects.schema import Field, Schema, Signature, check_function, field_of
 from typed_raft.objects.signatures import annotations_of
 from typed_raft.objects.state import State
+from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, unix_ms
 from typed_raft.objects.zones import WITH_ZONES
 from util.installation import load_module
 
@@ -26,6 +28,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 R_co = TypeVar("R_co", covariant=True)
 
+_TIME_METHOD: Final = "__time__"
 _CHECKED_OPERATORS: Final = frozenset({"__call__", "__setitem__", "__delitem__", "__iadd__", "__isub__"})
 
 
@@ -187,10 +190,13 @@ class Replicated:
         return _instance(cls, Handle(cls, schema_of(cls), connection, stored_name(cls), name))
 
     @classmethod
-    def local(cls, name: str | None = None, *, data_of: "Replicated | None" = None) -> Self:
+    def local(
+        cls, name: str | None = None, *, data_of: "Replicated | None" = None, now: datetime | None = None
+    ) -> Self:
         """Return an object in this process's memory, with the same rules but no time limit, for unit tests.
 
-        It is empty, or shares its data with `data_of`, a local object of another version of the class.
+        It is empty, or shares its data with `data_of`, a local object of another version of the class. Its clock
+        starts at `now` or the current time, and moves only with `advance_time`.
         """
         shared: Memory | None = None
         inherited_name = "local"
@@ -200,7 +206,10 @@ class Replicated:
                 raise TypeError(f"data_of must be an object from local(), not {data_of!r}.")
             shared, inherited_name = access.connection.store, access.name
         name = inherited_name if name is None else name
-        return cls.open(Memory(partial(execute, cls, "this process"), name, shared), name)
+        memory = Memory(partial(execute, cls, "this process"), name, shared)
+        if now is not None:
+            memory.clock.now_ms = unix_ms(now)
+        return cls.open(memory, name)
 
     @property
     def object_name(self) -> str:
@@ -226,6 +235,59 @@ class Replicated:
             raise ObjectError("migrate_object() takes many calls, so it cannot run inside a method.")
         return Operation(access.connection, f"{type(self).__name__}.migrate_object", access.migrate)
 
+    @property
+    def cluster_time(self) -> datetime:
+        """The time by which timers run, in UTC. It stands still during a call."""
+        access = self._replicated_access
+        return time_of(
+            access.call.now_ms if isinstance(access, State) else cast("int", access.call(_TIME_METHOD, (), {}))
+        )
+
+    def call_later(
+        self, delay: timedelta | float, method: BoundMethod[P, object], /, *arguments: P.args, **keywords: P.kwargs
+    ) -> Timer:
+        """Schedule a command of this object after `delay`, a timedelta or seconds. Only a command may call this.
+
+        The timer is saved with the call's other changes, and its command takes effect exactly once.
+        """
+        call = _state_for_timer(self).call
+        return _schedule(self, call.now_ms + call.uncertainty_ms + duration_ms(delay), method, arguments, keywords)
+
+    def call_at(
+        self, when: datetime, method: BoundMethod[P, object], /, *arguments: P.args, **keywords: P.kwargs
+    ) -> Timer:
+        """Schedule a command as `call_later` does, for a time with a time zone. A past time means at once."""
+        return _schedule(self, unix_ms(when), method, arguments, keywords)
+
+    @command
+    def cancel_timer(self, timer: Timer) -> bool:
+        """Delete a pending or failed timer. Return False if it has run, or was cancelled before."""
+        return CallTimers(_state_for_timer(self)).cancel(timer)
+
+    @command
+    def retry_timer(self, timer: Timer) -> bool:
+        """Run a failed timer again, with a full number of attempts. Return False if it is no failed timer."""
+        return CallTimers(_state_for_timer(self)).retry(timer)
+
+    @query
+    def list_timers(self, *, failed: bool = False, limit: int = 100) -> list[TimerInfo]:
+        """Return the pending timers, the next one first; or those that have failed for good, the newest first."""
+        return CallTimers(_state_for_timer(self)).describe(failed=failed, limit=limit)
+
+    def advance_time(self, duration: timedelta | float, *, raises: bool = True) -> None:
+        """Move the clock of an object from `local()` by a timedelta or seconds, and run each timer at its time.
+
+        If a timer's command raises, the clock stops there, and this method raises that exception. Without `raises`,
+        it goes on, and retries the timer as a cluster does.
+        """
+        access = self._replicated_access
+        if not (isinstance(access, Handle) and isinstance(memory := access.connection.store, Memory)):
+            raise ObjectError("advance_time() is for a test of an object from local(), outside its methods.")
+        with closing(memory.advance(duration_ms(duration))) as errors:
+            for reply in errors:
+                if raises:
+                    raise decode_error(reply, type(self).__module__) or ObjectError(reply)
+
     if not TYPE_CHECKING:  # a type checker that sees `__setattr__` accepts every misspelled name
 
         def __setattr__(self, name: str, value: object) -> None:
@@ -247,6 +309,29 @@ def _instance(cls: type[_Object], access: State | Handle) -> _Object:
     made = object.__new__(cls)
     vars(made)["_replicated_access"] = access
     return made
+
+
+def _state_for_timer(owner: Replicated) -> State:
+    if not isinstance(access := owner._replicated_access, State):
+        raise ObjectError(f"A timer of {type(owner).__name__} can only be set inside a method with @command.")
+    return access
+
+
+def _schedule(
+    owner: Replicated, due_ms: int, bound: object, arguments: tuple[object, ...], keywords: Mapping[str, object]
+) -> Timer:
+    """Check the command and the arguments of a timer, so that a mistake fails this call instead of the later one."""
+    state = _state_for_timer(owner)
+    if not (isinstance(bound, BoundMethod) and bound._owner is owner and not bound._method.is_query):
+        raise TypeError(
+            "A timer needs a method of its own object with @command, as in call_later(60, self.release, 7)."
+        )
+    name, function = bound._method.name, bound._method.function
+    if (method := state.schema.methods.get(name)) is None or method.function is not function:
+        raise TypeError(f"A timer cannot call {function.__qualname__}, which {state.schema.label} overrides.")
+    encoded = method.encode_arguments(arguments, keywords)
+    method.check_complete(arguments, keywords)
+    return CallTimers(state).add(name, encoded, due_ms)
 
 
 def _check_attributes(cls: type[Replicated]) -> None:
@@ -308,6 +393,9 @@ _BUILT_IN: Final = {
     KEYS_METHOD: Signature(
         lambda self: self._replicated_access.key_suffixes(), KEYS_METHOD, {"return": list[str]}, is_query=True
     ),
+    _TIME_METHOD: Signature(
+        lambda self: self._replicated_access.call.now_ms, _TIME_METHOD, {"return": int}, is_query=True
+    ),
     MIGRATE: Signature(
         lambda self, migrations=0: migrate_batch(self._replicated_access, migrations),
         MIGRATE,
@@ -367,8 +455,7 @@ def execute(
         return refusal(f"the class {cls.__name__} of {place} has no command, query or field {name!r}: {remedy}")
     if call.is_read_only and not method.is_query:
         return refusal(f"{cls.__name__}.{name} is a command on {place}: use OCALL, or upgrade the caller's code")
-    object_name = call.name if call.name.isascii() else call.name.encode("latin-1").decode("utf-8", "replace")
-    state = State(schema, object_name, read, ahead, is_query=method.is_query)
+    state = State(schema, call, read, ahead, is_query=method.is_query)
     try:
         returned = method.function(_instance(cls, state), **method.decode_arguments(call.arguments.encode("latin-1")))
         reply, writes = method.result.encode_checked(returned).decode("latin-1"), state.writes()

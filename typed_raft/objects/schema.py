@@ -132,6 +132,7 @@ class Signature:
             p.name: Codec(hints[p.name], f"Argument {p.name!r} of {self._label}") for p in parameters
         }
         self._positional: Final = [each.name for each in parameters if each.kind is each.POSITIONAL_OR_KEYWORD]
+        self._required: Final = [each.name for each in parameters if each.default is each.empty]
         self.result: Final = Codec(hints["return"], f"The result of {self._label}")
 
     def encode_arguments(self, positional: tuple[object, ...], keywords: Mapping[str, object]) -> bytes:
@@ -142,6 +143,12 @@ class Signature:
         named.update(keywords)
         encoded = {name: msgspec.Raw(self._codec(name).encode_checked(value)) for name, value in named.items()}
         return msgspec.json.encode(encoded)
+
+    def check_complete(self, positional: tuple[object, ...], keywords: Mapping[str, object]) -> None:
+        """Raise TypeError if a call lacks an argument that has no default."""
+        given = {*self._by_name(positional), *keywords}
+        if missing := [name for name in self._required if name not in given]:
+            raise TypeError(f"{self._label} needs the argument {missing[0]!r}")
 
     def decode_arguments(self, encoded: bytes) -> dict[str, object]:
         """Decode and validate a JSON array or object of arguments. A field that the code lacks is refused."""

@@ -7,7 +7,7 @@ from typing import Final
 
 import msgspec
 
-from kvstore.objects import MAP_SEPARATOR, PLAIN_FIELDS, Found, Reader, Write
+from kvstore.objects import DUE, MAP_SEPARATOR, PLAIN_FIELDS, TIMERS, Found, MethodCall, Reader, Write
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.hashes import Hash, HashWithBacklog
 from typed_raft.objects.map import Map
@@ -36,9 +36,12 @@ class Entry:
 class State:
     """The fields of one object for the duration of one call. `ahead` has entries that were read in advance."""
 
-    def __init__(self, schema: Schema, name: str, read: Reader, ahead: Mapping[str, Found], *, is_query: bool) -> None:
+    def __init__(
+        self, schema: Schema, call: MethodCall, read: Reader, ahead: Mapping[str, Found], *, is_query: bool
+    ) -> None:
         self.schema: Final = schema
-        self.name: Final = name
+        self.call: Final = call
+        self.name: Final = call.name if call.name.isascii() else call.name.encode("latin-1").decode("utf-8", "replace")
         self.is_running = True
         self.hashes: Final[dict[str, Hash]] = {}
         self.entries: Final[dict[str, dict[str, Entry]]] = {}
@@ -57,6 +60,11 @@ class State:
             self.hashes[field] = Hash(self.schema.label, field, self._read, self._ahead.get(field))
             self.entries[field] = {}
         return self.hashes[field]
+
+    def timer_keys(self) -> dict[str, Hash]:
+        """Return the keys that hold the object's timers, by field."""
+        self.check_running()
+        return {field: self._hash(field) for field in (TIMERS, DUE)}
 
     @property
     def plan(self) -> Plan:
@@ -159,6 +167,7 @@ class State:
         """Return the suffixes of the keys that this object has, and that any object of the class is likely to have."""
         former = {step.path for step in self.schema.steps if "." not in step.path}
         slots = {name for name, field in self.schema.fields.items() if field.form != "plain"} | former
+        slots |= {TIMERS, DUE}
         with suppress(ObjectError):  # an object with a wrong record can still be deleted or replaced
             slots.update(each.encode("latin-1").decode() for each in self.plan.hashes)
         return ["", *(MAP_SEPARATOR + each for each in sorted(slots))]
@@ -184,7 +193,7 @@ class State:
     def writes(self) -> tuple[Write, ...]:
         """Return the call's changes. Raises TypeError or ObjectError if one cannot be saved without loss."""
         if self._is_deleted:
-            return tuple(Write(field, {}, is_cleared=True) for field in (PLAIN_FIELDS, *self.plan.hashes))
+            return tuple(Write(field, {}, is_cleared=True) for field in (PLAIN_FIELDS, TIMERS, DUE, *self.plan.hashes))
         for field, entries in self.entries.items():
             changed = self.hashes[field].changed
             for name, entry in entries.items():

@@ -3,6 +3,8 @@
 from functools import partial
 from typing import Final
 
+from msgspec import structs
+
 from kvstore.commands.hashes import overwrite
 from kvstore.execution import collections, field_expiry
 from kvstore.execution.context import ExecutionContext
@@ -10,8 +12,10 @@ from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, wrong_arity
 from kvstore.execution.key_specs import READ, READ_UPDATE
 from kvstore.execution.overlay import Savepoint
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
-from kvstore.keyspace.records import HASH
+from kvstore.keyspace.records import HASH, SORTED_SET
+from kvstore.keyspace.sorted_index import SCORE_LENGTH
 from kvstore.objects import (
+    DUE,
     KEY_PREFIX,
     MAP_SEPARATOR,
     NAME_BYTES_MAX,
@@ -42,22 +46,31 @@ def ocall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         raise CommandError(f"ERR method name is too long (maximum {NAME_BYTES_MAX} bytes)")
     is_read_only = ascii_lower(name) == "ocall_ro"
     call = MethodCall(parts[1], method, given[0] if given else "[]", is_read_only, key[parts.end(1) + 1 :])
-    result = context.objects.call(call, partial(_read, context, key), context.methods_us)
+    return replies.bulk(call_method(context, key, call)), UNCHANGED
+
+
+def call_method(context: ExecutionContext, key: str, call: MethodCall) -> str:
+    """Run a method of the object `key`, apply its writes, and return its result. Raises CommandError."""
+    call = structs.replace(call, now_ms=context.now_ms, uncertainty_ms=context.uncertainty_ms)
+    result = context.objects.call(call, partial(read_object, context, key), context.methods_us)
     context.methods_us += result.elapsed_us
     WORK.units += result.elapsed_us // _US_PER_UNIT
     if result.is_error:
         raise CommandError(result.reply)
     if result.writes:
-        _write_all(context, key, result.writes)
-    return replies.bulk(result.reply), UNCHANGED
+        _write_all(context, key, result.writes, is_timer=call.attempt > 0)
+    return result.reply
 
 
 def _key_of(key: str, field: str) -> str:
     return f"{key}{MAP_SEPARATOR}{field}" if field else key
 
 
-def _read(context: ExecutionContext, key: str, read: Read) -> Found:
+def read_object(context: ExecutionContext, key: str, read: Read) -> Found:
+    """Read from one of the keys of the object `key`."""
     try:
+        if read.field == DUE:
+            return _read_due(context, _key_of(key, DUE), read)
         fields = read.names or None  # a page and the size must not include expired fields
         members = collections.for_read(context, _key_of(key, read.field), HASH, fields)
     except CommandError:
@@ -69,12 +82,24 @@ def _read(context: ExecutionContext, key: str, read: Read) -> Found:
     return Found(members.count, dict(zip(names, values, strict=True)), cursor)
 
 
-def _write_all(context: ExecutionContext, key: str, writes: tuple[Write, ...]) -> None:
+def _read_due(context: ExecutionContext, key: str, read: Read) -> Found:
+    scores = collections.for_read(context, key, SORTED_SET)
+    ranks = (0, read.edge) if read.edge >= 0 else (max(scores.count + read.edge, 0), scores.count)
+    names = read.names or [each[SCORE_LENGTH:] for each in scores.order.between(*ranks)]
+    return Found(scores.count, {name: scores.get(name) for name in names})
+
+
+def write_object(context: ExecutionContext, key: str, writes: tuple[Write, ...]) -> None:
+    """Change the keys of the object `key`. After a CommandError, some of the writes may have been made."""
+    for write in writes:
+        _write(context, _key_of(key, write.field), write)
+
+
+def _write_all(context: ExecutionContext, key: str, writes: tuple[Write, ...], *, is_timer: bool) -> None:
     before, expired_before = context.overlay.savepoint(), len(context.expired)
     try:
-        for write in writes:
-            _write(context, _key_of(key, write.field), write)
-        _check_memory(context, before, writes)
+        write_object(context, key, writes)
+        _check_memory(context, before, writes, is_timer=is_timer)
     except CommandError:
         context.overlay.rollback_to(before)
         field_expiry.expire_again(context, expired_before)
@@ -88,6 +113,9 @@ def _write(context: ExecutionContext, key: str, write: Write) -> None:
         context.notify(key, ("g", "del"))
     if not (entries := write.entries):
         return
+    if write.field == DUE:
+        _write_index(context, key, entries)
+        return
     for value in filter(None, entries.values()):
         context.check_length(len(value))
     context.overlay.change(overwrite(collections.for_update(context, key, HASH, entries), entries))
@@ -98,10 +126,20 @@ def _write(context: ExecutionContext, key: str, write: Write) -> None:
             context.notify(key, ("g", "del"))
 
 
-def _check_memory(context: ExecutionContext, before: Savepoint, writes: tuple[Write, ...]) -> None:
-    """Refuse growth above the memory limit. Like a script, a call that also deletes may use the headroom."""
+def _write_index(context: ExecutionContext, key: str, scores: dict[str, str | None]) -> None:
+    index = collections.for_update(context, key, SORTED_SET)
+    if changed := {member: score for member, score in scores.items() if index.members.get(member) != score}:
+        context.overlay.change(index.change(changed))
+        for event in dict.fromkeys("zrem" if score is None else "zadd" for score in changed.values()):
+            context.notify(key, ("z", event))
+        if not context.has(key):
+            context.notify(key, ("g", "del"))
+
+
+def _check_memory(context: ExecutionContext, before: Savepoint, writes: tuple[Write, ...], *, is_timer: bool) -> None:
+    """Refuse growth above the memory limit. A call that also deletes, as a timer does itself, may use the headroom."""
     if context.headroom is not None and (growth := context.overlay.growth_since(before)) > 0:
-        deletes = any(write.is_cleared or None in write.entries.values() for write in writes)
+        deletes = is_timer or any(write.is_cleared or None in write.entries.values() for write in writes)
         if not deletes or growth > context.headroom:
             raise CommandError(OUT_OF_MEMORY)
         context.headroom -= growth

@@ -221,7 +221,7 @@ def test_asyncio_client_lists_migrates_and_deletes_objects(cluster, store):
 
 def test_object_names_its_keys_even_if_its_record_is_damaged(store):
     store.hset("object:Bank:main", "$schema", "damaged")
-    assert store.execute_command("OCALL_RO", "object:Bank:main", "__keys__") == '["","/balances"]'
+    assert store.execute_command("OCALL_RO", "object:Bank:main", "__keys__") == '["","/$due","/$timers","/balances"]'
     Bank.open(store, "main").delete_object()
     assert store.dbsize() == 0
 

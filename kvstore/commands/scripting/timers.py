@@ -1,0 +1,59 @@
+"""One attempt of an object's next timer. Like a command, it runs on the leader and yields changes for the log."""
+
+from typing import NamedTuple
+
+from kvstore import timers
+from kvstore.commands.scripting.objects import call_method, read_object, write_object
+from kvstore.execution import collections
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import CommandError
+from kvstore.keyspace.records import SORTED_SET
+from kvstore.keyspace.sorted_index import SCORE_LENGTH, encode_score
+from kvstore.keyspace.timer_index import DUE_SUFFIX
+from kvstore.objects import RELOADING, TIMERS, MethodCall, Read, lacks_class
+from kvstore.resp.replies import TooLargeError
+
+
+class Attempt(NamedTuple):
+    """The outcome of `run_timer`."""
+
+    has_more: bool = False
+    """True if the object has another due timer that can run now."""
+    elapsed_us: int = 0
+    missing_class: str = ""
+    """The object's class, if this node lacks it. Nothing was changed."""
+    is_deferred: bool = False
+    """True if the node is importing its classes again. Nothing was changed."""
+
+
+def run_timer(context: ExecutionContext, key: str) -> Attempt:
+    """Run the command of the object's first due timer, and delete the timer; if the command fails, postpone it."""
+    if (timer := _first_due(context, key)) is None:
+        return Attempt()
+    record = timers.decode_timer(read_object(context, key, Read(TIMERS, (timer,))).entries.get(timer))
+    _, class_name, name = key.split(":", 2)
+    before, error = context.overlay.savepoint(), record.error if record is timers.DAMAGED else ""
+    if not error:
+        method, arguments = record.method.encode().decode("latin-1"), bytes(record.arguments).decode("latin-1")
+        call = MethodCall(class_name, method, arguments, is_read_only=False, name=name, attempt=record.attempts + 1)
+        try:
+            write_object(context, key, timers.remove(timer))  # first, so that the command no longer sees its timer
+            call_method(context, key, call)
+        except (CommandError, TooLargeError) as failure:
+            context.overlay.rollback_to(before)
+            error = str(failure)
+    if lacks_class(error):
+        return Attempt(missing_class=class_name)
+    if error.startswith(RELOADING):
+        return Attempt(elapsed_us=context.methods_us, is_deferred=True)
+    if error:
+        write_object(context, key, timers.postpone(timer, record, error, context.now_ms))
+    return Attempt(has_more=_first_due(context, key) is not None, elapsed_us=context.methods_us)
+
+
+def _first_due(context: ExecutionContext, key: str) -> str | None:
+    try:
+        first = collections.for_read(context, key + DUE_SUFFIX, SORTED_SET).order.between(0, 1)
+    except CommandError:  # a request has just replaced the key
+        return None
+    return first[0][SCORE_LENGTH:] if first and first[0][:SCORE_LENGTH] <= encode_score(context.now_ms) else None

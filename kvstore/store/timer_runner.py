@@ -1,0 +1,82 @@
+"""The leader's execution of due timers. A timer's deletion and its command's changes are in the same log entry."""
+
+import math
+from collections import deque
+from collections.abc import Callable
+from itertools import islice
+from typing import Final
+
+from kvstore.commands.scripting.timers import Attempt
+from kvstore.executor import BATCH_WORK, BatchExecutor
+from kvstore.keyspace.keyspace import Keyspace
+from messages.ids import Instant
+
+TIMERS_WORK: Final = BATCH_WORK // 4
+TIMERS_BYTES: Final = 1_000_000
+"""The units of work and the bytes of changes after which a batch runs no further timer."""
+
+ROUND_OBJECTS: Final = 100
+"""Maximum number of objects of one class in a round."""
+
+SLOW_MS: Final = 250
+"""Duration of an attempt from which the next one waits equally long, so that clients keep half of the leader's time."""
+
+RELOAD_WAIT_S: Final = 0.1
+"""Seconds between attempts while the node imports its classes again."""
+
+
+class TimerRunner:
+    """Runs timers in rounds: one for each object with a due timer, so that an object's backlog delays no other."""
+
+    def __init__(self, keyspace: Keyspace, wake_by: Callable[[Instant], None]) -> None:
+        self._keyspace: Final = keyspace
+        self._wake_by: Final = wake_by
+        self._round: Final[deque[tuple[int, str]]] = deque()
+        """The database and the key of each object that has not had its turn yet."""
+        self._missing_classes: Final[set[str]] = set()
+        """The classes that this node lacks. Their timers stay untouched until another leader runs them."""
+        self._resumes_at = Instant(-math.inf)
+
+    def _next_ms(self) -> float:
+        return min((each.next_ms(self._missing_classes) for each in self._keyspace.timers.values()), default=math.inf)
+
+    def is_due(self, at: Instant, now_ms: int) -> bool:
+        """Return True if `run` has something to do."""
+        return bool(self._keyspace.timers) and at >= self._resumes_at and self._next_ms() <= now_ms
+
+    def set_alarm(self, at: Instant, now_ms: int) -> None:
+        """Request a call at the time of the next timer."""
+        if self._keyspace.timers and (next_ms := self._next_ms()) < math.inf:
+            self._wake_by(Instant(max(at + (next_ms - now_ms) / 1000, at, self._resumes_at)))
+
+    def run(self, batch: BatchExecutor, at: Instant, now_ms: int, bytes_max: int) -> None:
+        """Add due timers to `batch`, as long as its changes take less than `bytes_max` bytes."""
+        if not self.is_due(at, now_ms):
+            return
+        work_max, bytes_max = batch.work + TIMERS_WORK, min(batch.bytes + TIMERS_BYTES, bytes_max)
+        finished: set[tuple[int, str]] = set()
+        while batch.work < work_max and batch.bytes < bytes_max and (self._round or self._new_round(now_ms, finished)):
+            db, key = owner = self._round.popleft()
+            attempt = batch.run_timer(db, key)
+            if attempt.missing_class:
+                self._missing_classes.add(attempt.missing_class)
+            if not attempt.has_more:
+                finished.add(owner)
+            if pause_s := _pause_after(attempt):
+                self._resumes_at = Instant(at + pause_s)
+                return
+
+    def _new_round(self, now_ms: int, finished: set[tuple[int, str]]) -> bool:
+        """Start a round. The index does not show that this batch has `finished` the due timers of some objects."""
+        for db, index in self._keyspace.timers.items():
+            for keys in index.due(now_ms, self._missing_classes):
+                owners = ((db, key) for key in keys if (db, key) not in finished)
+                self._round.extend(islice(owners, ROUND_OBJECTS))
+        return bool(self._round)
+
+
+def _pause_after(attempt: Attempt) -> float:
+    """Return the seconds from the start of the batch until the next attempt; 0 if that may follow at once."""
+    if attempt.elapsed_us >= SLOW_MS * 1000:
+        return 2 * attempt.elapsed_us / 1e6
+    return RELOAD_WAIT_S if attempt.is_deferred else 0.0

@@ -1,0 +1,154 @@
+"""The timers of an object during one call: `Timer`, and the changes to the two keys that hold them."""
+
+import itertools
+import secrets
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from typing import Any, Final
+
+import msgspec
+
+from kvstore import timers
+from kvstore.objects import DUE, TIMERS, Read, Write
+from kvstore.timers import DAMAGED, FAILED, TimerRecord, decode_timer
+from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.state import State
+
+ARGUMENTS_BYTES_MAX: Final = 64 * 1024
+"""Maximum size of the JSON of a timer's arguments."""
+
+_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_MILLISECOND: Final = timedelta(milliseconds=1)
+_RANGE_MS: Final = range((datetime.max.replace(tzinfo=UTC) - _EPOCH) // _MILLISECOND + 1)
+
+_PROCESS: Final = secrets.token_hex(4)
+_numbers: Final = itertools.count()
+
+
+@dataclass(frozen=True, slots=True)
+class Timer:
+    """The identity of a scheduled command. It can be stored in a field, passed to a method, and returned."""
+
+    id: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TimerInfo:
+    """A pending or failed timer, as `list_timers` returns it."""
+
+    timer: Timer
+    method: str
+    arguments: dict[str, Any]
+    """The arguments by name, in their JSON form."""
+    due: datetime
+    """The time for which the timer was set."""
+    next_attempt: datetime | None
+    """None if the timer has failed for good."""
+    attempts: int
+    """The number of attempts that have failed."""
+    error: str
+    """The error of the last attempt, such as `KeyError: 7`."""
+    traceback: str
+
+
+def duration_ms(delay: timedelta | float) -> int:
+    """Return a timedelta, or a number of seconds, in milliseconds. It is rounded up, so that no timer is early."""
+    given: object = delay
+    if isinstance(given, bool) or not isinstance(given, timedelta | int | float):
+        raise TypeError(f"A delay must be a timedelta or a number of seconds, not {delay!r:.100}.")
+    return -(-(given if isinstance(given, timedelta) else timedelta(seconds=given)) // _MILLISECOND)
+
+
+def unix_ms(when: datetime) -> int:
+    """Return an aware datetime in Unix milliseconds, rounded up."""
+    given: object = when
+    if not isinstance(given, datetime):
+        raise TypeError(f"A time must be a datetime, not {when!r:.100}.")
+    if when.utcoffset() is None:
+        raise ValueError(f"The time {when} needs a time zone, because the nodes may have different ones.")
+    return duration_ms(when - _EPOCH)
+
+
+def time_of(milliseconds: float) -> datetime:
+    """Return Unix milliseconds as a datetime in UTC."""
+    return _EPOCH + min(max(milliseconds, 0), _RANGE_MS[-1]) // 1 * _MILLISECOND
+
+
+class CallTimers:
+    """The object's timers as one call sees them, with its own changes."""
+
+    def __init__(self, state: State) -> None:
+        self._state: Final = state
+        self._keys: Final = state.timer_keys()
+
+    def add(self, method: str, arguments: bytes, due_ms: int) -> Timer:
+        """Schedule a command. IDs sort by creation, so timers with the same time run in that order."""
+        self._state.check_writable()
+        if len(arguments) > ARGUMENTS_BYTES_MAX:
+            problem = f"exceed {ARGUMENTS_BYTES_MAX} bytes: store the data in a field, and pass its key"
+            raise ObjectError(f"The arguments of a timer for {self._state.schema.label}.{method} {problem}.")
+        if (due_ms := max(due_ms, 0)) > _RANGE_MS[-1]:
+            raise OverflowError("The time of a timer must be before the year 10000.")
+        timer = f"{self._state.call.now_ms:011x}-{next(_numbers):09x}-{_PROCESS}"
+        record = TimerRecord(method=method, arguments=msgspec.Raw(arguments), due_ms=due_ms)
+        self._write(timers.schedule(timer, record, str(due_ms)))
+        return Timer(timer)
+
+    def cancel(self, timer: Timer) -> bool:
+        """Delete a timer, and return True if it was pending or failed."""
+        self._state.check_writable()
+        if self._get(DUE, name := _name_of(timer)) is None:
+            return False
+        self._write(timers.remove(name))
+        return True
+
+    def retry(self, timer: Timer) -> bool:
+        """Make a failed timer due now, with all its attempts. Return False if there is no such failed timer."""
+        self._state.check_writable()
+        if self._get(DUE, name := _name_of(timer)) != FAILED:
+            return False
+        if (record := decode_timer(self._get(TIMERS, name))) is DAMAGED:
+            raise ObjectError(f"{record.error} Cancel the timer.")
+        fresh = TimerRecord(method=record.method, arguments=record.arguments, due_ms=record.due_ms)
+        self._write(timers.schedule(name, fresh, str(max(record.due_ms, self._state.call.now_ms))))
+        return True
+
+    def describe(self, *, failed: bool, limit: int) -> list[TimerInfo]:
+        """Return the pending timers that are next, or the failed ones that were set last."""
+        if limit < 1:
+            raise ValueError(f"The limit must be at least 1, not {limit}.")
+        count = limit + len(self._keys[DUE].changed)
+        scores = self._keys[DUE].current(Read(DUE, edge=-count if failed else count)).items()
+        chosen = [(float(score), name) for name, score in scores if score and (score == FAILED) == failed]
+        chosen = sorted(chosen, reverse=failed)[:limit]
+        texts = self._keys[TIMERS].current(Read(TIMERS, tuple(name for _, name in chosen)))
+        return [_info(name, decode_timer(texts.get(name)), None if failed else score) for score, name in chosen]
+
+    def _get(self, field: str, name: str) -> str | None:
+        key = self._keys[field]
+        return key.changed[name] if name in key.changed else key.get(name)
+
+    def _write(self, writes: tuple[Write, ...]) -> None:
+        for write in writes:
+            self._keys[write.field].changed.update(write.entries)
+
+
+def _name_of(timer: Timer) -> str:
+    given: object = timer
+    if not isinstance(given, Timer):
+        raise TypeError(f"Expected a Timer from call_later or call_at, not {timer!r:.100}.")
+    return timer.id.encode().decode("latin-1")
+
+
+def _info(name: str, record: TimerRecord, next_ms: float | None) -> TimerInfo:
+    arguments = msgspec.json.decode(record.arguments)
+    return TimerInfo(
+        timer=Timer(name.encode("latin-1").decode("utf-8", "replace")),
+        method=record.method,
+        arguments=arguments if isinstance(arguments, dict) else {},
+        due=time_of(record.due_ms),
+        next_attempt=None if next_ms is None else time_of(next_ms),
+        attempts=record.attempts,
+        error=record.error,
+        traceback=record.traceback,
+    )
