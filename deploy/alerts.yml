@@ -66,6 +66,15 @@ groups:
         expr: sum by (job, instance) (typed_raft_server_problem{problem=~"certificate_.+"}) > 0
         labels: {severity: warning}
         annotations: {summary: "The certificate of {{ $labels.instance }} expires soon, or has expired."}
+      - alert: TimersFail
+        expr: max by (job) (typed_raft_objects_timers{state="failed"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Timers of replicated objects in {{ $labels.job }} have failed for good."}
+      - alert: TimersAreLate
+        expr: min by (job) (typed_raft_objects_timer_delay_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Timers of replicated objects in {{ $labels.job }} are overdue."}
       - alert: ArchiveIsBehind
         # Restarted nodes know of no archive, so an age that has disappeared within a day counts too.
         expr: >-

@@ -39,6 +39,25 @@ tests:
         exp_alerts:
           - exp_labels: {job: single, instance: db9, severity: warning}
             exp_annotations: {summary: "The certificate of db9 expires soon, or has expired."}
+  - name: one timer fails for good, and the others stop running
+    interval: 1m
+    input_series:
+      - {series: 'typed_raft_objects_timers{job="shop", instance="db1", state="pending"}', values: 5x10}
+      - {series: 'typed_raft_objects_timers{job="shop", instance="db1", state="failed"}', values: 0x2 1x8}
+      - {series: 'typed_raft_objects_timer_delay_seconds{job="shop", instance="db1"}', values: 1+60x10}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: TimersFail, exp_alerts: []}
+      - {eval_time: 4m, alertname: TimersAreLate, exp_alerts: []}
+      - eval_time: 4m
+        alertname: TimersFail
+        exp_alerts:
+          - exp_labels: {job: shop, severity: warning}
+            exp_annotations: {summary: "Timers of replicated objects in shop have failed for good."}
+      - eval_time: 8m
+        alertname: TimersAreLate
+        exp_alerts:
+          - exp_labels: {job: shop, severity: warning}
+            exp_annotations: {summary: "Timers of replicated objects in shop are overdue."}
   - name: one archiver runs, one stops, and one stops while its nodes restart
     interval: 1m
     input_series:

@@ -23,7 +23,7 @@ from actors.runtime.logical_clock import LogicalClock
 from actors.settings import CLUSTER, Settings
 from actors.wiring import Replica, wire
 from kvstore.lua.runner import TIME_LIMIT_MS
-from kvstore.objects import MethodHost, RecordingHost
+from kvstore.objects import MethodHost, NoObjects, RecordingHost
 from kvstore.session.auth import hash_of
 from kvstore.wiring import DETACHABLE, ServingActors
 from messages.address import Address
@@ -44,6 +44,7 @@ from server.log import Log
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.disk_usage import DiskUsage
 from server.monitoring.health_service import HealthService
+from server.monitoring.methods import MonitoredHost
 from server.monitoring.metrics import MetricSources
 from server.monitoring.monitor import Monitor, MonitoredRuntime
 from server.monitoring.probes import CommitProbe, RequestProbe, TimedStorage
@@ -397,6 +398,7 @@ class NodeServer:
         if self._trail is not None and self._options.trail == "full":
             recorder = Recorder(self._trail, node=self._identity.node, clock=now, logical_clock=self._clock)
             objects = objects and RecordingHost(objects, recorder.did)
+        methods = MonitoredHost(objects or NoObjects(self._identity.node), self._log.say)
         self._info.serving = serving = ServingActors(
             process=self._process,
             connections=requests,
@@ -404,7 +406,7 @@ class NodeServer:
             password=self._options.password,
             memory_max=self._options.memory_max,
             script_time_limit_ms=self._options.script_time_limit_ms,
-            objects=objects,
+            objects=methods,
             stopwatch=now,
         )
         application = commits.around(serving)
@@ -446,12 +448,14 @@ class NodeServer:
         network.on_rerouted = self._on_rerouted
         network.on_progress = lambda node: self._consensus.tell(LinkEvent(peer=node, may_have_lost=False, at=now()))
         network.timekeeper.tell_store = serving.to_store.tell
+        methods.slow_log = serving.gateway.slow_log
         sources = MetricSources(
             serving=serving,
             standing=runtime.standing,
             linked=network.linked,
             commits=commits,
             requests=requests,
+            methods=methods,
             storage=self._storage,
             space=DiskUsage(self._options.directory / self._identity.node),
             memory_max=self._options.memory_max or 0,

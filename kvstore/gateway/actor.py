@@ -130,6 +130,7 @@ class Gateway(Actor):
         self._attached: Final = AttachedClients(
             self._clients.attached, self._sessions, connections, self.failover.discovery
         )
+        self.slow_log: Final = self._factory.diagnostics.slow_log
         self._unrecorded: Final = self._factory.diagnostics.replies
         self._forwarder: Final = Forwarder(me, process, datagrams, store, self._pending, self.time)
         self._clock_lag_s = TICK_S

@@ -1,5 +1,6 @@
 """The node's metrics: names (modelled on etcd's), help texts and current values."""
 
+import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias
@@ -13,6 +14,7 @@ from messages.ids import NodeId
 from server.monitoring.cluster_health import ClusterHealth, Shortage
 from server.monitoring.disk_usage import DiskUsage
 from server.monitoring.histogram import Histogram
+from server.monitoring.methods import MonitoredHost
 from server.monitoring.probes import CommitProbe, RequestProbe, TimedStorage
 from server.monitoring.report import State
 from server.net.certificate_validity import Validity
@@ -52,6 +54,7 @@ class MetricSources:
     """Returns, for each peer, True if a connection to it is open."""
     commits: CommitProbe
     requests: RequestProbe
+    methods: MonitoredHost
     storage: TimedStorage
     space: DiskUsage
     memory_max: int
@@ -73,6 +76,7 @@ def collect_metrics(sources: MetricSources, health: ClusterHealth) -> tuple[Node
         *_of_health(sources, health),
         *_of_archive(health),
         *_of_clients(sources),
+        *_of_objects(sources),
         *_of_storage(sources),
     )
 
@@ -203,6 +207,44 @@ def _of_clients(sources: MetricSources) -> tuple[NodeMetric, ...]:
     )
 
 
+def _of_objects(sources: MetricSources) -> tuple[NodeMetric, ...]:
+    methods, indexes = sources.methods.counts.copy().items(), sources.serving.store.records.keyspace.timers.values()
+    return (
+        NodeMetric(
+            name="objects_calls",
+            help="Calls of each method of a replicated object that this node has run, including those of timers",
+            value={method: counts.calls for method, counts in methods},
+            kind="counter",
+            label="method",
+        ),
+        NodeMetric(
+            name="objects_errors",
+            help="Calls of each method that raised an exception, were aborted, or found no such method",
+            value={method: counts.errors for method, counts in methods},
+            kind="counter",
+            label="method",
+        ),
+        NodeMetric(
+            name="objects_call_seconds",
+            help="Time that each method has taken, during which the store served no other request",
+            value={method: counts.seconds for method, counts in methods},
+            kind="counter",
+            label="method",
+        ),
+        NodeMetric(
+            name="objects_timers",
+            help="Timers of replicated objects that are pending, and that have failed for good",
+            value={"pending": sum(each.pending for each in indexes), "failed": sum(each.failed for each in indexes)},
+            label="state",
+        ),
+        NodeMetric(
+            name="objects_timer_delay_seconds",
+            help="Time for which the earliest pending timer has been due, by this node's clock; 0 if none is",
+            value=max([0.0, *(time.time() - each.earliest_ms / 1000 for each in indexes)]),
+        ),
+    )
+
+
 def _of_storage(sources: MetricSources) -> tuple[NodeMetric, ...]:
     keyspace = sources.serving.store.records.keyspace
     counts = {str(db): count for db in range(DATABASES) if (count := keyspace.database(db).count) or not db}
@@ -251,5 +293,5 @@ def _as_text(value: Value) -> str:
     if isinstance(value, Histogram):
         return f"count={value.count},sum={value.total_s:.6f}"
     if isinstance(value, Mapping):
-        return ",".join(f"{each}={number:.0f}" for each, number in value.items())
+        return ",".join(f"{each}={number:.{6 if number % 1 else 0}f}" for each, number in value.items())
     return f"{value:.0f}"

@@ -39,7 +39,7 @@ class Entry(NamedTuple):
 
 
 class SlowLog:
-    """The entries, newest first, and the log's settings."""
+    """The entries, newest first, and the log's settings. The store's thread adds slow methods, so iterate on a copy."""
 
     def __init__(self) -> None:
         self.entries: deque[Entry] = deque()
@@ -53,7 +53,7 @@ class SlowLog:
         self.settings.update(settings)
         threshold_us, length = self.settings[THRESHOLD], self.settings[LENGTH]
         self.threshold_s = math.inf if threshold_us < 0 else threshold_us / 1e6
-        self.entries = deque(islice(self.entries, length), maxlen=length)
+        self.entries = deque(islice(self.entries.copy(), length), maxlen=length)
 
     def add(
         self, arguments: Sequence[str], *, seconds: float, unix_s: float, address: str, name: str, others: int

@@ -1,0 +1,87 @@
+"""The instrumentation of replicated objects: metrics per method, the slow log, and the log of failing timers."""
+
+import math
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Final
+
+from kvstore.objects import KEY_PREFIX, NO_METHOD, RELOADING, MethodCall, MethodHost, MethodResult, Reader, lacks_class
+from kvstore.session.diagnostics.slow_log import SlowLog
+from kvstore.timers import describe_error, is_last
+from util.log_message import Level, LogMessage
+
+METHODS_MAX: Final = 1000
+"""Maximum number of methods with metrics of their own."""
+
+OTHER: Final = "other"
+"""The label of all further methods, and of names that the node's code lacks, which clients can choose freely."""
+
+LOG_INTERVAL_S: Final = 10.0
+"""Minimum seconds between two log lines of the same kind about the timers of one method."""
+
+
+@dataclass(slots=True)
+class MethodCounts:
+    """The totals of one method since the node started."""
+
+    calls: int = 0
+    errors: int = 0
+    seconds: float = 0.0
+
+
+class MonitoredHost:
+    """A `MethodHost` that observes the calls of another. `slow_log` is set once the gateway exists."""
+
+    def __init__(self, host: MethodHost, say: Callable[[str], None]) -> None:
+        self.counts: Final[dict[str, MethodCounts]] = {}
+        """The totals by `Class.method`. Another thread must copy the dictionary before it iterates."""
+        self.slow_log = SlowLog()
+        self._host: Final = host
+        self._say: Final = say
+        self._logged_at: Final[dict[tuple[str, bool], float]] = {}
+
+    def call(self, call: MethodCall, read: Reader, used_us: int, /) -> MethodResult:
+        """Run and count a call."""
+        result = self._host.call(call, read, used_us)
+        if result.is_error and result.reply.startswith(RELOADING):  # the call has not run, and is repeated
+            return result
+        method, seconds = f"{call.class_name}.{call.method}", result.elapsed_us / 1e6
+        label = _text(method)
+        if label not in self.counts:
+            is_unknown = result.is_error and result.reply.startswith(NO_METHOD)
+            label = OTHER if is_unknown or len(self.counts) >= METHODS_MAX else label
+            self.counts.setdefault(label, MethodCounts())
+        counts = self.counts[label]
+        counts.calls += 1
+        counts.errors += result.is_error
+        counts.seconds += seconds
+        if seconds >= self.slow_log.threshold_s:
+            words = method, f"{KEY_PREFIX}{call.class_name}:{call.name}", call.arguments
+            name = "timer" if call.attempt else "method"
+            self.slow_log.add(words, seconds=seconds, unix_s=time.time(), address="", name=name, others=0)
+        if result.is_error and call.attempt:
+            self._log_failure(call, label, result.reply)
+        return result
+
+    def _log_failure(self, call: MethodCall, label: str, reply: str) -> None:
+        is_final = is_last(call.attempt, reply)
+        if time.monotonic() < self._logged_at.get((label, is_final), -math.inf) + LOG_INTERVAL_S:
+            return
+        self._logged_at[label, is_final] = time.monotonic()
+        method, name = _text(f"{call.class_name}.{call.method}"), _text(call.name)
+        subject, error = f"A timer for {method} of {name!r}", describe_error(reply)[0].rstrip(".")
+        if lacks_class(reply):
+            text = f"{subject} waits for a leader with its class: {error}."
+        elif is_final:
+            text = (
+                f"{subject} has failed for good after {call.attempt} attempts: {error}. See list_timers(failed=True)."
+            )
+        else:
+            text = f"{subject} failed in attempt {call.attempt}, and will be retried: {error}."
+        level: Level = "error" if is_final else "warning"
+        self._say(LogMessage(level, "objects.timer_failed", text, method=method, attempt=call.attempt))
+
+
+def _text(latin1: str) -> str:
+    return latin1 if latin1.isascii() else latin1.encode("latin-1").decode("utf-8", "replace")
