@@ -50,8 +50,8 @@ class Attachment:
     def __init__(
         self, link: Link, nodes: NodeList, deliver: Callable[[bytes], None], timeout_s: float, reply_timeout_s: float
     ) -> None:
-        self._link: Final = link
-        self._nodes: Final = nodes
+        self.link: Final = link
+        self.nodes: Final = nodes
         self._deliver: Final = deliver
         self._timeout_s: Final = timeout_s
         self._reply_timeout_s: Final = reply_timeout_s
@@ -74,13 +74,13 @@ class Attachment:
 
     def reply(self, blocks_s: float = 0.0, *, may_block: bool = False) -> Steps[bytes]:
         """Wait for the next reply for as long as the node shows that it is running."""
-        link = self._link
+        link = self.link
         silence_s = self.silence_s if link.has_notices else self._reply_timeout_s + blocks_s
         return link.next_frame(silence_s, may_block=may_block)
 
     def call(self, request: Request) -> Steps[bytes]:
         """Send a request that may be repeated, and return its reply."""
-        self._link.send((request,))
+        self.link.send((request,))
         return check_outage((yield from self.reply()))
 
     # --- the node's cluster ------------------------------------------------------------------------------------
@@ -91,7 +91,7 @@ class Attachment:
         def next_reply() -> Steps[bytes]:
             return check_outage((yield from self.reply()))
 
-        members = (yield from self.call(["SESSION", "NODES"])) if self._link.has_notices else b""
+        members = (yield from self.call(["SESSION", "NODES"])) if self.link.has_notices else b""
         try:
             yield from self._check_node(members, next_reply)
         except _SurveyError:
@@ -99,7 +99,7 @@ class Attachment:
 
     def _check_node(self, members: bytes, next_reply: Callable[[], Steps[bytes]]) -> Steps[None]:
         """Check the node's role and cluster, and then adopt the addresses in its reply to `SESSION NODES`."""
-        link, nodes = self._link, self._nodes
+        link, nodes = self.link, self.nodes
         assert link.address is not None
         self.is_authenticated = not members.startswith(b"-NOAUTH")
         if not link.has_notices:
@@ -120,14 +120,14 @@ class Attachment:
             self._replacements = nodes.cluster.replacements
 
     def _admit(self) -> None:
-        assert self._link.address is not None
-        if self._identity and (objection := self._nodes.admit(self._link.address, self._identity)):
+        assert self.link.address is not None
+        if self._identity and (objection := self.nodes.admit(self.link.address, self._identity)):
             raise NodeLostError("refused", objection)
         self.check_not_replaced()
 
     def check_not_replaced(self) -> None:
         """Raise `GiveUpError` if the cluster was replaced: the application must not rely on its earlier replies."""
-        cluster = self._nodes.cluster
+        cluster = self.nodes.cluster
         if self._replacements is not None and self._replacements != cluster.replacements:
             raise GiveUpError(cluster.change)
 
@@ -135,8 +135,8 @@ class Attachment:
 
     def begin_outage(self) -> None:
         """Start the time limit, unless it is running. Raises `GiveUpError` if it has run out."""
-        self.gives_up_at = min(self.gives_up_at, self._link.now + self._timeout_s)
-        if self._link.now >= self.gives_up_at:
+        self.gives_up_at = min(self.gives_up_at, self.link.now + self._timeout_s)
+        if self.link.now >= self.gives_up_at:
             raise self.error(f"no node was available for {self._timeout_s:g} s")
 
     def error(self, summary: str) -> GiveUpError:
@@ -151,18 +151,18 @@ class Attachment:
 
     def note(self, reason: str) -> None:
         """Keep the reason for a failure at the current node, for the error at the end of the time limit."""
-        assert self._link.address is not None
-        self._reasons[self._link.address] = reason
+        assert self.link.address is not None
+        self._reasons[self.link.address] = reason
 
     def detach(self, lost: NodeLostError | None = None, *, blames_node: bool = False) -> None:
         """Close the link. A connection that merely broke is tried at the same node first."""
-        link, state = self._link, self.state
+        link, state = self.link, self.state
         if lost is not None and link.address is not None:
             is_cut_short = blames_node and lost.cause == "unknown" and link.now >= self.gives_up_at
             if not (is_cut_short and link.address in self._reasons):  # the earlier attempt tells more
                 self.note(str(lost))
             if blames_node or lost.cause != "broken":
-                self._nodes.leave(link.address, link.now)
+                self.nodes.leave(link.address, link.now)
             if not blames_node:
                 self._discount_work(lost)
         link.close()
@@ -175,7 +175,7 @@ class Attachment:
 
         An error within `reply_timeout_s` means that the node was only waiting for a leader.
         """
-        working_s = self._link.heard_at - self._link.sent_at
+        working_s = self.link.heard_at - self.link.sent_at
         if lost.cause not in {"refused", "unknown"} or working_s > self._reply_timeout_s:
             self.gives_up_at += working_s
 
@@ -186,10 +186,10 @@ class Attachment:
         serve. Otherwise they are no majority, and waiting for a dead host would outlast the recovery of the others.
         The first pass ignores the doubled limit of a request, which every frozen node would otherwise cost again.
         """
-        link, silence_s = self._link, SILENCE_S
+        link, silence_s = self.link, SILENCE_S
         while True:
             gap, causes = None, list[Cause]()
-            for address in self._nodes.candidates(link.now):
+            for address in self.nodes.candidates(link.now):
                 self.begin_outage()
                 try:
                     return (yield from self._attach_to(address, silence_s))
@@ -201,7 +201,7 @@ class Attachment:
                     self.detach()
             if gap is not None:
                 raise GiveUpError(f"{_MISSED}: {gap}")
-            if all(self._reasons.get(address, "").startswith(UNTRUSTED) for address in self._nodes.addresses):
+            if all(self._reasons.get(address, "").startswith(UNTRUSTED) for address in self.nodes.addresses):
                 raise self.error(NONE_TRUSTED)
             if causes.count("silent") > causes.count("refused"):
                 silence_s = min(2 * silence_s, max(self._reply_timeout_s, SILENCE_S))
@@ -209,20 +209,20 @@ class Attachment:
 
     def _attach_to(self, address: SocketAddress, silence_s: float) -> Steps[None]:
         while True:
-            self._link.open(address)
+            self.link.open(address)
             try:
                 return (yield from self._restore(silence_s))
             except _SurveyError as survey:
                 for other in survey.others:
                     found = yield from self._ask_identity(other)
-                    if conflict := self._nodes.note_survey(other, found, survey.identity):
+                    if conflict := self.nodes.note_survey(other, found, survey.identity):
                         self._reasons[address] = conflict
                         raise NodeLostError("refused", conflict) from None
             self.begin_outage()
 
     def _ask_identity(self, address: SocketAddress) -> Steps[Sighting | None]:
         """Return the cluster of the node at an address; None if no node tells it in time."""
-        link = self._link
+        link = self.link
         link.open(address)
         link.send((["SESSION", "ATTACH"], ASK_IDENTITY))
         try:
@@ -234,7 +234,7 @@ class Attachment:
         return None if identity is None else Sighting(identity, serves)
 
     def _restore(self, silence_s: float) -> Steps[None]:
-        link, state = self._link, self.state
+        link, state = self.link, self.state
 
         def next_reply() -> Steps[bytes]:
             return check_outage((yield from link.next_frame(silence_s, self.gives_up_at)))
@@ -245,7 +245,7 @@ class Attachment:
         link.has_notices = (yield from next_reply()) == b"+OK\r\n"
         reply = yield from next_reply()
         self._identity, self._needs_info = identity_in(reply), reply[:1] == b"-"
-        if self._nodes.cluster.id:  # before the login, which another cluster may reject
+        if self.nodes.cluster.id:  # before the login, which another cluster may reject
             self._admit()
         for request in settings:
             if (reply := (yield from next_reply()))[:1] == b"-" and request[0] in REQUIRED:
@@ -265,7 +265,7 @@ class Attachment:
     # --- pub/sub -----------------------------------------------------------------------------------------------
 
     def _restore_subscriptions(self, next_reply: Callable[[], Steps[bytes]]) -> Steps[None]:
-        link, subscriptions = self._link, self.state.subscriptions
+        link, subscriptions = self.link, self.state.subscriptions
         if not link.has_notices or subscriptions.position is None:
             raise GiveUpError(f"{_MISSED}: the nodes' release cannot resume subscriptions")
         replayed: list[bytes] = []
@@ -286,8 +286,8 @@ class Attachment:
     def _advance(self, position: bytes | None) -> None:
         subscriptions = self.state.subscriptions
         subscriptions.advance(None if position is None or position[:1] == b"-" else text_of(position))
-        self._link.on_message = self._on_message if subscriptions else None
-        self.position_due = math.inf if position is None else self._link.now + POSITION_INTERVAL_S
+        self.link.on_message = self._on_message if subscriptions else None
+        self.position_due = math.inf if position is None else self.link.now + POSITION_INTERVAL_S
 
     def _on_message(self, message: bytes) -> None:
         if self.state.subscriptions.is_new(message):
@@ -296,7 +296,7 @@ class Attachment:
     def update_position(self) -> Steps[None]:
         """Ask for the position of a subscriber, because nodes keep only the latest entries."""
         self.check_not_replaced()
-        is_needed = self.state.subscriptions and self._link.has_notices
+        is_needed = self.state.subscriptions and self.link.has_notices
         self._advance((yield from self.call(["SESSION", "MESSAGES"])) if is_needed else None)
 
     def subscribe(self, request: Request) -> Steps[bytes]:
@@ -305,7 +305,7 @@ class Attachment:
         They are held until there is a new position, so that the counted messages always belong to one set of
         subscriptions.
         """
-        link, subscriptions = self._link, self.state.subscriptions
+        link, subscriptions = self.link, self.state.subscriptions
         held: list[bytes] = []
         link.on_message, reply = held.append, b""
         link.send((request,))

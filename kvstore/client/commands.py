@@ -11,18 +11,18 @@ from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower, integer
 
 Kind: TypeAlias = Literal[
-    "read", "feed", "write", "blocking", "state", "subscribe", "exec", "client", "local", "attach", "free"
+    "read", "feed", "write", "blocking", "state", "subscribe", "exec", "client", "local", "discovery"
 ]
 """`read` may be repeated, and `write` needs a session. `feed` is a read that `SESSION RUN` does not take. `state`
-changes the connection. `local` never reaches a node.
+changes the connection. `local` never reaches a node. `discovery` is a read of the nodes' addresses.
 """
 
 _NAMES: Final[dict[Kind, str]] = {
     "read": """
-        asking bitcount bitfield_ro bitpos cluster command dbsize dump echo exists expiretime geodist geohash geopos
+        asking bitcount bitfield_ro bitpos command dbsize dump echo exists expiretime geodist geohash geopos
         georadius_ro georadiusbymember_ro geosearch get getbit getrange hexists hexpiretime hget hgetall hkeys hlen
         hmget hpexpiretime hpttl hrandfield hscan hstrlen httl hvals info keys lcs lindex llen lpos lrange memory mget
-        object ocall_ro pexpiretime pfcount ping pttl pubsub raft randomkey role scan scard sdiff sentinel sinter
+        object ocall_ro pexpiretime pfcount ping pttl pubsub raft randomkey role scan scard sdiff sinter
         sintercard sismember slowlog smembers smismember sort_ro srandmember sscan strlen substr sunion time touch ttl
         type xinfo xlen xpending xrange xrevrange zcard zcount zdiff zinter zintercard zlexcount zmscore zrandmember
         zrange zrangebylex zrangebyscore zrank zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion
@@ -30,6 +30,7 @@ _NAMES: Final[dict[Kind, str]] = {
     "blocking": "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin changes wait waitaof xread xreadgroup",
     "state": "auth discard hello monitor multi readonly readwrite reset select unwatch watch",
     "subscribe": "psubscribe punsubscribe ssubscribe subscribe sunsubscribe unsubscribe",
+    "discovery": "cluster sentinel",
     "exec": "exec",
     "client": "client",
     "local": "quit session sync psync post host:",
@@ -37,13 +38,6 @@ _NAMES: Final[dict[Kind, str]] = {
 KINDS: Final[dict[str, Kind]] = {
     spelling: kind for kind, names in _NAMES.items() for name in names.split() for spelling in (name, name.upper())
 }
-
-_REFUSED: Final = "\u0100refused"
-ATTACH: Final[Request] = ["\u0100attach"]
-"""A request without a reply, which makes a connection find a node. No byte decodes to its first character."""
-FREE_SESSIONS: Final[Request] = ["\u0100free"]
-"""A request that closes the connection's session and all spare ones."""
-KINDS.update({_REFUSED: "local", ATTACH[0]: "attach", FREE_SESSIONS[0]: "free"})
 
 BLOCKING_READS: Final = frozenset({"changes", "wait", "waitaof", "xread"})
 NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "watch"})
@@ -53,22 +47,18 @@ _CLIENT: Final[dict[str, Kind]] = {
     **dict.fromkeys(("no-evict", "no-touch", "setinfo", "setname"), "state"),
     "reply": "local",
 }
+_REFUSED: Final = {
+    "session": "ERR unknown command 'SESSION': this connection already has a session",
+    "cluster": "ERR This instance has cluster support disabled",
+    "sentinel": "ERR unknown command 'SENTINEL': connect to the proxy as to a single Redis",
+}
 _OPTIONS_FROM: Final = {"xread": 1, "xreadgroup": 1, "changes": 2}
 _OPTION_WORDS: Final = {"block": 2, "group": 3, "count": 2, "prefix": 2}
 
 
-def refusal(error: str) -> Request:
-    """Return a request that gets `error` as its reply, in its turn."""
-    return [_REFUSED, error]
-
-
 def local_error(request: Request) -> str:
-    """Return the reply to a `local` request that is refused."""
-    if request[0] == _REFUSED:
-        return request[1]
-    if ascii_lower(request[0]) == "session":
-        return "ERR unknown command 'SESSION': this connection already has a session"
-    return f"ERR {request[0].upper()} needs a plain connection to a node"
+    """Return the reply to a `local` or `discovery` request that is refused."""
+    return _REFUSED.get(ascii_lower(request[0])) or f"ERR {request[0].upper()} needs a plain connection to a node"
 
 
 def kind_of(request: Request) -> Kind:

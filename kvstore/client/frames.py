@@ -15,6 +15,12 @@ def encode(request: Sequence[str]) -> bytes:
     return f"*{len(request)}\r\n{words}".encode("latin-1")
 
 
+def error_reply(text: str) -> bytes:
+    """Encode an error, on one line."""
+    line = text.replace("\r", " ").replace("\n", " ")
+    return f"-{line}\r\n".encode("latin-1", "replace")
+
+
 def text_of(frame: bytes) -> str:
     """Return the text of a simple string, an error or a bulk string."""
     start = frame.index(b"\r\n") + 2 if frame[:1] == b"$" else 1

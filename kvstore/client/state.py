@@ -39,6 +39,16 @@ class ConnectionState:
         return self._settings.get("hello") == ["HELLO", "3"]
 
     @property
+    def is_bound_to_node(self) -> bool:
+        """True if the node holds state that a move would lose or have to replay, so only its failure causes one."""
+        return self.is_watching or self.is_monitoring or bool(self.subscriptions)
+
+    @property
+    def needs_own_connection(self) -> bool:
+        """True if all requests must be sent on this connection, and not on one that the proxy's clients share."""
+        return self.is_bound_to_node or "reads" in self._settings
+
+    @property
     def user(self) -> str:
         """The name of the user that has logged in."""
         login = self._settings.get("auth", ())
@@ -58,8 +68,10 @@ class ConnectionState:
         name = ascii_lower(request[0])
         if name in {"auth", "select"}:
             self._settings[name] = [name.upper(), *request[1:]]
-        elif name in {"readonly", "readwrite"}:
+        elif name == "readonly":
             self._settings["reads"] = request
+        elif name == "readwrite":
+            self._settings.pop("reads", None)
         elif name == "hello":
             self._record_hello(request)
         elif name == "client" and ascii_lower(request[1]) in {"no-evict", "no-touch", "setinfo", "setname"}:

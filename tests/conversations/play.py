@@ -26,7 +26,7 @@ RECOVERY_S: Final = 12.0
 _SESSIONS_MAX: Final = 40
 _FEED_BYTES: Final = 500_000
 SCALED_LIMITS: Final = {
-    "kvstore.client.connection.SESSION_USE_S": 3.0,
+    "kvstore.client.session.SESSION_USE_S": 3.0,
     "kvstore.commands.sessions.lifecycle.SESSIONS_MAX": _SESSIONS_MAX,
     "kvstore.commands.sessions.lifecycle.REPLIES_BYTES_MAX": JOB_BYTES - 1000,
     "kvstore.store.change_buffer.CHANGED_CHARACTERS_MAX": _FEED_BYTES,

@@ -21,6 +21,8 @@ _Mutant: Final = partial(Mutant, situation="sessions")
 _LIFECYCLE: Final = "kvstore/commands/sessions/lifecycle.py"
 _RUN: Final = "kvstore/commands/sessions/run.py"
 _CONNECTION: Final = "kvstore/client/connection.py"
+_REQUESTS: Final = "kvstore/client/requests.py"
+_SESSION: Final = "kvstore/client/session.py"
 _ATTACHMENT: Final = "kvstore/client/attachment.py"
 _STATE: Final = "kvstore/client/state.py"
 _NOTICES: Final = "kvstore/gateway/attached.py"
@@ -52,7 +54,7 @@ EXACTLY_ONCE: Final = (
     ),
     _Mutant(
         name="read-opens-a-session",
-        file=_CONNECTION,
+        file=_REQUESTS,
         right='            may_write = may_write or kind == "write"\n',
         wrong="            may_write = True\n",
         bug="The client sends reads in a session.",
@@ -68,10 +70,10 @@ EXACTLY_ONCE: Final = (
     ),
     _Mutant(
         name="expired-session-means-not-executed",
-        file=_CONNECTION,
-        right="        if reason:\n            self._session = None\n",
-        wrong='        if reply.startswith(b"-NOSESSION"):\n            self._session, count, items = None, 0, b""\n'
-        "        elif reason:\n            self._session = None\n",
+        file=_SESSION,
+        right="        if reason:\n            self.session = None\n",
+        wrong='        if reply.startswith(b"-NOSESSION"):\n            self.session, count, items = None, 0, b""\n'
+        "        elif reason:\n            self.session = None\n",
         bug="The client sends a request again if its session has expired.",
         shows="A request executes twice when its reply is lost and the cluster time jumps ahead.",
     ),
@@ -86,8 +88,8 @@ EXACTLY_ONCE: Final = (
     _Mutant(
         name="blocking-pop-resent-without-asking",
         file=_CONNECTION,
-        right='            if lost.cause == "refused" and self._session is not None:\n',
-        wrong='            if (lost.cause == "refused" or kind == "blocking") and self._session is not None:\n',
+        right='            if lost.cause == "refused" and self.has_session:\n',
+        wrong='            if (lost.cause == "refused" or kind == "blocking") and self.has_session:\n',
         bug="The client assumes that a blocking command was still waiting when its connection broke.",
         shows="The element that was already popped for the client is lost.",
     ),
@@ -165,8 +167,8 @@ EXACTLY_ONCE: Final = (
     ),
     _Mutant(
         name="crashing-request-is-sent-to-every-node",
-        file=_CONNECTION,
-        right="len(attempts.suspected) >= SUSPECTED_MAX or ",
+        file=_REQUESTS,
+        right="len(self.suspected) >= SUSPECTED_MAX or ",
         wrong="",
         bug="The client resends a request however many nodes have failed with it in flight.",
         shows="One request that crashes a node takes down the whole cluster.",
@@ -189,9 +191,9 @@ EXACTLY_ONCE: Final = (
     ),
     _Mutant(
         name="write-resent-without-a-session",
-        file=_CONNECTION,
-        right="            self._in_flight, self._in_doubt = kind, left\n",
-        wrong="            self._in_flight = kind\n",
+        file=_SESSION,
+        right="            queue.in_flight, queue.in_doubt = kind, left\n",
+        wrong="            queue.in_flight = kind\n",
         bug="The client resends a lost write although the cluster is too old for sessions.",
         shows="Before an upgrade, a write executes twice when its connection breaks.",
     ),

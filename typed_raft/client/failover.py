@@ -16,9 +16,11 @@ from urllib.parse import urlsplit
 import redis
 
 from kvstore.client.attachment import NONE_TRUSTED
-from kvstore.client.commands import FREE_SESSIONS, KINDS
-from kvstore.client.connection import ClientSession, Failure, ResumableConnection
+from kvstore.client.commands import KINDS
+from kvstore.client.connection import ResumableConnection
 from kvstore.client.nodes import NodeList, SocketAddress
+from kvstore.client.requests import Failure
+from kvstore.client.session import ClientSession
 from kvstore.resp.parser import Limits, ProtocolError, Request, RequestParser
 from typed_raft.client.errors import (
     NoNodeError,
@@ -125,8 +127,9 @@ class Stream(ABC):
         self._send(requests)
 
     def free_sessions(self) -> None:
-        """Send the request that closes the session of this stream, and the spare ones."""
-        self._send([FREE_SESSIONS])
+        """Close the session of this stream and the spare ones, and then the stream. One reply follows."""
+        self.core.free_sessions()
+        self._send([["QUIT"]])
 
     def _send(self, requests: list[Request]) -> None:
         self._unread_replies += len(requests)

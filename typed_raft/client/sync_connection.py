@@ -20,7 +20,7 @@ from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeli
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, time_limit
 from typed_raft.client.options import check_connection
 from typed_raft.client.sync_stream import SyncStream
-from typed_raft.proxy.resolver import RESOLVER
+from typed_raft.driver.resolver import RESOLVER
 
 # ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
 # mypy: allow-untyped-calls

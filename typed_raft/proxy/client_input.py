@@ -3,19 +3,12 @@
 from collections import deque
 from typing import Final
 
-from kvstore.client.commands import refusal
 from kvstore.resp.parser import Limits, ProtocolError, Request, RequestParser, memory_of
 
 _SMALL_BYTES: Final = 4096
 """Size up to which reads are joined in the backlog, where tiny pieces would take many times their size."""
 
 _LIMITS: Final = Limits()
-_REFUSED: Final = {
-    "cluster": "ERR This instance has cluster support disabled",
-    "sentinel": "ERR unknown command 'SENTINEL': connect to the proxy as to a single Redis",
-}
-"""Commands whose replies would lead a client past the proxy."""
-_REFUSED_INITIALS: Final = frozenset("cCsS")
 
 
 class ClientInput:
@@ -55,9 +48,6 @@ class ClientInput:
             requests = self._parser.receive(data, _LIMITS)
         except ProtocolError as failure:
             requests, error = failure.found, str(failure)
-        for position, request in enumerate(requests):
-            if request[0][:1] in _REFUSED_INITIALS and len(request[0]) > 6 and request[0].lower() in _REFUSED:
-                requests[position] = refusal(_REFUSED[request[0].lower()])
         incomplete_bytes = self._parser.buffered_bytes
         self.parsed_bytes += incomplete_bytes - self._incomplete_bytes
         self._incomplete_bytes = incomplete_bytes

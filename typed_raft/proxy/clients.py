@@ -9,13 +9,13 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, Never
 
-from kvstore.client.commands import ATTACH, kind_of, refusal
+from kvstore.client.commands import kind_of
 from kvstore.client.nodes import NodeList, SocketAddress
 from kvstore.client.turns import Turns
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Request
 from server.net.hello import IS_PROXY, MAGIC, Refusal, encode_hello
+from typed_raft.driver.connection import READ_BYTES, Driver, with_small_reads
 from typed_raft.proxy.client_input import ClientInput
-from typed_raft.proxy.driver import READ_BYTES, Driver, with_small_reads
 from util.log_message import LogMessage
 
 QUEUED_BYTES: Final = 2**20
@@ -173,6 +173,7 @@ class Client(asyncio.Protocol):
         self._driver: Final = Driver(self, clients.nodes, clients.settings.node_tls, clients.settings.timeout_s)
         self._core: Final = self._driver.core
         self._core.turns = clients.turns, self._driver.wake
+        self._core.hides_nodes = True
         self._input: Final = ClientInput()
         self._transport: asyncio.Transport
         self.peer = ""
@@ -253,8 +254,8 @@ class Client(asyncio.Protocol):
         """End the input with the valid `requests`, and then a protocol error."""
         self._is_ended = self._lingers = True
         self._input.discard()
-        self._driver.submit([*requests, refusal(f"ERR Protocol error: {error}")])
-        self._driver.end()
+        self._driver.submit(requests)
+        self._driver.end(f"ERR Protocol error: {error}")
 
     def _refuse_hello(self) -> None:
         """Reply in the nodes' own protocol to `backup`, `archive` or a joining node."""
@@ -431,8 +432,8 @@ class Client(asyncio.Protocol):
         if is_over and not (core.is_authenticated or core.requests or self._is_ended):
             if core.is_attached:
                 self._reject([], "unauthenticated bulk length")
-            else:
-                self._driver.submit([ATTACH])  # to learn whether a login is needed
+            elif core.find_node():  # to learn whether a login is needed
+                self._driver.wake()
         if not self._will_parse and self._may_parse():
             self._will_parse = True
             loop.call_soon(self._continue_parsing)

@@ -12,8 +12,8 @@ from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, Sig
 from kvstore.client.nodes import SURVEY_S, NodeList, SocketAddress, address_text
 from kvstore.resp import notices
 from server.net.tls_handshake import ONLY_TLS
-from typed_raft.proxy.driver import describe
-from typed_raft.proxy.resolver import RESOLVER, connect_by_name
+from typed_raft.driver.connection import describe
+from typed_raft.driver.resolver import RESOLVER, connect_by_name
 from util.log_message import Level, LogMessage
 
 CHECK_INTERVAL_S: Final = 1.0

@@ -220,7 +220,7 @@ def test_stream_read_keeps_its_position_across_a_failover(stage, app) -> None:
 def test_blocking_request_longer_than_the_session_ttl_survives_a_failover(stage, app, monkeypatch) -> None:
     for name in ("kvstore.commands.sessions.lifecycle.TTL_MS", "kvstore.keyspace.session_table.TTL_MS"):
         monkeypatch.setattr(name, 8000)
-    monkeypatch.setattr("kvstore.client.connection.SESSION_USE_S", 2.0)
+    monkeypatch.setattr("kvstore.client.session.SESSION_USE_S", 2.0)
     app.submit("BLPOP q 0")
     stage.cluster.run(10.0)
     stage.kill(app.node.name)

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvstore.client import connection
+from kvstore.client import session
 from kvstore.client.commands import BLOCKING_READS, kind_of, timeout_of
 from kvstore.client.frames import ReplySplitter
 from kvstore.client.nodes import AVOID_S, NodeList
@@ -47,7 +47,7 @@ def test_exactly_once_client_sends_blocking_and_connection_changing_commands_alo
 
 
 def test_exactly_once_client_limits_follow_those_of_the_server() -> None:
-    assert (connection.SESSION_USE_S * 4000, connection.SMALL_REPLY_MAX) == (TTL_MS, SMALL_REPLY_MAX)
+    assert (session.SESSION_USE_S * 4000, session.SMALL_REPLY_MAX) == (TTL_MS, SMALL_REPLY_MAX)
 
 
 @pytest.mark.parametrize("word", ["0", "1", "0.5", "1e2", "-1", "x", "", " 1", "1_0", "nan", "inf", "+1", "01", "9e99"])

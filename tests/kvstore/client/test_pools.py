@@ -2,7 +2,6 @@
 
 import pytest
 
-from kvstore.client.commands import FREE_SESSIONS
 from kvstore.client.link import UNTRUSTED
 from messages.versions import STREAMS
 from tests.kvstore.client.application import SessionStage
@@ -74,7 +73,8 @@ def test_one_pooled_connection_can_close_the_sessions_of_all_connections_of_its_
     for other in others:
         other.core.abandon()
     assert len(stage.keyspace.sessions.records) == 4
-    assert (app.call(FREE_SESSIONS), len(stage.keyspace.sessions.records), spare) == ("OK", 0, [])
+    app.core.free_sessions()
+    assert (app.call("QUIT"), len(stage.keyspace.sessions.records), spare) == ("OK", 0, [])
 
 
 def test_exception_from_a_signal_handler_closes_the_client_connection_instead_of_stalling_it(app) -> None:

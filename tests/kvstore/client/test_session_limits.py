@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvstore.client.connection import POOL_LARGE_REPLY_MIN
+from kvstore.client.session import POOL_LARGE_REPLY_MIN
 from kvstore.commands.sessions import lifecycle
 from kvstore.keyspace.session_table import SMALL_REPLY_MAX, SessionRecord, SessionTable
 from tests.conversations.stage import PlainClient
@@ -113,7 +113,7 @@ def test_connection_does_not_take_the_spare_session_of_another_user(stage) -> No
 
 
 def test_long_wait_holds_one_session_at_a_time(stage, monkeypatch) -> None:
-    monkeypatch.setattr("kvstore.client.connection.SESSION_USE_S", 1.0)
+    monkeypatch.setattr("kvstore.client.session.SESSION_USE_S", 1.0)
     stage.application().submit("BLPOP none 0")
     stage.cluster.run(5.5)
     assert len(stage.keyspace.sessions.records) == 1

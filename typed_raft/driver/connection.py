@@ -8,12 +8,13 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Final, Protocol, cast
 
-from kvstore.client.connection import REPLY_TIMEOUT_S, ClientSession, ResumableConnection
+from kvstore.client.connection import REPLY_TIMEOUT_S, ResumableConnection
 from kvstore.client.link import UNTRUSTED
 from kvstore.client.nodes import NodeList, SocketAddress
+from kvstore.client.session import ClientSession
 from kvstore.client.witnesses import Question
 from kvstore.resp.parser import Request
-from typed_raft.proxy.resolver import RESOLVER, connect_by_name
+from typed_raft.driver.resolver import RESOLVER, connect_by_name
 
 READ_BYTES: Final = 64 * 1024
 WITNESS_TIMEOUT_S: Final = 0.5
@@ -85,9 +86,9 @@ class Driver:
         self.core.abandon()
         self._after_event()
 
-    def end(self) -> None:
-        """Note the end of the application's input."""
-        self.core.end(self._loop.time())
+    def end(self, error: str = "") -> None:
+        """Note the end of the application's input, possibly at a protocol error."""
+        self.core.end(self._loop.time(), error)
         self._after_event()
 
     def set_paused(self, is_paused: bool) -> None:
