@@ -196,7 +196,7 @@ class NodeInfo:
 
     def socket(self, connection: int) -> SocketState:
         """Return the state of a client's socket."""
-        return self.network.connections.state(connection)
+        return self.network.connections.state(self.serving.gateway.stats.socket_of(connection))
 
     def export_to(self, connection: int) -> None:
         """Pass a client's socket to the backup service once its session has ended."""

@@ -28,6 +28,7 @@ from kvstore.gateway.ports import Connections
 from kvstore.gateway.sessions import SessionFactory
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION, StaleReads
 from kvstore.gateway.stats import ClientStats
+from kvstore.gateway.streams import Streams
 from kvstore.gateway.subscribers import ZERO_REPLY, Subscribers
 from kvstore.gateway.subscription_reports import SubscriptionReports
 from kvstore.resp import replies
@@ -95,7 +96,9 @@ class Gateway(Actor):
         super().__init__()
         self.time: Final = Deadlines(wait_scale)
         self._store: Final = store
-        self._connections: Final = connections
+        self._me: Final = me
+        self._sessions: Final[dict[int, Session]] = {}
+        self._connections: Final = Streams(connections, self._sessions)
         self._alarm: Final = Alarm(timer)
         self._node: Final = node
         self.users: Final = Users(password)
@@ -103,7 +106,6 @@ class Gateway(Actor):
         self.users.are_known = not confirms_logins
         self._logins: Final = LoginConfirmation(self.users)
         self._auth_delay: Final = AuthDelay()
-        self._sessions: Final[dict[int, Session]] = {}
         self._completed: Final[dict[int, int]] = {}
         """By connection, the highest request number that was answered or executed; earlier requests must not be
         retried.
@@ -112,8 +114,8 @@ class Gateway(Actor):
         """Half-closed connections with a blocking request in flight, and the term in which it was first seen."""
         self._pending: Final = PendingRequests()
         self._stale_reads: Final = StaleReads()
-        self.stats: Final = ClientStats(self._sessions, self._pending, self._stale_reads)
-        self._subscribers: Final = Subscribers(store, self._sessions, wait_scale)
+        self.stats: Final = ClientStats(self._sessions, self._pending, self._stale_reads, self._connections)
+        self._subscribers: Final = Subscribers(store, self._sessions, self._connections, wait_scale)
         self._subscriptions: Final = self._subscribers.subscriptions
         self._reports: Final = SubscriptionReports(process, self._subscriptions)
         self.failover: Final = ClientFailover(self._sessions, self._subscriptions)
@@ -128,7 +130,7 @@ class Gateway(Actor):
         )
         self._clients: Final = self._factory.clients
         self._attached: Final = AttachedClients(
-            self._clients.attached, self._sessions, connections, self.failover.discovery
+            self._clients.attached, self._sessions, self._connections, self.failover.discovery
         )
         self.slow_log: Final = self._factory.diagnostics.slow_log
         self._unrecorded: Final = self._factory.diagnostics.replies
@@ -169,7 +171,7 @@ class Gateway(Actor):
     def _traffic(self, message: Traffic) -> None:
         self._note_time(message.at)
         touched: dict[int, None] = {}
-        for event in message.events:
+        for event in self._connections.demultiplex(message.events):
             if isinstance(event, Received):
                 session = self._sessions.get(event.connection)
                 if session is not None:
@@ -184,6 +186,7 @@ class Gateway(Actor):
         self._clock_lag_s = 0.0
         self._advance(touched)
         self._clock_lag_s = TICK_S
+        self._subscribers.ask_position_for_streams()
 
     def _disconnect(self, event: Disconnected, touched: dict[int, None]) -> None:
         if not event.half_closed:
@@ -228,6 +231,10 @@ class Gateway(Actor):
         self._serve(touched, self.time.now)
         while self._clients.affected:
             self._serve_affected()
+        while self._clients.handovers:
+            if (handover := self._clients.handovers.pop(0)).connection in self._sessions:
+                self._forget(handover.connection)
+                self._connections.take_over(handover)
         if self._half_closed:
             self._close_blocked()
         self._forward()
@@ -516,6 +523,7 @@ class Gateway(Actor):
                 again.append(request)
         self._pending.unsent.extendleft(reversed(again))
         self._forwarder.begin_term(message.term, message.leader)
+        self.failover.discovery.is_leader = message.leader == self._me
         self.users.is_leader_unreachable = False
         self._advance(touched)
 
@@ -524,6 +532,7 @@ class Gateway(Actor):
         execute.
         """
         self._forwarder.leader = message.leader
+        self.failover.discovery.is_leader = message.leader == self._me
         self.users.is_leader_unreachable = message.leader is None
         self._advance(())
 

@@ -11,6 +11,7 @@ from msgspec import UNSET, UnsetType
 from kvstore.commands.changes import parse_changes, parse_message_position
 from kvstore.gateway.pending import NO_OP, PendingRequest
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
+from kvstore.gateway.streams import Streams
 from kvstore.resp import notices, replies
 from kvstore.resp.text import ascii_lower
 from kvstore.session.session import Session
@@ -54,7 +55,10 @@ class Subscribers:
     when it was sent.
     """
 
-    def __init__(self, store: Address[Follow], sessions: Mapping[int, Session], wait_scale: float = 1.0) -> None:
+    def __init__(
+        self, store: Address[Follow], sessions: Mapping[int, Session], streams: Streams, wait_scale: float = 1.0
+    ) -> None:
+        self._streams: Final = streams
         self._store: Final = store
         self._current_within_s: Final = CURRENT_WITHIN_S * wait_scale
         self._sessions: Final = sessions
@@ -177,8 +181,15 @@ class Subscribers:
         self._sessions[message.connection].answer(message.number, message.answer)
         return (message.connection,)
 
+    def ask_position_for_streams(self) -> None:
+        """Ask the store for the log position, if a multiplexed connection needs it for its subscribers."""
+        if self._streams.needs_position:
+            self._streams.needs_position = False
+            self._store.tell(_POSITION_QUERY)
+
     def _tell_position(self, position: str) -> list[int]:
-        """Send the position to the blocked subscribers. The store has sent it after the messages up to it."""
+        """Send the position to streams and blocked subscribers. The store has sent it after the messages up to it."""
+        self._streams.report_position(position.rstrip(), self.subscriptions.unconfirmed)
         blocked = [connection for connection, session in self._sessions.items() if session.needs_position]
         for connection in blocked:
             self._sessions[connection].push(notices.POSITION + position)

@@ -1,9 +1,22 @@
 """The sessions of one node, for the commands by which one client sees or affects the others."""
 
 from collections.abc import Mapping, Sequence
-from typing import Final, Protocol
+from typing import Final, NamedTuple, Protocol
 
 from kvstore.session.diagnostics.monitor import monitor_line
+
+FIRST_STREAM_ID: Final = 2**40
+"""The connection number of the first stream (`kvstore.gateway.streams`). Those of sockets are lower."""
+
+
+class Handover(NamedTuple):
+    """A connection whose socket is to carry streams, or with `stream` to become that stream's own."""
+
+    connection: int
+    token: str
+    stream: int | None
+    address: str
+    local_address: str
 
 
 class OtherSession(Protocol):
@@ -33,6 +46,8 @@ class Clients:
         """The connections that have sent SESSION ATTACH."""
         self.affected: Final[dict[int, None]] = {}
         """The connections that another client has killed, unblocked or given output; the gateway serves them next."""
+        self.handovers: Final[list[Handover]] = []
+        """The connections whose sessions the gateway must end, without closing their sockets."""
         self._unblocked: Final[list[int]] = []
         """The connections whose blocking request the gateway must end."""
 

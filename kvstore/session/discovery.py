@@ -39,6 +39,8 @@ class Discovery:
         self._topology: Topology | None = None
         self._last_master: NodeAddress | None = None
         """The master that was named last, also while none is named."""
+        self.is_leader = False
+        """True if this node leads the latest term that it knows."""
         self._asked: Final[dict[str, None]] = {}
 
     def update(self, message: TopologyChanged) -> Iterator[tuple[str, str]]:

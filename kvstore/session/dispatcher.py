@@ -30,7 +30,9 @@ _HTTP_WORDS: Final = frozenset({"post", "host:"})
 """First words of HTTP request lines. They close the connection, so that a web page cannot make a browser send
 commands.
 """
-_WITHOUT_LEADER: Final = frozenset({"session|attach", "session|cluster", "session|down"})
+_WITHOUT_LEADER: Final = frozenset(
+    f"session|{name}" for name in ("attach", "cluster", "down", "leader", "multiplex", "take")
+)
 """Commands by which clients choose a node. They need no login, and must work while no leader can confirm one."""
 _USER_CHANGES: Final = frozenset({"acl|setuser", "acl|deluser"})
 

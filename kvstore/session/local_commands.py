@@ -8,7 +8,7 @@ from kvstore.commands.table import COMMANDS
 from kvstore.execution.spec import Command
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
-from kvstore.session import client_commands, connection, export, pubsub
+from kvstore.session import client_commands, connection, export, multiplexing, pubsub
 from kvstore.session.connection import Connection
 from kvstore.session.diagnostics import commands as diagnostics
 from kvstore.session.discovery import key_slot
@@ -111,6 +111,9 @@ LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "session|attach": _attach,
     "session|cluster": _cluster,
     "session|down": _down,
+    "session|leader": lambda asking, _: replies.integer(int(asking.discovery.is_leader)),
+    "session|multiplex": multiplexing.hand_over,
+    "session|take": multiplexing.hand_over,
     "session|nodes": lambda asking, _: replies.bulk(" ".join(asking.discovery.addresses())),
     "slowlog|get": diagnostics.slowlog_get,
     "slowlog|len": diagnostics.slowlog_len,

@@ -144,8 +144,12 @@ _SUBCOMMANDS: Final = (
     Command("session|close", 3, _FLAGS, "7.0.0", "Free a session", close, may_write=True, needs=SESSIONS, usage="<id>"),
     Command("session|cluster", 2, f"{_FLAGS} no_auth", "7.0.0", "Get the IDs of the cluster and of its ancestors"),
     Command("session|down", 4, f"{_FLAGS} no_auth", "7.0.0", "Check if a member is unreachable", usage="<host> <port>"),
+    Command("session|leader", 2, f"{_FLAGS} no_auth", "7.0.0", "Check if this node is the leader"),
     Command(
         "session|messages", -2, _FLAGS, "7.0.0", "Get missed pub/sub messages, and a position", usage="[<position>]"
+    ),
+    Command(
+        "session|multiplex", 3, f"{_FLAGS} no_auth", "7.0.0", "Carry many connections on this one", usage="<token>"
     ),
     Command("session|nodes", 2, _FLAGS, "7.0.0", "List the addresses of the members"),
     Command("session|open", 2, _FLAGS, "7.0.0", "Open a session", open_, may_write=True, needs=SESSIONS),
@@ -167,6 +171,9 @@ _SUBCOMMANDS: Final = (
         "7.0.0",
         "Execute commands at most once, and store their replies",
         usage="<id> <number> [RETRY] <count> <word> ... [<count> <word> ...] ...",
+    ),
+    Command(
+        "session|take", 4, f"{_FLAGS} no_auth", "7.0.0", "Move a stream to this connection", usage="<token> <stream>"
     ),
 )
 SESSION_COMMAND: Final = Command("session", -2, "", "7.0.0", "Execute requests exactly once", subcommands=_SUBCOMMANDS)

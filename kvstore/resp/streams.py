@@ -1,0 +1,56 @@
+"""The frames of a multiplexed connection, which carries many clients' connections as streams (`docs/sessions.md`)."""
+
+import struct
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+ACCEPTED: Final = "+MULTIPLEXED\r\n"
+"""The reply to `SESSION MULTIPLEX`, and to `SESSION TAKE`. It is the last reply of the connection's own."""
+
+DATA_BYTES_MAX: Final = 16 * 1024
+"""Maximum bytes that a client sends on a stream before it waits for a reply. More need a socket of its own."""
+
+OPEN, DATA, CLOSE, REFUSED, MOVED, RETURN, POSITION = b"ODCXMRP"
+"""The kinds of frames."""
+
+_HEADER: Final = struct.Struct("!BQI")
+_COUNT: Final = struct.Struct("!Qq")
+
+
+def frame(kind: int, stream: int, payload: bytes = b"") -> bytes:
+    """Encode a frame."""
+    return _HEADER.pack(kind, stream, len(payload)) + payload
+
+
+def position_frame(position: str, counts: Iterable[tuple[int, int]]) -> bytes:
+    """Encode a log position, and for some streams the number of bytes that precede it."""
+    return frame(POSITION, 0, f"{position}\n".encode() + b"".join(_COUNT.pack(*each) for each in counts))
+
+
+def parse_position(payload: bytes) -> tuple[str, Iterator[tuple[int, int]]]:
+    """Decode the payload of `position_frame`."""
+    position, _, counts = payload.partition(b"\n")
+    return position.decode(), _COUNT.iter_unpack(counts)
+
+
+class FrameParser:
+    """An incremental parser of frames whose payloads have at most `payload_max` bytes."""
+
+    def __init__(self, payload_max: int) -> None:
+        self._payload_max: Final = payload_max
+        self._buffer: Final = bytearray()
+
+    def feed(self, data: bytes) -> list[tuple[int, int, bytes]]:
+        """Return the kind, stream and payload of each frame that is complete. Raises ValueError at a long payload."""
+        buffer, frames, at = self._buffer, [], 0
+        buffer += data
+        while (start := at + _HEADER.size) <= len(buffer):
+            kind, stream, length = _HEADER.unpack_from(buffer, at)
+            if length > self._payload_max:
+                raise ValueError(f"a frame has {length} bytes")
+            if start + length > len(buffer):
+                break
+            at = start + length
+            frames.append((kind, stream, bytes(buffer[start:at])))
+        del buffer[:at]
+        return frames
