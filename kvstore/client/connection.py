@@ -9,6 +9,7 @@ This module has the events and the main loop. `Attachment` finds a node, `Dispat
 
 import math
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Final
 
 from kvstore.client.attachment import RETRY_PAUSE_S, Attachment, GiveUpError
@@ -27,6 +28,14 @@ from kvstore.resp.text import ascii_lower
 
 REPLY_TIMEOUT_S: Final = 6.0
 """Default wait for a reply from a node without notices. A running one replies within 4 s, if only with an error."""
+
+
+@dataclass(slots=True)
+class FailoverCounts:
+    """The numbers of lost connections to nodes, and of the requests whose stored replies were fetched."""
+
+    failovers: int = 0
+    recovered: int = 0
 
 
 class ResumableConnection:
@@ -81,8 +90,8 @@ class ResumableConnection:
         self._is_closed = self._is_withdrawn = self._needs_node = self._frees_sessions = False
         self.is_done = False
         """True once both connections are closed, and nothing remains to be done."""
-        self.failovers = 0
-        """The number of lost connections to nodes."""
+        self.counts = FailoverCounts()
+        """A driver may replace this with the counts of all its connections."""
         self._steps: Final = self._run()
 
     # --- state -------------------------------------------------------------------------------------------------
@@ -106,11 +115,6 @@ class ResumableConnection:
     def has_session(self) -> bool:
         """True if the connection has a session."""
         return self._writer.session is not None
-
-    @property
-    def recovered(self) -> int:
-        """The number of requests whose stored replies were fetched."""
-        return self._writer.recovered
 
     @property
     def is_in_outage(self) -> bool:
@@ -289,7 +293,7 @@ class ResumableConnection:
         if link.address is None:
             return (yield from self._attach_for_request())
         if queue.in_doubt:
-            yield from writer.recover()
+            yield from self._recover()
         elif self._frees_sessions:
             yield from self._free_sessions()
         elif state.subscriptions and link.now >= self._node.position_due and not state.is_monitoring:
@@ -326,7 +330,7 @@ class ResumableConnection:
     def _on_loss(self, lost: NodeLostError) -> None:
         queue, link = self._queue, self._link
         kind, queue.in_flight = queue.in_flight, None
-        self.failovers += not queue.is_ended
+        self.counts.failovers += not queue.is_ended
         if kind is not None:
             queue.history().note_loss(kind, lost, link.address)
             if lost.cause == "refused" and self.has_session:
@@ -338,6 +342,10 @@ class ResumableConnection:
         self._node.detach(lost, blames_node=is_final)
         if is_final:
             raise self._node.error("the reply was lost, and the cluster has no sessions")
+
+    def _recover(self) -> Steps[None]:
+        recovered = yield from self._writer.recover()
+        self.counts.recovered += recovered
 
     def _attach(self) -> Steps[None]:
         return self._in_turn(self._node.attach())

@@ -57,8 +57,6 @@ class SessionWriter:
         self._spare: Final = spare
         self._large_reply_min: Final = large_reply_min
         self.session: ClientSession | None = None
-        self.recovered = 0
-        """The number of requests whose stored replies were fetched."""
         self.waits_while_full = True
         """False if the connection gives up at `SESSIONSFULL`, instead of trying again."""
 
@@ -142,8 +140,11 @@ class SessionWriter:
                 queue.complete(reply)
         return reply, 1
 
-    def recover(self) -> Steps[None]:
-        """Learn the outcome of the requests that were in flight. If they did not execute, they never will."""
+    def recover(self) -> Steps[int]:
+        """Learn the outcome of the requests that were in flight. If they did not execute, they never will.
+
+        Return the number of stored replies that were fetched.
+        """
         session, queue, state = self.session, self._queue, self._node.state
         is_exec = kind_of(queue.waiting[0]) == "exec"
         reply, count, reason = b"", queue.in_doubt, "the connection to the node was lost"
@@ -158,7 +159,6 @@ class SessionWriter:
             items = unknown_outcome(reason) * count
         else:
             count, items = split_array(reply)
-            self.recovered += count
         queue.in_doubt = 0
         if self.session is not None:
             self._note_stored(self.session, reply)
@@ -167,6 +167,7 @@ class SessionWriter:
         if count and is_exec:
             state.record_exec(items)
             self._node.detach()  # this connection has restored the transaction, and lacks its effects
+        return 0 if reason else count
 
     # --- stored replies ----------------------------------------------------------------------------------------
 

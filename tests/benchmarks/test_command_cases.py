@@ -20,7 +20,10 @@ def test_every_command_that_touches_data_has_a_case_in_the_scaling_benchmark() -
 
 
 def test_large_command_benchmark_covers_every_command_that_leaves_the_cluster_unchanged() -> None:
-    assert names_in([step for group in plan() for step in group]) == {each.name for each in ALL} - CHANGE_THE_CLUSTER
+    assert (
+        names_in([step for group in plan() for step in group])
+        == {each.name for each in ALL} - CHANGE_THE_CLUSTER - END_THE_PROTOCOL
+    )
 
 
 def test_no_case_of_the_scaling_benchmark_gets_an_error_reply() -> None:

@@ -395,10 +395,10 @@ class Client(asyncio.Protocol):
         if (answered := core.submitted - waiting) != self._answered:
             self._answered, self._active_at = answered, self._clients.ticks
             held.release(answered)
-        if core.failovers != self._failovers or core.recovered != self._recovered:
-            self._counters.failovers += core.failovers - self._failovers
-            self._counters.recovered += core.recovered - self._recovered
-            self._failovers, self._recovered = core.failovers, core.recovered
+        if core.counts.failovers != self._failovers or core.counts.recovered != self._recovered:
+            self._counters.failovers += core.counts.failovers - self._failovers
+            self._counters.recovered += core.counts.recovered - self._recovered
+            self._failovers, self._recovered = core.counts.failovers, core.counts.recovered
         if held.backlog_bytes or not (self._is_reading and core.is_authenticated):
             self._limit_input()
         if self._has_left and (core.is_blocked or not held.backlog_bytes):

@@ -53,7 +53,7 @@ def test_subscriber_gets_no_resume_position_after_a_snapshot_made_its_node_skip_
             stage.gateways[name].tell(Skipped(last=1))
 
     app.on_send = install_snapshot
-    stage.run_until(lambda: app.core.failovers)
+    stage.run_until(lambda: app.core.counts.failovers)
     assert [reply for reply in replies if reply[1:2].isdigit() and reply[:1] == b"+"] == []
 
 
@@ -61,7 +61,7 @@ def test_client_does_not_mistake_a_resp3_reply_that_looks_like_a_pubsub_message_
     app = stage.application()
     app.call("HELLO 3", "RPUSH list message news text", "SUBSCRIBE news")
     assert app.call("LRANGE list 0 -1", "LLEN list") == [["message", "news", "text"], 3]
-    assert (list(app.core.requests), app.core.failovers) == ([], 0)
+    assert (list(app.core.requests), app.core.counts.failovers) == ([], 0)
 
 
 def test_audit_accepts_session_records_in_a_snapshot(stage) -> None:
