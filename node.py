@@ -82,6 +82,7 @@ from recording import Recorder, source_digest, wire_recorded
 from storage import ClockBound, SqliteStorage, StorageError, WrongDirectoryError
 from trail import LEVELS, Level, Opening, Trail, TrailError, audit_log, level_from, rotation_from, run_directory
 from trail.format import DISK, MEMORY
+from util.arguments import ArgumentParser
 from util.lazy_imports import resume_gc
 from util.log_stream import DRAIN_S, LogStream, open_standard_streams
 from util.program_name import command
@@ -274,7 +275,7 @@ def parse_port(text: str) -> int:
 
 def arguments(argv: list[str]) -> argparse.Namespace:
     """Parse the command line; exit with a usage error if it is invalid."""
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog="node.py" if __name__ == "__main__" else f"{command()} node",
         description="One replica of a key-value store replicated by Raft, for a network simulator on this machine.",
         epilog=EPILOG,

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
+from util.arguments import ArgumentParser
 from util.installation import document, load_module
 from util.program_name import command
 
@@ -66,7 +67,7 @@ COMMANDS: Final = (
 
 def parse(arguments: Sequence[str]) -> tuple[CommandModule, argparse.Namespace]:
     """Return the subcommand's module and the parsed arguments. Exits with code 2 on a usage error."""
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog=f"{command()} audit",
         description=_DESCRIPTION,
         epilog=_EXAMPLES,

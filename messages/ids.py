@@ -45,3 +45,9 @@ WireTerm = Annotated[Term, Meta(ge=0, le=LARGEST_INTEGER)]
 WireIndex = Annotated[LogIndex, Meta(ge=0, le=LARGEST_INTEGER)]
 WireInstant = Annotated[Instant, Meta(ge=0, le=1e12)]
 WireChecksum = Annotated[int, Meta(ge=0, le=2**32 - 1)]
+
+
+def padded_id(text: str) -> NodeId | None:
+    """Return the ID that a user means by `3`, `a` or `000A`; None if the text is no ID."""
+    is_id = 0 < len(text) <= len(NOBODY) and text.isascii() and HEXADECIMAL.issuperset(text.upper())
+    return NodeId(text.upper().zfill(len(NOBODY))) if is_id else None

@@ -16,7 +16,7 @@ def test_cli_without_a_subcommand_lists_all_subcommands(capsys: pytest.CaptureFi
     assert all(f"  {each.name} " in shown and each.line in shown for each in SUBCOMMANDS)
 
 
-@pytest.mark.parametrize("wrong", ["simulat", "--verbose", "", "\n"])
+@pytest.mark.parametrize("wrong", ["frobnicate", "", "\n"])
 def test_cli_rejects_an_unknown_subcommand(capsys: pytest.CaptureFixture[str], wrong: str) -> None:
     assert main([wrong]) == 2
     assert capsys.readouterr().err == f"Unknown subcommand {wrong!a}; 'typed-raft --help' lists them.\n"

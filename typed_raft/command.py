@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+from util.arguments import suggestion
 from util.exit_codes import exit_code_of
 from util.installation import load_module
 from util.lazy_imports import import_structlog, pause_gc, resume_gc
@@ -87,7 +88,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
 def _run(name: str, arguments: list[str], *, owns_process: bool) -> int:
     subcommand = next((each for each in SUBCOMMANDS if each.name == name), None)
     if subcommand is None:
-        return _refuse(f"Unknown subcommand {name!a}; '{command()} --help' lists them.")
+        hint = suggestion(name.lower(), [*(each.name for each in SUBCOMMANDS), "--help", "--version"])
+        return _refuse(f"Unknown subcommand {name!a}; '{command()} --help' lists them.{hint}")
     if name in _POSIX_ONLY and not is_posix():
         return _refuse(f"{COMMAND} {name} {NEEDS_POSIX}.")
     if owns_process:

@@ -12,6 +12,7 @@ from audit.reading.merge import in_order
 from audit.reading.records import Located, Took
 from audit.reading.times import times_of
 from audit.reading.trails import NodeTrail, Trails
+from messages.ids import padded_id
 
 HELP: Final = (
     "point in the run: a time of the timeline (12.5), a record (0001.jsonl:17), a delivery (0001/consensus/42), or "
@@ -112,7 +113,7 @@ def _deliveries(trails: Trails, node: str, actor: str, n: int) -> Iterator[Locat
 def find_trail(trails: Trails, name: str) -> NodeTrail:
     """Return the trail of the replica `name`. Raises ReadError if there is none."""
     for trail in trails.nodes:
-        if trail.name == name:
+        if trail.name in {name, padded_id(name)}:
             return trail
     there = ", ".join(trail.name for trail in trails.nodes)
     raise ReadError(f"There is no trail of {name!r} in {trails.directory}; available: {there}.")

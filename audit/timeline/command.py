@@ -26,6 +26,7 @@ from audit.timeline.filter import Filter
 from audit.timeline.kinds import check_patterns
 from audit.timeline.request_trace import RequestTrace
 from audit.timeline.text import Painter, json_of, line_of, painter_for, place_of
+from messages.ids import padded_id
 from trail.network.events import FILE
 
 POLL_S: Final = 0.2
@@ -93,7 +94,7 @@ def run(parsed: argparse.Namespace) -> int:
     """Print the matching records. Returns 1 if the trail is damaged, else 0; raises ReadError on invalid input."""
     _check_numbers(parsed)
     asked = Filter(
-        nodes=tuple(parsed.node),
+        nodes=tuple(padded_id(each) or each for each in parsed.node),
         actors=tuple(parsed.actor),
         kinds=tuple(parsed.kind),
         terms=frozenset(parsed.term),

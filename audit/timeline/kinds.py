@@ -1,6 +1,5 @@
 """The known values of `--kind` and `--actor`, used to reject misspelled patterns."""
 
-import difflib
 from collections.abc import Collection, Iterable
 from dataclasses import fields
 from typing import Final, get_args
@@ -12,6 +11,7 @@ from audit.reading.network.carried import Carried, network_content
 from audit.reading.records import Opened, Record
 from audit.timeline.filter import Filter, actor_of, matches_pattern, own_kinds_of
 from messages.wire import Inbound, Outbound
+from util.arguments import closest
 
 EVENTS: Final = frozenset(
     {
@@ -149,6 +149,6 @@ def check_patterns(asked: Filter, records: Iterable[Record]) -> None:
 def _check(what: str, asked: Iterable[str], known: Collection[str], otherwise: str) -> None:
     for pattern in asked:
         if not any(matches_pattern(name, pattern) for name in known):
-            near = difflib.get_close_matches(pattern, sorted(known), n=1)
-            hint = f"did you mean {near[0]}?" if near else otherwise
+            near = closest(pattern, known)
+            hint = f"did you mean {near}?" if near else otherwise
             raise ReadError(f"There is no {what} {pattern!r}; {hint}")

@@ -11,6 +11,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, Protocol
 
+from msgspec.structs import replace
+
 from messages.ids import NodeId
 from messages.versions import NEWEST
 from server.bootstrap.responder import NO_CLUSTER_YET, BootstrapResponder
@@ -21,6 +23,7 @@ from server.net.tls import Tls
 from server.net.tls_handshake import ONLY_TLS
 from server.peers.dialer import RefusedError, dial
 from server.peers.identity import Identity, identity_of
+from server.peers.node_names import node_at
 from util.log_message import LogMessage
 
 RETRY_DELAY_S: Final = (0.1, 0.3)
@@ -31,24 +34,26 @@ RETRY_DELAY_S: Final = (0.1, 0.3)
 class JoinByAddress:
     """The `JoinMethod` of `--join`: sends the join request to any of the members at `places`.
 
-    With `votes`, the node becomes a voter once it has caught up. `replaces` is the id of a member that it replaces.
+    With `votes`, the node becomes a voter once it has caught up. `replaces` is the ID or the address of a member
+    that it replaces.
     """
 
     places: tuple[HostPort, ...]
     votes: bool = True
-    replaces: NodeId | None = None
+    replaces: NodeId | HostPort | None = None
 
     def enter(self, joining_node: "JoiningNode") -> Identity:
         """Block until the node is a member, and return its identity; raises ClusterError if it is refused."""
         disk, address = joining_node.disk, str(joining_node.address)
-        joiner = JoinRequest(disk=disk, address=address, votes=self.votes, replaces=self.replaces, knows=NEWEST)
+        node, place = (None, self.replaces) if isinstance(self.replaces, HostPort) else (self.replaces, None)
+        joiner = JoinRequest(disk=disk, address=address, votes=self.votes, replaces=node, knows=NEWEST)
         with BootstrapResponder(
             joining_node.listener,
             BootstrapRequest(disk=disk, address=address, cluster=()),
             joining_node.tls,
             joining_node.log,
         ):
-            return _JoinLoop(joiner, self.places, joining_node.tls, joining_node.log).run()
+            return _JoinLoop(joiner, self.places, joining_node.tls, joining_node.log, place).run()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -77,9 +82,16 @@ class _JoinLoop:
     """Sends a join request to each given member in turn, and to the leader first once its address is known."""
 
     def __init__(
-        self, joiner: JoinRequest, places: tuple[HostPort, ...], tls: Tls | None, log: Callable[[str], None]
+        self,
+        joiner: JoinRequest,
+        places: tuple[HostPort, ...],
+        tls: Tls | None,
+        log: Callable[[str], None],
+        replaced_address: HostPort | None,
     ) -> None:
-        self._joiner: Final = joiner
+        self._joiner = joiner
+        self._replaced_address = replaced_address
+        """The address of the member to replace, until a member list has given its ID."""
         self._places: Final = places
         self._tls: Final = tls
         self._log: Final = log
@@ -90,7 +102,7 @@ class _JoinLoop:
         """Retry until the node is a member, and return its identity."""
         while True:
             for address in dict.fromkeys((*(() if self._leader is None else (self._leader,)), *self._places)):
-                reply = self._ask(address)
+                reply = self._ask(address, self._joiner) if self._knows_replaced(address) else None
                 if isinstance(reply, ClusterInfo):
                     return self._identity(address, reply)
                 if isinstance(reply, RetryLater):
@@ -99,10 +111,23 @@ class _JoinLoop:
                     break
             time.sleep(random.uniform(*RETRY_DELAY_S))
 
-    def _ask(self, address: HostPort) -> HelloReply | None:
-        """Send the join request to one node; returns None on a temporary failure, raises ClusterError if refused."""
+    def _knows_replaced(self, address: HostPort) -> bool:
+        """Look up the member to replace at the node `address`, if necessary. Return False to try again later."""
+        if self._replaced_address is None:
+            return True
+        reply = self._ask(address, BootstrapRequest(disk=self._joiner.disk, address=self._joiner.address, cluster=()))
+        if not isinstance(reply, ClusterInfo):
+            return False
+        if all(each.disk != self._joiner.disk for each in reply.members):  # else it has joined before a restart
+            node = node_at(self._replaced_address, {each.node: each.address for each in reply.members})
+            self._joiner = replace(self._joiner, replaces=node)
+        self._replaced_address = None
+        return True
+
+    def _ask(self, address: HostPort, request: JoinRequest | BootstrapRequest) -> HelloReply | None:
+        """Send a request to one node; returns None on a temporary failure, raises ClusterError if refused."""
         try:
-            stream, reply = dial(address, self._joiner, self._tls)
+            stream, reply = dial(address, request, self._tls)
         except RefusedError as error:
             if str(error).endswith(NO_CLUSTER_YET):
                 self._log_change(f"{error}.")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import difflib
 import os
 import random
 import sys
@@ -21,6 +20,7 @@ from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.config import Config
 from simulator.scenarios.limits import virtual_only
 from simulator.scenarios.loading import ConfigError, Loaded, load
+from util.arguments import ArgumentParser, closest
 from util.installation import ROOT, document
 from util.program_name import command
 
@@ -118,7 +118,7 @@ def _check_outputs(json: Path | None, trails: Path | None, page: Path | None) ->
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog=f"{command()} simulate",
         description="Run replicas of a key-value store under injected faults, and check their behaviour.",
         epilog=_EPILOG,
@@ -292,6 +292,6 @@ def _built_in(name: str) -> _NamedConfig:
 def _unknown(name: str, known: Sequence[str]) -> str:
     if name in _COMMANDS:
         return f"{name}: this is a subcommand, not a scenario: see '{command()} {name} --help'."
-    near = difflib.get_close_matches(name, known, n=1)
-    hint = f"did you mean {near[0]}?" if near else "see --list."
+    near = closest(name, known)
+    hint = f"did you mean {near}?" if near else "see --list."
     return f"{name}: no such file or built-in scenario; {hint}"

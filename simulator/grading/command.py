@@ -26,6 +26,7 @@ from simulator.grading.run import CONFIG
 from simulator.real.programs import command_of
 from simulator.report.output_paths import check_directory, check_file, text_beside, write_file
 from simulator.scenarios.loading import ConfigError
+from util.arguments import ArgumentParser
 from util.installation import document
 from util.program_name import command
 
@@ -49,7 +50,7 @@ def main(arguments: list[str]) -> int:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog=f"{command()} grade",
         description="Test a replica, in any language, against the rules of Raft: one directed test per rule.",
         epilog=_EPILOG,

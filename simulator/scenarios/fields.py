@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import difflib
 import json
 from collections import Counter
 from typing import Final
 
 from simulator.scenarios.config import Config
+from util.arguments import closest
 
 _SHOWN_FIELDS: Final = 10
 _SHOWN_CHARACTERS: Final = 40
@@ -42,8 +42,8 @@ def _once(pairs: list[tuple[str, object]]) -> dict[str, object]:
 
 
 def _remark(field: str) -> str:
-    near = difflib.get_close_matches(field, Config.__struct_fields__, n=1)
-    return f"`{_shown(field)}`" + (f"; did you mean `{near[0]}`?" if near else "")
+    near = closest(field, Config.__struct_fields__)
+    return f"`{_shown(field)}`" + (f"; did you mean `{near}`?" if near else "")
 
 
 def _shown(key: str) -> str:

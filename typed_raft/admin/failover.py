@@ -1,10 +1,22 @@
 """The order in which a tool tries the nodes of a cluster."""
 
 import time
-from collections.abc import Iterable, Iterator
-from typing import Final
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent.futures import Future, as_completed, wait
+from contextlib import closing, suppress
+from functools import partial
+from threading import Thread
+from typing import Final, TypeVar
 
+from kvstore.client.identity import ASK_INFO, parse_info
 from server.net.address import HostPort
+from server.net.errors import ClusterError
+from typed_raft.admin.node_client import Access, NodeClient, UnconfirmedError
+
+PROBE_WAIT_S: Final = 1.0
+"""Maximum wait in seconds for a silent node, if the cluster is available at another of the given addresses."""
+
+T = TypeVar("T")
 
 
 class Failover:
@@ -40,3 +52,50 @@ class Failover:
             yield self.current
             self.current, self._preferred = self._preferred or [*self.addresses, self.current][1], None
             time.sleep(pause_s)
+
+
+def choose_node(addresses: Sequence[HostPort], access: Access) -> HostPort:
+    """Return the first address at which the cluster is available, or else the first at which a node replies.
+
+    A single address is returned unchecked. Raises ClusterError if no node replies, or if two clusters are available.
+    """
+    if len(addresses) == 1:
+        return addresses[0]
+    probes = {address: in_background(partial(_available_cluster, address, access)) for address in addresses}
+    wait(probes.values(), PROBE_WAIT_S)
+    for probe in as_completed(probes.values()):
+        if probe.exception() is None and probe.result() is not None:
+            break
+    replies = {address: each.result() for address, each in probes.items() if each.done() and not each.exception()}
+    if not replies:
+        raise ClusterError("\n".join(str(each.exception()) for each in probes.values()))
+    named = {address: cluster for address, cluster in replies.items() if cluster}
+    if len(set(named.values())) > 1:
+        places = ", ".join(f"{address} to {cluster[:8]}" for address, cluster in named.items())
+        raise ClusterError(f"The addresses belong to different clusters: {places}.")
+    return max(replies, key=lambda address: replies[address] is not None)
+
+
+def _available_cluster(address: HostPort, access: Access) -> str | None:
+    """Return the ID of a node's cluster, which may be unknown and so empty; None if the node cannot complete a read."""
+    with suppress(UnconfirmedError), closing(NodeClient(address, access)) as client:
+        reply = client.ask("DBSIZE")
+        if isinstance(reply, int) or (
+            str(reply).startswith("NOPERM") and not parse_info(client.ask(*ASK_INFO)).get("missing")
+        ):
+            return client.cluster_id()
+    return None
+
+
+def in_background(query: Callable[[], T]) -> Future[T]:
+    """Run `query` on a thread that does not delay the end of the program, since a frozen node may never reply."""
+    future: Future[T] = Future()
+
+    def run() -> None:
+        try:
+            future.set_result(query())
+        except Exception as error:  # noqa: BLE001  # it is raised in the caller
+            future.set_exception(error)
+
+    Thread(target=run, daemon=True).start()
+    return future

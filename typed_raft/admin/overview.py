@@ -5,7 +5,6 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from contextlib import closing, suppress
 from dataclasses import dataclass
-from threading import Thread
 from typing import Final
 
 import msgspec
@@ -15,7 +14,7 @@ from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.history import Rates
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from typed_raft.admin.failover import Failover
+from typed_raft.admin.failover import Failover, in_background
 from typed_raft.admin.node_client import Access, NodeClient
 
 REPLY_WAIT_S: Final = 1.5
@@ -111,13 +110,5 @@ class Poller:
         """Query a node on another thread. A frozen node is skipped while its previous query is unanswered."""
         if address in self._queries and not self._queries[address].done():
             raise TimeoutError
-        query = self._queries[address] = Future()
-
-        def run() -> None:
-            try:
-                query.set_result(self._read(address))
-            except Exception as error:  # noqa: BLE001  # it is raised in the caller
-                query.set_exception(error)
-
-        Thread(target=run, daemon=True).start()
+        query = self._queries[address] = in_background(lambda: self._read(address))
         return query.result(REPLY_WAIT_S)

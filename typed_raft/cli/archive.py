@@ -8,7 +8,6 @@ from typing import Final
 
 from server.backup.format import BackupError
 from server.log import process_log
-from server.net.address import HostPort
 from server.net.errors import ClusterError
 from storage.errors import WrongDirectoryError
 from storage.lock import Lock
@@ -19,8 +18,9 @@ from typed_raft.archive.local_store import UNFINISHED, LocalStore
 from typed_raft.archive.locations import S3_HELP, is_url, store_at
 from typed_raft.archive.options import ArchiveOptions
 from typed_raft.archive.store import FileStore
-from typed_raft.cli.configuration import has_address, parse_settings, positional_words, unknown_variables
-from typed_raft.cli.status import access_from, add_access
+from typed_raft.cli.configuration import address_list, has_address, parse_settings, positional_words, unknown_variables
+from typed_raft.cli.connecting import access_from, add_access
+from util.arguments import ArgumentParser
 from util.durations import seconds_of
 from util.exit_codes import REFUSED, exit_code_of
 from util.log_message import LogMessage
@@ -51,7 +51,7 @@ def _parse(arguments: list[str]) -> tuple[argparse.Namespace, ArchiveOptions]:
     parsed, _ = parse_settings(parser, arguments)
     if parsed.address is None or parsed.archive is None:
         parser.error("give a node's HOST:PORT and the archive's DIR")
-    addresses = tuple(dict.fromkeys(HostPort.parse(each) for each in parsed.address.strip(" ,").split(",")))
+    addresses = address_list(parsed.address)
     return parsed, ArchiveOptions(
         store=store_at(parsed.archive if is_url(parsed.archive) else Path(parsed.archive).absolute()),
         addresses=addresses,
@@ -61,7 +61,7 @@ def _parse(arguments: list[str]) -> tuple[argparse.Namespace, ArchiveOptions]:
     )
 
 
-class _IntermixedParser(argparse.ArgumentParser):
+class _IntermixedParser(ArgumentParser):
     """A parser that accepts options between optional positional arguments."""
 
     parse_args = argparse.ArgumentParser.parse_intermixed_args

@@ -14,7 +14,8 @@ from server.net.errors import ClusterError
 from typed_raft.admin.backup import request_backup
 from typed_raft.admin.node_client import Access, NodeClient
 from typed_raft.cli.configuration import parse_client_arguments
-from typed_raft.cli.status import access_from, add_access
+from typed_raft.cli.connecting import add_access, add_addresses, node_from
+from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 from util.tables import aligned
 from util.terminal import as_text
@@ -26,10 +27,13 @@ _TITLES: Final = ("id", "archive", "stored up to entry", "entries behind", "this
 
 def main(arguments: list[str]) -> int:
     """Run `archivers`. Exit code 2, with a message, if the node is unusable or `--forget` names no single archiver."""
-    parsed = parse_client_arguments(_parser(), arguments)
+    parser = _parser()
+    parsed = parse_client_arguments(parser, arguments, is_read_only=True)
+    if parsed.forget is not None and parsed.is_default_address:
+        parser.error("--forget changes the cluster, so it needs an address")
 
     def do() -> int:
-        address, access = HostPort.parse(parsed.address), access_from(parsed)
+        address, access, _ = node_from(parsed)
         with closing(NodeClient(address, access)) as client:
             client.ask("PING")  # its errors explain a missing password or TLS option
         found, lines = _ask(address, access, ArchiverRequest()), []
@@ -44,7 +48,7 @@ def main(arguments: list[str]) -> int:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog="typed-raft archivers",
         description="List the archivers for which every node keeps its log on disk, up to the --archive-log of "
         "'typed-raft start', or forget a retired one.",
@@ -52,7 +56,7 @@ def _parser() -> argparse.ArgumentParser:
         "archive itself is untouched. An archiver that still runs is known again at once. The user needs all "
         "permissions.",
     )
-    parser.add_argument("address", metavar="HOST:PORT", help="any node")
+    add_addresses(parser)
     parser.add_argument("--forget", metavar="ARCHIVE", help=f"the ID or the location of an archive, or '{ALL}'")
     parser.add_argument("--json", action="store_true", help="print the remaining archivers as one line of JSON")
     add_access(parser)

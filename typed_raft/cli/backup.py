@@ -17,7 +17,8 @@ from typed_raft.admin.node_client import Access
 from typed_raft.archive.locations import S3_HELP, Location, file_at
 from typed_raft.archive.store import Write
 from typed_raft.cli.configuration import parse_client_arguments
-from typed_raft.cli.status import access_from, add_access
+from typed_raft.cli.connecting import add_access, add_addresses, node_from
+from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 from util.text_files import STANDARD_STREAM
 
@@ -26,12 +27,12 @@ NICENESS: Final = 5
 
 def main(arguments: list[str]) -> int:
     """Run `backup`. Exit code 0 once the file is complete and durable; 2, with a message, on failure."""
-    parsed = parse_client_arguments(_parser(), arguments)
+    parsed = parse_client_arguments(_parser(), arguments, is_read_only=True)
     if hasattr(os, "nice"):
         os.nice(NICENESS)  # a node on this machine has priority
 
     def do() -> int:
-        address, access = HostPort.parse(parsed.address), access_from(parsed)
+        address, access, _ = node_from(parsed)
         report_output(parsed.file, describe_backup(*fetch(address, access, parsed.file)))
         return 0
 
@@ -39,13 +40,13 @@ def main(arguments: list[str]) -> int:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog="typed-raft backup",
         description="Write a point-in-time backup of a running cluster to a file. Clients are served meanwhile; back "
         "up from a follower to affect them least.",
         epilog=f"Use 'typed-raft restore' to create a new cluster from the backup. {S3_HELP}",
     )
-    parser.add_argument("address", metavar="HOST:PORT", help="node to back up from")
+    add_addresses(parser, "the node to back up from, or several")
     parser.add_argument(
         "file", metavar="FILE", help="file or s3://BUCKET/KEY to create, which must not exist; - for stdout"
     )

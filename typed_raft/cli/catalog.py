@@ -1,6 +1,5 @@
 """`typed-raft catalog`: list what an archive can restore. `typed-raft verify`: check an archive or a backup."""
 
-import argparse
 import sys
 from collections import deque
 from collections.abc import Iterator
@@ -17,6 +16,7 @@ from typed_raft.archive.locations import S3_HELP, is_archive, open_backup_file, 
 from typed_raft.archive.store import MissingFileError, UnavailableError
 from typed_raft.archive.timeline import describe_step
 from typed_raft.archive.times import time_text
+from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 from util.tables import aligned
 
@@ -65,7 +65,7 @@ class Listing(msgspec.Struct, frozen=True, kw_only=True):
 
 def catalog(arguments: list[str]) -> int:
     """Run `catalog`. Exit code 0; 1 if a file is missing or has a damaged header; 2 if there is no archive."""
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog="typed-raft catalog",
         description="List the times and log entries to which an archive can be restored, and its flushes: FLUSHALL, "
         "FLUSHDB and SWAPDB.",
@@ -159,7 +159,7 @@ def _range_lines(ranges: list[RangeRow]) -> Iterator[str]:
 
 def verify(arguments: list[str]) -> int:
     """Run `verify`. Exit code 0 if all is intact, 1 if something is damaged or missing, 2 if nothing can be read."""
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog="typed-raft verify",
         description="Read a backup or all files of an archive, and check their checksums, that none is missing or "
         "from another archive, and that the times are in order. Nothing is changed, and the archiver may be running.",

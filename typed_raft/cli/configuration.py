@@ -4,7 +4,6 @@ The keys, the variables and their validation are derived from the argument parse
 """
 
 import argparse
-import difflib
 import os
 import re
 import tomllib
@@ -16,9 +15,14 @@ from typing import Final
 
 from server.net.address import HostPort
 from server.net.errors import ClusterError
+from util.arguments import suggestion
 from util.installation import VARIABLE_PREFIX
 from util.text_files import STANDARD_STREAM, read_input, text_of
 
+DEFAULT_ADDRESS: Final = HostPort(host="127.0.0.1", port=7001)
+"""The address of a node that is started without one, and so that of the commands that only read."""
+
+ADDRESS_LIST: Final = "HOST:PORT,..."
 CONFIG: Final = "config"
 CLIENT_OPTIONS: Final = ("tls", "user", "password-file")
 """The options of the administrative commands that have a variable, besides the address."""
@@ -98,31 +102,43 @@ def unknown_variables(parser: argparse.ArgumentParser) -> Iterator[str]:
     for name in sorted(os.environ):
         if name.upper().startswith(VARIABLE_PREFIX) and name not in known and not _SERVICE_LINK.fullmatch(name):
             names = [each.removeprefix(VARIABLE_PREFIX) for each in known]
-            hint = _suggestion(name.upper().removeprefix(VARIABLE_PREFIX), names, VARIABLE_PREFIX)
+            hint = suggestion(name.upper().removeprefix(VARIABLE_PREFIX), names, VARIABLE_PREFIX)
             yield f"Ignoring {name}: there is no such option.{hint}"
 
 
 def parse_client_arguments(
-    parser: argparse.ArgumentParser, arguments: Sequence[str], *, is_address_last: bool = False, or_path: bool = False
+    parser: argparse.ArgumentParser,
+    arguments: Sequence[str],
+    *,
+    is_address_last: bool = False,
+    is_read_only: bool = False,
 ) -> argparse.Namespace:
     """Parse the command line of an administrative command; variables supply the address, the CA and the login.
 
-    The first positional argument is the address if it has the form HOST:PORT, or if no variable gives one. With
-    `is_address_last`, that holds for the last one instead. With `or_path`, the first of two may also be a path.
+    The address counts as omitted if a positional argument is missing, and the first is no address list; with
+    `is_address_last`, the last. A command that `is_read_only` then falls back on `DEFAULT_ADDRESS`, and sets
+    `is_default_address` in the result.
     """
     options = options_of(parser)
-    options["address"].help = f"{options['address'].help} (default: ${variable('address')})"
+    default = f"${variable('address')}, or {DEFAULT_ADDRESS}" if is_read_only else f"${variable('address')}"
+    options["address"].help = f"{options['address'].help} (default: {default})"
     for name in CLIENT_OPTIONS:
         options[name].help = f"{options[name].help}; or set ${variable(name)}"
     parser.set_defaults(**{options[each.name].dest: each.value for each in _from_variables(CLIENT_OPTIONS)})
-    for setting in _from_variables(["address"]):
-        words = positional_words(parser, arguments)
-        if not (has_address(words[-1:] if is_address_last else words) or (or_path and len(words) > 1)):
+    words, address = positional_words(parser, arguments), ""
+    parser.set_defaults(is_default_address=False)
+    is_complete = len(words) >= sum(not each.option_strings for each in options.values())
+    if not (is_complete or has_address(words[-1:] if is_address_last else words)):
+        if setting := next(_from_variables(["address"]), None):
             try:
                 address = str(_value_of(setting, options["address"]))
-                arguments = [*arguments, address] if is_address_last else [address, *arguments]
             except ClusterError as error:
                 parser.error(str(error))
+        elif is_read_only:
+            address = str(DEFAULT_ADDRESS)
+            parser.set_defaults(is_default_address=True)
+    if address:
+        arguments = [*arguments, address] if is_address_last else [address, *arguments]
     return parser.parse_args(arguments)
 
 
@@ -136,8 +152,14 @@ def positional_words(parser: argparse.ArgumentParser, arguments: Sequence[str]) 
 
 
 def has_address(words: Sequence[str]) -> bool:
-    """Return True if the first word has the form HOST:PORT."""
-    return bool(words and re.fullmatch(r"[^/]+:[0-9]+", words[0]))
+    """Return True if the first word has the form HOST:PORT, or ends like a list of those."""
+    return bool(words and re.fullmatch(r"[^/]+:[0-9]+[ ,]*", words[0]))
+
+
+def address_list(text: str) -> tuple[HostPort, ...]:
+    """Parse one or more addresses, separated by commas. Raises ClusterError."""
+    words = [each for each in text.split(",") if each.strip()] or [text]
+    return tuple(dict.fromkeys(map(HostPort.parse, words)))
 
 
 def _from_variables(names: Sequence[str]) -> Iterator[Setting]:
@@ -158,7 +180,7 @@ def _from_file(path: Path, names: Sequence[str]) -> Iterator[Setting]:
         if isinstance(value, dict):
             raise ClusterError(f"{origin}: {key!r} is a section; write all options at the top level, without sections.")
         if name not in names:
-            hint = _suggestion(name.removeprefix("typed-raft-"), names) or " The command's --help lists them."
+            hint = suggestion(name.removeprefix("typed-raft-"), names) or " The command's --help lists them."
             raise ClusterError(f"{origin}: unknown option {key!r}.{hint}")
         if name in seen:
             raise ClusterError(f"{origin}: {name} is already set at {seen[name]}.")
@@ -216,10 +238,6 @@ def _syntax_error(path: Path, text: str, error: str) -> str:
     return f"{_place(path, number)}: invalid TOML ({cause[:1].lower()}{cause[1:]}): {hint}."
 
 
-def _suggestion(name: str, known: Sequence[str], prefix: str = "") -> str:
-    return "".join(f" Did you mean {prefix}{each}?" for each in difflib.get_close_matches(name, known, n=1))
-
-
 def _value_of(setting: Setting, action: argparse.Action) -> object:
     """Convert and validate a setting as argparse does for the flag. Raises ClusterError."""
     try:
@@ -249,7 +267,7 @@ def _converted(setting: Setting, text: str, action: argparse.Action) -> object:
         text = ",".join(_module_or_path(each.strip(), setting.base) for each in text.split(","))
     elif action.metavar == "HOST:PORT":
         HostPort.parse(text)
-    elif setting.name in _ADDRESS_LISTS:
+    elif setting.name in _ADDRESS_LISTS or action.metavar == ADDRESS_LIST:
         for each in filter(str.strip, text.split(",")):
             HostPort.parse(each)
     elif action.metavar in {"TIME", "MB"}:

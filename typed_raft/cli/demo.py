@@ -1,6 +1,5 @@
 """`typed-raft demo`: run a local cluster under load, kill its leader, and verify that no client notices."""
 
-import argparse
 import contextlib
 import shutil
 import signal
@@ -26,6 +25,7 @@ from typed_raft.launcher.ports import HOST, reserved_ports
 from typed_raft.launcher.process import NodeProcess
 from typed_raft.testing.cluster import LocalClusterError
 from typed_raft.testing.proxy import LocalProxy
+from util.arguments import ArgumentParser
 from util.program_name import COMMAND, quoted
 
 NODES: Final = 3
@@ -132,7 +132,7 @@ class CounterClient(threading.Thread):
 
 def main(arguments: list[str]) -> int:
     """Run `demo`; the nodes stay up until Ctrl-C unless `--once` is given. Exit code 0 if no write was lost."""
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog="typed-raft demo",
         description="Run a local three-node cluster under load, kill the leader, and verify that no write is lost.",
     )

@@ -12,18 +12,18 @@ from kvstore.rdb.writer import REDIS_8_8_VERSION, encode_file
 from messages.versions import NEWEST
 from server.backup.export import Export, open_export
 from server.backup.format import BackupError
-from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.backup import open_backup
 from typed_raft.archive.locations import S3_HELP, is_archive, is_url, open_backup_file
 from typed_raft.archive.times import Target
 from typed_raft.cli.backup import NICENESS, open_output, report_output
 from typed_raft.cli.configuration import has_address, parse_client_arguments
+from typed_raft.cli.connecting import add_access, node_from
 from typed_raft.cli.progress import ProgressBar
 from typed_raft.cli.restore import add_until, check_until, read_archive
-from typed_raft.cli.status import access_from, add_access
 from typed_raft.migration.jsonl import encode_lines
 from typed_raft.migration.summary import describe_counts
+from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 from util.text_files import STANDARD_STREAM
 
@@ -34,7 +34,7 @@ _READING: Final = "Reading records"
 def main(arguments: list[str]) -> int:
     """Run `export`. Exit code 0 once the file is complete and durable; 2, with a message, on failure."""
     parser = _parser()
-    parsed = parse_client_arguments(parser, arguments, or_path=True)
+    parsed = parse_client_arguments(parser, arguments, is_read_only=True)
     check_until(parser, parsed.address if _is_path(parsed.address) else None, parsed.until)
     format_ = parsed.format or ("jsonl" if Path(parsed.file).suffix.lower() in {".jsonl", ".ndjson"} else "rdb")
     if hasattr(os, "nice"):
@@ -70,9 +70,9 @@ def _open_source(parsed: argparse.Namespace, progress: ProgressBar) -> Iterator[
         with open_stored(parsed.address, parsed.until, progress) as (export, moment, _):
             yield export, moment
         return
-    address = HostPort.parse(parsed.address)
+    address, access, _ = node_from(parsed)
     with ExitStack() as stack:
-        with open_backup(address, access_from(parsed)) as backup:
+        with open_backup(address, access) as backup:
             if backup.head.version > NEWEST:
                 raise BackupError(f"{address} has data of a newer release, {backup.head.release}; export with that.")
             export = stack.enter_context(open_export(progress.counting(_READING, backup.rows())))
@@ -113,7 +113,7 @@ def add_match(parser: argparse.ArgumentParser) -> None:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog="typed-raft export",
         description="Write the keys and function libraries of a cluster, as of one moment, to a file. Clients "
         "are served meanwhile. The data is sorted in a temporary file under $TMPDIR.",
@@ -121,7 +121,9 @@ def _parser() -> argparse.ArgumentParser:
         + S3_HELP,
     )
     parser.add_argument(
-        "address", metavar="SOURCE", help="HOST:PORT of a node, or an archive or a backup: a path or s3://BUCKET/KEY"
+        "address",
+        metavar="SOURCE",
+        help="HOST:PORT,... of one or more nodes, or an archive or a backup: a path or s3://BUCKET/KEY",
     )
     parser.add_argument(
         "file", metavar="FILE", help="file or s3:// object to create, which must not exist; - for stdout"

@@ -14,14 +14,13 @@ from typing import BinaryIO, Final
 
 from kvstore.rdb.primitives import RdbError
 from server.backup.format import BLOCK_BYTES, MAGIC, BackupError
-from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.archive.locations import S3_HELP, is_archive, is_url, open_input
 from typed_raft.cli.configuration import parse_client_arguments
+from typed_raft.cli.connecting import add_access, add_addresses, node_from, read_password
 from typed_raft.cli.export import add_match, open_stored
 from typed_raft.cli.progress import ProgressBar
 from typed_raft.cli.restore import add_until, check_until
-from typed_raft.cli.status import access_from, add_access, read_password
 from typed_raft.migration.errors import InputError, RefusedError
 from typed_raft.migration.importer import Importer
 from typed_raft.migration.input_file import InputFile
@@ -29,6 +28,7 @@ from typed_raft.migration.redis_source import URL, RedisSource, download, hide_p
 from typed_raft.migration.stored_input import StoredInput
 from typed_raft.migration.summary import describe_counts
 from typed_raft.migration.target import Target
+from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 from util.text_files import STANDARD_STREAM
 
@@ -68,10 +68,9 @@ def _has_password(argument: str) -> bool:
 
 def _run(parsed: argparse.Namespace, url: str | None) -> int:
     server = None if url is None else _server(parsed, url)
-    address = HostPort.parse(parsed.address)
     if _SERVER_ADDRESS.fullmatch(parsed.source) and not os.path.lexists(parsed.source):
         raise InputError(f"There is no file {parsed.source}; for a running server, use redis://{parsed.source}.")
-    with closing(Target(address, access_from(parsed))) as target, ExitStack() as files:
+    with closing(Target(*node_from(parsed))) as target, ExitStack() as files:
         source = _open_source(parsed, files) if server is None else _download(server, files)
         target.close()  # it may have been idle for long
         is_stored = isinstance(source, StoredInput)
@@ -219,7 +218,7 @@ def _summary(importer: Importer, origin: str, *, is_dry_run: bool) -> str:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog="typed-raft import",
         description="Copy keys and function libraries from Redis 5 to 8.8, Valkey up to 9.1, an export, a backup or an "
         "archive into a running cluster. Each key, and each replicated object, changes atomically. With --until, this "
@@ -236,7 +235,7 @@ def _parser() -> argparse.ArgumentParser:
         help="RDB or JSON Lines file, backup or archive, as a path or as s3://BUCKET/KEY; - for stdin; or "
         "redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], rediss:// for TLS",
     )
-    parser.add_argument("address", metavar="HOST:PORT", help="any node; the other members are discovered from it")
+    add_addresses(parser)
     add_until(parser)
     add_match(parser)
     parser.add_argument(

@@ -4,13 +4,13 @@ import argparse
 import sys
 from typing import Final
 
-from server.net.address import HostPort
 from server.net.bind import loopback_warning
 from server.net.errors import ClusterError
 from server.security.invitation import Invitation
 from typed_raft.admin.membership import raft_command
 from typed_raft.cli.configuration import parse_client_arguments
-from typed_raft.cli.status import access_from, add_access
+from typed_raft.cli.connecting import add_access, add_addresses, node_from
+from util.arguments import ArgumentParser
 from util.program_name import COMMAND
 
 EPILOG: Final = """\
@@ -26,22 +26,23 @@ that only you can read:
 
 def main(arguments: list[str]) -> int:
     """Run `invite`. Exit code 0 on success, 1 if the cluster issues no invitation, 2 if the node cannot be queried."""
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog="typed-raft invite",
         description="Print a single-use command that joins a new machine to a cluster started with --secure.",
         epilog=EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("address", metavar="HOST:PORT", help="any member that the new machine can reach")
+    add_addresses(parser, "one or more members that the new machine can reach")
     add_access(parser)
     parsed = parse_client_arguments(parser, arguments)
     try:
-        found = raft_command(HostPort.parse(parsed.address), access_from(parsed), "INVITE")
+        address, access, _ = node_from(parsed)
+        found = raft_command(address, access, "INVITE")
     except ClusterError as error:
         sys.stderr.write(f"{error}\n")
         return 2
     if not found["invitation"]:
-        sys.stderr.write(f"{parsed.address} cannot issue an invitation: {found['reason']}.\n")
+        sys.stderr.write(f"{address} cannot issue an invitation: {found['reason']}.\n")
         return 1
     sys.stderr.write("Run this on the new machine. It is valid for one hour and one use:\n")
     if trouble := loopback_warning(Invitation.parse(found["invitation"]).address):

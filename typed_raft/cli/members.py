@@ -8,15 +8,17 @@ from typing import Any, Final
 
 import msgspec
 
-from messages.ids import HEXADECIMAL, NOBODY
 from messages.versions import FIRST
 from server.monitoring.cluster_health import ClusterHealth
 from server.net.address import HostPort
 from server.net.errors import ClusterError
+from server.peers.node_names import node_at, parse_node
 from typed_raft.admin.membership import members_of, request_change
 from typed_raft.admin.node_client import Access
 from typed_raft.cli.configuration import parse_client_arguments
-from typed_raft.cli.status import access_from, add_access, health_lines, state_text
+from typed_raft.cli.connecting import add_access, add_addresses, node_from
+from typed_raft.cli.status import health_lines, state_text
+from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 from util.tables import aligned
 
@@ -39,8 +41,8 @@ def members(arguments: list[str]) -> int:
         "members", "List the members with their role, replication lag in entries, last contact and health."
     )
     parser.add_argument("--json", action="store_true", help="print one line of JSON")
-    parsed = parse_client_arguments(parser, arguments)
-    return exit_code_of(lambda: _members(parsed, access_from(parsed)), ClusterError)
+    parsed = parse_client_arguments(parser, arguments, is_read_only=True)
+    return exit_code_of(lambda: _members(parsed), ClusterError)
 
 
 def remove(arguments: list[str]) -> int:
@@ -65,38 +67,34 @@ def upgrade(arguments: list[str]) -> int:
         "uses one. Afterwards, no node can be downgraded to an older release."
     )
     parsed = parse_client_arguments(_parser("upgrade", description), arguments)
-    return exit_code_of(
-        lambda: _run_change("upgrade", "", HostPort.parse(parsed.address), access_from(parsed)), ClusterError
-    )
+    return exit_code_of(lambda: _run_change("upgrade", "", parsed), ClusterError)
 
 
 def _parser(name: str, description: str) -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog=f"typed-raft {name}", description=description)
-    parser.add_argument("address", metavar="HOST:PORT", help="address of any node")
+    parser = ArgumentParser(prog=f"typed-raft {name}", description=description)
+    add_addresses(parser)
     add_access(parser)
     return parser
 
 
 def _change(verb: str, description: str, arguments: list[str]) -> int:
     parser = _parser(verb, description)
-    parser.add_argument("node", metavar="NODE", help="node ID, such as 0003 (see 'typed-raft members')")
-    parsed = parse_client_arguments(parser, arguments)
-    return exit_code_of(
-        lambda: _run_change(verb, _name(parsed.node), HostPort.parse(parsed.address), access_from(parsed)), ClusterError
+    parser.add_argument(
+        "node", metavar="NODE", help="the node's ID, such as 0003 or 3, or its address in 'typed-raft members'"
     )
-
-
-def _name(text: str) -> str:
-    name = text.upper()
-    if len(name) != len(NOBODY) or not HEXADECIMAL.issuperset(name):
-        raise ClusterError(f"{text!a} is not a node ID, such as 0003; 'typed-raft members' lists them.")
-    return name
+    parsed = parse_client_arguments(parser, arguments)
+    return exit_code_of(lambda: _run_change(verb, parse_node(parsed.node), parsed), ClusterError)
 
 
 # --- changes -------------------------------------------------------------------------------------------------------
 
 
-def _run_change(verb: str, node: str, address: HostPort, access: Access) -> int:
+def _run_change(verb: str, name: str | HostPort, parsed: argparse.Namespace) -> int:
+    address, access, _ = node_from(parsed)
+    if isinstance(name, HostPort):
+        node: str = node_at(name, {each["node"]: each["address"] for each in members_of(address, access)["members"]})
+    else:
+        node = name
     try:
         is_voter = verb == "promote" and _is_voter(node, address, access)
         refusal = request_change(verb, node, address, access, sys.stdout.write)
@@ -122,8 +120,9 @@ def _is_voter(node: str, address: HostPort, access: Access) -> bool:
 # --- the table -----------------------------------------------------------------------------------------------------
 
 
-def _members(parsed: argparse.Namespace, access: Access) -> int:
-    found = members_of(HostPort.parse(parsed.address), access)
+def _members(parsed: argparse.Namespace) -> int:
+    address, access, _ = node_from(parsed)
+    found = members_of(address, access)
     sys.stdout.write(f"{json.dumps(found)}\n" if parsed.json else _table(found))
     return 0 if found["leader"] else 1
 

@@ -19,13 +19,14 @@ from server.net.tls import Tls
 from server.security.cert_renewal import CertificateReloader
 from typed_raft.admin.node_client import tls_context
 from typed_raft.cli.configuration import parse_settings, unknown_variables, with_origins
+from typed_raft.cli.connecting import access_from, add_access
 from typed_raft.cli.start_options import add_metrics_hosts, addresses, megabytes, milliseconds
-from typed_raft.cli.status import access_from, add_access
 from typed_raft.proxy.clients import Client, Clients, ProxySettings
 from typed_raft.proxy.listeners import UnixListener
 from typed_raft.proxy.monitoring import serve_metrics
 from typed_raft.proxy.tls_acceptor import TlsAcceptor, use_small_tls_buffers
 from typed_raft.proxy.watcher import Watcher
+from util.arguments import ArgumentParser
 from util.log_message import LogMessage
 from util.log_stream import open_standard_streams
 from util.program_name import command
@@ -55,7 +56,7 @@ Exit codes: 0 after SIGTERM, SIGHUP or Ctrl-C, 1 after a failure, 2 if the proxy
 
 def parser() -> argparse.ArgumentParser:
     """Return the parser of the options."""
-    options = argparse.ArgumentParser(
+    options = ArgumentParser(
         prog=f"{command()} proxy",
         description="Serve any Redis client as one Redis that never fails: when a node does, each request still\n"
         "executes once and gets its reply. Run it beside the application; it holds no data.",

@@ -1,6 +1,5 @@
 """`typed-raft recover`: turn a surviving node into a new one-node cluster after a permanent loss of quorum."""
 
-import argparse
 import secrets
 import sys
 from collections.abc import Iterable
@@ -24,6 +23,7 @@ from server.peers.identity import Identity, IdentityFile
 from storage import SqliteStorage, StorageError
 from storage.schema import VERSION_OF_CLUSTERS, data_files
 from typed_raft.cli.start import check_stopped
+from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 from util.program_name import quoted
 
@@ -39,7 +39,7 @@ To proceed, run: typed-raft recover {argument} --yes
 
 def main(arguments: list[str]) -> int:
     """Run `recover`. Exit code 0 when done, 1 after a dry run (no `--yes`), 2 if the directory cannot be recovered."""
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog="typed-raft recover",
         description="Create a new one-node cluster from a surviving node, after a majority is permanently lost.",
     )

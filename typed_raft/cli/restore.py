@@ -22,6 +22,7 @@ from typed_raft.archive.replay import recover_state
 from typed_raft.archive.state import RecoveredState
 from typed_raft.archive.times import Target, parse_target
 from typed_raft.cli.progress import ProgressBar
+from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 from util.program_name import quoted
 from util.text_files import STANDARD_STREAM
@@ -67,7 +68,7 @@ def main(arguments: list[str]) -> int:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog="typed-raft restore",
         description="Create a data directory for a node of a new cluster, from a backup, an archive or stopped nodes.",
         epilog=EPILOG + S3_HELP,

@@ -10,7 +10,7 @@ from typing import Final
 
 from actors.settings import Settings
 from kvstore.lua.runner import TIME_LIMIT_MS, TIME_LIMIT_RANGE_MS
-from messages.ids import HEXADECIMAL, NOBODY, NodeId
+from messages.ids import NodeId
 from server.backup.archivers import LOG_BYTES_DEFAULT
 from server.backup.restore import restored_fingerprint
 from server.bootstrap.join import JoinByAddress, JoinMethod
@@ -20,15 +20,16 @@ from server.net.bind import local_address_towards
 from server.net.errors import ClusterError
 from server.net.tls import CREDENTIALS_DIR
 from server.peers.identity import FILE, Identity, IdentityFile
+from server.peers.node_names import parse_node
 from server.process import SETTINGS
 from server.security.invitation import Invitation
 from server.security.provider import CredentialProvider, FileProvider, read_password
 from server.timeouts import UNIT_HINT, with_timeouts
 from storage.schema import DATABASE, data_files
+from typed_raft.cli.configuration import DEFAULT_ADDRESS
+from util.arguments import ArgumentParser
 from util.durations import seconds_of
 from util.text_files import read_input, text_of
-
-DEFAULT: Final = HostPort(host="127.0.0.1", port=7001)
 
 MEGABYTES_MAX: Final = 1_000_000_000
 LIFETIME_S: Final = (10, 825 * 86_400)
@@ -55,7 +56,7 @@ seconds for --certificate-lifetime.
 
 def parser() -> argparse.ArgumentParser:
     """Build the argument parser of `typed-raft start`."""
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog="typed-raft start",
         description="Start or restart one node of a replicated, durable key-value store for Redis clients.",
         epilog=EPILOG,
@@ -68,7 +69,7 @@ def parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--address",
         metavar="HOST:PORT",
-        help=f"address at which clients and peers reach this node (default: the stored one, or {DEFAULT})",
+        help=f"address at which clients and peers reach this node (default: the stored one, or {DEFAULT_ADDRESS})",
     )
     parser.add_argument(
         "--listen", metavar="HOST:PORT", help="address to bind, if it differs from --address (NAT, proxy)"
@@ -165,7 +166,9 @@ def _add_bootstrap_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--invitation", metavar="TEXT", help="join with an invitation from 'typed-raft invite'")
     parser.add_argument("--invitation-file", metavar="FILE", help="read the invitation from FILE (- for stdin)")
     parser.add_argument("--learner", action="store_true", help="join as a learner, which does not vote until promoted")
-    parser.add_argument("--replace", metavar="NODE", help="join in place of a permanently lost member, such as 0003")
+    parser.add_argument(
+        "--replace", metavar="NODE", help="join in place of a permanently lost member, named by its ID or address"
+    )
 
 
 def _add_security_options(parser: argparse.ArgumentParser) -> None:
@@ -365,10 +368,10 @@ def _address(
     if known is not None:
         return known.members[known.node]
     if invitation is not None:
-        return local_address_towards(invitation.address, DEFAULT.port)
+        return local_address_towards(invitation.address, DEFAULT_ADDRESS.port)
     if len(cluster) > 1:
         raise ClusterError("--address is required when --cluster lists several nodes, to identify this one.")
-    return cluster[0] if cluster else DEFAULT
+    return cluster[0] if cluster else DEFAULT_ADDRESS
 
 
 # --- bootstrap and join options ---------------------------------------------------------------------------------------
@@ -401,13 +404,8 @@ def _joining(parsed: argparse.Namespace) -> JoinByAddress | None:
     return JoinByAddress(places=addresses(parsed.join), votes=not parsed.learner, replaces=_replaced(parsed))
 
 
-def _replaced(parsed: argparse.Namespace) -> NodeId | None:
-    if parsed.replace is None:
-        return None
-    node = parsed.replace.upper()
-    if not (len(node) == len(NOBODY) and HEXADECIMAL.issuperset(node)):
-        raise ClusterError(f"{parsed.replace!a} is not a node ID, such as 0003; 'typed-raft members' lists them.")
-    return NodeId(node)
+def _replaced(parsed: argparse.Namespace) -> NodeId | HostPort | None:
+    return None if parsed.replace is None else parse_node(parsed.replace)
 
 
 def _is_invited(parsed: argparse.Namespace) -> bool:
@@ -451,6 +449,8 @@ def _secured(
     own = ManagedProvider(credentials, address, password, founds=before is None and invitation is None)
     if invitation is None:
         return own, _joining(parsed)
+    if isinstance(replaces := _replaced(parsed), HostPort):  # without a certificate, the node cannot list the members
+        raise ClusterError("With an invitation, --replace needs the node's ID; 'typed-raft members' lists them.")
     return own, JoinByInvitation(
-        invitation=invitation, credentials=credentials, votes=not parsed.learner, replaces=_replaced(parsed)
+        invitation=invitation, credentials=credentials, votes=not parsed.learner, replaces=replaces
     )

@@ -2,7 +2,6 @@
 
 import argparse
 import sys
-from pathlib import Path
 from typing import Final
 
 import msgspec
@@ -10,29 +9,27 @@ import msgspec
 from server.monitoring.cluster_health import ARCHIVE_AGE_MAX_S, ClusterHealth
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from server.net.tls import PASSWORD_FILE, tls_files
 from server.peers.clock_skew import describe_skew
-from typed_raft.admin.node_client import Access
 from typed_raft.admin.status import ClusterStatus, NodeStatus, status_of
 from typed_raft.cli.configuration import parse_client_arguments
-from typed_raft.cli.connecting import failover_hint
+from typed_raft.cli.connecting import add_access, add_addresses, failover_hint, node_from
 from typed_raft.cli.status_watch import watch_health
+from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 from util.tables import aligned
-from util.text_files import read_input, text_of
 
 _TITLES: Final = ("node", "address", "role", "term", "applied", "lag", "release", "max data version", "health")
 
 
 def main(arguments: list[str]) -> int:
     """Run `status`. Exit code 0 if the cluster is available through this node, 1 if not, 2 if it cannot be queried."""
-    parsed = parse_client_arguments(_parser(), arguments)
+    parsed = parse_client_arguments(_parser(), arguments, is_read_only=True)
 
     def do() -> int:
-        access = access_from(parsed)
+        address, access, others = node_from(parsed)
         if parsed.watch:
-            watch_health(HostPort.parse(parsed.address), access, as_json=parsed.json)
-        status = status_of(HostPort.parse(parsed.address), access)
+            watch_health(address, access, others, as_json=parsed.json)
+        status = status_of(address, access)
         table = _table(status, is_protected=access.password is not None or access.authority is not None)
         sys.stdout.write(f"{msgspec.json.encode(status).decode()}\n" if parsed.json else table)
         return 0 if status.serves else 1
@@ -41,12 +38,12 @@ def main(arguments: list[str]) -> int:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog="typed-raft status",
         description="Show the leader, each node's progress, and whether the cluster is available.",
         epilog="Exit code: 0 if the cluster is available through this node, 1 if not, 2 if the node cannot be queried.",
     )
-    parser.add_argument("address", metavar="HOST:PORT", help="address of any node, or of a proxy")
+    add_addresses(parser, "one or more nodes of the cluster, or a proxy")
     parser.add_argument("--json", action="store_true", help="print one line of JSON")
     parser.add_argument(
         "--watch",
@@ -56,40 +53,6 @@ def _parser() -> argparse.ArgumentParser:
     )
     add_access(parser)
     return parser
-
-
-def add_access(parser: argparse.ArgumentParser) -> None:
-    """Add the TLS and login options that all client subcommands share."""
-    parser.add_argument(
-        "--tls",
-        metavar="FILE",
-        type=Path,
-        help="connect with TLS, trusting this CA certificate (authority.pem); or a node's TLS directory, whose file "
-        "'password' is then the default for --password-file",
-    )
-    parser.add_argument("--user", metavar="NAME", default="default", help="user to log in as (default: 'default')")
-    parser.add_argument(
-        "--password-file", metavar="FILE", type=Path, help="file that contains the user's password (- for stdin)"
-    )
-
-
-def access_from(parsed: argparse.Namespace) -> Access:
-    """Build the credentials from the options of `add_access`, reading the password file. Raises ClusterError."""
-    authority, file = parsed.tls, parsed.password_file
-    if authority is not None and authority.is_dir():
-        beside = authority / PASSWORD_FILE
-        authority, file = tls_files(authority).authority, beside if file is None and beside.exists() else file
-    return Access(user=parsed.user, password=None if file is None else read_password(file), authority=authority)
-
-
-def read_password(file: Path) -> str:
-    """Return the password in a file, or in standard input for `-`. Raises ClusterError."""
-    try:
-        return text_of(read_input(file)).rstrip("\r\n")
-    except OSError as error:
-        raise ClusterError(f"Cannot read {file}: {(error.strerror or str(error)).lower()}.") from None
-    except UnicodeDecodeError as error:
-        raise ClusterError(f"{file} is not valid {error.encoding.upper()} text.") from None
 
 
 def _table(status: ClusterStatus, *, is_protected: bool = False) -> str:

@@ -23,7 +23,7 @@ _TITLES: Final = (
     "role",
     "health",
     "lag",
-    "contact",
+    "last contact",
     "release",
     "memory",
     "disk free",
@@ -31,9 +31,9 @@ _TITLES: Final = (
 )
 
 
-def watch_health(address: HostPort, access: Access, *, as_json: bool) -> Never:
+def watch_health(address: HostPort, access: Access, others: Sequence[HostPort], *, as_json: bool) -> Never:
     """Show the cluster's health until interrupted. Raises ClusterError if the first node cannot be queried."""
-    poller = Poller(address, lambda each: read_overview(each, access))
+    poller = Poller(address, lambda each: read_overview(each, access), others)
     with (_json_lines if as_json else _screen if sys.stdout.isatty() else _changes)() as show:
         while True:
             show(poller)
@@ -101,8 +101,9 @@ def overview_text(overview: Overview, notes: Sequence[str] = (), *, is_stale: bo
     if not any(row[-1] for row in rows[1:]):
         rows = [row[:-1] for row in rows]
     figures = [f"{traffic.requests_per_s:,.0f} requests per second"]
-    if traffic.p50_ms is not None and traffic.p99_ms is not None:
-        figures.append(f"median latency {traffic.p50_ms:.1f} ms, 99% {traffic.p99_ms:.1f} ms, {traffic.failed} failed")
+    if health.available and traffic.p50_ms is not None and traffic.p99_ms is not None:
+        figures.append(f"median latency {traffic.p50_ms:.1f} ms, p99 {traffic.p99_ms:.1f} ms")
+    figures.append(f"{traffic.failed:,} failed")
     if health.archive_age_s is not None:
         figures.append(f"archive {duration_text(health.archive_age_s)} behind")
     source = f"Cluster {health.cluster[:8]} in term {health.term}, as seen by node {health.node} at {when}."

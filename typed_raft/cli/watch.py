@@ -11,7 +11,6 @@ from typing import Final
 import msgspec
 
 from kvstore.commands.changes import INDEX_MAX, parse_cursor
-from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.watcher import (
     Change,
@@ -20,7 +19,8 @@ from typed_raft.admin.watcher import (
     Watcher,
 )
 from typed_raft.cli.configuration import parse_client_arguments
-from typed_raft.cli.status import access_from, add_access
+from typed_raft.cli.connecting import add_access, add_addresses, node_from
+from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 
 _ESCAPED_BYTE: Final = re.compile(r"[\udc80-\udcff]")
@@ -29,11 +29,13 @@ _ESCAPED_BYTE: Final = re.compile(r"[\udc80-\udcff]")
 
 def main(arguments: list[str]) -> int:
     """Run `watch`. Exit code 1 if the position is refused, 2 if the node is unusable, 130 on Ctrl-C, 141 on SIGPIPE."""
-    parsed = parse_client_arguments(_parser(), arguments)
+    parsed = parse_client_arguments(_parser(), arguments, is_read_only=True)
 
     def do() -> int:
         """Print changes until no node can resume the feed at the position reached, and then return exit code 1."""
-        access, address = access_from(parsed), HostPort.parse(parsed.address)
+        address, access, others = node_from(parsed)
+        if parsed.is_default_address and parsed.prefix:  # the prefix may be an address that lacks its port
+            sys.stderr.write(f"Watching the keys that start with {parsed.prefix!r} at {address}.\n")
         watcher = Watcher(
             address,
             access,
@@ -43,6 +45,7 @@ def main(arguments: list[str]) -> int:
             initial=parsed.initial,
             db=parsed.db,
             say=_say,
+            others=others,
         )
         try:
             for event in _printed(watcher.events(), initial=parsed.initial, checkpoints=parsed.checkpoints):
@@ -81,14 +84,14 @@ def _position(text: str) -> int | str:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog="typed-raft watch",
         description="Print every change to the keys that start with PREFIX, exactly once and in log order.",
         epilog="Each line begins with the index of its log entry, which may have several lines. A byte that is not "
         'valid UTF-8 is shown as \\xNN; with --json, its whole string is {"base64":"..."}. Exit code: 1 when the '
         "position is no longer kept or belongs to another cluster, 2 when the node cannot be queried.",
     )
-    parser.add_argument("address", metavar="HOST:PORT", help="any node; the other members are discovered from it")
+    add_addresses(parser)
     parser.add_argument("prefix", metavar="PREFIX", nargs="?", default="", help="key prefix (default: all keys)")
     start = parser.add_mutually_exclusive_group()
     start.add_argument(

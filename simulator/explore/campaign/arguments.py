@@ -13,6 +13,7 @@ from typing import Final
 from simulator.explore.campaign.batches import BATCH_SEEDS
 from simulator.explore.campaign.campaign import Plan
 from simulator.report.output_paths import check_directory, check_file
+from util.arguments import ArgumentParser
 from util.durations import seconds_of
 from util.installation import document
 from util.program_name import command
@@ -76,7 +77,7 @@ def _batch_seeds(count: int | None, jobs: int) -> int:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog=f"{command()} explore",
         description="Run one random scenario per seed in virtual time, and report the seeds that violate an invariant.",
         epilog=_EPILOG,

@@ -17,6 +17,7 @@ from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError, load
 from simulator.virtual import check_environment
+from util.arguments import ArgumentParser
 from util.program_name import command
 
 _SEED_MAX: Final = 2**63 - 1
@@ -110,7 +111,7 @@ def _new_directory(name: str) -> Path:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = ArgumentParser(
         prog=f"{command()} shrink",
         description="Reduce a scenario that fails in virtual time to a small one that violates the same rule.",
         epilog=_EPILOG,

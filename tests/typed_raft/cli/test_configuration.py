@@ -15,8 +15,8 @@ from typed_raft.cli.configuration import (
     unknown_variables,
     variable,
 )
+from typed_raft.cli.connecting import add_access
 from typed_raft.cli.start_options import parser
-from typed_raft.cli.status import add_access
 from util.installation import child_environment
 
 TEXT = '# Zürich\naddress = "db1:7001"\ncluster = "db1:7001,db2:7001"\nmemory = 500\nlearner = true\ntrail = "off"\n'

@@ -44,7 +44,7 @@ def test_leadership_transfer_causes_no_client_errors(nodes, capfd) -> None:
 def test_replaced_node_shuts_down_when_it_comes_back(nodes) -> None:
     first, second, _ = nodes.all
     second.kill()
-    fourth = nodes.joined("--replace", "0002")
+    fourth = nodes.joined("--replace", second.name)
     until(lambda: second.name not in nodes.standing(first), "the other one is still a member")
     assert list(nodes.standing(fourth).values()) == ["voter"] * 3
     second.start()
@@ -55,14 +55,14 @@ def test_replaced_node_shuts_down_when_it_comes_back(nodes) -> None:
 @pytest.mark.processes
 def test_remove_command_reports_the_result_and_the_removed_node_exits(nodes, capfd) -> None:
     first, _, third, _ = nodes.all
-    assert said(capfd, members.transfer, first.name, "0003")[0] == 0
+    assert said(capfd, members.transfer, first.name, third.name)[1].endswith("Node 0003 is the leader.\n")
     assert said(capfd, members.remove, third.name, "0003")[0] == 0, (
         "the leader received the request, and removed itself"
     )
     assert third.wait() == 0
     assert "Node 0003 was removed from the cluster and is shutting down." in third.output
     assert said(capfd, members.remove, first.name, "0003") == (0, "Node 0003 was removed from the cluster.\n")
-    assert said(capfd, members.remove, first.name, "0009") == (1, "Refused: there is no node 0009.\n")
+    assert said(capfd, members.remove, first.name, "9") == (1, "Refused: there is no node 0009.\n")
     assert said(capfd, members.remove, first.name, "ü")[0] == 2
 
 

@@ -17,9 +17,9 @@ from storage import DamageError
 from storage.lock import Lock
 from storage.schema import DATABASE
 from tests.server.secured import credentials
+from typed_raft.cli.connecting import access_from
 from typed_raft.cli.start import _options, check_stopped, main, option_warnings
 from typed_raft.cli.start_options import parser, plan_of
-from typed_raft.cli.status import access_from
 
 INVITATION = f"db1:7001/{'0a' * 32}/{'A' * 43}"
 

@@ -80,7 +80,7 @@ def test_status_watch_prints_to_a_pipe_only_when_the_health_changes(monkeypatch,
         "Available. 2 of 3 voters healthy: the cluster cannot lose another node.",
     ]
     assert " ".join(lines[3].split()) == "0001 db1:7001 leader healthy 0 0 s ago 1.0 MB of 1.0 GB 100 GB"
-    assert "1,234 requests per second, median latency 1.5 ms, 99% 20.0 ms, 0 failed." in lines
+    assert "1,234 requests per second, median latency 1.5 ms, p99 20.0 ms, 0 failed." in lines
 
 
 def test_status_watch_names_both_clusters_and_follows_a_restored_one_only_if_its_own_is_unavailable(nodes) -> None:

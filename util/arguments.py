@@ -1,0 +1,44 @@
+"""The argument parser of all commands, and suggestions for mistyped names."""
+
+import argparse
+import difflib
+import re
+from collections.abc import Iterable, Iterator
+from typing import NoReturn
+
+
+def closest(word: str, known: Iterable[str]) -> str | None:
+    """Return the known name that `word` most resembles; None if it resembles none."""
+    return next(iter(difflib.get_close_matches(word, list(known), n=1)), None)
+
+
+def suggestion(word: str, known: Iterable[str], prefix: str = "") -> str:
+    """Return a sentence that proposes the closest name, to append to an error message; empty if there is none."""
+    return "" if (name := closest(word, known)) is None else f" Did you mean {prefix}{name}?"
+
+
+class ArgumentParser(argparse.ArgumentParser):
+    """A parser whose errors propose a correction for a mistyped option, choice or subcommand."""
+
+    def error(self, message: str) -> NoReturn:
+        """Print the usage and the message, and exit with code 2."""
+        hint = ""
+        if message.startswith("unrecognized arguments: "):
+            mistyped = re.findall(r" --?([^\W\d][\w-]+)", message)
+            hint = "".join(suggestion(each.lower(), _long_options(self), "--") for each in mistyped)
+        elif found := re.search(r"invalid choice: '(.*)' \(choose from (.*)\)", message):
+            hint = suggestion(found[1].lower(), found[2].replace("'", "").split(", "))
+        super().error(f"{message}.{hint}" if hint else message)
+
+
+def _long_options(parser: argparse.ArgumentParser) -> Iterator[str]:
+    """Yield the names of the long options without their dashes, including those of subcommands."""
+    for action in parser._actions:  # argparse has no public list of them
+        yield from (each[2:] for each in action.option_strings if each.startswith("--"))
+        if isinstance(action.choices, dict):
+            yield from (
+                name
+                for each in action.choices.values()
+                if isinstance(each, argparse.ArgumentParser)
+                for name in _long_options(each)
+            )
