@@ -1,6 +1,7 @@
 """The last hour of the whole cluster, from the members' health reports: requests, latencies, errors and states."""
 
 import math
+from bisect import bisect_right
 from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -33,7 +34,10 @@ class _Second:
 
 
 class Rates(msgspec.Struct, frozen=True, kw_only=True):
-    """The cluster's traffic in a period. Latencies are interpolated from histogram buckets; None without requests."""
+    """The cluster's traffic in a period. The rate and the latencies leave out the `failed` requests.
+
+    Latencies are interpolated from histogram buckets. They are None without requests, and during an outage.
+    """
 
     requests_per_s: float
     failed: int
@@ -66,16 +70,20 @@ class History:
         if before.process != report.process or old == new:
             return
         since = max(min(since, at - 0.001), at - KEPT_S)
-        rate = max(0, new.requests - old.requests) / (at - since)
+        failed = max(0, new.failed - old.failed)
+        rate = max(0, new.requests - old.requests - failed) / (at - since)
         for second in range(int(since), int(at) + 1):  # spread out, as a second has sometimes more reports than another
             if second not in self._seconds:
                 self._seconds[second] = _Second()
             self._seconds[second].requests += rate * (min(at, second + 1) - max(since, second))
         last = self._seconds[int(at)]
-        last.failed += max(0, new.failed - old.failed)
+        last.failed += failed
         if len(old.latencies) == len(new.latencies) == len(last.latencies):
             for bucket, (earlier, later) in enumerate(zip(old.latencies, new.latencies, strict=True)):
-                last.latencies[bucket] += max(0, later - earlier)
+                # A report does not say which latencies belong to failures. Most fail at once, so drop the lowest.
+                added = max(0, later - earlier)
+                last.latencies[bucket] += max(0, added - failed)
+                failed = max(0, failed - added)
 
     def record(self, health: ClusterHealth, at: float) -> None:
         """Record the members' states if they have changed, and forget traffic that is too old."""
@@ -111,6 +119,8 @@ class History:
         """Return the traffic from the second `start` until before `end`."""
         seconds = [found for second in range(start, end) if (found := self._seconds.get(second))]
         latencies = [sum(bucket) for bucket in zip(*(each.latencies for each in seconds), strict=True)]
+        if self._was_unavailable(start, end):  # only commands that need no majority were answered
+            latencies = []
         return Rates(
             requests_per_s=round(
                 sum(each.requests for each in seconds) / max(1.0, end - max(start, self.started_at)), 2
@@ -119,6 +129,12 @@ class History:
             p50_ms=_quantile_ms(latencies, 0.5),
             p99_ms=_quantile_ms(latencies, 0.99),
         )
+
+    def _was_unavailable(self, start: int, end: int) -> bool:
+        """Return True if the cluster was unavailable from `start` until `end` without interruption."""
+        changes = tuple(self.changes)
+        first, last = (bisect_right(changes, float(at), key=lambda each: each.at) for at in (start, end))
+        return first > 0 and all(each.available is False for each in changes[first - 1 : last])
 
     def recent(self, at: float, seconds: int = RECENT_S) -> Rates:
         """Return the traffic of the last `seconds`."""

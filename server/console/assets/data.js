@@ -129,7 +129,7 @@ export const keysPage = searchPage("keys", "Keys", "key", ({ rows, prefixes }, d
 
 export const locksPage = searchPage("locks", "Locks and elections", "lock", ({ rows }) => {
   const named = ({ value, token }) => (value ? stored(value) : h("span.muted", `token ${token}`));
-  return table([["Name", "title wide"], ["Holder", "wide"], ["Fencing token", "number"], ["Lease left", "number"], ["Waiters, in order", "wide"]],
+  return table([["Name", "title wide"], ["Holder", "wide"], ["Fencing token", "number"], ["Lease TTL", "number"], ["Waiters, in order", "wide"]],
     rows.map(({ name, holder, waiters, queued }) => [
       stored(name.text), holder ? named(holder) : h("span.muted", "being handed over"), holder?.token ?? NONE, ttl(holder?.lease_ms),
       waiters.length || queued
@@ -139,8 +139,8 @@ export const locksPage = searchPage("locks", "Locks and elections", "lock", ({ r
 });
 
 export const streamsPage = searchPage("streams", "Streams", "stream", ({ rows }, db) => table(
-  [["Stream", "title wide"], ["Entries", "number"], ["Group", "wide"], ["Consumers", "number"], ["Not delivered", "number"],
-    ["Not acknowledged", "number"], "Last delivered"],
+  [["Stream", "title wide"], ["Entries", "number"], ["Group", "wide"], ["Consumers", "number"], ["Lag", "number"],
+    ["Pending", "number"], "Last delivered"],
   rows.flatMap(({ key, length, groups, groups_omitted: omitted }) => {
     const remark = (text) => [h("span.muted", text), null, null, null, null];
     const lines = (groups ?? []).map((group) => [stored(group.name), count(group.consumers), group.lag == null ? "unknown" : count(group.lag),
@@ -177,7 +177,7 @@ export function slowPage(page, _parameters, signal) {
         : table([["Time", "title"], ["Duration", "number"], ["Command", "wide rest"], "Node", "Client"], rows.map((row) =>
           [when(row.unix_s), latency(row.duration_us / 1000), stored(row.words.join(" ")), row.node, h("bdi.muted", row.client)])),
     ];
-    return { content, cursor: null, note: `Newest first${hasArguments ? "" : " · arguments need the right to read all keys"}` };
+    return { content, cursor: null, note: `Newest first${hasArguments ? "" : " · arguments need permission to read all keys"}` };
   }
   return pagedCard(page, h("h2", "Slow commands"), load, signal);
 }

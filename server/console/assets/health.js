@@ -26,9 +26,10 @@ export function verdict(health, stale) {
 function explanation(health) {
   const leader = health.leader ? ` Node ${health.leader} is the leader in term ${health.term}.` : "";
   const isCutOff = !health.available && health.members.some(({ state }) => state === "unreachable");
-  const voters = `${health.healthy_voters} of ${plural(health.voters, "voter")} healthy, ${Math.floor(health.voters / 2) + 1} needed.`;
+  const voters = `${health.healthy_voters} of ${plural(health.voters, "voter")} healthy; a majority is ${Math.floor(health.voters / 2) + 1}.`;
+  const tolerance = health.available && ` The failure tolerance is ${health.failure_tolerance}.`;
   return [
-    h("p", voters, leader, isCutOff && ` If only node ${health.node} is cut off, the others may still be serving.`),
+    h("p", voters, tolerance, leader, isCutOff && ` If only node ${health.node} is cut off, the others may still be serving.`),
     health.problems.length > 0 && h("ul.problems", health.problems.map(({ kind, text }) => h(`li.${tone(kind)}`, text))),
   ];
 }
@@ -48,9 +49,11 @@ export function figures({ health, traffic, failed_last_minute: failed }) {
   const data = health.members.find((each) => each.role === "leader")?.usage ?? usages[0];
   const figure = (name, value, note) => h("div.card", h("dt", name), h("dd", value, note && h("small", note)));
   return [
-    figure("Requests", amount(traffic.requests_per_s), "per second"),
-    figure("Median latency", latency(traffic.p50_ms), traffic.p99_ms == null ? "no requests" : `99%: ${latency(traffic.p99_ms)}`),
-    figure("Failed", h(`span.text.${failed ? "bad" : "fine"}`, count(failed)), "in the last minute"),
+    health.available ? figure("Requests", amount(traffic.requests_per_s), "per second") : figure("Requests", NONE, "unavailable"),
+    health.available
+      ? figure("Median latency", latency(traffic.p50_ms), traffic.p99_ms == null ? "no requests" : `p99: ${latency(traffic.p99_ms)}`)
+      : figure("Median latency", NONE, "unavailable"),
+    figure("Failed requests", h(`span.text.${failed ? "bad" : "fine"}`, count(failed)), "in the last minute"),
     figure("Clients", count(usages.reduce((sum, each) => sum + each.clients, 0)), "connected"),
     figure("Keys", count(data?.keys), data && `using ${size(data.memory_bytes)}`),
     health.archive_age_s != null && figure("Archive", duration(health.archive_age_s), "behind"),

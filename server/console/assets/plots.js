@@ -52,7 +52,7 @@ export function picture(timeline, seconds, width, chosen) {
   const low = Math.max(-1, Math.floor(Math.log10(Math.min(1, ...latencies)))), high = Math.ceil(Math.log10(Math.max(10, ...latencies)));
   const decades = Array.from({ length: high - low + 1 }, (_, place) => 10 ** (low + place));
   plot("Latency", [label("first", point ? `median ${latency(point.p50_ms)}` : "median", point ? 96 : 42),
-    label("second", point ? `99% ${latency(point.p99_ms)}` : "99%")], 76, decades,
+    label("second", point ? `p99 ${latency(point.p99_ms)}` : "p99")], 76, decades,
   (value) => Math.max(0, (Math.log10(value) - low) / (high - low)), latency,
   (yOf) => [h("path.curve.second", { d: curve("p99_ms", yOf) }), h("path.curve.first", { d: curve("p50_ms", yOf) })]);
 

@@ -153,6 +153,23 @@ def test_web_console_says_when_its_node_stops_responding_and_links_to_the_others
     assert {name_of(viewer): "paused"} in [each["states"] for each in changes], "its pause is no outage of the others"
 
 
+def test_web_console_shows_no_rate_and_no_latency_without_a_majority(nodes, page) -> None:
+    viewer, *others = nodes.all
+    page.open(viewer)
+    page.shows("The failure tolerance is 1.", "#verdict")
+    for node in others:
+        node.signal(signal.SIGSTOP)
+    try:
+        page.shows("Unavailable", "h1")
+        tiles = page.evaluate("[...document.querySelectorAll('.figures dd')].map((each) => each.textContent)")
+        assert tiles[:2] == ["\N{EN DASH}unavailable"] * 2
+    finally:
+        for node in others:
+            node.signal(signal.SIGCONT)
+    page.shows("3 of 3 voters healthy", "#verdict")
+    assert page.chrome.errors == []
+
+
 def test_web_console_shows_markup_in_keys_and_values_as_text_reachable_by_keyboard(nodes, page) -> None:
     key, value = "<script>alert(1)</script>%41#?&+", '"><img src=x onerror=alert(1)>'
     with nodes.all[0].endpoint.connect(retries=True) as client:
