@@ -1,6 +1,6 @@
 """Command execution: runs commands in order, also for scripts, and yields replies and changes for the log."""
 
-from collections.abc import Callable, Collection, Container, Iterator, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 from weakref import ref
@@ -16,6 +16,7 @@ from kvstore.commands.sessions.run import execute_in_session
 from kvstore.commands.streams import reading
 from kvstore.commands.table import find, quoted
 from kvstore.execution import field_expiry
+from kvstore.execution.accesses import AccessRecorder, reports
 from kvstore.execution.blocking import RESOLVED, BlockedCommand
 from kvstore.execution.context import ExecutionContext, ScriptCallsFactory
 from kvstore.execution.errors import OUT_OF_MEMORY, TOO_NEW, CommandError, parse_integer, wrong_arity
@@ -33,6 +34,7 @@ from kvstore.objects import NO_OBJECTS, MethodHost
 from kvstore.resp import replies
 from kvstore.resp.replies import OK, Protocol, TooLargeError
 from kvstore.work import BYTES_PER_UNIT, WORK
+from messages.access import Access
 from messages.call import Call, Transaction
 from messages.leadership import Usable
 from messages.sizes import PART_BYTES_MAX
@@ -207,6 +209,9 @@ class BatchExecutor:
         self.failures: list[Failure] = []
         self.blocked: BlockedCommand | None = None
         """The keys that the last call is blocked on, if any. Commands in transactions and scripts never block."""
+        self.recorders: Final[dict[int, AccessRecorder]] = {}
+        """The accesses of the calls that have `tracks_reads`, by the identity of the call."""
+        self._recorder: AccessRecorder | None = None
 
     @property
     def changes(self) -> tuple[Change, ...]:
@@ -291,9 +296,26 @@ class BatchExecutor:
 
         If the call is a session's request with several commands, `between` is called between two of them.
         """
+        if call.tracks_reads is not UNSET and self._recorder is None:
+            return self._execute_recorded(call, between)
         if call.session is UNSET:
             return self.execute_command(call, call.is_retry is True)
         return execute_in_session(self, self._context, call, call.session, between)
+
+    def _execute_recorded(self, call: Call, between: Callable[[], None]) -> str:
+        recorder = self._recorder = self.recorders[id(call)] = AccessRecorder(self._context, call)
+
+        def serve_others() -> None:
+            self._recorder = None
+            between()
+            self._recorder = recorder
+
+        reply, self._recorder = self.execute(call, serve_others), None
+        return reply
+
+    def accesses(self, calls: Iterable[tuple[int, Call]]) -> Iterator[Access | None]:
+        """Yield the report of each of these numbered calls from `recorders`, once the batch is complete."""
+        return reports(self._context, ((number, self.recorders[id(call)]) for number, call in calls))
 
     def execute_command(self, call: Call, is_retry: bool) -> str:
         """Execute a command, a transaction or a batched pipeline, without regard to sessions."""
@@ -311,6 +333,8 @@ class BatchExecutor:
             reply = self._execute(call) if call.transaction is None else self._execute_all(call, call.transaction)
             if self._context.overlay.saved_bytes:
                 self._context.overlay.finish_oversized()
+            if self._recorder is not None:
+                self._recorder.note_writes()
             waits = self._context.blocked
             if waits is not None and waits.arguments is call.arguments:
                 if waits.resolved:
@@ -335,6 +359,8 @@ class BatchExecutor:
             if self._permissions is not None or self._is_full or command.needs > FIRST:
                 self._check(command, call, allows_oom=allows_oom)
             assert command.run is not None, f"{command.name} reached the leader, but only a gateway can execute it"
+            if self._recorder is not None:
+                self._recorder.note_command(command, call.arguments)
             reply, changes = command.run(context, call.arguments)
         except CommandError as error:
             self._work += _COMMAND_WORK + len(call.arguments)

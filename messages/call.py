@@ -61,6 +61,10 @@ class Call(Struct, frozen=True, kw_only=True):
     """
     session: tuple[str, int] | UnsetType = UNSET
     """The client session and the request's number in it (`SESSION RUN`), if the call must execute at most once."""
+    tracks_reads: bool | UnsetType = UNSET
+    """Set for a client that uses client-side caching: the leader reports the keys that the call changes, and if True
+    also those that it reads (`messages.access`). Older releases ignore this field.
+    """
 
     @property
     def characters(self) -> int:

@@ -124,6 +124,17 @@ class Skipped(Message):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class KeysChanged(Message):
+    """A notice that the log is applied up to `index`, with the keys that have changed since the previous notice.
+
+    `keys` is None if any key may have changed: after a flush, a snapshot or an entry with very many keys.
+    """
+
+    index: LogIndex
+    keys: tuple[str, ...] | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class UsersChanged(Message):
     """The cluster's new list of ACL users, as (name, permissions) pairs."""
 
@@ -184,6 +195,7 @@ GatewayMessage: TypeAlias = (
     | CommitIndexNeeded
     | Published
     | Skipped
+    | KeysChanged
     | UsersChanged
     | Working
     | Rerouted

@@ -105,11 +105,19 @@ class Follow(Message):
     """If set, the request is `SESSION MESSAGES`: report the pub/sub messages for these subscriptions (kind + name)."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportKeys(Message):
+    """A request to start or to stop telling the gateway of changed keys (`KeysChanged`), for client-side caching."""
+
+    is_on: bool
+
+
 StoreMessage: TypeAlias = (
     StateMachineMessage
     | Forwarded
     | Look
     | Follow
+    | ReportKeys
     | Identified
     | PeerDisconnected
     | Leadership

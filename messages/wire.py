@@ -8,6 +8,7 @@ from typing import Literal, TypeAlias
 
 from msgspec import UNSET, UnsetType
 
+from messages.access import Access
 from messages.entry import Entry
 from messages.forwarding import Asked
 from messages.ids import (
@@ -333,6 +334,8 @@ class Answers(FromReplica):
     taken: WireIndex
     answers: tuple[tuple[int, str], ...]
     applied: WireIndex | UnsetType = UNSET
+    accesses: tuple[Access, ...] | UnsetType = UNSET
+    """The reports for those of the requests that have `Call.tracks_reads`. A resent reply has none."""
 
 
 ClientRequest: TypeAlias = Get | Put

@@ -33,7 +33,9 @@ from messages.sizes import PART_BYTES_MAX
 
 DIFFERENCES: Final = {
     "Connections and server": (
-        "`HELLO` and `INFO` report version 7.2.4 and the mode `standalone`, because clients check these values.",
+        "`INFO` reports version 7.2.4 and the mode `standalone`, because clients check these values.",
+        "`HELLO` reports version 7.4.0, because redis-py refuses to use its cache with an earlier one. Some options of "
+        "Redis 7.4 are missing, such as `HSCAN NOVALUES` and `CLIENT KILL MAXAGE`.",
         "Followers report the role `master` too, [as long as they reach a "
         "majority](sentinel.md#what-a-node-tells-its-clients).",
         "`SENTINEL`, `CLUSTER` and `ROLE` exist so that clients can [find another node after a "
@@ -43,8 +45,8 @@ DIFFERENCES: Final = {
         "run `CONFIG GET databases`.",
         "`CONFIG SET` changes `maxmemory` and `notify-keyspace-events` on all nodes, and the change survives a "
         "restart.",
-        "`CONFIG SET` changes the two `slowlog-*` settings on one node only, until that node restarts. Do not "
-        "combine them with other settings in one command.",
+        "`CONFIG SET` changes the two `slowlog-*` settings and `tracking-table-max-keys` on one node only, until that "
+        "node restarts. Do not combine them with other settings in one command.",
         "Above the memory limit, `LMOVE` and its variants still work, and so does a `SET` that only changes a TTL. "
         "This lets workers empty a queue that has filled the store.",
         "`SYNC` and `REPLCONF` work only as far as `redis-cli --rdb` needs them, and require a user with all "
@@ -56,6 +58,14 @@ DIFFERENCES: Final = {
         "`ACL LIST` does not show the password that comes from the password file. [Users](cluster.md#users) "
         "describes the differences in `resetpass`, in the delay after a failed login, and in when connections are "
         "closed.",
+    ),
+    "Client-side caching": (
+        "`CLIENT TRACKING` is rejected inside `MULTI`. `REDIRECT` must name a client of the same node or proxy.",
+        "A client can get more invalidations than from Redis, for example one for all keys after a failover. With "
+        "`NOLOOP`, a key stays tracked after the client's own write.",
+        "Flushing an empty database sends no invalidation. `SWAPDB` invalidates all keys.",
+        "An invalidation never names a key that the user may not read.",
+        "A client can have at most 256 prefixes, of at most 1,024 bytes each.",
     ),
     "Diagnostics": (
         "`CLIENT`, `MONITOR`, `SLOWLOG`, `ACL LOG`, `MEMORY STATS`, `CONFIG RESETSTAT` and the counters of `INFO` "

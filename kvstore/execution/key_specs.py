@@ -4,11 +4,12 @@ Each describes how a command accesses the key in its first argument. With `_ALL`
 `_COUNTED`, the first argument is the number of keys that follow.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
+from kvstore.execution.blocking import stream_options
 from kvstore.execution.spec import KeySpec
-from kvstore.resp.text import ascii_lower
+from kvstore.resp.text import ascii_lower, integer
 
 INSPECT: Final = (KeySpec("RO"),)
 """Reads only metadata of the key, such as its existence, type or length."""
@@ -30,6 +31,22 @@ POP: Final = (KeySpec("RW access delete"),)
 POP_COUNTED: Final = (KeySpec("RW access delete", are_counted=True),)
 MOVE: Final = (*POP, KeySpec("RW insert", first=2))
 """Removes data from the first key, and adds it to the second."""
+
+
+def key_positions(keys: KeySpec, call: tuple[str, ...]) -> Sequence[int]:
+    """Return the positions of the key arguments that one key specification selects in a call."""
+    if keys.access == "not_key":  # a shard channel, which Cluster clients route like a key
+        return range(0)
+    if keys.follow_streams:
+        first = dict(stream_options(call)).get("streams", len(call))
+        return range(first, first + (len(call) - first) // 2)
+    if keys.find is not None:
+        return keys.find(call)
+    if keys.are_counted:
+        count = integer(call[keys.first]) or 0
+        return range(keys.first + 1, keys.first + 1 + (count if count < len(call) - keys.first else 0))
+    last = keys.last + (len(call) if keys.last < 0 else keys.first)
+    return range(keys.first, last + 1, keys.step)
 
 
 def key_after(wanted: str, first: int, lengths: Mapping[str, int]) -> Callable[[tuple[str, ...]], list[int]]:

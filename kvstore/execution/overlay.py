@@ -120,6 +120,10 @@ class Overlay:
         for name in dict.fromkeys(name for name, _ in self._undo_log if name.startswith(KEY)):
             yield records.database_of(name), name.split("/", 2)[2]
 
+    def replaced(self) -> dict[str, object]:
+        """Return the records that the current request has changed, each with its earlier content here, or UNSET."""
+        return dict(reversed(self._undo_log))
+
     @property
     def changes(self) -> tuple[Change, ...]:
         """The changes for the log entry, in order: a flush precedes later writes, and pub/sub messages come last."""

@@ -14,6 +14,7 @@ from kvstore.gateway.auth_delay import AuthDelay
 from kvstore.gateway.deadlines import Deadlines
 from kvstore.gateway.failover import ClientFailover
 from kvstore.gateway.forwarder import Forwarder
+from kvstore.gateway.invalidation import Invalidator
 from kvstore.gateway.logins import LoginConfirmation
 from kvstore.gateway.pending import (
     NOT_EXECUTED,
@@ -37,6 +38,7 @@ from kvstore.resp.text import ascii_lower
 from kvstore.session.auth import PasswordHash, Users
 from kvstore.session.node_port import NodePort
 from kvstore.session.session import Session
+from messages.access import Access
 from messages.address import Address
 from messages.gateway import (
     CommitIndexNeeded,
@@ -45,6 +47,7 @@ from messages.gateway import (
     Disconnected,
     Followed,
     GatewayMessage,
+    KeysChanged,
     LeaderHeard,
     PeerFeatures,
     Published,
@@ -59,7 +62,7 @@ from messages.gateway import (
     Working,
 )
 from messages.ids import Instant, NodeId, Term
-from messages.store import Follow, Forwarded, Look
+from messages.store import Follow, Forwarded, Look, ReportKeys
 from messages.timer import Rang
 from messages.topology import TopologyChanged
 from messages.wire import Answers
@@ -83,7 +86,7 @@ class Gateway(Actor):
         me: NodeId,
         process: str,
         datagrams: Datagrams,
-        store: Address[Forwarded | Look | Follow],
+        store: Address[Forwarded | Look | Follow | ReportKeys],
         connections: Connections,
         timer: Timer,
         node: NodePort,
@@ -133,6 +136,8 @@ class Gateway(Actor):
             self._clients.attached, self._sessions, self._connections, self.failover.discovery
         )
         self.slow_log: Final = self._factory.diagnostics.slow_log
+        self._tracking: Final = self._clients.tracking.clients
+        self._invalidator: Final = Invalidator(self._clients, store, self.time, wait_scale)
         self._unrecorded: Final = self._factory.diagnostics.replies
         self._forwarder: Final = Forwarder(me, process, datagrams, store, self._pending, self.time)
         self._clock_lag_s = TICK_S
@@ -149,7 +154,7 @@ class Gateway(Actor):
                 self._settled(message)
             case Seen():
                 self._seen(message)
-            case Followed() | CommitIndexNeeded() | Published() | PeerFeatures() | TopologyChanged():
+            case Followed() | CommitIndexNeeded() | Published() | KeysChanged() | PeerFeatures() | TopologyChanged():
                 self._feed(message)
             case UsersChanged() | ConfirmUsers() | Skipped():
                 self._users(message)
@@ -216,6 +221,7 @@ class Gateway(Actor):
         self.stats.record_closed(session)
         self._clients.monitors.pop(connection, None)
         self._clients.attached.pop(connection, None)
+        self._clients.tracking.stop(connection)
         self._completed.pop(connection, None)
         self._half_closed.pop(connection, None)
         self._stale_reads.forget(connection)
@@ -275,6 +281,8 @@ class Gateway(Actor):
             PendingRequest(connection=connection, number=number, call=call, asked_at=now, due=due)
             for number, call in session.calls()
         ]
+        for request in requests if self._tracking else ():
+            request.applied = self._invalidator.applied
         if requests and (waits_ms := requests[-1].call.waits_ms) is not UNSET:
             if ascii_lower(requests[-1].call.arguments[0]) in {"changes", "session"}:
                 self._alarm.fire_by(self._subscribers.begin(requests.pop(), now))
@@ -325,13 +333,16 @@ class Gateway(Actor):
         self._advance(touched)
 
     def _feed(
-        self, message: Followed | CommitIndexNeeded | Published | Skipped | PeerFeatures | TopologyChanged
+        self, message: Followed | CommitIndexNeeded | Published | Skipped | KeysChanged | PeerFeatures | TopologyChanged
     ) -> None:
-        """Handle a notice about the change feed, pub/sub, the cluster's topology, or the features that the peers
-        support.
+        """Handle a notice about the change feed, pub/sub, changed keys, the cluster's topology, or the features that
+        the peers support.
         """
         if isinstance(message, CommitIndexNeeded):
             self._pending.unsent.extend(self._subscribers.need_commit_index(message, self.time.now))
+            self._advance(())
+        elif isinstance(message, KeysChanged):
+            self._invalidator.on_changes(message)
             self._advance(())
         elif isinstance(message, TopologyChanged):
             touched = self.failover.update(message, self._clients.attached)
@@ -357,7 +368,9 @@ class Gateway(Actor):
             if session.is_half_closed and not self._subscribers.stop_waiting(connection) and session.is_blocked:
                 self._half_closed.setdefault(connection, self._forwarder.term)
 
-    def _reply(self, request: PendingRequest, text: str, touched: dict[int, None]) -> None:
+    def _reply(
+        self, request: PendingRequest, text: str, touched: dict[int, None], access: Access | None = None
+    ) -> None:
         """Deliver the reply to a request, at most once, if its client is still connected."""
         session = self._sessions.get(request.connection)
         if request.is_awaited and session is not None:
@@ -366,6 +379,9 @@ class Gateway(Actor):
                 request.number, text if text != ZERO_REPLY else self._subscribers.with_receiver_count(request.call)
             )
             self._mark_completed(request)
+            if request.call.tracks_reads is not UNSET:
+                self._invalidator.on_reply(request, text, access)
+                touched.update(self._clients.affected)  # a pool's other connections get their invalidations first
             touched[request.connection] = None
         elif request.connection == GATEWAY_CONNECTION:
             touched.update(dict.fromkeys(self._reports.on_reply(request, text)))
@@ -440,6 +456,7 @@ class Gateway(Actor):
             or self._logins
             or self._pending.parked
             or self._subscribers.has_pending
+            or self._tracking
         ):
             self._alarm.fire_by(Instant(self.time.now + TICK_S))
 
@@ -464,6 +481,7 @@ class Gateway(Actor):
         self._forwarder.accepted = max(self._forwarder.accepted, message.taken)
         touched: dict[int, None] = {}
         now, due = self.time.now, self.time.due
+        accesses = {each.number: each for each in message.accesses} if message.accesses else None
         has_own = False
         for number, text in message.answers:
             request = self._pending.heard(number, text, now, due)
@@ -472,8 +490,9 @@ class Gateway(Actor):
                     self._stale_reads.on_probe_reply(request, text, message.applied)
                     self._subscribers.on_probe_reply(request, text, message.applied)
                     self._logins.on_probe_reply(request, text, message.applied)
+                    self._invalidator.freshness.on_probe_reply(request, text, message.applied)
                     has_own = True
-                self._reply(request, text, touched)
+                self._reply(request, text, touched, accesses.get(number) if accesses else None)
         self._stale_reads.heard(touched, message.applied)
         self._pending.unsent.extend(self._subscribers.probes(now))
         if has_own:
@@ -525,6 +544,7 @@ class Gateway(Actor):
         self._forwarder.begin_term(message.term, message.leader)
         self.failover.discovery.is_leader = message.leader == self._me
         self.users.is_leader_unreachable = False
+        self._invalidator.on_leader(is_reachable=True)
         self._advance(touched)
 
     def _on_leader_heard(self, message: LeaderHeard) -> None:
@@ -534,6 +554,7 @@ class Gateway(Actor):
         self._forwarder.leader = message.leader
         self.failover.discovery.is_leader = message.leader == self._me
         self.users.is_leader_unreachable = message.leader is None
+        self._invalidator.on_leader(is_reachable=message.leader is not None)
         self._advance(())
 
     # --- time --------------------------------------------------------------------------------------------------
@@ -567,6 +588,7 @@ class Gateway(Actor):
         self._check_blocked()
         self._attached.tick(self.time.now)
         self._pending.unsent.extend(self._subscribers.probes(self.time.now))
+        self._pending.unsent.extend(self._invalidator.tick())
         self._forwarder.resend()
         self._advance(touched)
 

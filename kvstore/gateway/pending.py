@@ -60,6 +60,8 @@ class PendingRequest(msgspec.Struct, kw_only=True, eq=False):
     is_awaited: bool = True
     is_done: bool = False
     """True if the log shows that the request was executed, even though its reply may be missing."""
+    applied: int = 0
+    """For a tracking client: a log index that this node had applied before the request started."""
 
     def wait(self, milliseconds: int, late_s: float, then_s: float) -> Instant:
         """Set the timeout of a blocking request (0 for none), and return the time at which to check it next.

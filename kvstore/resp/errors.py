@@ -9,3 +9,5 @@ Released clients and nodes tell it from other `UNAVAILABLE` errors by its text, 
 """
 
 UNBLOCKED: Final = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
+
+NO_REDIRECT_TARGET: Final = "ERR The client ID you want redirect to does not exist"

@@ -82,6 +82,10 @@ class Users:
             return False
         return True
 
+    def may_read(self, name: str, key: str) -> bool:
+        """Return True if the user exists, and its key patterns let it read `key`."""
+        return self.has(name) and ((rights := permissions_of(name, self.records)) is None or rights.may_read(key))
+
     def may_all(self, name: str) -> bool:
         """Return True if the user has unrestricted permissions."""
         try:

@@ -1,9 +1,13 @@
 """The sessions of one node, for the commands by which one client sees or affects the others."""
 
 from collections.abc import Mapping, Sequence
-from typing import Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from kvstore.session.diagnostics.monitor import monitor_line
+from kvstore.session.tracking.table import TrackingTable
+
+if TYPE_CHECKING:
+    from kvstore.session.connection import Connection
 
 FIRST_STREAM_ID: Final = 2**40
 """The connection number of the first stream (`kvstore.gateway.streams`). Those of sockets are lower."""
@@ -22,6 +26,10 @@ class Handover(NamedTuple):
 class OtherSession(Protocol):
     """The operations of a session that other clients can trigger."""
 
+    @property
+    def connection(self) -> "Connection":
+        """The state of the connection."""
+
     def client_fields(self) -> Mapping[str, object]:
         """Return the fields of CLIENT LIST; none if the connection is closing."""
 
@@ -34,6 +42,9 @@ class OtherSession(Protocol):
     def push(self, text: str) -> None:
         """Send encoded data that is not a reply."""
 
+    def notify(self, text: str) -> None:
+        """Send encoded data that is not a reply, without waiting for the requests in flight."""
+
 
 class Clients:
     """A node's sessions by connection number, and the work that their commands leave for the gateway."""
@@ -44,6 +55,7 @@ class Clients:
         """The connections that have sent MONITOR."""
         self.attached: Final[dict[int, None]] = {}
         """The connections that have sent SESSION ATTACH."""
+        self.tracking: Final = TrackingTable()
         self.affected: Final[dict[int, None]] = {}
         """The connections that another client has killed, unblocked or given output; the gateway serves them next."""
         self.handovers: Final[list[Handover]] = []
@@ -71,6 +83,15 @@ class Clients:
         self._unblocked.append(connection)
         self.affected[connection] = None
         return True
+
+    def may_redirect_to(self, connection: int) -> bool:
+        """Return True if a connection exists and can take another client's invalidations, as no attached one can."""
+        return connection in self.sessions and connection not in self.attached
+
+    def notify(self, connection: int, text: str) -> None:
+        """Send an invalidation message to a connection."""
+        self.sessions[connection].notify(text)
+        self.affected[connection] = None
 
     def feed_monitors(self, arguments: Sequence[str], *, unix_s: float, db: int, address: str) -> None:
         """Show a command to all monitors. A monitor that reads too slowly is closed at the output buffer limit."""

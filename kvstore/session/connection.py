@@ -8,7 +8,7 @@ from msgspec import UNSET, UnsetType
 
 from kvstore.commands.admin.acl_users import DEFAULT, password_hash
 from kvstore.execution.errors import SYNTAX, AccessDeniedError, CommandError, parse_integer
-from kvstore.execution.spec import REDIS_VERSION, Command
+from kvstore.execution.spec import HELLO_VERSION, Command
 from kvstore.keyspace.records import DATABASES
 from kvstore.resp import replies
 from kvstore.resp.replies import OK, Protocol
@@ -20,6 +20,7 @@ from kvstore.session.diagnostics.recorder import Diagnostics
 from kvstore.session.discovery import Discovery
 from kvstore.session.node_port import NodePort
 from kvstore.session.subscriptions import Subscriptions
+from kvstore.session.tracking.table import Tracking
 
 _AUTH_FAILED: Final = "WRONGPASS invalid username-password pair or user is disabled."
 _AUTH_NOT_CONFIGURED: Final = (
@@ -33,7 +34,7 @@ _HELLO_FIRST: Final = (
 
 SETS_MODE: Final = frozenset(
     {
-        *("auth", "hello", "select", "multi", "reset", "quit", "client|reply", "monitor"),
+        *("auth", "hello", "select", "multi", "reset", "quit", "client|reply", "client|tracking", "monitor"),
         *("subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe"),
     }
 )
@@ -75,6 +76,10 @@ class Connection:
     """The mode from CLIENT REPLY; `skip` drops only the reply to the next request."""
     is_attached: bool = False
     """True after SESSION ATTACH: the client receives notices (`kvstore.resp.notices`), and can change nodes."""
+    takes_invalidations: bool = False
+    """True after SESSION INVALIDATIONS."""
+    tracking: Tracking | None = None
+    """The state of client-side caching; None while it is off."""
     is_no_evict: bool = False
     is_no_touch: bool = False
     allows_stale_reads: bool = False
@@ -108,7 +113,27 @@ class Connection:
         self.subscription_count = 0
         self.reply_mode, self.is_no_evict, self.is_no_touch = "on", False, False
         self.clients.monitors.pop(self.id, None)
+        self.stop_tracking()
         self.forget_transaction()
+
+    def stop_tracking(self) -> None:
+        """Turn client-side caching off."""
+        self.tracking = None
+        self.clients.tracking.stop(self.id)
+
+    @property
+    def redirect(self) -> int:
+        """The ID of the client that gets this one's invalidations; 0 for itself, and -1 if it is not tracking."""
+        return -1 if self.tracking is None else self.tracking.redirect
+
+    @property
+    def login(self) -> tuple[str, str | None]:
+        """The user's name and ACL rules."""
+        return self.user, self.users.records.get(self.user)
+
+    def may_read(self, key: str) -> bool:
+        """Return True if the client has logged in, and the key patterns of its user let it read this key."""
+        return self.is_authenticated and self.users.may_read(self.user, key)
 
     def forget_transaction(self) -> None:
         """Discard the queued commands and the watched keys."""
@@ -187,6 +212,9 @@ class Connection:
             "P": self.subscription_count,
             "x": self.queue is not None,
             "b": is_blocked,
+            "t": self.tracking,
+            "R": self.tracking and self.tracking.is_redirect_broken,
+            "B": self.tracking and self.tracking.mode == "bcast",
             "r": self.allows_stale_reads,
             "e": self.is_no_evict,
             "T": self.is_no_touch,
@@ -221,7 +249,7 @@ class Connection:
             "events": socket.events,
             "cmd": ascii_lower(activity.command) or "NULL",
             "user": self.user,
-            "redir": -1,
+            "redir": self.redirect,
             "resp": self.protocol,
             "lib-name": self.library,
             "lib-ver": self.library_version,
@@ -244,7 +272,7 @@ def hello(connection: Connection, arguments: tuple[str, ...]) -> str:
         connection.name = name
     told = {
         "server": replies.bulk("redis"),
-        "version": replies.bulk(REDIS_VERSION),
+        "version": replies.bulk(HELLO_VERSION),
         "proto": replies.integer(protocol),
         "id": replies.integer(connection.id),
         "mode": replies.bulk("standalone"),

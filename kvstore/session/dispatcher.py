@@ -23,6 +23,7 @@ from kvstore.session.local_commands import LocalHandler, local_handler
 from kvstore.session.logins import ALWAYS_CONFIRMED, LoginGate, PendingError
 from kvstore.session.reply_queue import ReplyQueue
 from kvstore.session.request_queue import RequestQueue
+from kvstore.session.tracking.table import Tracking
 from messages.call import Call
 from messages.sizes import PART_BYTES_MAX, call_bytes
 
@@ -31,7 +32,7 @@ _HTTP_WORDS: Final = frozenset({"post", "host:"})
 commands.
 """
 _WITHOUT_LEADER: Final = frozenset(
-    f"session|{name}" for name in ("attach", "cluster", "down", "leader", "multiplex", "take")
+    f"session|{name}" for name in ("attach", "cluster", "down", "invalidations", "leader", "multiplex", "take")
 )
 """Commands by which clients choose a node. They need no login, and must work while no leader can confirm one."""
 _USER_CHANGES: Final = frozenset({"acl|setuser", "acl|deluser"})
@@ -68,6 +69,8 @@ class Dispatcher:
         """True if the next request is a failed authentication that is being tried again after its penalty delay."""
         self._unbatched = 0
         """Number of requests to send one by one, because they were rejected as a batch."""
+        self._had_caching = False
+        """True if CLIENT CACHING applied to the latest request."""
         self._is_admitted = False
         """True if the request that is being started has passed the checks of `_find`."""
 
@@ -91,7 +94,7 @@ class Dispatcher:
             and self._backpressure.unread_bytes < UNREAD_MAX
             and self._input.protocol_error is None
         )
-        if is_idle and len(requests) == 1 and not self._unbatched:
+        if is_idle and len(requests) == 1 and not self._unbatched and self.connection.tracking is None:
             call = pipeline.single_call(self.connection, requests[0])
             if call is not None:
                 self.connection.activity.command = call.arguments[0]
@@ -125,7 +128,8 @@ class Dispatcher:
             if self.connection.reply_mode != "on":
                 self._mute(number, arguments[0])
             try:
-                call = self._begin(number, arguments)
+                begin = self._begin if self.connection.tracking is None else self._begin_tracked
+                call = begin(number, arguments)
                 if call is not None:
                     found.append((number, call))
             except (PendingError, CommandError) as error:
@@ -180,7 +184,32 @@ class Dispatcher:
             return reply
 
         self._replies.awaited = number, split
-        return pipeline.batch_call(self.connection, taken)
+        call, tracking = pipeline.batch_call(self.connection, taken), self.connection.tracking
+        return call if tracking is None else replace(call, tracks_reads=tracking.tracks_reads)
+
+    def _begin_tracked(self, number: int, arguments: tuple[str, ...]) -> Call | None:
+        """Start a request of a client that uses client-side caching, and ask the leader for the keys that it uses."""
+        tracking = self.connection.tracking
+        assert tracking is not None
+        tracks_reads = tracking.tracks_reads
+        try:
+            call = self._begin(number, arguments)
+        except CommandError:
+            self._end_caching(tracking)
+            raise
+        tracks_reads = tracks_reads or tracking.tracks_reads  # a transaction may contain CLIENT CACHING
+        self._had_caching = tracking.has_caching
+        self._end_caching(tracking)
+        return call and replace(call, tracks_reads=tracks_reads)
+
+    def _end_caching(self, tracking: Tracking) -> None:
+        """End the effect of CLIENT CACHING after a command, unless that is part of a transaction or reads no key.
+
+        The proxy sends SESSION commands of its own between those of its client.
+        """
+        name = self.connection.activity.command.partition("|")[0]
+        if self.connection.queue is None and not (self._is_admitted and name in {"client", "session"}):
+            tracking.has_caching = False
 
     def _begin(self, number: int, arguments: tuple[str, ...]) -> Call | None:
         """Start a request: reply to it locally and return None, or return the call to execute."""
@@ -229,7 +258,8 @@ class Dispatcher:
     def _begin_run(self, number: int, run: resumable.Run) -> Call | None:
         """Start SESSION RUN with its leading commands that go to the leader, or else with its first command."""
         connection = self.connection
-        call = resumable.pipeline_call(connection, run.commands) if len(run.commands) > 1 else None
+        is_single = len(run.commands) == 1 or (connection.tracking is not None and connection.tracking.has_caching)
+        call = None if is_single else resumable.pipeline_call(connection, run.commands)
         if call is None:
             resumable.check_allowed(connection, run.commands[0])
             self._framed = number
@@ -308,6 +338,8 @@ class Dispatcher:
         patience_ms, connection = blocking.timeout_ms_of(arguments), self.connection
 
         def repeat_if_resolved(answer: str) -> str:
+            if answer.startswith(blocking.RESOLVED) and connection.tracking is not None:
+                connection.tracking.has_caching = self._had_caching  # it applies to the repeated request
             if not answer.startswith(blocking.RESOLVED) or connection.is_attached:
                 return answer
             if not self.connection.is_closing:

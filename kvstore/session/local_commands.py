@@ -12,6 +12,7 @@ from kvstore.session import client_commands, connection, export, multiplexing, p
 from kvstore.session.connection import Connection
 from kvstore.session.diagnostics import commands as diagnostics
 from kvstore.session.discovery import key_slot
+from kvstore.session.tracking import commands as tracking
 
 
 def raft(connection: Connection, arguments: tuple[str, ...]) -> str:
@@ -51,7 +52,9 @@ LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "asking": lambda *_: replies.OK,
     "auth": connection.auth,
     "changes": connection.changes,
+    "client|caching": tracking.client_caching,
     "client|getname": connection.client_getname,
+    "client|getredir": tracking.client_getredir,
     "client|id": connection.client_id,
     "client|info": connection.client_info,
     "client|kill": client_commands.client_kill,
@@ -61,6 +64,8 @@ LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "client|reply": client_commands.client_reply,
     "client|setinfo": connection.client_setinfo,
     "client|setname": connection.client_setname,
+    "client|tracking": tracking.client_tracking,
+    "client|trackinginfo": tracking.client_trackinginfo,
     "client|unblock": client_commands.client_unblock,
     "cluster|info": lambda asking, _: asking.discovery.cluster_info(asking.protocol),
     "cluster|keyslot": lambda _, arguments: replies.integer(key_slot(arguments[2])),
@@ -111,6 +116,7 @@ LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "session|attach": _attach,
     "session|cluster": _cluster,
     "session|down": _down,
+    "session|invalidations": tracking.session_invalidations,
     "session|leader": lambda asking, _: replies.integer(int(asking.discovery.is_leader)),
     "session|multiplex": multiplexing.hand_over,
     "session|take": multiplexing.hand_over,

@@ -31,7 +31,7 @@ _DIAGNOSTIC: Final = frozenset(
 They reveal no data, and the RAFT commands among them take effect only on a leader.
 """
 
-_ABOUT_OTHER_CLIENTS: Final = frozenset({"client|kill", "client|list", "client|unblock"})
+_ABOUT_OTHER_CLIENTS: Final = frozenset({"client|kill", "client|list", "client|tracking", "client|unblock"})
 
 
 class PendingError(Exception):

@@ -17,7 +17,8 @@ from messages.sizes import PART_BYTES_MAX, call_bytes
 
 _NOT_ALLOWED: Final = frozenset(
     {
-        *("client|kill", "client|reply", "client|unblock", "config|resetstat", "monitor", "save", "sync"),
+        *("client|kill", "client|reply", "client|tracking", "client|unblock", "config|resetstat"),
+        *("monitor", "save", "sync"),
         *("acl|genpass", "acl|log", "memory|stats", "slowlog|get", "slowlog|len", "slowlog|reset"),
         *("raft|invite", "raft|promote", "raft|remove", "raft|transfer", "raft|upgrade"),
     }

@@ -55,6 +55,7 @@ def _is_ordinary(connection: Connection) -> bool:
         connection.queue is not None
         or connection.subscription_count
         or connection.allows_stale_reads
+        or (connection.tracking is not None and connection.tracking.has_caching)
         or connection.has_failed_auth
         or connection.reply_mode != "on"
         or not connection.is_authenticated

@@ -46,7 +46,13 @@ class ReplyQueue:
 
         A blocking request delays nothing.
         """
-        after = self.started - self.is_blocking
+        self._push_after(self.started - self.is_blocking, text)
+
+    def push_after_accepted(self, text: str) -> None:
+        """Send data that is not a reply, after every reply that was accepted so far, but as early as possible."""
+        self._push_after(max(self._out_of_order, default=-1) + 1, text)
+
+    def _push_after(self, after: int, text: str) -> None:
         if after > self.replied:
             self._deferred.setdefault(after, []).append(text)
         else:

@@ -102,32 +102,33 @@ class Session:
         """True if the client has closed its sending side, or was dismissed; the session ends after the last reply."""
 
     @property
-    def _connection(self) -> Connection:
+    def connection(self) -> Connection:
+        """The state of the connection. A transaction may replace this object."""
         return self._dispatcher.connection
 
     def client_fields(self) -> Mapping[str, object]:
         """Return this connection's fields of CLIENT LIST; none if it is closing."""
-        return {} if self._connection.is_closing else self._connection.fields(is_blocked=self._replies.is_blocking)
+        return {} if self.connection.is_closing else self.connection.fields(is_blocked=self._replies.is_blocking)
 
     @property
     def address(self) -> str:
         """The client's `host:port`."""
-        return self._connection.address
+        return self.connection.address
 
     @property
     def name(self) -> str:
         """The name from CLIENT SETNAME."""
-        return self._connection.name
+        return self.connection.name
 
     @property
     def is_no_evict(self) -> bool:
         """True after CLIENT NO-EVICT ON."""
-        return self._connection.is_no_evict
+        return self.connection.is_no_evict
 
     @property
     def is_authenticated(self) -> bool:
         """True if the client has logged in, or needs no password."""
-        return self._connection.is_authenticated
+        return self.connection.is_authenticated
 
     @property
     def is_waiting(self) -> bool:
@@ -137,7 +138,7 @@ class Session:
     @property
     def is_subscribed(self) -> bool:
         """True if the client has any pub/sub subscription."""
-        return bool(self._connection.subscription_count)
+        return bool(self.connection.subscription_count)
 
     @property
     def has_failed_auth(self) -> bool:
@@ -148,14 +149,14 @@ class Session:
         """Resume after the delay for a failed authentication. The password is tried again, as the users may have
         changed.
         """
-        self._connection.has_failed_auth = False
+        self.connection.has_failed_auth = False
 
     def close_if_unauthorized(self) -> bool:
         """Close the connection if its user was deleted or has lost permission for a subscription or a blocking request.
 
         Return True if the connection is closed for that reason.
         """
-        connection = self._connection
+        connection = self.connection
         users, user = connection.users, connection.user
         if self._replies.is_blocking:
             connection.check_login(is_final=False)
@@ -180,7 +181,7 @@ class Session:
         """Prepare the reply for a blocking request that the gateway is about to end; return False if there is none."""
         if not self._replies.is_blocking or self._replies.awaited is None:
             return False
-        timed_out = replies.null_array(self._connection.protocol)
+        timed_out = replies.null_array(self.connection.protocol)
         # The client of CHANGES keeps the cursor, so nothing is lost.
         is_feed = ascii_lower(self._dispatcher.blocked_in[0]) == "changes"
 
@@ -190,7 +191,7 @@ class Session:
             return answer
 
         self._replies.awaited = self._replies.awaited[0], finish
-        if self._connection.is_attached:
+        if self.connection.is_attached:
             self.push(notices.UNBLOCKED_WITH_ERROR if with_error else notices.UNBLOCKED)
         return True
 
@@ -204,14 +205,14 @@ class Session:
 
         That applies to clients that chose this particular node: for READONLY reads, or for a RAFT admin command.
         """
-        return self._connection.allows_stale_reads or self._connection.activity.command.startswith("raft|")
+        return self.connection.allows_stale_reads or self.connection.activity.command.startswith("raft|")
 
     def recheck_login(self) -> None:
         """Require a new check of the login before the next request, after a snapshot was installed.
 
         The log entries that the snapshot replaced may have deleted and recreated the user without this node noticing.
         """
-        self._connection.is_confirmed = False
+        self.connection.is_confirmed = False
         self.gate.forget()
 
     def close_if_subscribed(self) -> bool:
@@ -219,13 +220,13 @@ class Session:
 
         A closed connection is the only way to signal to a subscriber that it may have missed messages.
         """
-        if not self._connection.subscription_count:
+        if not self.connection.subscription_count:
             return False
-        self._connection.is_closing = True
-        if self._connection.is_attached and self._replies.is_blocking:
+        self.connection.is_closing = True
+        if self.connection.is_attached and self._replies.is_blocking:
             # The reply to SESSION MESSAGES would be a position after the missed messages.
             self._dispatcher.is_evicted = True
-        self._connection.subscriptions.forget(self._connection.id)
+        self.connection.subscriptions.forget(self.connection.id)
         return True
 
     @property
@@ -261,7 +262,7 @@ class Session:
     @property
     def needs_position(self) -> bool:
         """True for an attached subscriber that cannot ask for its log position, because a command blocks it."""
-        connection = self._connection
+        connection = self.connection
         is_subscriber = connection.is_attached and connection.subscription_count > 0 and not connection.is_closing
         return is_subscriber and self.is_blocked and ascii_lower(self._dispatcher.blocked_in[0]) != "session"
 
@@ -297,11 +298,15 @@ class Session:
 
     def tell(self, messages: Messages) -> None:
         """Send pub/sub messages."""
-        self._replies.push(messages.encoded(self._connection.protocol))
+        self._replies.push(messages.encoded(self.connection.protocol))
 
     def push(self, text: str) -> None:
         """Send data that is not a reply (see `ReplyQueue.push`)."""
         self._replies.push(text)
+
+    def notify(self, text: str) -> None:
+        """Send an invalidation message, after the replies that it may concern."""
+        self._replies.push_after_accepted(text)
 
     def outgoing(self) -> bytes:
         """Return and clear the bytes that are ready to be sent to the client."""

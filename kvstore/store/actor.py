@@ -17,6 +17,7 @@ from kvstore.lua.runner import ScriptRunner
 from kvstore.objects import MethodHost, NoObjects
 from kvstore.store.change_buffer import expand, published
 from kvstore.store.change_feed import ChangeFeed
+from kvstore.store.changed_keys import keys_changed
 from kvstore.store.key_expiry import EXPIRY_BACKLOG_INTERVAL_S, EXPIRY_INTERVAL_S
 from kvstore.store.leader import CLIENT_REPLY_CHARACTERS_MAX, LeaderState
 from kvstore.store.report_wait import ReportWait
@@ -29,6 +30,7 @@ from messages.entry import Entry
 from messages.gateway import (
     CommitIndexNeeded,
     Followed,
+    KeysChanged,
     LeaderHeard,
     Published,
     Seen,
@@ -41,7 +43,7 @@ from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirm, Confirmed, DurableReported, Leadership, Propose, ReportDurable, Usable
 from messages.log_store import SaveSnapshot
 from messages.state_machine import Apply, ForgetChunks, Read, TakeChunk
-from messages.store import Follow, Forwarded, Identified, Look, PeerDisconnected, StoreMessage, TimeOfDay
+from messages.store import Follow, Forwarded, Identified, Look, PeerDisconnected, ReportKeys, StoreMessage, TimeOfDay
 from messages.timer import Rang
 from messages.wire import Answers
 
@@ -96,6 +98,7 @@ class Store(Actor):
             | CommitIndexNeeded
             | Published
             | Skipped
+            | KeysChanged
             | UsersChanged
         ],
         timer: Timer,
@@ -134,6 +137,7 @@ class Store(Actor):
         self._staged = AppliedState(self._initial_voters)
         """The chunks received so far of a snapshot that will replace the applied state."""
         self._feed: Final = ChangeFeed(gateway)
+        self._reports_keys = False
         self._term = Term(0)
         self._leader: NodeId | None = None
         self._is_certain = True
@@ -155,7 +159,7 @@ class Store(Actor):
     def on_receive(self, message: StoreMessage) -> None:
         """Dispatch a committed entry, a request, a snapshot chunk, or a change of leadership or time."""
         match message:
-            case Forwarded() | Look() | Follow() | Identified() | PeerDisconnected():
+            case Forwarded() | Look() | Follow() | Identified() | PeerDisconnected() | ReportKeys():
                 self._on_request(message)
             case Apply():
                 self._apply(message)
@@ -185,16 +189,18 @@ class Store(Actor):
             raise AssertionError("entries must be applied in log order, without gaps")
         if self._leading is not None and message.entries[-1].term > self._leading.term:
             self._leading = None  # a later leader has decided the entry in flight, so outcomes come from the log
+        changed: list[KeysChanged] = []
         for entry in map(records.unpacked, message.entries):
             before = records.changed_bytes
             changes = () if entry.batch is UNSET else entry.batch.changes
             expanded = expand(changes, records.keyspace)
             records.apply(entry)
             self._feed.add(entry, expanded, records.changed_bytes - before)
+            if self._reports_keys:
+                changed.append(keys_changed(records.last_applied, changes))
             self._announce_users()  # before the messages and changes that the entry's users may not see
-            if changes and changes[-1][0].startswith(MESSAGE):
-                for messages in published(changes):
-                    self._gateway.tell(messages)
+            for messages in published(changes) if changes and changes[-1][0].startswith(MESSAGE) else ():
+                self._gateway.tell(messages)
             if entry.configuration is not UNSET and self._leading is not None:
                 self._leading.overtaken(records.last_applied)
             if entry.batch is not UNSET and self._leading is None:
@@ -202,6 +208,8 @@ class Store(Actor):
         self._snapshot_if_due(message.entries[-1])
         if self._leading is not None:
             self._leading.applied(records.last_applied)
+        for report in changed:  # after the replies, which tell whose changes they are
+            self._gateway.tell(report)
         self._serve()
         self._feed.wake(records.keyspace)
 
@@ -249,6 +257,8 @@ class Store(Actor):
             self._is_certain = False
             self._feed.skip(chunk.last_included_index, chunk.last_included_term)
             self._gateway.tell(Skipped(last=chunk.last_included_index))
+            if self._reports_keys:
+                self._gateway.tell(KeysChanged(index=chunk.last_included_index, keys=None))
             self._audit.info("state.replaced", last=chunk.last_included_index)
             self._announce_users()
             self._serve()
@@ -330,12 +340,15 @@ class Store(Actor):
 
     # --- requests -----------------------------------------------------------------------------------------------
 
-    def _on_request(self, message: Forwarded | Look | Follow | Identified | PeerDisconnected) -> None:
+    def _on_request(self, message: Forwarded | Look | Follow | Identified | PeerDisconnected | ReportKeys) -> None:
         """Handle a request. Forwarded requests are ignored unless this node leads their term; the sender will retry."""
         if isinstance(message, Look):
             self._read_locally(message)
         elif isinstance(message, Follow):
             self._feed.request(message, self._records.keyspace)
+        elif isinstance(message, ReportKeys):
+            self._reports_keys = message.is_on
+            self._gateway.tell(KeysChanged(index=self._records.last_applied, keys=()))
         elif isinstance(message, Identified):
             self._feed.identify(message.cluster)
         elif isinstance(message, PeerDisconnected):

@@ -27,6 +27,7 @@ from kvstore.store.state import AppliedState
 from kvstore.store.timer_runner import TimerRunner
 from kvstore.store.turns import Turns
 from messages import batch as entries
+from messages.access import Access
 from messages.address import Address
 from messages.forwarding import WAITS
 from messages.ids import Instant, LogIndex, NodeId, Term
@@ -342,6 +343,7 @@ class LeaderState:
         self._expiry.note_writes(batch)
         if batch.bytes < BATCH_BYTES:
             self._expiry.delete_fields(self._now[1], batch)
+        _note_accesses(batch, done)
         expired = self._expiry.deletions(self._now[1], batch) if batch.bytes < BATCH_BYTES else ()
         self._proposed, needs = batch.for_log()
         self._propose_entry(expired + self._proposed + self._expiry.notifications(expired), done, needs)
@@ -358,6 +360,7 @@ class LeaderState:
     def _confirm(self, done: list[Executed], batch: BatchExecutor) -> None:
         """Request confirmation that this node still led when these requests arrived, before replying (Raft §8)."""
         self._audit_failures(batch)
+        _note_accesses(batch, done)
         self._confirmations += 1
         self._unconfirmed.append((self._confirmations, done))
         self._consensus.tell(Confirm(term=self.term, number=self._confirmations, at=self._now[0]))
@@ -459,14 +462,26 @@ class LeaderState:
         With `only_locally`, other nodes find theirs when they apply the entry, so their `CONFIG GET` shows its effect.
         """
         by_gateway: defaultdict[RequestDeduplicator, list[Reply]] = defaultdict(list)
+        accesses: dict[RequestDeduplicator, dict[int, Access]] = {}
         blocked = self._blocked
         for request, reply in done:
+            if request.access is not None:
+                accesses.setdefault(request.gateway, {})[request.number] = request.access
             if not blocked.requests or reply == WAITS or not blocked.finish(request, reply):
                 request.gateway.cache_reply(request.number, reply)
             by_gateway[request.gateway].append((request.number, reply))
         for gateway, replies in by_gateway.items():
             for chunk in () if only_locally and gateway.node != self._sender.me else chunk_replies(replies):
-                self._sender.send(gateway, chunk, self._records.last_applied)
+                self._sender.send(gateway, chunk, self._records.last_applied, accesses.get(gateway))
+
+
+def _note_accesses(batch: BatchExecutor, done: list[Executed]) -> None:
+    """Give the requests of tracking clients their reports. That needs the complete batch."""
+    if batch.recorders:
+        tracked = [request for request, _ in done if id(request.asked.call) in batch.recorders]
+        reports = batch.accesses((request.number, request.asked.call) for request in tracked)
+        for request, access in zip(tracked, reports, strict=True):
+            request.access = access
 
 
 def execute_request(

@@ -1,12 +1,15 @@
 """The leader's replies: their messages to the gateways, and their copies in log entries."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final, TypeAlias
+
+from msgspec import UNSET
 
 from actors.ports import Datagrams
 from kvstore.store.deduplication import RequestDeduplicator
 from kvstore.store.scheduler import Executed
+from messages.access import Access
 from messages.address import Address
 from messages.attachments import LONG
 from messages.batch import Answered
@@ -35,7 +38,13 @@ class ReplySender:
     datagrams: Datagrams
     own_gateway: Address[Answers]
 
-    def send(self, gateway: RequestDeduplicator, replies: tuple[Reply, ...], applied: LogIndex) -> None:
+    def send(
+        self,
+        gateway: RequestDeduplicator,
+        replies: tuple[Reply, ...],
+        applied: LogIndex,
+        accesses: Mapping[int, Access] | None = None,
+    ) -> None:
         """Send one message of replies, which also acknowledges the requests accepted so far."""
         message = Answers(
             src=self.me,
@@ -46,6 +55,7 @@ class ReplySender:
             taken=LogIndex(gateway.taken),
             answers=replies,
             applied=applied,
+            accesses=tuple(accesses[number] for number, _ in replies if number in accesses) if accesses else UNSET,
         )
         if gateway.node == self.me:
             self.own_gateway.tell(message)

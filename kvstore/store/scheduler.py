@@ -7,19 +7,22 @@ from typing import Final, TypeAlias
 import msgspec
 
 from kvstore.store.deduplication import RequestDeduplicator
+from messages.access import Access
 from messages.forwarding import Asked
 
 Client: TypeAlias = tuple[str, int]
 """A client's identity: the name of the gateway process, and the connection number."""
 
 
-class AcceptedRequest(msgspec.Struct, frozen=True, kw_only=True, eq=False):
+class AcceptedRequest(msgspec.Struct, kw_only=True, eq=False):
     """A request that has passed deduplication, with its gateway, its sequence number and its client."""
 
     gateway: RequestDeduplicator
     number: int
     asked: Asked
     client: Client
+    access: Access | None = None
+    """The keys that the request has used, once it has executed; only for a tracking client."""
 
 
 Executed: TypeAlias = tuple[AcceptedRequest, str]

@@ -1,18 +1,18 @@
 """`COMMAND`, `ACL CAT` and `HELP`: replies that describe the command table to clients."""
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator
 from functools import cache
 from typing import Final
 
 from kvstore.commands.admin.redis_names import REDIS_CATEGORIES
 from kvstore.commands.table import COMMANDS, GROUPS
-from kvstore.execution.blocking import stream_options
 from kvstore.execution.errors import SYNTAX, CommandError
 from kvstore.execution.glob import matcher
+from kvstore.execution.key_specs import key_positions
 from kvstore.execution.spec import Command, KeySpec
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
-from kvstore.resp.text import ascii_lower, integer
+from kvstore.resp.text import ascii_lower
 
 _FROM_FLAGS: Final = {"readonly": ("read",), "write": ("write",), "admin": ("admin", "dangerous")}
 _FROM_GROUP: Final = {"generic": "keyspace", "server": "", "transactions": "transaction", "sorted-set": "sortedset"}
@@ -114,22 +114,6 @@ def key_access(command: Command, keys: KeySpec, call: tuple[str, ...]) -> list[s
     if command.name == "bitfield" and {"set", "incrby"}.isdisjoint(map(ascii_lower, call[2:])):
         return ["RO", "access"]
     return [flag for flag in keys.access.split() if flag not in {"variable_flags", "incomplete"}]
-
-
-def key_positions(keys: KeySpec, call: tuple[str, ...]) -> Sequence[int]:
-    """Return the positions of the key arguments that one key specification selects in a call."""
-    if keys.access == "not_key":  # a shard channel, which Cluster clients route like a key
-        return range(0)
-    if keys.follow_streams:
-        first = dict(stream_options(call)).get("streams", len(call))
-        return range(first, first + (len(call) - first) // 2)
-    if keys.find is not None:
-        return keys.find(call)
-    if keys.are_counted:
-        count = integer(call[keys.first]) or 0
-        return range(keys.first + 1, keys.first + 1 + (count if count < len(call) - keys.first else 0))
-    last = keys.last + (len(call) if keys.last < 0 else keys.first)
-    return range(keys.first, last + 1, keys.step)
 
 
 def categories(command: Command) -> list[str]:

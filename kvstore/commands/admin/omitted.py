@@ -13,9 +13,6 @@ OMITTED: Final = {
     ),
     "keys are not indexed by slot; use SCAN": "cluster|countkeysinslot cluster|getkeysinslot",
     "a move between servers cannot be atomic; use DUMP and RESTORE": "migrate",
-    "a client's cache would serve stale reads; use CHANGES to follow keys": (
-        "client|caching client|getredir client|tracking client|trackinginfo"
-    ),
     "pausing one node would not stop writes through the others": "client|pause client|unpause",
     "send SIGTERM, which transfers leadership first": "shutdown",
     "the log is compacted automatically": "bgrewriteaof",

@@ -5,12 +5,13 @@ from functools import lru_cache
 from typing import Final
 
 from kvstore.commands.admin.acl_users import DEFAULT, user_from
-from kvstore.commands.admin.introspection import categories, key_access, key_positions, with_subcommands
+from kvstore.commands.admin.introspection import categories, key_access, with_subcommands
 from kvstore.commands.admin.redis_names import REDIS_CATEGORIES, REDIS_COMMANDS
 from kvstore.commands.changes import parse_changes
 from kvstore.commands.table import COMMANDS
 from kvstore.execution.errors import AccessDeniedError, CommandError
 from kvstore.execution.glob import matcher
+from kvstore.execution.key_specs import key_positions
 from kvstore.execution.spec import Command
 from kvstore.resp.text import ascii_lower
 

@@ -45,7 +45,9 @@ _FAST: Final = "loading stale fast"
 _ADMIN: Final = "admin noscript loading stale"
 
 _CLIENT: Final = (
+    Command("client|caching", 3, _LOCAL, "6.0.0", "Track the next command's keys, or do not", usage="(YES | NO)"),
     Command("client|getname", 2, _LOCAL, "2.6.9", "Get the name of this connection"),
+    Command("client|getredir", 2, _LOCAL, "6.0.0", "Get the ID of the client that gets the invalidations"),
     Command("client|id", 2, _LOCAL, "5.0.0", "Get the ID of this connection"),
     Command("client|info", 2, _LOCAL, "6.2.0", "Describe this connection"),
     Command(
@@ -62,6 +64,15 @@ _CLIENT: Final = (
     Command("client|reply", 3, _LOCAL, "3.2.0", "Turn this connection's replies on or off", usage="(ON | OFF | SKIP)"),
     Command("client|setinfo", 4, _LOCAL, "7.2.0", "Describe the client library", usage="(LIB-NAME | LIB-VER) <value>"),
     Command("client|setname", 3, _LOCAL, "2.6.9", "Set the name of this connection", usage="<name>"),
+    Command(
+        "client|tracking",
+        -3,
+        _LOCAL,
+        "6.0.0",
+        "Turn invalidation messages for client-side caching on or off",
+        usage="(ON | OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN | OPTOUT] [NOLOOP]",
+    ),
+    Command("client|trackinginfo", 2, _LOCAL, "6.2.0", "Get the tracking options of this connection"),
     Command("client|unblock", -3, _ADMIN, "5.0.0", "End a client's blocking command", usage="<id> [TIMEOUT | ERROR]"),
 )
 

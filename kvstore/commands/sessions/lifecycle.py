@@ -144,6 +144,7 @@ _SUBCOMMANDS: Final = (
     Command("session|close", 3, _FLAGS, "7.0.0", "Free a session", close, may_write=True, needs=SESSIONS, usage="<id>"),
     Command("session|cluster", 2, f"{_FLAGS} no_auth", "7.0.0", "Get the IDs of the cluster and of its ancestors"),
     Command("session|down", 4, f"{_FLAGS} no_auth", "7.0.0", "Check if a member is unreachable", usage="<host> <port>"),
+    Command("session|invalidations", 2, f"{_FLAGS} no_auth", "7.0.0", "Allow CLIENT TRACKING after SESSION ATTACH"),
     Command("session|leader", 2, f"{_FLAGS} no_auth", "7.0.0", "Check if this node is the leader"),
     Command(
         "session|messages", -2, _FLAGS, "7.0.0", "Get missed pub/sub messages, and a position", usage="[<position>]"

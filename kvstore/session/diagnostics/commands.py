@@ -15,7 +15,8 @@ from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower, integer
 from kvstore.session.connection import Connection
 from kvstore.session.diagnostics import acl_log
-from kvstore.session.diagnostics.slow_log import SETTING_RANGES
+from kvstore.session.diagnostics.slow_log import SETTING_RANGES as SLOW_LOG_RANGES
+from kvstore.session.tracking.table import MAX_KEYS
 
 _INFO: Final[Mapping[str, Mapping[str, object]]] = {
     "server": {"redis_version": REDIS_VERSION, "redis_mode": "standalone"},
@@ -44,6 +45,9 @@ _CONFIG: Final[Mapping[str, str]] = {
     "timeout": "0",
 }
 """Defaults for CONFIG GET: the Redis settings that match this server, where a write is durable before its reply."""
+
+SETTING_RANGES: Final = {**SLOW_LOG_RANGES, MAX_KEYS: (0, 2**63 - 1)}
+"""The minimum and maximum of the settings that each node has for itself."""
 
 _DEFAULT_ENTRIES: Final = 10
 """Number of entries that SLOWLOG GET and ACL LOG return without a count."""
@@ -76,9 +80,11 @@ def _session_info(connection: Connection) -> Mapping[str, Mapping[str, object]]:
     commands, denials = connection.diagnostics.commands, connection.diagnostics.acl_log.denials
     reasons = {"auth": "auth", "cmd": "command", "key": "key", "channel": "channel"}
     return {
+        "clients": {"tracking_clients": len(connection.clients.tracking.clients)},
         "stats": {
             "pubsub_channels": connection.subscriptions.channel_count,
             "pubsub_patterns": connection.subscriptions.patterns,
+            **connection.clients.tracking.stats(),
             "total_error_replies": commands.error_count,
             **{f"acl_access_denied_{name}": denials[reason] for name, reason in reasons.items()},
         },
@@ -97,6 +103,7 @@ def memory_stats(connection: Connection, arguments: tuple[str, ...]) -> str:  # 
 def config_get(connection: Connection, arguments: tuple[str, ...]) -> str:
     """Handle CONFIG GET pattern [pattern ...]."""
     settings = {**_CONFIG, **connection.diagnostics.slow_log.settings, **connection.node.config()}
+    settings[MAX_KEYS] = connection.clients.tracking.max_keys
     patterns = [matcher(ascii_lower(pattern)) for pattern in arguments[2:]]
     found = [name for name in settings if any(matches(name) for matches in patterns)]
     pairs = [(replies.bulk(name), replies.bulk(str(settings[name]))) for name in found]
@@ -104,7 +111,7 @@ def config_get(connection: Connection, arguments: tuple[str, ...]) -> str:
 
 
 def sets_only_this_node(arguments: tuple[str, ...]) -> bool:
-    """Return True if a CONFIG SET names only settings of the slow log, which each node has for itself."""
+    """Return True if a CONFIG SET names only settings that each node has for itself."""
     return all(ascii_lower(name) in SETTING_RANGES for name in arguments[2::2])
 
 
@@ -121,6 +128,8 @@ def config_set(connection: Connection, arguments: tuple[str, ...]) -> str:
         if not least <= value <= most:
             raise CommandError(f"{failed} must be between {least} and {most} inclusive")
         settings[name] = value
+    table = connection.clients.tracking
+    table.max_keys = settings.pop(MAX_KEYS, table.max_keys)
     connection.diagnostics.slow_log.configure(settings)
     return OK
 

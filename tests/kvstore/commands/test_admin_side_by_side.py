@@ -30,7 +30,7 @@ def test_admin_commands_reply_as_in_redis(real: Real, case: str, protocol: str) 
     mine = b""
     for each in requests:
         mine += ours.ask(each)
-        ours.session._connection.users.records = ours.keyspace.users
+        ours.session.connection.users.records = ours.keyspace.users
     theirs = real.ask(b"".join(requests))
     assert replies(without_denial_wording(mine))[1:] == replies(without_denial_wording(theirs))[1:]
 

@@ -35,6 +35,16 @@ EXEMPT = {
     "bgsave SCHEDULE": "Redis would fork and write a file, and its reply depends on whether it is doing so already",
     "client|reply OFF": "the comparison needs a reply to each command",
     "client|reply SKIP": "the comparison needs a reply to each command",
+    **dict.fromkeys(
+        (
+            *(
+                f"client|tracking {word}"
+                for word in ["ON", "OFF", "BCAST", "NOLOOP", "OPTIN", "OPTOUT", "PREFIX", "REDIRECT"]
+            ),
+            *("client|caching YES", "client|caching NO"),
+        ),
+        "it takes several clients: see tests/kvstore/tracking/test_side_by_side.py",
+    ),
     "xadd *": "the ID depends on each server's clock",
 }
 """The options that need not be generated, with the reason."""

@@ -1,0 +1,131 @@
+"""The tracking table of one node: the keys that its clients may have cached, and the prefixes of BCAST clients."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from itertools import islice
+from typing import Final, Literal, TypeAlias
+
+from kvstore.execution.prefix_index import PrefixIndex
+
+Mode: TypeAlias = Literal["", "bcast", "optin", "optout"]
+
+MAX_KEYS: Final = "tracking-table-max-keys"
+_MAX_KEYS_DEFAULT: Final = 1_000_000
+
+TABLE_BYTES_MAX: Final = 64 * 2**20
+"""Maximum estimated memory of the tracked keys, in bytes. It also applies if `tracking-table-max-keys` is 0."""
+_KEY_BYTES: Final = 340
+_ITEM_BYTES: Final = 70
+"""Estimated memory of a key beyond its characters, and of each client that has read it."""
+_EVICTED_TOGETHER: Final = 1000
+"""Number of keys in the table for each key that an eviction removes beyond the necessary ones."""
+
+
+@dataclass(slots=True, kw_only=True, eq=False)
+class Tracking:
+    """The options and the state of one client that has sent CLIENT TRACKING ON."""
+
+    mode: Mode = ""
+    is_noloop: bool = False
+    redirect: int = 0
+    """The ID of the client that gets the invalidation messages; 0 for the client itself."""
+    prefixes: list[str] = field(default_factory=list)
+    has_caching: bool = False
+    """True from CLIENT CACHING until the end of the next command or transaction."""
+    is_redirect_broken: bool = False
+    login: tuple[str, str | None] | None = None
+    """For BCAST: the user and its ACL rules, which have decided on the keys in the messages so far."""
+
+    @property
+    def tracks_reads(self) -> bool:
+        """True if the client may cache the replies to its next command."""
+        return self.has_caching if self.mode == "optin" else not self.has_caching
+
+
+class TrackingTable:
+    """The tracking clients of a node, by ID. As in Redis, a key is tracked by its name, whatever its database.
+
+    The keys of a client that stops tracking stay until they change or are evicted, or until the last client stops.
+    """
+
+    def __init__(self) -> None:
+        self.clients: Final[dict[int, Tracking]] = {}
+        self.max_keys = _MAX_KEYS_DEFAULT
+        self.on_activity: Callable[[], None] = lambda: None
+        """The function to call when the first client has started tracking, and when the last has stopped."""
+        self._readers: Final[dict[str, dict[int, int]]] = {}
+        """By key, oldest first: its readers, each with the earliest log index that a cached reply may reflect."""
+        self._items = self._characters = 0
+        self._prefixes: Final = PrefixIndex[tuple[int, str]]()
+        self.prefix_count = 0
+        """The number of prefixes of all clients."""
+
+    def start(self, client: int, tracking: Tracking, prefixes: Iterable[str]) -> None:
+        """Add a client unless it is tracking already, and add to its prefixes."""
+        was_active, self.clients[client] = bool(self.clients), tracking
+        for prefix in prefixes:
+            if prefix not in tracking.prefixes:
+                tracking.prefixes.append(prefix)
+                self._prefixes.add(prefix, (client, prefix))
+                self.prefix_count += 1
+        if not was_active:
+            self.on_activity()
+
+    def stop(self, client: int) -> None:
+        """Remove a client, if it is tracking."""
+        if (tracking := self.clients.pop(client, None)) is None:
+            return
+        for prefix in tracking.prefixes:
+            self._prefixes.remove(prefix, (client, prefix))
+        self.prefix_count -= len(tracking.prefixes)
+        if not self.clients:
+            self.clear()
+            self.on_activity()
+
+    def add(self, key: str, client: int, index: int) -> None:
+        """Record that a client has read a key in the state after log entry `index`."""
+        readers = self._readers.get(key)
+        if readers is None:
+            readers = self._readers[key] = {}
+            self._characters += len(key)
+        self._items += client not in readers
+        readers[client] = min(index, readers.get(client, index))
+
+    def take_readers(self, key: str, before: float, keep: int | None = None) -> list[int]:
+        """Remove and return the clients, other than `keep`, that have read a key before the log entry `before`."""
+        readers = self._readers.get(key)
+        if readers is None:
+            return []
+        taken = [client for client, index in readers.items() if index < before and client != keep]
+        for client in taken:
+            del readers[client]
+        self._items -= len(taken)
+        if not readers:
+            del self._readers[key]
+            self._characters -= len(key)
+        return taken
+
+    def listeners(self, key: str) -> list[tuple[int, str]]:
+        """Return the BCAST clients that have a prefix of this key, each with that prefix."""
+        return self._prefixes.find(key)
+
+    def excess(self) -> list[str]:
+        """Return the oldest keys while the table exceeds a limit; none if it does not."""
+        count = len(self._readers)
+        too_many = count - self.max_keys if self.max_keys else 0
+        if too_many <= 0 and count * _KEY_BYTES + self._items * _ITEM_BYTES + self._characters <= TABLE_BYTES_MAX:
+            return []
+        return list(islice(self._readers, max(too_many, 1) + count // _EVICTED_TOGETHER))
+
+    def clear(self) -> None:
+        """Forget all keys."""
+        self._readers.clear()
+        self._items = self._characters = 0
+
+    def stats(self) -> dict[str, int]:
+        """Return the table's fields of INFO."""
+        return {
+            "tracking_total_keys": len(self._readers),
+            "tracking_total_items": self._items,
+            "tracking_total_prefixes": len({prefix for each in self.clients.values() for prefix in each.prefixes}),
+        }

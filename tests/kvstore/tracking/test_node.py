@@ -1,0 +1,249 @@
+"""Client-side caching at a node: races with replication, failures, permissions and limits."""
+
+from dataclasses import replace
+
+import pytest
+from msgspec import UNSET
+
+from kvstore.gateway import invalidation
+from kvstore.gateway.freshness import LAG_MAX_S
+from kvstore.session.tracking import table
+from kvstore.store import changed_keys
+from messages.gateway import KeysChanged
+from messages.wire import Answers
+from tests.kvstore.tracking.talk import Talk
+
+ON = "CLIENT TRACKING ON"
+ALL = ["invalidate", None]
+
+
+def dropped(*keys: str) -> list:
+    return ["invalidate", list(keys)]
+
+
+class Interception:
+    """Holds back the messages of one type that reach a node's gateway, or changes them."""
+
+    def __init__(self, talk: Talk, kind: type, change=None) -> None:
+        self._mailbox = talk.stage.cluster.nodes[talk.node]._mailboxes["gateway"]
+        self._handle, self.held = self._mailbox._handle, []
+
+        def handle(message) -> None:
+            if not isinstance(message, kind):
+                self._handle(message)
+            elif change is not None:
+                self._handle(change(message))
+            else:
+                self.held.append(message)
+
+        self._mailbox._handle = handle
+
+    def release(self) -> None:
+        self._mailbox._handle = self._handle
+        for message in self.held:
+            self._handle(message)
+
+
+def without_reports(message: Answers) -> Answers:
+    """Return the replies as a leader of release 0.3.0 sends them."""
+    return replace(message, accesses=UNSET)
+
+
+@pytest.fixture
+def talk() -> Talk:
+    """The RESP3 client `a` at a follower, and the client `w` at the leader."""
+    talk = Talk()
+    talk.client("w", talk.stage.leader().name)
+    talk.say("w", "SET k old")
+    talk.say("a", "HELLO 3")
+    return talk
+
+
+@pytest.mark.parametrize("mode", ["", "BCAST"])
+@pytest.mark.parametrize("is_reported", [True, False])
+@pytest.mark.parametrize(("write", "recent_bytes"), [("SET k new", 10**6), ("FLUSHALL", 10**6), ("SET k new", 1)])
+def test_reply_that_arrives_after_a_newer_write_is_followed_by_its_invalidation(
+    talk: Talk, monkeypatch, mode: str, is_reported: bool, write: str, recent_bytes: int
+) -> None:
+    monkeypatch.setattr(invalidation, "RECENT_BYTES", recent_bytes)
+    talk.say("a", f"{ON} {mode}")
+    replies = Interception(talk, Answers)
+    talk.send("a", "GET k")
+    talk.stage.cluster.run(0.01)
+    talk.send("w", write)
+    for other in "xy":
+        talk.stage.cluster.run(0.01)
+        talk.send("w", f"SET {other} 1")
+    talk.stage.cluster.run(0.2)
+    talk.heard("a")
+    replies.held = replies.held if is_reported else list(map(without_reports, replies.held))
+    replies.release()
+    talk.stage.cluster.run(0.01)
+    assert talk.heard("a") == ["old", dropped("k")]
+
+
+def test_entry_that_a_reply_already_reflects_invalidates_nothing(talk: Talk) -> None:
+    talk.say("a", ON)
+    changes = Interception(talk, KeysChanged)
+    talk.say("w", "SET k new")
+    assert talk.say("a", "GET k") == {"a": ["new"]}
+    changes.release()
+    assert talk.say("w", "PING") == {"w": ["PONG"]}
+    assert talk.say("w", "DEL k")["a"] == [dropped("k")]
+
+
+@pytest.mark.parametrize("mode", ["", "BCAST"])
+@pytest.mark.parametrize(("write", "message"), [("SET k new", dropped("k")), ("FLUSHALL", ALL)])
+def test_own_write_invalidates_with_its_reply_and_only_once(talk: Talk, mode: str, write: str, message: list) -> None:
+    talk.say("a", f"{ON} {mode}; GET k")
+    talk.say("b", f"HELLO 3; {ON} {mode}; GET k")
+    changes = Interception(talk, KeysChanged)
+    assert talk.say("a", write) == {"a": ["OK", message], "b": [message]}
+    changes.release()
+    assert talk.say("w", "PING") == {"w": ["PONG"]}
+
+
+def test_watch_invalidates_a_key_whose_change_the_node_has_not_applied(talk: Talk) -> None:
+    talk.say("a", f"{ON}; GET k")
+    assert talk.say("a", "WATCH k; UNWATCH") == {"a": ["OK", "OK"]}
+    Interception(talk, KeysChanged)
+    talk.say("w", "SET k new")
+    assert talk.say("a", "WATCH k") == {"a": ["OK", dropped("k")]}
+
+
+@pytest.mark.parametrize("order", ["aw", "wa"])
+def test_noloop_hides_no_write_of_another_client_in_the_same_entry(order: str) -> None:
+    talk = Talk(at_leader=True)
+    talk.say("w", "PING")
+    talk.say("a", f"HELLO 3; {ON} NOLOOP; MGET k own")
+    talk.send("w", "SET first 1")  # while its entry is in flight, the next requests gather for one batch
+    for name in order:
+        talk.send(name, "MSET k a own a" if name == "a" else "SET k w")
+    before = talk.stage.leader().store.last_applied
+    assert talk.say("w", "PING")["a"] == ["OK", dropped("k")]
+    assert talk.stage.leader().store.last_applied <= before + 2
+    assert talk.say("w", "SET own w")["a"] == [dropped("own")]
+
+
+@pytest.mark.parametrize("write", ["SET k 1 PX 600", "HSET k2 f 1 g 2; HPEXPIRE k2 600 FIELDS 1 f"])
+def test_expiry_invalidates(talk: Talk, write: str) -> None:
+    talk.say("w", write)
+    key = write.split()[1]
+    assert talk.say("a", f"{ON} NOLOOP; EXISTS {key}") == {"a": ["OK", 1]}
+    talk.stage.cluster.run(1)
+    assert talk.heard("a") == [dropped(key)]
+
+
+def test_change_to_a_map_of_an_object_invalidates_the_object(talk: Talk) -> None:
+    talk.say("a", f"{ON}; EXISTS object:Shop:main")
+    assert talk.say("w", "HSET object:Shop:main/stock a 1")["a"] == [dropped("object:Shop:main")]
+
+
+def test_blocking_read_is_tracked(talk: Talk) -> None:
+    talk.say("a", f"{ON} OPTIN; CLIENT CACHING YES; XREAD BLOCK 0 STREAMS s $")
+    heard = talk.say("w", "XADD s 1-1 f 1")["a"] + talk.say("w", "XADD s 2-1 f 2").get("a", [])
+    assert heard == [["s", [["1-1", ["f", "1"]]]], dropped("s")]
+
+
+def test_invalidation_does_not_wait_for_a_request_in_flight(talk: Talk) -> None:
+    talk.say("a", f"{ON}; GET k")
+    Interception(talk, Answers)
+    talk.send("a", "GET other")
+    assert talk.say("w", "SET k new")["a"] == [dropped("k")]
+
+
+def test_stale_read_is_tracked(talk: Talk) -> None:
+    talk.say("a", "READONLY; GET other")
+    assert talk.say("a", f"{ON}; GET k") == {"a": ["OK", "old"]}
+    assert talk.say("w", "SET k new")["a"] == [dropped("k")]
+
+
+def test_script_without_a_report_of_its_reads_drops_the_cache(talk: Talk) -> None:
+    Interception(talk, Answers, without_reports)
+    assert talk.say("a", f"""{ON}; EVAL_RO "return redis.call('get', 'k')" 0""") == {"a": ["OK", "old", ALL]}
+
+
+def test_failover_drops_the_cache_and_tracking_continues(talk: Talk) -> None:
+    talk.say("a", f"{ON}; GET k")
+    talk.stage.kill(talk.stage.leader().name)
+    talk.stage.cluster.run(3)
+    assert talk.heard("a")[:1] == [ALL]
+    assert talk.say("a", "GET k") == {"a": ["old"]}
+    assert talk.say("b", "SET k new")["a"] == [dropped("k")]
+
+
+@pytest.mark.parametrize("fault", ["cut off", "lagging"])
+def test_node_that_may_miss_changes_lets_nothing_be_cached(talk: Talk, fault: str) -> None:
+    cluster = talk.stage.cluster
+    talk.say("a", f"READONLY; {ON}; GET k")
+    changes = Interception(talk, KeysChanged)
+    if fault == "cut off":
+        cluster.isolate(cluster.nodes[talk.node])
+    talk.send("w", "SET other 1")
+    cluster.run(LAG_MAX_S + 0.11)
+    assert talk.heard("a") == [ALL]
+    assert talk.say("a", "GET k")["a"] == ["old", dropped("k")]
+    cluster.cut.clear()
+    changes.release()
+    cluster.run(3)
+    assert talk.say("a", "GET k") == {"a": ["old"]}
+
+
+def test_broadcast_names_only_keys_that_the_user_may_read(talk: Talk) -> None:
+    talk.say("w", "ACL SETUSER ann on nopass +@all ~a* ~b* %W~c*")
+    talk.say("a", f"AUTH ann x; {ON} BCAST")
+    assert talk.say("w", "MSET a 1 b 1 c 1 secret 1")["a"] == [dropped("a", "b")]
+    talk.say("w", "ACL SETUSER ann resetkeys ~a*")
+    assert talk.say("w", "SET b 2")["a"] == [ALL]
+    assert "a" not in talk.say("w", "SET b 3")
+
+
+def test_key_that_the_user_may_no_longer_read_is_invalidated_without_its_name(talk: Talk) -> None:
+    talk.say("w", "ACL SETUSER ann on nopass +@all ~k")
+    assert talk.say("a", f"AUTH ann x; {ON}; GET k; GET secret")["a"][-1].startswith("-NOPERM")
+    assert "a" not in talk.say("w", "SET secret 1; ACL SETUSER ann resetkeys")
+    assert talk.say("w", "SET k new")["a"] == [ALL]
+
+
+def test_redirect_names_no_key_that_the_target_may_not_read(talk: Talk) -> None:
+    talk.say("w", "ACL SETUSER ann on nopass +@all ~a*")
+    target = talk.say("a", "AUTH ann x; CLIENT ID")["a"][1]
+    assert talk.say("b", f"{ON} REDIRECT {target}; GET k; CLIENT GETREDIR")["b"][2] == target
+    assert talk.say("w", "SET k new")["a"] == [ALL]
+
+
+def test_full_table_invalidates_its_oldest_keys(talk: Talk, monkeypatch) -> None:
+    assert talk.say("a", f"CONFIG SET tracking-table-max-keys 2; {ON}; MGET a b c")["a"][3:] == [dropped("a")]
+    monkeypatch.setattr(table, "TABLE_BYTES_MAX", 2000)
+    heard = talk.say("a", f"CONFIG SET tracking-table-max-keys 0; GET {'x' * 1000}")["a"]
+    assert heard[2:] == [dropped("b")]
+
+
+def test_entry_with_very_many_keys_drops_the_cache(talk: Talk, monkeypatch) -> None:
+    monkeypatch.setattr(changed_keys, "KEYS_MAX", 2)
+    talk.say("a", f"{ON} BCAST")
+    assert talk.say("w", "MSET a 1 b 1 c 1")["a"] == [ALL]
+
+
+@pytest.mark.parametrize(
+    ("lines", "error"),
+    [
+        (f"MULTI; {ON}", "not allowed inside a transaction"),
+        (f"SESSION ATTACH; {ON}", "upgrade it"),
+        (f"{ON} BCAST PREFIX {'x' * 1025}", "at most 256 prefixes of 1024 bytes"),
+        (f"{ON} BCAST " + " ".join(f"PREFIX {number}:" for number in range(257)), "at most 256 prefixes"),
+    ],
+    ids=["transaction", "old proxy", "long prefix", "many prefixes"],
+)
+def test_tracking_is_refused(talk: Talk, lines: str, error: str) -> None:
+    assert error in talk.say("a", lines)["a"][-1]
+
+
+@pytest.mark.parametrize("end", ["CLIENT TRACKING OFF", "RESET", "QUIT"])
+def test_node_without_tracking_clients_does_no_work_for_them(talk: Talk, end: str) -> None:
+    talk.say("a", f"{ON}; GET k")
+    talk.say("a", end)
+    changes, replies = Interception(talk, KeysChanged), Interception(talk, Answers)
+    talk.say("w", "SET k new")
+    talk.stage.cluster.run(1)
+    assert changes.held == replies.held == []
