@@ -13,6 +13,7 @@ ALL.remove(find(("SYNC",)))  # it starts a backup, which has its own benchmark
 OWN_BENCHMARKS = {"session|run", "session|result", "ocall", "ocall_ro"}  # they need a session or a class
 ALL = [each for each in ALL if each.name not in OWN_BENCHMARKS]
 CHANGE_THE_CLUSTER = {f"raft|{name}" for name in ("invite", "promote", "remove", "transfer", "upgrade")}
+END_THE_PROTOCOL = {"session|multiplex", "session|take"}
 
 
 def test_every_command_that_touches_data_has_a_case_in_the_scaling_benchmark() -> None:
