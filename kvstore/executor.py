@@ -228,7 +228,7 @@ class BatchExecutor:
 
         Large strings are logged as deltas (see `keyspace.edits`) if all nodes support that.
         """
-        overlay, changes, needs = self._context.overlay, self.changes, self.needs
+        overlay, changes, needs = self._context.overlay, self.changes, max(self.needs, self._context.needs)
         if self._usable.version >= EDITS and (edits := overlay.edits()):
             changes, needs = tuple((name, edits.get(name, content)) for name, content in changes), max(needs, EDITS)
         if overlay.needs_packing:

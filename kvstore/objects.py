@@ -18,6 +18,12 @@ MAP_SEPARATOR: Final = "/"
 PLAIN_FIELDS: Final = ""
 """The `field` of a read or write that refers to the hash of the plain fields."""
 
+ORDER_SUFFIX: Final = f"{MAP_SEPARATOR}$order"
+"""The end of the field and key of a SortedMap's index, a sorted set whose scores are 0."""
+
+NAME_SEPARATOR: Final = "\xff"
+"""The character between the sort key and the entry's name in a member of an index. Names are UTF-8, which lacks it."""
+
 KEYS_METHOD: Final = "__keys__"
 """The query that returns the suffixes of all keys that an object of a class can have, for `typed-raft import`."""
 
@@ -72,12 +78,21 @@ class MethodCall(msgspec.Struct, frozen=True, array_like=True):
     """The number of a timer's attempt, from 1; 0 for the call of a client."""
 
 
+class Span(msgspec.Struct, frozen=True, array_like=True):
+    """The first or last `count` members of an index that are at least `low` and less than `high`."""
+
+    low: str
+    high: str
+    count: int
+    is_reversed: bool = False
+
+
 class Read(msgspec.Struct, frozen=True, array_like=True):
-    """A read of the hash of `field`: of the entries `names`, or of the page at `cursor`, as in `HSCAN`."""
+    """A read of the hash of `field`: of the entries `names`, of the page at `cursor` as in `HSCAN`, or of a `Span`."""
 
     field: str
     names: tuple[str, ...] = ()
-    cursor: int | None = None
+    cursor: int | Span | None = None
     edge: int = 0
     """For the sorted set `DUE`: the number of its first members to read, or if negative, of its last."""
 
@@ -85,7 +100,8 @@ class Read(msgspec.Struct, frozen=True, array_like=True):
 class Found(msgspec.Struct, frozen=True, array_like=True):
     """The result of a `Read`. `count` is the size of the hash, or None if the key has another type.
 
-    The value of an entry is None if it does not exist, or on a page if it exceeds `SMALL_VALUE_MAX`.
+    The value of an entry is None if it does not exist, or on a page if it exceeds `SMALL_VALUE_MAX`. For a `Span`,
+    `entries` has the members of the index in order, and `cursor` is its size, or -1 if it is found to be wrong.
     """
 
     count: int | None

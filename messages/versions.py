@@ -31,7 +31,10 @@ That does not raise the cluster's version, because older releases ignore the fie
 SESSIONS: Final = 13
 """The data version that adds the records of client sessions."""
 
-NEWEST: Final = 13
+SORTED_MAPS: Final = 14
+"""The data version that adds the index of a `SortedMap`, which an older leader would not keep up to date."""
+
+NEWEST: Final = 14
 """The newest data version that this release supports. Version 10 records the cluster's version in the log."""
 
 GUARD: Final = "!"

@@ -40,6 +40,7 @@ __all__ = [
     "Remove",
     "Rename",
     "Replicated",
+    "SortedMap",
     "Timer",
     "TimerInfo",
     "ToMap",
@@ -74,7 +75,7 @@ if TYPE_CHECKING:
     from typed_raft.client.sync_connection import connect
     from typed_raft.embedded import Node, NodeError
     from typed_raft.objects.errors import ObjectError, RemoteError
-    from typed_raft.objects.map import Map
+    from typed_raft.objects.map import Map, SortedMap
     from typed_raft.objects.migrations import Convert, Migration, Remove, Rename, ToMap
     from typed_raft.objects.replicated import Replicated, command, query
     from typed_raft.objects.timers import Timer, TimerInfo
@@ -98,7 +99,7 @@ else:  # a type checker that sees `__getattr__` accepts every misspelled name
             "typed_raft.client.sync_connection": ("connect",),
             "typed_raft.embedded": ("Node", "NodeError"),
             "typed_raft.objects.errors": ("ObjectError", "RemoteError"),
-            "typed_raft.objects.map": ("Map",),
+            "typed_raft.objects.map": ("Map", "SortedMap"),
             "typed_raft.objects.replicated": ("Replicated", "command", "query"),
             "typed_raft.objects.timers": ("Timer", "TimerInfo"),
             "typed_raft.objects.migrations": ("Convert", "Migration", "Remove", "Rename", "ToMap"),

@@ -33,6 +33,7 @@ from kvstore.resp.replies import Protocol as Version
 from kvstore.work import BYTES_PER_UNIT, WORK
 from messages.leadership import Usable
 from messages.snapshot import Change
+from messages.versions import FIRST
 
 _STRING_TOO_LONG: Final = "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 
@@ -74,6 +75,8 @@ class ExecutionContext:
         self.methods_us = 0
         """The time that the methods of replicated objects have taken in the current request."""
         self.usable: Usable
+        self.needs = FIRST
+        """The data version of the batch's changes, if a handler knows it only when it runs."""
         self.is_retry = False
         """True if an earlier leader may have begun the current request."""
         self.headroom: int | None = None

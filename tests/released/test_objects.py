@@ -3,14 +3,15 @@
 import json
 import tarfile
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from pathlib import Path
+from uuid import UUID
 from zoneinfo import ZoneInfo
 
 import pydantic
 
-from typed_raft import Convert, Map, Remove, Rename, Replicated, ToMap
+from typed_raft import Convert, Map, Remove, Rename, Replicated, SortedMap, ToMap
 
 
 @dataclass
@@ -59,3 +60,20 @@ def test_partly_migrated_object_reads_the_same_before_and_after_the_rest_of_its_
         )
         assert (shop.stock, shop.note) == ({str(number): number for number in range(1100)}, 7)
         assert bool(shop.migrate_object()) == outdated
+
+
+class Agenda(Replicated):
+    events: SortedMap[tuple[datetime, Decimal, str], int]
+    others: SortedMap[tuple[float, bytes, UUID, date, time, timedelta], int]
+
+
+def test_stored_indexes_of_sorted_maps_are_those_that_this_release_builds():
+    agenda = Agenda.local()
+    hashes = agenda._replicated_access.connection.store.hashes
+    with tarfile.open(Path(__file__).with_name("cluster_14.tar.xz")) as archive:
+        for _, key, value, *_ in json.load(archive.extractfile("values.json")):
+            hashes[key.partition("/")[2]] = dict(value)
+    assert list(agenda.events.values()) == list(agenda.others.values()) == [0, 1, 2]
+    stored = {field: set(hashes.pop(field)) for field in ("events/$order", "others/$order")}
+    agenda.migrate_object()
+    assert {field: set(hashes[field]) for field in stored} == stored

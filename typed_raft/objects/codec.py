@@ -20,6 +20,9 @@ from typed_raft.objects.zones import zone_of
 _encode: Final = msgspec.json.Encoder().encode
 _SCALARS: Final = frozenset({str, int, bool, float, bytes, type(None)})
 _KEY_KINDS: Final = frozenset({"str", "bytes", "uuid", "date", "int", "enum", "intenum", "tuple"})
+_NUMBER_KINDS: Final = frozenset({"bool", "int", "float", "decimal"})
+_SORTED_KINDS: Final = _NUMBER_KINDS | {"str", "bytes", "uuid", "date", "datetime", "time", "timedelta"}
+_ALIASED_KINDS: Final = frozenset({"bool", "float", "decimal", "datetime", "time"})
 _COMPOUND: Final = (list, tuple, dict, set, frozenset, datetime, time)
 """The classes whose equal values may still differ, in the types of their parts or in their zones."""
 
@@ -110,9 +113,17 @@ class Codec:
 class KeyCodec(Codec):
     """The codec of a Map's keys. A key that is a string in JSON is stored without quotes."""
 
-    def __init__(self, annotation: object, label: str) -> None:
+    def __init__(self, annotation: object, label: str, *, is_sorted: bool = False) -> None:
         super().__init__(annotation, label)
-        if not all(each.kind in _KEY_KINDS or _is_literal(each) for each in self.type.walk()):
+        self.is_sorted: Final = is_sorted
+        self.has_aliases: Final = is_sorted and any(each.kind in _ALIASED_KINDS for each in self.type.walk())
+        """True if equal keys may differ in JSON, as `1.0` and `1.00` do. Then the index finds a key's entry."""
+        if is_sorted and not all(map(_has_order, self.type.walk())):
+            raise TypeError(
+                f"{label} must have an order: a number, str, bytes, UUID, date, datetime, time, timedelta, IntEnum, "
+                "StrEnum or a tuple of these."
+            )
+        if not (is_sorted or all(each.kind in _KEY_KINDS or _is_literal(each) for each in self.type.walk())):
             raise TypeError(f"{label} must be str, int, bytes, UUID, date, an Enum, a Literal or a tuple of these.")
         self._is_text: Final = self.json_classes == {"string"}
         self._is_str: Final = annotation is str
@@ -130,6 +141,15 @@ class KeyCodec(Codec):
         """Return the key of a hash field."""
         encoded = name.encode("latin-1")
         return self.decode(_encode(encoded.decode()) if self._is_text else encoded)
+
+
+def _has_order(of: JsonType) -> bool:
+    if isinstance(of, Union):
+        kinds = {each.kind for each in of.children.values()}
+        return kinds <= _NUMBER_KINDS or kinds == {"str"}
+    if of.kind in {"enum", "intenum"}:
+        return isinstance(of.annotation, type) and issubclass(of.annotation, int | str)
+    return of.kind in _SORTED_KINDS or issubclass(of.cls, tuple)
 
 
 def _is_literal(of: JsonType) -> bool:

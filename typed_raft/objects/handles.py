@@ -16,12 +16,15 @@ from kvstore.objects import (
     KEY_PREFIX,
     KEYS_METHOD,
     MAP_SEPARATOR,
+    NAME_SEPARATOR,
+    ORDER_SUFFIX,
     RELOADING,
     Found,
     MethodCall,
     MethodResult,
     Read,
     Reader,
+    Span,
     Write,
     object_of,
 )
@@ -29,7 +32,7 @@ from kvstore.timers import TimerRecord
 from typed_raft.objects.copies import forget_copies, note_copy
 from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, decode_error
 from typed_raft.objects.local_clock import LocalClock
-from typed_raft.objects.map_view import MapView
+from typed_raft.objects.map_view import MapView, SortedMapView
 from typed_raft.objects.schema import Schema
 from typed_raft.objects.zones import WITH_ZONES
 
@@ -224,7 +227,8 @@ class Handle:
         field = self._schema.fields[name]
         if field.keys is None:
             return note_copy(field, self.call(name, (), {}))
-        return MapView(field, lambda query, *given: self.call(f"{name}.{query}", given, {}), lambda: self.set(name))
+        view = SortedMapView if field.is_sorted else MapView
+        return view(field, lambda query, *given: self.call(f"{name}.{query}", given, {}), lambda: self.set(name))
 
     def set(self, name: str, _value: object = None) -> Never:
         """Refuse a change."""
@@ -294,6 +298,8 @@ class Memory:
             return Found(len(entries), dict(ranked[: abs(read.edge)]))
         if read.cursor is None:
             return Found(len(entries), {name: entries.get(name) for name in read.names})
+        if isinstance(read.cursor, Span):
+            return self._read_span(entries, read.field + ORDER_SUFFIX, read.cursor)
         if (order := self._orders.get(read.field)) is None:
             order = self._orders[read.field] = sorted(entries, key=scan_position)
         start, end, cursor = bisect_left(order, read.cursor, key=scan_position), len(order), 0
@@ -301,3 +307,13 @@ class Memory:
             cursor = scan_position(order[start + _SCAN_COUNT]) + 1
             end = bisect_left(order, cursor, key=scan_position)
         return Found(len(entries), {name: entries[name] for name in order[start:end]}, cursor)
+
+    def _read_span(self, entries: dict[str, str], field: str, span: Span) -> Found:
+        index = self.hashes.get(field, {})
+        if span.count and field not in self._orders:
+            self._orders[field] = sorted(index)
+        order = self._orders.get(field, [])
+        positions = range(bisect_left(order, span.low), bisect_left(order, span.high))
+        members = [order[at] for at in positions[:: -1 if span.is_reversed else 1][: span.count]]
+        values = {each: entries.get(each.rpartition(NAME_SEPARATOR)[2]) for each in members}
+        return Found(len(entries), values, -1 if None in values.values() else len(index))

@@ -6,13 +6,17 @@ from typing import Final
 
 import msgspec
 
-from kvstore.objects import Found, Read, Reader, Write
+from kvstore.objects import NAME_SEPARATOR, Found, Read, Reader, Span, Write
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.schema_record import Placement, stamped
 from typed_raft.objects.stored_values import load_entries
 
-_MOVED_MAX: Final = 1000
-"""Maximum number of entries that one call moves from a former dict to its Map, besides those that it changes."""
+_MOVED_MIN: Final = 1000
+_MOVED_SHARE: Final = 32
+"""One call moves this many entries from a former dict to its Map, or one in this many if that is more.
+
+Each call rewrites the rest, so the share keeps the total work in proportion to the size of the dict.
+"""
 
 
 class Hash:
@@ -28,13 +32,16 @@ class Hash:
         self._stored: Final[dict[str, str | None]] = {} if ahead is None or ahead.count is None else ahead.entries
         self._count: int | None = None
 
-    def _read(self, names: tuple[str, ...] = (), cursor: int | None = None) -> Found:
+    def _read(self, names: tuple[str, ...] = (), cursor: int | Span | None = None) -> Found:
         found = Found(0, dict.fromkeys(names)) if self.is_cleared else self._reader(Read(self.field, names, cursor))
         if found.count is None:
             raise ObjectError(f"The key of {self._label} {self.field or 'itself'} holds no hash: delete that key.")
         if not names:  # only then are expired entries left out
             self._count = found.count
-        self._stored.update(each for each in found.entries.items() if cursor is None or each[1] is not None)
+        entries = found.entries
+        if isinstance(cursor, Span):
+            entries = {member.rpartition(NAME_SEPARATOR)[2]: value for member, value in entries.items()}
+        self._stored.update(each for each in entries.items() if cursor is None or each[1] is not None)
         return found
 
     def get(self, name: str) -> str | None:
@@ -58,6 +65,11 @@ class Hash:
     def page(self, cursor: int) -> tuple[list[str], int]:
         """Return the names from a position of the scan order on, and the next position; 0 at the end."""
         found = self._read(cursor=cursor)
+        return list(found.entries), found.cursor
+
+    def ordered(self, span: Span) -> tuple[list[str], int]:
+        """Return members of the hash's stored index, and its size."""
+        found = self._read(cursor=span)
         return list(found.entries), found.cursor
 
     def names(self, check: Callable[[], None]) -> Iterator[str]:
@@ -100,7 +112,8 @@ class HashWithBacklog(Hash):
 
     def batch(self) -> list[str] | None:
         """Return the names that the next write moves; None if the dict is gone."""
-        return [_latin1(key) for key in islice(self._backlog, _MOVED_MAX)] if self._has_entry else None
+        count = max(_MOVED_MIN, len(self._backlog) // _MOVED_SHARE)
+        return [_latin1(key) for key in islice(self._backlog, count)] if self._has_entry else None
 
     def _from_backlog(self, name: str) -> str | None:
         value = self._backlog.get(_key(name))

@@ -6,8 +6,10 @@ from collections.abc import Callable, ItemsView, Iterator, KeysView, ValuesView
 from typing import Any, Final, Never
 
 from typed_raft.objects.copies import note_copy
-from typed_raft.objects.map import Map
+from typed_raft.objects.map import Map, SortedMap
+from typed_raft.objects.order_index import FIRST_PAGE, PAGE_MAX
 from typed_raft.objects.schema import Field
+from typed_raft.objects.sort_keys import AFTER, sort_key
 
 
 def _calling_instruction() -> tuple[int, int]:
@@ -65,6 +67,28 @@ class MapView(Map[object, object]):
 
     def __repr__(self) -> str:
         return f"<Map {self._field.name}>"
+
+
+class SortedMapView(MapView, SortedMap[object, object]):
+    """A read-only view of a SortedMap. `irange` is lazy, and reads each page of keys with one query."""
+
+    def _between(self, low: str, high: str, *, reverse: bool) -> Iterator[object]:
+        count = FIRST_PAGE
+        while True:
+            keys = self._query("between", low, high, bool(reverse), count)
+            yield from keys
+            if len(keys) < count:
+                return
+            low, high = (low, sort_key(keys[-1])) if reverse else (sort_key(keys[-1]) + AFTER, high)
+            count = min(2 * count, PAGE_MAX)
+
+    def peekitem(self, index: int = -1) -> tuple[object, object]:
+        """Return an entry by its position, with one query."""
+        key, value = self._query("peek", index)
+        return key, note_copy(self._field, value)
+
+    def __repr__(self) -> str:
+        return f"<SortedMap {self._field.name}>"
 
 
 class _Keys(KeysView[object]):

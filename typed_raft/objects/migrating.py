@@ -5,7 +5,7 @@ from typing import Final
 
 import msgspec
 
-from kvstore.keyspace.scan_cursor import scan_position
+from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.hashes import Hash, HashWithBacklog
 from typed_raft.objects.schema_record import RECORD, Placement, split_stamp
@@ -77,6 +77,17 @@ class _Batch:
             hash_.must_move = True
             self.count += sum(self._is_current(placement, hash_.get(name)) for name in moved)
             return 0
+        index = self._state.index_of(placement)
+        if index is None or cursor < SCAN_POSITIONS:
+            following = self._convert_entries(placement, hash_, cursor)
+            # One more batch checks the index, once the members of this one are stored.
+            return SCAN_POSITIONS if index is not None and following is None else following
+        if index.is_complete():
+            return None
+        index.clear()  # it has members without entries
+        return 0
+
+    def _convert_entries(self, placement: Placement, hash_: Hash, cursor: int) -> int | None:
         while True:
             names, following = hash_.page(cursor)
             for position, name in sorted((scan_position(each), each) for each in names):
@@ -102,3 +113,5 @@ class _Batch:
                 self._began_at = time.monotonic()
             self._bytes += len(entry.text)
             self.count += self._state.save_if_outdated(entry)
+            if (index := self._state.index_of(placement)) is not None:
+                index.restore(name)

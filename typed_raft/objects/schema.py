@@ -5,6 +5,7 @@ import inspect
 import typing
 import zlib
 from collections.abc import Callable, Mapping, Sequence
+from itertools import islice
 from types import GenericAlias
 from typing import ClassVar, Final, Literal, NamedTuple, TypeAlias, TypeVar
 
@@ -12,7 +13,7 @@ import msgspec
 
 from typed_raft.objects.codec import Codec, KeyCodec
 from typed_raft.objects.json_types import EACH, KEY
-from typed_raft.objects.map import Map
+from typed_raft.objects.map import Map, SortedMap
 from typed_raft.objects.migrations import Change, Migration, Target, check_migrations, steps_of
 from typed_raft.objects.records import is_constant
 from typed_raft.objects.shapes import Shape, shape_of
@@ -48,6 +49,11 @@ class Field(NamedTuple):
         return "plain" if self.keys is None else "map"
 
     @property
+    def is_sorted(self) -> bool:
+        """True for a SortedMap."""
+        return self.keys is not None and self.keys.is_sorted
+
+    @property
     def version(self) -> int:
         """The number of the last migration of its values."""
         return self.changes[-1].number if self.changes else 0
@@ -58,15 +64,17 @@ def field_of(owner: str, name: str, annotation: object, default: object, changes
     label, origin = f"{owner}.{name}", typing.get_origin(annotation) or annotation
     if origin is ClassVar or origin is Final:
         return None
-    if origin is Map:
+    if origin is Map or origin is SortedMap:
+        kind = "Map" if origin is Map else "SortedMap"
         if not typing.get_args(annotation):
-            raise TypeError(f"{label} needs the types of its keys and values, as in Map[str, int].")
+            raise TypeError(f"{label} needs the types of its keys and values, as in {kind}[str, int].")
         if default is not msgspec.NODEFAULT:
-            raise TypeError(f"{label} is a Map, which starts empty: remove its default.")
+            raise TypeError(f"{label} is a {kind}, which starts empty: remove its default.")
         key, value = typing.get_args(annotation)
-        keys, values = KeyCodec(key, f"A key of {label}"), Codec(value, f"A value of {label}")
+        keys = KeyCodec(key, f"A key of {label}", is_sorted=origin is SortedMap)
+        values = Codec(value, f"A value of {label}")
         shape = {"": ["dict"], **shape_of(keys.type, f".{KEY}"), **shape_of(values.type, f".{EACH}")}
-        return Field(name, label, values, _map_queries(label, name, key, value), shape, changes, keys)
+        return Field(name, label, values, _map_queries(label, name, key, value, keys.is_sorted), shape, changes, keys)
     codec, factory = Codec(annotation, label), None
     if isinstance(default, dataclasses.Field | type(msgspec.field())):
         factory = default.default_factory if callable(default.default_factory) else None
@@ -80,7 +88,12 @@ def field_of(owner: str, name: str, annotation: object, default: object, changes
     return Field(name, label, codec, {name: read}, shape_of(codec.type), changes, default=encoded, factory=factory)
 
 
-def _map_queries(label: str, name: str, key_type: object, value_type: object) -> dict[str, "Signature"]:
+def _map_queries(
+    label: str, name: str, key_type: object, value_type: object, is_sorted: bool
+) -> dict[str, "Signature"]:
+    def between(self: object, low: str, high: str, reverse: bool, count: int) -> list[object]:
+        return list(islice(getattr(self, name)._between(low, high, reverse=reverse), count))
+
     def get(self: object, key: object) -> list[object]:
         return [getattr(self, name)[key]] if key in getattr(self, name) else []
 
@@ -91,8 +104,12 @@ def _map_queries(label: str, name: str, key_type: object, value_type: object) ->
         "keys": (lambda self: list(getattr(self, name)), GenericAlias(list, (key_type,))),
         "items": (lambda self: list(getattr(self, name).items()), GenericAlias(list, (pair,))),
     }
+    if is_sorted:
+        queries["between"] = between, GenericAlias(list, (key_type,))
+        queries["peek"] = lambda self, index: getattr(self, name).peekitem(index), pair
+    hints = {"key": key_type, "low": str, "high": str, "reverse": bool, "count": int, "index": int}
     return {
-        f"{name}.{query}": Signature(function, label, {"key": key_type, "return": result}, is_query=True)
+        f"{name}.{query}": Signature(function, label, hints | {"return": result}, is_query=True)
         for query, (function, result) in queries.items()
     }
 

@@ -12,6 +12,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 import msgspec
 
+from kvstore.objects import ORDER_SUFFIX
 from typed_raft.objects import shapes
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.json_types import KEY
@@ -42,6 +43,8 @@ class _StoredField(msgspec.Struct, omit_defaults=True):
     """The number of migrations when the field held no data yet."""
     was_plain: bool = False
     """True after `ToMap`: the plain entry holds the entries that have not yet moved to the hash."""
+    has_index: bool = False
+    """True once a class has declared a SortedMap. One that declares a Map then keeps the index up to date too."""
 
 
 class _Record(msgspec.Struct, omit_defaults=True):
@@ -82,6 +85,7 @@ class Placement:
         self.field: Final = field
         self.slot: Final = stored.slot if stored.slot.isascii() else stored.slot.encode().decode("latin-1")
         self.was_plain: Final = stored.was_plain
+        self.has_index: Final = stored.has_index
         self.problem: Final = problem
         self.stamp = ""
         """The stamp of the values that this class writes."""
@@ -152,9 +156,11 @@ class Plan:
 
     @property
     def hashes(self) -> list[str]:
-        """The slots of all Maps of the object, also of those that the class does not declare."""
+        """The slots of all Maps of the object and of their indexes, also of those that the class does not declare."""
         fields = *self._record.fields.values(), *self.dropped
-        return [each.slot.encode().decode("latin-1") for each in fields if each.form != "plain"]
+        slots = [each.slot for each in fields if each.form != "plain"]
+        slots += [each.slot + ORDER_SUFFIX for each in fields if each.has_index]
+        return [each.encode().decode("latin-1") for each in slots]
 
     def _decode(self, text: str | None) -> _Record:
         try:
@@ -233,6 +239,7 @@ class Plan:
             self._record.fields[name] = stored
         elif _stamp_for(field, stored) not in {*stored.shapes, str(field.version or "")} and not self._has_data(stored):
             stored.shapes.clear()
+        stored.has_index |= field.is_sorted
         placement = Placement(field, stored)
         placement.stamp = stamp = _stamp_for(field, stored)
         stored.shapes[stamp] = shapes.merged(stored.shapes.get(stamp, {}), field.shape)

@@ -7,10 +7,11 @@ from typing import Final
 
 import msgspec
 
-from kvstore.objects import DUE, MAP_SEPARATOR, PLAIN_FIELDS, TIMERS, Found, MethodCall, Reader, Write
+from kvstore.objects import DUE, MAP_SEPARATOR, ORDER_SUFFIX, PLAIN_FIELDS, TIMERS, Found, MethodCall, Reader, Write
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.hashes import Hash, HashWithBacklog
-from typed_raft.objects.map import Map
+from typed_raft.objects.map import Map, SortedMap
+from typed_raft.objects.order_index import OrderIndex
 from typed_raft.objects.schema import Form, Schema
 from typed_raft.objects.schema_record import RECORD, Placement, Plan, plan_for, stamped
 from typed_raft.objects.stored_values import Loaded, load
@@ -52,6 +53,7 @@ class State:
         self._is_deleted = False
         self._plan: Plan | None = None
         self._maps: Final[dict[str, _CallMap]] = {}
+        self._indexes: Final[dict[str, OrderIndex]] = {}
         self._unknown: UnknownFields | None = None
         self.plain: Final = self._hash(PLAIN_FIELDS)
 
@@ -94,6 +96,13 @@ class State:
             found = self.hashes[placement.slot] = HashWithBacklog(found, self.plain, placement)
         return found
 
+    def index_of(self, placement: Placement) -> OrderIndex | None:
+        """Return the index of a field that is or was a SortedMap."""
+        if placement.has_index and placement.slot not in self._indexes and (keys := placement.field.keys) is not None:
+            label, hash_ = f"{placement.field.label} of {self.name!r}", self.hash_of(placement)
+            self._indexes[placement.slot] = OrderIndex(label, hash_, keys, self.check_running, is_query=self._is_query)
+        return self._indexes.get(placement.slot)
+
     def entry(self, placement: Placement, hash_: Hash, name: str) -> Entry:
         """Return an entry, without decoding it."""
         entries = self.entries[hash_.field]
@@ -109,7 +118,7 @@ class State:
         placement = self.placement(name)
         if placement.field.keys is None:
             return self.value_of(self.entry(placement, self.plain, placement.slot))
-        self._maps[name] = _CallMap(self, placement)
+        self._maps[name] = (_CallSortedMap if placement.field.is_sorted else _CallMap)(self, placement)
         return self._maps[name]
 
     def set(self, name: str, value: object) -> None:
@@ -168,6 +177,7 @@ class State:
         former = {step.path for step in self.schema.steps if "." not in step.path}
         slots = {name for name, field in self.schema.fields.items() if field.form != "plain"} | former
         slots |= {TIMERS, DUE}
+        slots.update(name + ORDER_SUFFIX for name, field in self.schema.fields.items() if field.is_sorted)
         with suppress(ObjectError):  # an object with a wrong record can still be deleted or replaced
             slots.update(each.encode("latin-1").decode() for each in self.plan.hashes)
         return ["", *(MAP_SEPARATOR + each for each in sorted(slots))]
@@ -202,7 +212,8 @@ class State:
                         changed[name] = None
                 elif entry.value is not _UNREAD and (text := self._text_to_save(entry)) is not None:
                     changed[name] = text
-        if not any(each.has_changes() for each in self.hashes.values()):
+        indexes = [write for each in self._indexes.values() if (write := each.write()) is not None]
+        if not (indexes or any(each.has_changes() for each in self.hashes.values())):
             return ()
         if self._unknown and (lost := self._unknown.describe(only_lost=True)):
             raise ObjectError(
@@ -211,7 +222,7 @@ class State:
             )
         if self._plan is not None and self._plan.new_record is not None:
             self._save_record(self._plan)
-        return tuple(write for each in reversed(self.hashes.values()) if (write := each.write()) is not None)
+        return *indexes, *(write for each in reversed(self.hashes.values()) if (write := each.write()) is not None)
 
     def _save_record(self, plan: Plan) -> None:
         self.plain.changed[RECORD] = plan.new_record
@@ -221,6 +232,8 @@ class State:
                 self.plain.changed[slot] = None
             if dropped.form != "plain":
                 self._hash(slot).clear()
+            if dropped.has_index:
+                self._hash(slot + ORDER_SUFFIX).clear()
 
     def _text_to_save(self, entry: Entry) -> str | None:
         """Return the text of an entry that has changed. An assigned default is saved, since the class may change it."""
@@ -254,6 +267,7 @@ class _CallMap(Map[object, object]):
         self._hash: Final = state.hash_of(placement)
         self._entries: Final = state.entries[placement.slot]
         self._keys: Final = placement.field.keys
+        self._index: Final = state.index_of(placement)
         self._growth = 0
 
     def _entry(self, key: object) -> Entry:
@@ -271,15 +285,22 @@ class _CallMap(Map[object, object]):
         self._state.check_writable()
         entry = self._entry(key)
         if entry.value is _ABSENT:
-            self._keys.name_of(key, is_new=True)
-            self._growth += 1
+            self._add(key, entry)
         self._state.assign(entry, value)
+
+    def _add(self, key: object, entry: Entry) -> None:
+        self._keys.name_of(key, is_new=True)
+        if self._index is not None:
+            self._index.add(entry.name)
+        self._growth += 1
 
     def __delitem__(self, key: object) -> None:
         self._state.check_writable()
         entry = self._entry(key)
         if entry.value is _ABSENT:
             raise KeyError(key)
+        if self._index is not None:
+            self._index.remove(entry.name)
         entry.value, entry.place = _ABSENT, None
         self._growth -= 1
 
@@ -304,3 +325,30 @@ class _CallMap(Map[object, object]):
         self._hash.clear()
         self._entries.clear()
         self._growth = 0
+        if self._index is not None:
+            self._index.clear()
+
+
+class _CallSortedMap(_CallMap, SortedMap[object, object]):
+    """A SortedMap inside a method."""
+
+    def _entry(self, key: object) -> Entry:
+        name = self._keys.name_of(key)
+        if self._keys.has_aliases and self._index is not None:
+            name = self._index.find(key) or name
+        return self._state.entry(self._placement, self._hash, name)
+
+    def _add(self, key: object, entry: Entry) -> None:
+        if self._keys.has_times:  # an annotation allows both naive and aware ones
+            self._check_comparable(key)
+        super()._add(key, entry)
+
+    def _between(self, low: str, high: str, *, reverse: bool) -> Iterator[object]:
+        assert self._index is not None
+        return map(self._keys.key_of, self._index.names(low, high, reverse=reverse))
+
+    def __iter__(self) -> Iterator[object]:
+        return self.irange()
+
+    def __repr__(self) -> str:
+        return f"<SortedMap of {len(self)} entries>"

@@ -8,27 +8,32 @@ from msgspec import structs
 from kvstore.commands.hashes import overwrite
 from kvstore.execution import collections, field_expiry
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, wrong_arity
+from kvstore.execution.errors import OUT_OF_MEMORY, TOO_NEW, CommandError, wrong_arity
 from kvstore.execution.key_specs import READ, READ_UPDATE
 from kvstore.execution.overlay import Savepoint
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
+from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import HASH, SORTED_SET
-from kvstore.keyspace.sorted_index import SCORE_LENGTH
+from kvstore.keyspace.sorted_index import SCORE_LENGTH, encode_score
 from kvstore.objects import (
     DUE,
     KEY_PREFIX,
     MAP_SEPARATOR,
     NAME_BYTES_MAX,
+    NAME_SEPARATOR,
     OBJECT_KEY,
+    ORDER_SUFFIX,
     SMALL_VALUE_MAX,
     Found,
     MethodCall,
     Read,
+    Span,
     Write,
 )
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
 from kvstore.work import WORK
+from messages.versions import SORTED_MAPS
 
 _PAGE_ENTRIES: Final = 200
 _US_PER_UNIT: Final = 4
@@ -77,9 +82,29 @@ def read_object(context: ExecutionContext, key: str, read: Read) -> Found:
         return Found(None, {})
     if read.cursor is None:
         return Found(members.count, {name: members.get(name) for name in read.names})
+    if isinstance(read.cursor, Span):
+        return _read_span(context, _key_of(key, read.field) + ORDER_SUFFIX, members, read.cursor)
     names, cursor = members.scan(read.cursor, _PAGE_ENTRIES)
-    values = (value if value and len(value) <= SMALL_VALUE_MAX else None for value in map(members.get, names))
-    return Found(members.count, dict(zip(names, values, strict=True)), cursor)
+    return Found(members.count, {name: _if_small(members.get(name)) for name in names}, cursor)
+
+
+def _if_small(value: str | None) -> str | None:
+    return value if value and len(value) <= SMALL_VALUE_MAX else None
+
+
+def _read_span(context: ExecutionContext, index_key: str, entries: CollectionView, span: Span) -> Found:
+    try:
+        order, score = collections.for_read(context, index_key, SORTED_SET).order, encode_score(0.0)
+    except CommandError:
+        return Found(entries.count, {}, -1)
+    start, end = order.count_before(score + span.low), order.count_before(score + span.high)
+    if span.is_reversed:
+        ranked = order.between(max(start, end - span.count), end)[::-1]
+    else:
+        ranked = order.between(start, min(end, start + span.count))
+    values = {each[SCORE_LENGTH:]: entries.get(each.rpartition(NAME_SEPARATOR)[2]) for each in ranked}
+    size = -1 if None in values.values() else order.count
+    return Found(entries.count, {member: _if_small(value) for member, value in values.items()}, size)
 
 
 def _read_due(context: ExecutionContext, key: str, read: Read) -> Found:
@@ -113,7 +138,11 @@ def _write(context: ExecutionContext, key: str, write: Write) -> None:
         context.notify(key, ("g", "del"))
     if not (entries := write.entries):
         return
-    if write.field == DUE:
+    if write.field.endswith(ORDER_SUFFIX):
+        if context.usable.version < SORTED_MAPS:
+            raise CommandError(TOO_NEW.format("SortedMap", context.usable.obstacle))
+        context.needs = max(context.needs, SORTED_MAPS)
+    if write.field == DUE or write.field.endswith(ORDER_SUFFIX):
         _write_index(context, key, entries)
         return
     for value in filter(None, entries.values()):

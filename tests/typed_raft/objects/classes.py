@@ -10,9 +10,10 @@ from dataclasses import dataclass, field, replace
 from datetime import date, datetime, timedelta
 from decimal import Decimal
 from enum import Enum
+from itertools import islice
 from typing import Any, ClassVar
 
-from typed_raft import Map, Replicated, command, query
+from typed_raft import Map, Replicated, SortedMap, command, query
 
 
 class OverdrawnError(Exception):
@@ -74,6 +75,7 @@ class Lab(Replicated):
     unit: ClassVar[str] = "seat"
     rows: Map[int, Row]
     texts: Map[str, str]
+    ranks: SortedMap[int, int]
     days: Map[tuple[date, Colour], bytes]
     colours: Map[Colour, set[int]]
     queue: list[Row] = []  # noqa: RUF012  # every object gets a copy
@@ -89,7 +91,7 @@ class Lab(Replicated):
         return self._run(code)
 
     def _run(self, code):
-        names = {**globals(), "self": self, "result": None, "modules": (ctypes, os, re, sys)}
+        names = {**globals(), "self": self, "result": None, "modules": (ctypes, os, re, sys, islice)}
         exec(code, names)
         return names["result"]
 

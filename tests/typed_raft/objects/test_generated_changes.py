@@ -11,7 +11,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from tests.sizes import sized
-from typed_raft import Convert, Map, ObjectError, Remove, Rename, Replicated, ToMap, command
+from typed_raft import Convert, Map, ObjectError, Remove, Rename, Replicated, SortedMap, ToMap, command
 from typed_raft.objects.schema_record import RECORD
 
 pytestmark = pytest.mark.sweep
@@ -35,6 +35,7 @@ class Version:
 
     name: str = "rows"
     is_map: bool = False
+    is_sorted: bool = False
     columns: dict = dataclasses.field(default_factory=lambda: {"a": int, "b": str})
     defaults: dict = dataclasses.field(default_factory=dict)
     migrations: list = dataclasses.field(default_factory=list)
@@ -53,7 +54,10 @@ class Version:
         def touch(self, key: int) -> None:
             getattr(self, name).get(key)
 
-        body = {"__annotations__": {name: (Map if self.is_map else dict)[int, row]}, "ROW": row}
+        body = {
+            "__annotations__": {name: (SortedMap if self.is_sorted else Map if self.is_map else dict)[int, row]},
+            "ROW": row,
+        }
         body |= {"put": command(put), "touch": command(touch)} | ({} if self.is_map else {name: {}})
         return type("Table", (Replicated,), body, migrations=self.migrations).local(data_of=previous)
 
@@ -62,6 +66,7 @@ class Version:
 
     def check(self, table):
         found = dict(getattr(table, self.name))
+        assert not self.is_sorted or list(found) == sorted(found)
         assert {key: {n: (type(v), v) for n, v in dataclasses.asdict(row).items()} for key, row in found.items()} == {
             key: self.typed(numbers) for key, numbers in self.rows.items()
         }
@@ -93,7 +98,9 @@ class Version:
                 new.name = "rows" if is_declared and self.name != "rows" else fresh
                 step = Rename(self.name, new.name)
             case "to map" if not self.is_map:
-                step, new.is_map = ToMap(self.name), True
+                step, new.is_map, new.is_sorted = ToMap(self.name), True, data.draw(st.booleans())
+            case "to map":
+                new.is_sorted = not self.is_sorted
             case _:
                 new.columns[name], new.defaults = kind, self.defaults | {name: 0}
                 new.rows = {key: row | {name: 0} for key, row in new.rows.items()}
