@@ -48,6 +48,7 @@ __all__ = [
     "UnknownOutcomeError",
     "Update",
     "Waiter",
+    "Watch",
     "command",
     "connect",
     "ephemeral",
@@ -79,6 +80,7 @@ if TYPE_CHECKING:
     from typed_raft.objects.migrations import Convert, Migration, Remove, Rename, ToMap
     from typed_raft.objects.replicated import Replicated, command, query
     from typed_raft.objects.timers import Timer, TimerInfo
+    from typed_raft.objects.watching import Watch
 else:  # a type checker that sees `__getattr__` accepts every misspelled name
     _client_attribute = _lazy_attributes(
         __name__,
@@ -102,6 +104,7 @@ else:  # a type checker that sees `__getattr__` accepts every misspelled name
             "typed_raft.objects.map": ("Map", "SortedMap"),
             "typed_raft.objects.replicated": ("Replicated", "command", "query"),
             "typed_raft.objects.timers": ("Timer", "TimerInfo"),
+            "typed_raft.objects.watching": ("Watch",),
             "typed_raft.objects.migrations": ("Convert", "Migration", "Remove", "Rename", "ToMap"),
         },
     )

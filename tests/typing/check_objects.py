@@ -7,7 +7,7 @@ from typing import assert_type
 
 import typed_raft
 import typed_raft.asyncio
-from typed_raft import Convert, Map, Rename, Replicated, Timer, TimerInfo, command, query
+from typed_raft import Convert, Map, Rename, Replicated, SortedMap, Timer, TimerInfo, command, query
 
 
 class Bank(Replicated):
@@ -54,6 +54,21 @@ async def with_asyncio() -> None:
     await bank.balance.aio(5)  # type: ignore[arg-type]  # a wrong argument
     assert_type(await Bank.list_objects.aio(typed_raft.asyncio.connect("127.0.0.1:7001")), list[str])
     assert_type(await bank.migrate_object.aio(), int)
+
+
+async def with_watches(bank: Bank) -> None:
+    for balance in bank.balance.watch("ann"):
+        assert_type(balance, int)
+    async for balance in bank.balance.watch(account="ann"):
+        assert_type(balance, int)
+    bank.balance.watch(5)  # type: ignore[arg-type]  # a wrong argument
+
+
+def with_a_sorted_map(rows: SortedMap[int, str], pairs: SortedMap[tuple[str, int], None]) -> None:
+    assert_type(list(rows.irange(1, reverse=True)), list[int])
+    assert_type(rows.popitem(0), tuple[int, str])
+    assert_type(next(pairs.irange(("ann",))), tuple[str, int])
+    rows.irange("1")  # type: ignore[arg-type]  # the keys are integers
 
 
 def to_cents(euros: Decimal) -> int:

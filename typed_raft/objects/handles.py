@@ -6,6 +6,7 @@ import threading
 import time
 from bisect import bisect_left
 from collections.abc import Callable, Generator, Mapping
+from functools import partial
 from typing import Any, Final, Generic, Never, Protocol, TypeAlias, TypeVar, cast
 
 import msgspec
@@ -33,7 +34,8 @@ from typed_raft.objects.copies import forget_copies, note_copy
 from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, decode_error
 from typed_raft.objects.local_clock import LocalClock
 from typed_raft.objects.map_view import MapView, SortedMapView
-from typed_raft.objects.schema import Schema
+from typed_raft.objects.schema import Schema, Signature
+from typed_raft.objects.watching import LocalFeed, Watch
 from typed_raft.objects.zones import WITH_ZONES
 
 MIGRATE: Final = "__migrate__"
@@ -76,7 +78,7 @@ class Connection:
         if self._is_async:
             raise TypeError(
                 f"{label} would block: with an asyncio client, write 'await obj.method.aio(...)', and read fields in a "
-                "query."
+                "query. Read a watch with 'async for'."
             )
         reply: object = None
         while True:
@@ -94,10 +96,18 @@ class Connection:
                 reply = error
         return _unless_exception(cast("R", reply))
 
-    async def run_async(self, exchange: Exchange[R], label: str) -> R:
-        """Run an exchange with an asyncio client, or with a blocking one on another thread."""
-        import asyncio  # noqa: PLC0415  # slow to import, and a node's worker does not need it
+    async def run_async(self, exchange: Exchange[R], label: str, *, is_long: bool = False) -> R:
+        """Run an exchange with an asyncio client, or with a blocking one on another thread.
 
+        One that `is_long` gets its own thread, so that it does not keep others out of the event loop's small pool.
+        """
+        import asyncio  # noqa: PLC0415  # slow to import, and a node's worker does not need it
+        from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415  # likewise
+
+        if not self._is_async and is_long:
+            result = (thread := ThreadPoolExecutor(1)).submit(self.run, exchange, label)
+            thread.shutdown(wait=False)
+            return await asyncio.wrap_future(result)
         if not self._is_async:
             return await asyncio.to_thread(self.run, exchange, label)
         reply: object = None
@@ -177,18 +187,37 @@ class Handle:
         """Call a method without blocking the event loop."""
         return await self.connection.run_async(self._start(name, arguments, keywords), f"{self._schema.label}.{name}")
 
-    def _start(self, name: str, arguments: tuple[object, ...], keywords: Mapping[str, object]) -> Exchange[object]:
+    def watch(self, name: str, arguments: tuple[object, ...], keywords: Mapping[str, object]) -> Watch[object]:
+        """Return the results of a query as they change."""
+        method, label = self._method(name), f"{self._schema.label}.{name}"
+        if not method.is_query:
+            raise TypeError(f"{label} is a command, and only a method with @query can be watched.")
+        send = partial(self._send, name, method.encode_arguments(arguments, keywords))
+        return Watch(self.connection, f"{label}.watch", self._key, send, partial(self._decode, name))
+
+    def _method(self, name: str) -> Signature:
         if (method := self._schema.methods.get(name)) is None:
             raise TypeError(
                 f"{self._schema.label}.{name} has a decorator above @command or @query. Put @command or @query first; "
                 "a decorator below it runs on the leader, and needs functools.wraps."
             )
-        if not method.is_query:
+        return method
+
+    def _start(self, name: str, arguments: tuple[object, ...], keywords: Mapping[str, object]) -> Exchange[object]:
+        if not (method := self._method(name)).is_query:
             forget_copies((*arguments, *keywords.values()))
         return self._call(name, method.encode_arguments(arguments, keywords))
 
     def _call(self, name: str, arguments: bytes) -> Exchange[Any]:
         """Return a method's result or its exception. Raised here, a StopIteration would become a RuntimeError."""
+        return self._decode(name, (yield from self._send(name, arguments)))
+
+    def _decode(self, name: str, reply: bytes | Exception) -> object:
+        if isinstance(reply, Exception):
+            return decode_error(str(reply), self._class.__module__) or reply
+        return self._schema.methods[name].result.decode(reply)
+
+    def _send(self, name: str, arguments: bytes) -> Exchange[bytes | Exception]:
         method = self._schema.methods[name]
         command = "OCALL_RO" if method.is_query else "OCALL"
         if method.result.has_times:
@@ -199,8 +228,8 @@ class Handle:
             elif str(reply).startswith(NEEDS_WRITE) and command != "OCALL":
                 command = "OCALL"
             else:
-                return decode_error(str(reply), self._class.__module__) or reply
-        return method.result.decode(reply)
+                break
+        return cast("bytes | Exception", reply)
 
     def _call_built_in(self, name: str, *arguments: object) -> Exchange[Any]:
         return _unless_exception((yield from self._call(name, msgspec.json.encode(arguments))))
@@ -249,14 +278,18 @@ class Memory:
         self._lock: Final[threading.RLock] = threading.RLock() if shared is None else shared._lock
         self._orders: Final[dict[str, list[str]]] = {} if shared is None else shared._orders
         """The names of each hash in the scan order of a cluster, so that no test relies on another order."""
+        self._feed: Final[LocalFeed] = LocalFeed() if shared is None else shared._feed
 
-    def execute_command(self, *words: Any, **_: object) -> bytes:  # noqa: ANN401  # as in redis-py
-        """Run `OCALL`, `OCALL_RO` or `UNLINK`."""
+    def execute_command(self, *words: Any, **_: object) -> object:  # noqa: ANN401  # as in redis-py
+        """Run `OCALL`, `OCALL_RO`, `UNLINK` or `CHANGES`."""
+        if words[0] == "CHANGES":
+            return self._feed.changes(words[1], words[-1])
         with self._lock:
             if words[0] == "UNLINK":
                 for key in words[1:]:
                     self.hashes.pop(key.decode("latin-1").partition(MAP_SEPARATOR)[2], None)
                 self._orders.clear()
+                self._feed.notify()
                 return b""
             method, arguments = (each.decode("latin-1") for each in words[2:])
             result = self._run(method, arguments, is_read_only=words[0] == "OCALL_RO")
@@ -280,6 +313,7 @@ class Memory:
 
     def _write(self, writes: tuple[Write, ...]) -> None:
         for write in writes:
+            self._feed.notify()
             entries = self.hashes.setdefault(write.field, {})
             if write.is_cleared or None in write.entries.values() or not write.entries.keys() <= entries.keys():
                 self._orders.pop(write.field, None)

@@ -21,6 +21,7 @@ from typed_raft.objects.schema import Field, Schema, Signature, check_function, 
 from typed_raft.objects.signatures import annotations_of
 from typed_raft.objects.state import State
 from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, unix_ms
+from typed_raft.objects.watching import Watch
 from typed_raft.objects.zones import WITH_ZONES
 from util.installation import load_module
 
@@ -54,6 +55,13 @@ class BoundMethod(Generic[P, R_co]):
         if isinstance(access, State):
             return self(*arguments, **keywords)
         return cast("R_co", await access.call_async(self._method.name, arguments, keywords))
+
+    def watch(self, *arguments: P.args, **keywords: P.kwargs) -> Watch[R_co]:
+        """Return an iterator, also for `async for`, of a query's result now and whenever it differs."""
+        access = self._owner._replicated_access
+        if isinstance(access, State):
+            raise ObjectError("watch() waits for other calls, so it cannot run inside a method.")
+        return cast("Watch[R_co]", access.watch(self._method.name, arguments, keywords))
 
 
 class Method(Generic[P, R_co]):
