@@ -14,7 +14,8 @@ import msgspec
 from kvstore.objects import KEYS_METHOD, NO_METHOD, Found, MethodCall, MethodResult, Reader
 from typed_raft.objects.copies import checked
 from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, decode_error, encode_error
-from typed_raft.objects.handles import MIGRATE, Client, Connection, Handle, Memory, Operation, list_names
+from typed_raft.objects.exchanges import Client, Connection, Operation
+from typed_raft.objects.handles import MIGRATE, Handle, Memory, list_names
 from typed_raft.objects.migrating import migrate_batch
 from typed_raft.objects.migrations import Migration, changes_of, steps_of
 from typed_raft.objects.schema import Field, Schema, Signature, check_function, field_of

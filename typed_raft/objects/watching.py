@@ -10,13 +10,11 @@ import sys
 import threading
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Self, TypeVar, cast
+from typing import Any, Final, Generic, NamedTuple, Self, TypeVar, cast
 
 from kvstore.commands.changes import CURSOR_BLOCK_MS_MAX, FROM_NOW_ON
 from kvstore.objects import RAISED, object_of
-
-if TYPE_CHECKING:
-    from typed_raft.objects.handles import Connection, Exchange
+from typed_raft.objects.exchanges import Connection, Exchange
 
 R_co = TypeVar("R_co", covariant=True)
 
@@ -42,10 +40,10 @@ class Watch(Generic[R_co]):
 
     def __init__(
         self,
-        connection: "Connection",
+        connection: Connection,
         label: str,
         key: bytes,
-        query: "Callable[[], Exchange[bytes | Exception]]",
+        query: Callable[[], Exchange[bytes | Exception]],
         decode: Callable[[bytes | Exception], object],
     ) -> None:
         self._connection, self._label, self._key, self._query, self._decode = connection, label, key, query, decode
@@ -84,7 +82,7 @@ class Watch(Generic[R_co]):
                 return self._result()
         raise StopAsyncIteration
 
-    def _step(self, at: _Progress, wait_s: float) -> "Exchange[_Progress | Exception]":
+    def _step(self, at: _Progress, wait_s: float) -> Exchange[_Progress | Exception]:
         """Send one request. It changes nothing in the watch, so a cancelled step loses no result."""
         reply: Any
         if at.cursor is None:
@@ -105,7 +103,7 @@ class Watch(Generic[R_co]):
             return _Progress(reply=at.reply)
         return _Progress(cursor, at.is_current and not has_changed, at.reply)
 
-    def _recover(self, at: _Progress, error: Exception) -> "Exchange[_Progress | Exception]":
+    def _recover(self, at: _Progress, error: Exception) -> Exchange[_Progress | Exception]:
         if str(error).startswith("RESYNC"):
             at = at._replace(cursor=None, is_current=False)
         elif not _is_transient(error):

@@ -57,14 +57,30 @@ def test_three_copies_of_the_scheduler_example_run_each_job_once_and_survive_a_k
 def test_code_of_the_replicated_objects_tutorial_runs(tmp_path):
     page = (ROOT / "docs/tutorial-objects.md").read_text("utf-8")
     files = re.findall(r"^```python\n# (\S+)\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
-    assert [name for name, _ in files] == ["bank.py", "test_bank.py", "pay.py", "test_holds.py", "app.py"]
+    assert [name for name, _ in files] == [
+        "bank.py",
+        "test_bank.py",
+        "pay.py",
+        "wait.py",
+        "auction.py",
+        "test_holds.py",
+        "app.py",
+    ]
     for name, code in files:
         (tmp_path / name).write_text(code)
     assert python("-c", "import app, test_bank; test_bank.test_overdraft_changes_nothing()", cwd=tmp_path).stderr == ""
     assert python("-c", "import test_holds; test_holds.test_renewed_hold_ends_later()", cwd=tmp_path).stderr == ""
     with LocalCluster(1, options=["--objects", f"{tmp_path}/bank.py"]) as cluster:
-        code = re.sub(r"127\.0\.0\.1:700\d", cluster.addresses[0], dict(files)["pay.py"])
-        assert python("-c", code, cwd=tmp_path).stdout == "1 5\n"
+        pay, wait = (
+            re.sub(r"127\.0\.0\.1:700\d", cluster.addresses[0], dict(files)[f"{n}.py"]) for n in ("pay", "wait")
+        )
+        assert [python("-c", pay, cwd=tmp_path).stdout for _ in range(2)] == ["1 5\n", "2 10\n"]
+        command = [sys.executable, "-c", wait]
+        with subprocess.Popen(command, cwd=tmp_path, env=child_environment(), stdout=subprocess.PIPE) as waiting:
+            assert waiting.stdout.readline() == b"bob has 10\n"
+            python("-c", pay, cwd=tmp_path)
+            assert waiting.stdout.read() == b"bob has 15\n"
+    assert python("auction.py", cwd=tmp_path).stdout == "[(120, 'bob'), (100, 'cem')]\n"
 
 
 @pytest.mark.parametrize("options", [[], ["--preload"]])

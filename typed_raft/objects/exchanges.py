@@ -1,0 +1,105 @@
+"""Tasks without I/O, and the clients that run them on a thread or in an event loop."""
+
+import inspect
+import time
+from collections.abc import Callable, Generator
+from typing import Any, Final, Generic, Protocol, TypeAlias, TypeVar, cast
+
+R = TypeVar("R")
+Exchange: TypeAlias = Generator[tuple[object, ...] | float, Any, R]
+"""A task without I/O, for threads and asyncio alike. It yields commands, which return their replies, and pauses.
+
+An exception is passed in both directions as a value.
+"""
+
+
+class Client(Protocol):
+    """A client of `typed_raft.connect` or `typed_raft.asyncio.connect`, or any other redis-py client."""
+
+    def execute_command(self, *arguments: Any, **options: Any) -> Any:  # noqa: ANN401  # as in redis-py
+        """Send a command, and return its reply or an awaitable of it."""
+
+
+class Connection:
+    """A client that runs exchanges. `label` names the caller in an error about the client."""
+
+    def __init__(self, store: Client, label: str) -> None:
+        if not callable(getattr(store, "execute_command", None)) or hasattr(store, "command_stack"):
+            raise TypeError(f"{label} needs a client from typed_raft.connect(), not {type(store).__name__}.")
+        self.store: Final = store
+        self._is_async: Final = inspect.iscoroutinefunction(store.execute_command)
+
+    def run(self, exchange: Exchange[R], label: str) -> R:
+        """Run an exchange with a blocking client."""
+        if self._is_async:
+            raise TypeError(
+                f"{label} would block: with an asyncio client, write 'await obj.method.aio(...)', and read fields in a "
+                "query. Read a watch with 'async for'."
+            )
+        reply: object = None
+        while True:
+            try:
+                step = exchange.send(reply)
+            except StopIteration as end:
+                reply = end.value
+                break
+            try:
+                if isinstance(step, tuple):
+                    reply = self.store.execute_command(*step, NEVER_DECODE=True)
+                else:
+                    time.sleep(step)
+            except Exception as error:  # noqa: BLE001  # the exchange raises it
+                reply = error
+        return unless_exception(cast("R", reply))
+
+    async def run_async(self, exchange: Exchange[R], label: str, *, is_long: bool = False) -> R:
+        """Run an exchange with an asyncio client, or with a blocking one on another thread.
+
+        One that `is_long` gets its own thread, so that it does not keep others out of the event loop's small pool.
+        """
+        import asyncio  # noqa: PLC0415  # slow to import, and a node's worker does not need it
+        from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415  # likewise
+
+        if not self._is_async and is_long:
+            result = (thread := ThreadPoolExecutor(1)).submit(self.run, exchange, label)
+            thread.shutdown(wait=False)
+            return await asyncio.wrap_future(result)
+        if not self._is_async:
+            return await asyncio.to_thread(self.run, exchange, label)
+        reply: object = None
+        while True:
+            try:
+                step = exchange.send(reply)
+            except StopIteration as end:
+                reply = end.value
+                break
+            try:
+                if isinstance(step, tuple):
+                    reply = await self.store.execute_command(*step, NEVER_DECODE=True)
+                else:
+                    await asyncio.sleep(step)
+            except Exception as error:  # noqa: BLE001  # the exchange raises it
+                reply = error
+        return unless_exception(cast("R", reply))
+
+
+def unless_exception(result: R) -> R:
+    """Return a result, or raise it if it is an exception."""
+    if isinstance(result, Exception):
+        raise result
+    return result
+
+
+class Operation(Generic[R]):
+    """A built-in operation on an object: call it, or await its `aio`."""
+
+    def __init__(self, connection: Connection, label: str, exchange: Callable[[], Exchange[R]]) -> None:
+        self._connection, self._label, self._exchange = connection, label, exchange
+
+    def __call__(self) -> R:
+        """Run the operation."""
+        return self._connection.run(self._exchange(), self._label)
+
+    async def aio(self) -> R:
+        """Run the operation without blocking the event loop."""
+        return await self._connection.run_async(self._exchange(), self._label)
