@@ -41,16 +41,11 @@ class FailoverService:
         self._policy: Final = FailoverPolicy(wait_scale)
         self._lock: Final = threading.Lock()
 
-    def start(self) -> None:
-        """Send the first topology to the gateway, and start observing. Call it before clients are served."""
-        self._update()
-        self._network.on_reported = self._update
-
     def announce_stop(self) -> None:
         """Report another node as the master from now on, so that clients can switch before this node shuts down."""
         with self._lock:
             self._policy.is_stopping = True
-        self._update()
+        self.update()
 
     def drain(self) -> None:
         """Close each client connection after its last reply, and wait for that for at most `DRAIN_TIMEOUT_S`.
@@ -58,14 +53,15 @@ class FailoverService:
         First the peers must have stopped naming this node, or they would send its clients back.
         """
         _wait_until(lambda: not self._is_named_by_peer(), self._handover_timeout_s)
-        self._update(closes_all=True)
+        self.update(closes_all=True)
         _wait_until(lambda: self._serving.gateway.failover.is_drained, self._drain_timeout_s)
 
     def _is_named_by_peer(self) -> bool:
         me, reports = self._network.registry.identity.node, self._network.router.heard.values()
         return any(each.is_candidate and each.nomination and each.nomination.node == me for each in reports)
 
-    def _update(self, *, closes_all: bool = False) -> None:
+    def update(self, *, closes_all: bool = False) -> None:
+        """Observe the cluster, and tell the gateway of any change. Call it once before clients are served."""
         with self._lock:
             if (message := self._policy.observe(self._observe(), now(), closes_all=closes_all)) is not None:
                 self._serving.to_gateway.tell(message)

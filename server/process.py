@@ -6,6 +6,7 @@ import os
 import queue
 import secrets
 import signal
+import socket
 import sys
 import threading
 import time
@@ -49,9 +50,17 @@ from server.monitoring.metrics import MetricSources
 from server.monitoring.monitor import Monitor, MonitoredRuntime
 from server.monitoring.probes import CommitProbe, RequestProbe, TimedStorage
 from server.net.address import HostPort
-from server.net.hello import ELECTION_TIMEOUT_MS, HEARTBEAT_MS, HelloReply, JoinRequest
+from server.net.hello import (
+    ELECTION_TIMEOUT_MS,
+    HEARTBEAT_MS,
+    BackupRequest,
+    InvitedJoinRequest,
+)
+from server.net.tls import Tls
 from server.node_info import NodeInfo
+from server.peers.callbacks import NetworkCallbacks
 from server.peers.identity import Identity
+from server.peers.inbound import WorkerRequest
 from server.peers.transport import TCP, Network
 from server.security.invite_service import InviteService, InviteServiceFactory, NoInviteService, invite_handler
 from server.timeouts import TimeoutComparison
@@ -137,6 +146,9 @@ class NodeOptions:
     """Audit trail level: `events` omits per-request events; `full` records everything."""
     password: bytes | None
     memory_max: int | None
+    cluster: tuple[HostPort, ...] = ()
+    """Fallback addresses for peers that have moved."""
+    tls: Tls | None = None
     metrics: "MetricsEndpoint | None" = None
     settings: Settings = SETTINGS
     script_time_limit_ms: int = TIME_LIMIT_MS
@@ -150,9 +162,21 @@ class NodeOptions:
 
 
 class NodeServer:
-    """A running node. It exits on SIGTERM or SIGINT, and on any unexpected error, after logging it (fail-stop)."""
+    """A running node. It exits on SIGTERM or SIGINT, and on any unexpected error, after logging it (fail-stop).
 
-    def __init__(self, identity: Identity, options: NodeOptions, log: Log) -> None:
+    `listener` is its listening socket, and `save` persists its identity after the members have changed.
+    """
+
+    def __init__(
+        self,
+        identity: Identity,
+        options: NodeOptions,
+        log: Log,
+        listener: socket.socket,
+        save: Callable[[Identity], None],
+    ) -> None:
+        self._socket: Final = listener
+        self._save: Final = save
         self._log: Final = log
         self._identity: Final = identity
         self._options: Final = options
@@ -188,6 +212,10 @@ class NodeServer:
         self._network: Network
         self._administration: MembershipAdmin
         self._guests: InviteService
+        self._welcome: Callable[[socket.socket, InvitedJoinRequest], None]
+        self._backups: BackupService
+        self._failover: FailoverService
+        self._requests: RequestProbe
         self._is_removed = False
         self._last_elected: tuple[int, str] | None = None
         self._has_leader = False
@@ -217,10 +245,10 @@ class NodeServer:
         if self._trail is not None and (self._options.trail == "full" or record["event"] not in PER_REQUEST_EVENTS):
             self._trail.write(record)
 
-    def run(self, network: Callable[[LogicalClock, "NodeServer"], Network]) -> Never:
+    def run(self) -> Never:
         """Serve until a stop signal arrives or any thread fails, then exit the process."""
         stop_on_thread_failure(self.fail)
-        intake = self._network = network(self._clock, self)
+        intake = self._network = self._build_network()
         runtime = MonitoredRuntime(
             bound=intake.listener,
             clock=self._clock,
@@ -233,17 +261,15 @@ class NodeServer:
         self._wire_watchdog(runtime, intake)
         self.audit.info("node.started", version=VERSION, port=self._options.address.port)
         self._info.serving.to_store.tell(Identified(cluster=self._identity.cluster))
-        intake.admission.features.tell_gateway = self._info.serving.to_gateway.tell
-        intake.on_link_up = self._report_versions  # or a new cluster would briefly refuse newer commands
         intake.timekeeper.update()  # before any request can arrive
-        failover = FailoverService(
+        failover = self._failover = FailoverService(
             self._options.address,
             intake,
             self._info.serving,
             self._administration.missing,
             self._options.settings.wait_scale,
         )
-        failover.start()
+        failover.update()
         codecs.lookup("latin-1")  # or the first connection imports the codec, which needs a free file descriptor
         resources.tune_gc()
         sys.setswitchinterval(GIL_SWITCH_S)
@@ -268,6 +294,43 @@ class NodeServer:
         with self._failing:  # a failure in progress exits first, with its own code
             self._exit(0)
 
+    def _build_network(self) -> Network:
+        """Build the transport. Most receivers of its callbacks are built later, so each is looked up when called."""
+        info, settings = self._info, self._options.settings
+        callbacks = NetworkCallbacks(
+            tell_gateway=lambda message: info.serving.to_gateway.tell(message),  # noqa: PLW0108  # built later
+            tell_store=lambda message: info.serving.to_store.tell(message),  # noqa: PLW0108  # built later
+            tell_consensus=lambda message: self._consensus.tell(message),  # noqa: PLW0108  # built later
+            on_traffic=lambda traffic: self._requests.tell(traffic),  # noqa: PLW0108  # built later
+            is_gateway_busy=lambda: info.gateway is not None and info.gateway.is_detached,
+            is_authenticated=info.is_authenticated,
+            is_no_evict=info.is_no_evict,
+            save=self._save_identity,
+            join=lambda joiner: self._administration.join(joiner, self._network.admission.cluster_info),
+            on_request=self._on_request,
+            on_removed=self._on_removed,
+            on_link_up=self._report_versions,  # or a new cluster would briefly refuse newer commands
+            on_disconnected=lambda node: info.serving.to_store.tell(PeerDisconnected(node=node)),
+            on_peer_closed=lambda node: self._consensus.tell(ConnectionClosed(peer=node, at=now())),
+            on_rerouted=self._on_rerouted,
+            on_progress=lambda node: self._consensus.tell(LinkEvent(peer=node, may_have_lost=False, at=now())),
+            on_health_report=lambda report: info.monitor.health.receive(report),  # noqa: PLW0108  # built later
+            on_reported=lambda: self._failover.update(),  # noqa: PLW0108  # built later
+        )
+        return Network(
+            identity=self._identity,
+            address=self._options.address,
+            listener=self._socket,
+            clock=self._clock,
+            audit=self.audit,
+            log=self._log.say,
+            callbacks=callbacks,
+            cluster=self._options.cluster,
+            tls=self._options.tls,
+            election_timeout_ms=settings.election_timeout_min_ms,
+            heartbeat_ms=settings.heartbeat_ms,
+        )
+
     def tell(self, message: ForSuperior, /) -> None:
         """Handle a notification from Consensus: the result of a leadership transfer or of a membership request, a new
         configuration, or the members' replication progress.
@@ -291,17 +354,19 @@ class NodeServer:
             return
         if all(member.node != self._identity.node for member in configuration.members):
             if configuration.next > int(self._identity.node, 16):
-                self.removed()
+                self._on_removed()
             return
         self._network.configure(configuration)
         self._network.admission.features.retain([member.node for member in configuration.members])
         self._info.identity = self._network.registry.identity
 
-    def join(self, joiner: JoinRequest) -> HelloReply:
-        """Handle a new node's request to join the cluster."""
-        return self._administration.join(joiner, self._network.admission.cluster_info)
+    def _on_request(self, stream: socket.socket, request: WorkerRequest) -> None:
+        if isinstance(request, BackupRequest):
+            self._backups.take(stream, request)
+        else:
+            self._welcome(stream, request)
 
-    def removed(self) -> None:
+    def _on_removed(self) -> None:
         """Log once that this node was removed from the cluster, and shut down. Its directory cannot be used again."""
         if not self._is_removed:
             self._is_removed = True
@@ -359,8 +424,9 @@ class NodeServer:
         """The audit logger for events of the process itself, as opposed to those of its actors."""
         return self._audit.bind(actor="node")
 
-    def moved(self, identity: Identity) -> None:
-        """Update the identity that `INFO` reports, after another member's address has changed."""
+    def _save_identity(self, identity: Identity) -> None:
+        """Persist the identity, and update the one that `INFO` reports, after a member's address has changed."""
+        self._save(identity)
         self._info.identity = identity
 
     def _housekeeping(self, runtime: MonitoredRuntime) -> Never:
@@ -440,14 +506,7 @@ class NodeServer:
             network.met,
         )
         self._info.network = network
-        network.connections.is_no_evict = self._info.is_no_evict
-        network.connections.is_authenticated = self._info.is_authenticated
-        network.clients = requests.to(serving.to_gateway)
-        network.on_disconnected = lambda node: serving.to_store.tell(PeerDisconnected(node=node))
-        network.on_peer_closed = lambda node: self._consensus.tell(ConnectionClosed(peer=node, at=now()))
-        network.on_rerouted = self._on_rerouted
-        network.on_progress = lambda node: self._consensus.tell(LinkEvent(peer=node, may_have_lost=False, at=now()))
-        network.timekeeper.tell_store = serving.to_store.tell
+        self._requests = requests.to(serving.to_gateway)
         methods.slow_log = serving.gateway.slow_log
         sources = MetricSources(
             serving=serving,
@@ -470,10 +529,7 @@ class NodeServer:
 
     def _wire_watchdog(self, runtime: MonitoredRuntime, network: Network) -> None:
         """Connect the components that must know when the store or the gateway is busy or stuck."""
-        self._info.gateway = gateway = runtime.detachable["gateway"]
-        network.pause_clients_while(lambda: gateway.is_detached)
-        network.activity.tell_gateway = self._info.serving.to_gateway.tell
-        network.activity.tell_consensus = self._consensus.tell
+        self._info.gateway = runtime.detachable["gateway"]
         log_store = runtime.watched["log_store"]
 
         def on_tick() -> None:
@@ -492,7 +548,7 @@ class NodeServer:
         def refused(peer: str, reason: str) -> None:
             runtime.on_core(lambda: network.refused(peer, reason))
 
-        backups = BackupService(
+        backups = self._backups = BackupService(
             directory=self._options.directory / self._identity.node,
             log=self._storage.stored_log,
             archivers=self._archivers,
@@ -505,7 +561,7 @@ class NodeServer:
             lambda joiner: core_query.run(lambda: network.admission.reply(joiner)), lambda: network.registry.identity
         )
         self._info.send_export = backups.take_for_export
-        network.set_request_handlers(backups.take, invite_handler(self._guests, refused))
+        self._welcome = invite_handler(self._guests, refused)
         build = {"version": VERSION, "cluster": self._identity.cluster, "node": self._identity.node}
         admin = self._administration
         health = HealthService(

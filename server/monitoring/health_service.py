@@ -89,7 +89,6 @@ class HealthService:
         self._informed_at = self._started_at + PAUSE_S * settings.wait_scale
         self.disk_outage = ""
         """The cause of an outage in which a disk is full or stalled, or else empty. Any thread may read it."""
-        network.on_health_report = self._receive
 
     def start(self) -> None:
         """Start the thread that schedules the reports. While the core thread is blocked, none is sent."""
@@ -161,7 +160,8 @@ class HealthService:
             )
         )
 
-    def _receive(self, payload: bytes) -> None:
+    def receive(self, payload: bytes) -> None:
+        """Record the encoded health report of a peer."""
         report = decode_report(payload)
         if report is not None and report.node != self._me.node:
             self._store(report, now())

@@ -12,7 +12,6 @@ from structlog.typing import FilteringBoundLogger
 from actors.runtime.clock import now
 from actors.runtime.logical_clock import LogicalClock
 from kvstore.activity import Activity
-from messages import address as mailboxes
 from messages.attachments import long_characters
 from messages.codec import framed, stamp_of
 from messages.framing import Framing
@@ -35,22 +34,18 @@ from server.net.hello import (
     MEMBERS,
     RECEIPTS,
     SUBSCRIBER_COUNTS,
-    BackupRequest,
     BootstrapRequest,
     ClusterInfo,
-    HelloReply,
-    InvitedJoinRequest,
-    JoinRequest,
     Lane,
     PeerInfo,
 )
 from server.net.streams import frame
 from server.net.tls import Tls
-from server.peers.admission import Admission, MembershipVerifier, refuse_join
+from server.peers.admission import Admission, MembershipVerifier
+from server.peers.callbacks import NetworkCallbacks
 from server.peers.clock_skew import ClockSkewDetector, Timekeeper, wall_ms
 from server.peers.dialer import Dialer, dial
 from server.peers.identity import Identity
-from server.peers.inbound import WorkerRequest
 from server.peers.listener import SWEEP_S, Listener
 from server.peers.member_registry import MemberRegistry
 from server.peers.outbound import OutboundLink
@@ -89,10 +84,8 @@ class Network:
     """A node's network layer: delivers input to the core thread (`Intake`), and sends messages to peers (`Datagrams`).
 
     `connections` is the interface to the client sockets. `address` is the advertised address, and `listener` the
-    listening socket. `cluster` has fallback addresses for peers that have moved. `save` persists changed members and
-    addresses (`IdentityFile.save`). `log` receives messages for the operator, without repetitions. `join` handles join
-    requests, and `removed` is called when this node has been removed from the cluster. Set `read` and `clients`, the
-    receivers of peer messages and client events, then call `start`.
+    listening socket. `cluster` has fallback addresses for peers that have moved. `log` receives messages for the
+    operator, without repetitions. The runtime sets `read`, the receiver of peer messages, before `start` is called.
     """
 
     def __init__(
@@ -104,32 +97,24 @@ class Network:
         clock: LogicalClock,
         audit: FilteringBoundLogger,
         log: Callable[[str], None],
+        callbacks: NetworkCallbacks,
         cluster: Iterable[HostPort] = (),
-        save: Callable[[Identity], None] = lambda _: None,
         tls: Tls | None = None,
         framing: Framing = TCP,
         limits: ClientLimits = ClientLimits(),  # noqa: B008 # immutable
-        join: Callable[[JoinRequest], HelloReply] | None = None,
-        removed: Callable[[], None] = lambda: None,
         election_timeout_ms: int = ELECTION_TIMEOUT_MS,
         heartbeat_ms: int = HEARTBEAT_MS,
     ) -> None:
         self.read: Callable[[Datagrams], object] | None = None
-        self.clients: mailboxes.Address[Traffic] | None = None
-        self.on_disconnected: Callable[[NodeId], None] = lambda _: None
-        """Called on the core thread when a connection from a peer has closed."""
-        self.on_peer_closed: Callable[[NodeId], None] = lambda _: None
-        """Called on the core thread, after a peer's last message, when its side has ended its urgent connection."""
-        self.on_health_report: Callable[[bytes], None] = lambda _: None
-        """Called on the core thread with a peer's encoded health report."""
+        self._callbacks: Final = callbacks
         self.listener: Final = listener
         self._clock: Final = clock
         self._audit: Final = audit
         self._frame_bytes_max: Final = framing.frame_bytes_max
-        self.registry: Final = MemberRegistry(identity, save)
+        self.registry: Final = MemberRegistry(identity, callbacks.save)
         verifier = MembershipVerifier(self.registry, self._query_cluster_info)
         me = _own_peer_info(identity, address, election_timeout_ms, heartbeat_ms)
-        self.admission: Final = Admission(self.registry, me, join or refuse_join, self._linked, verifier.membership_of)
+        self.admission: Final = Admission(self.registry, me, callbacks.join, self._linked, verifier.membership_of)
         self.tls: Final = tls
         if tls is not None:
             tls.trusts = verifier.trusts
@@ -145,30 +130,26 @@ class Network:
         )
         self.connections: Final = self._listener.clients
         self.wake: Final = self._listener.wake
-        self._dialer: Final = Dialer(self.registry, self.admission, cluster, tls, removed)
+        self._dialer: Final = Dialer(self.registry, self.admission, cluster, tls, callbacks.on_removed)
         self._log: Final = log
         self._me: Final = identity.node
-        self.on_link_up: Callable[[], None] = lambda: None
-        """Called on a link's thread when `met` has gained a peer."""
-        self.on_rerouted: Callable[[NodeId], None] = lambda _: None
-        """Called on any thread when messages to or from a peer begin to use a new connection or a relay, or when a
-        full queue has drained. Earlier messages may have been lost.
-        """
-        self.on_progress: Callable[[NodeId], None] = lambda _: None
-        """Called on a link's thread while entries or a snapshot chunk are slowly being delivered to a peer."""
         self._links: Mapping[Lane, Mapping[NodeId, OutboundLink]] = {lane: {} for lane in LANES}
         self.router: Final = RelayRouter(identity.node, (), me.wait_scale)
         self.clocks: Final = ClockSkewDetector(audit, log)
         self.timekeeper: Final = Timekeeper(identity.node, identity.last_configuration, audit, log)
         self.activity: Final = Activity(identity.node, self.linked)
+        self.admission.features.tell_gateway = self.activity.tell_gateway = callbacks.tell_gateway
+        self.activity.tell_consensus, self.timekeeper.tell_store = callbacks.tell_consensus, callbacks.tell_store
+        self.connections.is_authenticated = callbacks.is_authenticated
+        self.connections.is_no_evict = callbacks.is_no_evict
+        self._listener.is_gateway_busy = callbacks.is_gateway_busy
+        self._listener.inbound.on_request = callbacks.on_request
         self._is_started = False
         self.advertised: Mapping[NodeId, str] = {identity.node: str(address)}
         """The addresses that nodes have advertised in their hellos since this process started."""
         self._link_to(identity.members)
         self._is_closed: Final = threading.Event()
         self._report_due: Final = threading.Event()
-        self.on_reported: Callable[[], None] = lambda: None
-        """Called on the reporting thread after each update of `router`."""
         self._reporter: Final = threading.Thread(target=self._send_reports, name="sights", daemon=True)
 
     def _link_to(self, nodes: Iterable[NodeId]) -> None:
@@ -212,22 +193,22 @@ class Network:
             on_up=lambda: self._on_up(node, lane),
             gets_receipts=lambda: lane == "bulk" and self._dialer.understands(node, RECEIPTS),
             on_progress=self._on_progress,
-            on_drained=lambda: self.on_rerouted(node),
+            on_drained=lambda: self._callbacks.on_rerouted(node),
         )
         if self._is_started:
             link.start()
         return link
 
     def _on_up(self, node: NodeId, lane: Lane) -> None:
-        self.on_rerouted(node)
+        self._callbacks.on_rerouted(node)
         if lane == "urgent":
             self.report_now()
-            self.on_link_up()
+            self._callbacks.on_link_up()
 
     def _on_progress(self, transfers: list[Transfer]) -> None:
         """Extend the timeouts that a slow link causes. No client waits for a snapshot."""
         for node in {each.node for each in transfers if each.kind in {"entries", "snapshot"}}:
-            self.on_progress(NodeId(node))
+            self._callbacks.on_progress(NodeId(node))
         if any(each.kind != "snapshot" for each in transfers):
             self.activity.note_transfer()
 
@@ -268,25 +249,6 @@ class Network:
         if not isinstance(reply, ClusterInfo):
             raise ClusterError(f"{address} did not return the member list.")
         return reply
-
-    def set_request_handlers(
-        self,
-        back_up: Callable[[socket.socket, BackupRequest], None],
-        welcome: Callable[[socket.socket, InvitedJoinRequest], None],
-    ) -> None:
-        """Set the handlers that take over connections with a backup request, or with a join by invitation."""
-
-        def on_request(stream: socket.socket, request: WorkerRequest) -> None:
-            if isinstance(request, BackupRequest):
-                back_up(stream, request)
-            else:
-                welcome(stream, request)
-
-        self._listener.inbound.on_request = on_request
-
-    def pause_clients_while(self, is_gateway_busy: Callable[[], bool]) -> None:
-        """Leave the client sockets alone while `is_gateway_busy`, because the gateway uses them on another thread."""
-        self._listener.is_gateway_busy = is_gateway_busy
 
     def refused(self, who: str, reason: str) -> None:
         """Log that a connection from the address `who` was refused, once per reason. Call it on the core thread."""
@@ -405,8 +367,8 @@ class Network:
                 if self._dialer.understands(node, RELAY_FEATURE):
                     link.send(report)
             for node in self.router.newly_relayed:
-                self.on_rerouted(node)
-            self.on_reported()
+                self._callbacks.on_rerouted(node)
+            self._callbacks.on_reported()
 
     def look(self) -> bool:
         """Read a bounded amount of input without blocking; returns True if any is ready for `deliver`."""
@@ -424,13 +386,12 @@ class Network:
             self._clock.heard(stamps)
             self.read(Datagrams(payloads=payloads, at=now(), stamps=stamps))
         while self._listener.inbound.closed_by_peer:
-            self.on_peer_closed(self._listener.inbound.closed_by_peer.pop())
+            self._callbacks.on_peer_closed(self._listener.inbound.closed_by_peer.pop())
         while self._listener.inbound.closed:
-            self.on_disconnected(self._listener.inbound.closed.pop())
+            self._callbacks.on_disconnected(self._listener.inbound.closed.pop())
         if self._listener.serves_clients and (events := tuple(self.connections.events)):
-            assert self.clients is not None, "a client's input arrived before the gateway was connected"
             self.connections.events.clear()
-            self.clients.tell(Traffic(events=events, at=now()))
+            self._callbacks.on_traffic(Traffic(events=events, at=now()))
 
     def _messages(self) -> Iterator[bytes]:
         """Yield the received messages for this node; forward relayed ones, and process reachability reports."""
@@ -449,7 +410,7 @@ class Network:
                 ) is not None:
                     link.send(frame(message))
             elif payload.startswith(HEALTH_PREFIX):
-                self.on_health_report(payload[1:])
+                self._callbacks.on_health_report(payload[1:])
             else:
                 yield payload
         self._listener.inbound.payloads.clear()
@@ -462,7 +423,7 @@ class Network:
             self._link_to((node,))
         for links in self._links.values():
             links[node].dial_now()
-        self.on_rerouted(node)
+        self._callbacks.on_rerouted(node)
 
 
 def _size_if_many_changes(message: Outbound) -> int:

@@ -4,6 +4,7 @@ import socket
 import time
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import ExitStack
+from functools import partial
 
 from actors.runtime.logical_clock import LogicalClock
 from messages.framing import Framing
@@ -13,9 +14,13 @@ from messages.socket_reader import Datagrams
 from server.net.address import HostPort
 from server.net.clients import ClientLimits, Event
 from server.net.tls import Tls
+from server.peers.callbacks import NetworkCallbacks
 from server.peers.identity import Identity
 from server.peers.transport import TCP, Network
 from tests.actors.probes import AuditProbe, Probe
+
+HOOKS = ("on_request", "on_disconnected", "on_peer_closed", "on_rerouted", "on_progress")
+"""The network's callbacks that a test may set as attributes of a node."""
 
 GENEROUS_S = 30.0
 """A timeout that only ends a hang, however busy the machine is."""
@@ -77,13 +82,19 @@ class Node:
             audit=self.audit.log,
             log=self.said.append,
             cluster=cluster,
-            save=self.kept.append,
+            callbacks=NetworkCallbacks(
+                on_traffic=self.gateway.tell,
+                save=self.kept.append,
+                **{name: partial(self._call, name) for name in HOOKS},
+            ),
             framing=framing,
             limits=limits,
             tls=tls,
         )
         self.network.read = self.heard.append
-        self.network.clients = self.gateway
+
+    def _call(self, name: str, *arguments) -> None:
+        getattr(self, name, lambda *_: None)(*arguments)
 
     def turn(self) -> None:
         if self.network.look():

@@ -12,7 +12,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Never
 
-from actors.runtime.logical_clock import LogicalClock
 from messages.ids import NodeId
 from server.backup.restore import RESTORED, adopt_restored
 from server.bootstrap.initial_cluster import bootstrap_node
@@ -23,7 +22,6 @@ from server.net.bind import listen, loopback_warning
 from server.net.errors import ClusterError
 from server.net.tls import CA_KEY, CREDENTIALS_DIR, KEY, PASSWORD_FILE, tls_files
 from server.peers.identity import FILE, Identity, IdentityFile
-from server.peers.transport import Network
 from server.process import STOP_SIGNALS, NodeOptions, NodeServer
 from server.resources import memory_limit, use_one_heap
 from storage import DamageError, StorageError, WrongDirectoryError
@@ -101,13 +99,15 @@ def _start(parsed: Namespace, log: Log) -> Never:
         objects.node = who.node
         options = replace(options, objects=objects, classes=lambda: objects.classes)
         log.say(LogMessage("info", "objects.loaded", f"Serving the classes {', '.join(objects.classes)}."))
-    process = NodeServer(who, options, log)
+    identity_file = IdentityFile(plan.directory)
+    server = NodeServer(who, options, log, listener, identity_file.save)
     for remark in option_warnings(plan):
         log.say(LogMessage("warning", "start.notice", remark))
     for message in _ready_messages(who, plan, is_secure=parsed.secure):
         log.say(message)
     plan.protection.start_renewal(log.say)
-    _serve(process, who, plan, listener, log)
+    identity_file.save(who)
+    server.run()
 
 
 def _start_metrics(listener: socket.socket, plan: StartPlan) -> "MetricsEndpoint":
@@ -177,42 +177,14 @@ def _options(parsed: Namespace, plan: StartPlan, metrics: "MetricsEndpoint | Non
         password=protection.password,
         memory_max=parsed.memory or memory_limit(),
         archive_log_bytes=parsed.archive_log,
+        cluster=plan.cluster,
+        tls=protection.tls,
         metrics=metrics,
         settings=replace(plan.settings, lease_reads=int(parsed.reads == "lease")),
         script_time_limit_ms=parsed.script_time_limit,
         leader_priority=parsed.leader_priority,
         hosts=protection.invite_service_factory(plan.address),
     )
-
-
-def _serve(process: NodeServer, who: Identity, plan: StartPlan, listener: socket.socket, log: Log) -> Never:
-    papers = IdentityFile(plan.directory)
-    papers.save(who)
-
-    def keep(who: Identity) -> None:
-        """Persist and publish the identity after member addresses have changed."""
-        papers.save(who)
-        process.moved(who)
-
-    def network(clock: LogicalClock, process: NodeServer) -> Network:
-        """Build the node's network transport."""
-        return Network(
-            identity=who,
-            address=plan.address,
-            listener=listener,
-            clock=clock,
-            audit=process.audit,
-            log=log.say,
-            cluster=plan.cluster,
-            save=keep,
-            tls=plan.protection.tls,
-            join=process.join,
-            removed=process.removed,
-            election_timeout_ms=plan.settings.election_timeout_min_ms,
-            heartbeat_ms=plan.settings.heartbeat_ms,
-        )
-
-    process.run(network)
 
 
 def check_stopped(data: Path, node: NodeId) -> None:

@@ -83,7 +83,7 @@ def test_receipts_report_the_progress_of_entries_and_count_as_work(linked, monke
     monkeypatch.setattr(transfers, "NOTICE_INTERVAL_S", 0)
     stage, one, _ = linked
     progressed, working = [], []
-    one.network.on_progress = progressed.append
+    one.on_progress = progressed.append
     monkeypatch.setattr(one.network.activity, "note_transfer", lambda: working.append(True))
     one.network.send(entries(1, LARGE))
     stage.until(lambda: working)

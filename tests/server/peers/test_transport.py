@@ -94,7 +94,7 @@ def test_message_to_an_unreachable_peer_is_relayed(stage: Stage, monkeypatch: py
         for name, unknown in ((A, {B: nowhere}), (B, {A: nowhere}), (C, {}))
     )
     rerouted: list[NodeId] = []
-    one.network.on_rerouted = rerouted.append
+    one.on_rerouted = rerouted.append
     for node in (one, two, three):
         node.network.start()
 
@@ -120,7 +120,7 @@ def test_nodes_get_cluster_time_from_the_reports_of_their_peers(stage: Stage) ->
 def test_end_of_a_peer_is_reported_after_its_last_message(stage: Stage) -> None:
     one, two = stage.cluster(2)
     reports: list[tuple[NodeId, int]] = []
-    two.network.on_peer_closed = lambda node: reports.append((node, len(two.payloads())))
+    two.on_peer_closed = lambda node: reports.append((node, len(two.payloads())))
     one.network.send(pre_vote(B))
     stage.nodes.remove(one)
     one.bound.close()
@@ -134,7 +134,7 @@ def test_connection_closed_locally_or_only_on_the_bulk_lane_is_not_reported(stag
     one, two = stage.cluster(2)
     disconnected: list[NodeId] = []
     reported: list[NodeId] = []
-    two.network.on_disconnected, two.network.on_peer_closed = disconnected.append, reported.append
+    two.on_disconnected, two.on_peer_closed = disconnected.append, reported.append
     if closed == "bulk":
         one.network._links["bulk"][B].close()
     else:

@@ -74,7 +74,7 @@ class Host:
         address, made = self.cluster.members[name], self.cluster.credentials[name]
         found = RequestRecorder(address, made, tls, self.join, lambda: node.network.registry.identity)
         found.heard = self.heard
-        node.network.set_request_handlers(lambda *_: None, invite_handler(found, node.network.refused))
+        node.on_request = invite_handler(found, node.network.refused)
         return found
 
     def join(self, joiner: JoinRequest) -> HelloReply:
@@ -215,7 +215,7 @@ def test_ca_that_does_not_match_the_invitation_is_rejected(host: Host) -> None:
 
 def test_cluster_with_an_external_ca_issues_no_invitations(host: Host) -> None:
     node = host.cluster.nodes[A]
-    node.network.set_request_handlers(lambda *_: None, invite_handler(NoInviteService(), node.network.refused))
+    node.on_request = invite_handler(NoInviteService(), node.network.refused)
     assert host.refuses(host.invites()) == f"{NEW} has an invitation from another cluster; this one issues none."
     with pytest.raises(ClusterError, match="only a cluster that was created with --secure issues certificates"):
         NoInviteService().invite()
