@@ -22,6 +22,7 @@ _FIRST_DELAY_MS: Final = 1000
 """The delay before the second attempt. It doubles with each further one."""
 
 _ERROR_MAX: Final = 500
+_SHORT_ERROR_MAX: Final = 80
 _TRACEBACK_MAX: Final = 2000
 
 
@@ -69,11 +70,16 @@ def remove(timer: str) -> tuple[Write, ...]:
     return Write(TIMERS, {timer: None}), Write(DUE, {timer: None})
 
 
-def postpone(timer: str, record: TimerRecord, reply: str, now_ms: int) -> tuple[Write, ...]:
-    """Return the writes that note an attempt with this error reply, and schedule the next or mark the timer failed."""
+def postpone(timer: str, record: TimerRecord, reply: str, now_ms: int, *, is_full: bool = False) -> tuple[Write, ...]:
+    """Return the writes that note an attempt with this error reply, and schedule the next or mark the timer failed.
+
+    If the memory `is_full`, the record gets only the start of the error, because these writes are never refused.
+    """
     if record is DAMAGED:
         return (Write(DUE, {timer: FAILED}),)
     attempts, (error, traceback) = max(record.attempts, 0) + 1, describe_error(reply)
+    if is_full:
+        error, traceback = error[:_SHORT_ERROR_MAX], ""
     score = FAILED if is_last(attempts, reply) else str(now_ms + (_FIRST_DELAY_MS << attempts - 1))
     return schedule(timer, msgspec.structs.replace(record, attempts=attempts, error=error, traceback=traceback), score)
 

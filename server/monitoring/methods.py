@@ -70,7 +70,7 @@ class MonitoredHost:
             return
         self._logged_at[label, is_final] = time.monotonic()
         method, name = _text(f"{call.class_name}.{call.method}"), _text(call.name)
-        subject, error = f"A timer for {method} of {name!r}", describe_error(reply)[0].rstrip(".")
+        subject, error = f"A timer for {method} of {name!r}", " ".join(describe_error(reply)[0].split()).rstrip(".")
         if lacks_class(reply):
             text = f"{subject} waits for a leader with its class: {error}."
         elif is_final:

@@ -47,7 +47,8 @@ def run_timer(context: ExecutionContext, key: str) -> Attempt:
     if error.startswith(RELOADING):
         return Attempt(elapsed_us=context.methods_us, is_deferred=True)
     if error:
-        write_object(context, key, timers.postpone(timer, record, error, context.now_ms))
+        is_full = context.headroom is not None
+        write_object(context, key, timers.postpone(timer, record, error, context.now_ms, is_full=is_full))
     return Attempt(has_more=_first_due(context, key) is not None, elapsed_us=context.methods_us)
 
 

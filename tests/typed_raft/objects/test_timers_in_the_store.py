@@ -144,14 +144,17 @@ def test_leader_without_the_class_leaves_its_timers_to_the_next_leader():
     assert Agenda.open(third, "main").numbers() == [1]
 
 
-def test_timer_may_use_the_headroom_above_the_memory_limit(store, agenda):
+def test_above_the_memory_limit_timers_use_the_headroom_and_store_no_traceback(store, agenda):
     agenda.set(1, 1)
+    agenda.toggle(3)
+    agenda.set(3, 1)
     store.execute_command("SET", "ballast", "x" * 100_000)
     full = ClockedStore(Agenda, records=store.records(), memory_max=store.leader.records.keyspace.bytes - 2000)
     with pytest.raises(ObjectError, match="OOM"):
         (agenda := Agenda.open(full, "main")).set(2, 1)
     full.advance(1)
     assert agenda.numbers() == [1]
+    assert [(each.error, each.traceback) for each in agenda.list_timers()] == [("LookupError: 3", "")]
 
 
 @pytest.mark.parametrize(
