@@ -14,7 +14,7 @@ from typed_raft.objects.replicated import execute, stored_name
 
 START = datetime(2030, 1, 1, tzinfo=UTC)
 START_MS = int(START.timestamp() * 1000)
-_FIRST_INDEXES = count(1_000_000, 1_000_000)
+_FIRST_INDEXES = count(10_000_000, 1_000_000)
 
 
 class InProcessHost:
