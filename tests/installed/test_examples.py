@@ -46,6 +46,12 @@ seats: list[str] = Theatre.local().reserve("ann", ["A1"])
 Theatre.local().reserve("ann", [1])  # wrong
 Theatre.local().guest_in("A1").upper()  # wrong
 Theatre.local().book("ann")  # wrong
+
+from shop import Shop
+shop = Shop.local()
+shop.cancel_timer(shop.call_later(900, shop.release, 7))
+shop.call_later(900, shop.release, "7")  # wrong
+shop.call_later(900, shop.release)  # wrong
 """
 
 
