@@ -34,6 +34,9 @@ SESSIONS: Final = 13
 SORTED_MAPS: Final = 14
 """The data version that adds the index of a `SortedMap`, which an older leader would not keep up to date."""
 
+OBJECT_TIMERS: Final = 14
+"""The data version that adds the timers of replicated objects, which an older leader would not run."""
+
 NEWEST: Final = 14
 """The newest data version that this release supports. Version 10 records the cluster's version in the log."""
 

@@ -33,7 +33,7 @@ from kvstore.objects import (
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
 from kvstore.work import WORK
-from messages.versions import SORTED_MAPS
+from messages.versions import OBJECT_TIMERS, SORTED_MAPS
 
 _PAGE_ENTRIES: Final = 200
 _US_PER_UNIT: Final = 4
@@ -123,6 +123,8 @@ def write_object(context: ExecutionContext, key: str, writes: tuple[Write, ...])
 def _write_all(context: ExecutionContext, key: str, writes: tuple[Write, ...], *, is_timer: bool) -> None:
     before, expired_before = context.overlay.savepoint(), len(context.expired)
     try:
+        if any(write.field == DUE and any(write.entries.values()) for write in writes):
+            _require_version(context, OBJECT_TIMERS, "Timer")
         write_object(context, key, writes)
         _check_memory(context, before, writes, is_timer=is_timer)
     except CommandError:
@@ -139,9 +141,7 @@ def _write(context: ExecutionContext, key: str, write: Write) -> None:
     if not (entries := write.entries):
         return
     if write.field.endswith(ORDER_SUFFIX):
-        if context.usable.version < SORTED_MAPS:
-            raise CommandError(TOO_NEW.format("SortedMap", context.usable.obstacle))
-        context.needs = max(context.needs, SORTED_MAPS)
+        _require_version(context, SORTED_MAPS, "SortedMap")
     if write.field == DUE or write.field.endswith(ORDER_SUFFIX):
         _write_index(context, key, entries)
         return
@@ -153,6 +153,12 @@ def _write(context: ExecutionContext, key: str, write: Write) -> None:
             context.notify(key, ("h", event))
         if not context.has(key):
             context.notify(key, ("g", "del"))
+
+
+def _require_version(context: ExecutionContext, version: int, feature: str) -> None:
+    if context.usable.version < version:
+        raise CommandError(TOO_NEW.format(feature, context.usable.obstacle))
+    context.needs = max(context.needs, version)
 
 
 def _write_index(context: ExecutionContext, key: str, scores: dict[str, str | None]) -> None:

@@ -2,6 +2,7 @@
 
 import json
 from collections import Counter
+from dataclasses import replace
 from datetime import timedelta
 
 import hiredis
@@ -10,6 +11,9 @@ import pytest
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.objects import ABORTED, RELOADING, MethodResult
 from messages.gateway import Received
+from messages.leadership import Usable
+from messages.members import Configuration, Founded, Known, Member
+from messages.versions import NEWEST, OBJECT_TIMERS
 from tests.harness.ledger import Ledger
 from tests.kvstore.single_leader import call
 from tests.kvstore.stage import Stage
@@ -43,6 +47,16 @@ def test_timer_and_its_deletion_are_one_entry_and_nothing_happens_before(store, 
     store.advance(0.001)
     assert (len(store.leader.entries), agenda.numbers()) == (entries + 1, [1])
     assert store.execute_command("EXISTS", f"{KEY}/$timers", f"{KEY}/$due") == b":0\r\n"
+
+
+def test_timer_is_refused_while_a_node_is_too_old_and_otherwise_raises_the_data_version(store, agenda):
+    store.leader.led.usable = Usable(version=OBJECT_TIMERS - 1, obstacle="node 0003 is older")
+    with pytest.raises(ObjectError, match="'Timer' is too new for a node of this cluster: node 0003 is older"):
+        agenda.set(1, 1)
+    assert store.records() == []
+    store.leader.led.usable = Usable(version=OBJECT_TIMERS)
+    store.leader.take(call("OCALL", KEY, "set", "[1, 1]"))
+    assert [each.needs for each in store.leader.consensus.take()] == [OBJECT_TIMERS]
 
 
 def test_delay_counts_from_the_latest_possible_time_while_the_clock_is_uncertain(store, agenda):
@@ -199,6 +213,20 @@ def test_index_is_the_same_after_loading_a_snapshot_record_by_record(store, agen
     assert (keyspace.timers[0].pending, keyspace.timers[0].next_ms()) == (4, store.leader.now_ms + 5000)
 
 
+class LedgerStage(Stage):
+    """A cluster that serves `Ledger`. Its first timer raises the data version."""
+
+    def __init__(self, seed):
+        super().__init__(seed, objects=InProcessHost(Ledger))
+
+    def _wire(self, node, replica, *, started_at):
+        members = tuple(Member(node=name, address=f"{name}:7001") for name in sorted((replica.me, *replica.peers)))
+        founded = Founded(configuration=Configuration(members=members, next=len(members)), knows=NEWEST)
+        consensus = super()._wire(node, replace(replica, restored=(founded,)), started_at=started_at)
+        consensus.tell(Known(versions=tuple((peer, NEWEST) for peer in replica.peers), at=started_at))
+        return consensus
+
+
 class Caller:
     """A connection that sends one call of `Ledger`. Its `reply` stays None if none arrives."""
 
@@ -238,14 +266,14 @@ def run_ledger(stage, count):
 
 
 def test_timers_of_a_quiet_cluster_run_on_time():
-    late_ms = run_ledger(Stage(1, objects=InProcessHost(Ledger)), 90)
+    late_ms = run_ledger(LedgerStage(1), 90)
     assert len(late_ms) >= 60
     assert max(max(each) for each in late_ms.values()) <= 20
 
 
 @pytest.mark.parametrize("seed", range(sized(20)))
 def test_timers_run_once_and_never_early_under_partitions_pauses_and_a_crash(seed):
-    stage = Stage(seed, objects=InProcessHost(Ledger))
+    stage = LedgerStage(seed)
     cluster, random = stage.cluster, stage.random
     cluster.loss, cluster.duplication, cluster.delay_max_s = 0.03, 0.03, 0.02
 
