@@ -29,7 +29,5 @@ def test_shop_releases_a_reservation_after_a_leader_kill(raft_cluster: LocalClus
         shop = Shop.open(store, "main")
         shop.reserve(7, "tea", hold=timedelta(seconds=1))
         raft_cluster.leader().kill()
-        for state in shop.state.watch(7):
-            if state != "reserved":
-                break
-        assert (state, shop.list_timers()) == ("released", [])
+        outcome = next(state for state in shop.state.watch(7) if state != "reserved")
+        assert (outcome, shop.list_timers()) == ("released", [])
