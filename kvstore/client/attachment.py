@@ -9,6 +9,7 @@ from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, Sig
 from kvstore.client.link import MESSAGES, SILENCE_S, UNTRUSTED, Cause, Link, NodeLostError, Steps, check_outage
 from kvstore.client.nodes import SURVEY_S, NodeList, SocketAddress, address_text
 from kvstore.client.state import REQUIRED, ConnectionState
+from kvstore.client.tracking import PING
 from kvstore.resp.parser import Request
 
 RETRY_PAUSE_S: Final = 0.1
@@ -167,6 +168,7 @@ class Attachment:
                 self._discount_work(lost)
         link.close()
         state.has_lost_watch = state.is_watching
+        state.tracking.note_detached(link.now)
         if link.was_killed or state.is_monitoring:
             raise GiveUpError("the node closed the connection")
 
@@ -252,6 +254,8 @@ class Attachment:
                 raise GiveUpError(f"{request[0]} failed on a new connection: {text_of(reply)}")
         members = yield from next_reply()  # the node has confirmed the login with the leader
         yield from self._check_node(members, next_reply)
+        if state.tracking.is_on:
+            yield from self._restore_tracking(next_reply)
         if state.subscriptions:
             yield from self._restore_subscriptions(next_reply)
         if state.transaction is not None:
@@ -261,6 +265,14 @@ class Attachment:
             link.send(state.transaction)
             for _ in state.transaction:
                 yield from next_reply()
+
+    def _restore_tracking(self, next_reply: Callable[[], Steps[bytes]]) -> Steps[None]:
+        self.link.send((PING, self.state.tracking.request()))
+        if (yield from next_reply())[:1] == b"-":
+            raise NodeLostError("refused", "its release has no client-side caching")
+        if (reply := (yield from next_reply()))[:1] == b"-":
+            raise GiveUpError(f"CLIENT TRACKING failed on a new connection: {text_of(reply)}")
+        self.state.tracking.note_restored(self.link.now)
 
     # --- pub/sub -----------------------------------------------------------------------------------------------
 

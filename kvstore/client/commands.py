@@ -44,7 +44,7 @@ NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "wat
 """The commands that run at once inside MULTI."""
 
 _CLIENT: Final[dict[str, Kind]] = {
-    **dict.fromkeys(("no-evict", "no-touch", "setinfo", "setname"), "state"),
+    **dict.fromkeys(("id", "no-evict", "no-touch", "setinfo", "setname", "tracking"), "state"),
     "reply": "local",
 }
 _REFUSED: Final = {

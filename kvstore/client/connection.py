@@ -8,6 +8,7 @@ This module has the events and the main loop. `Attachment` finds a node, `Dispat
 """
 
 import math
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
@@ -20,6 +21,7 @@ from kvstore.client.link import Link, NodeLostError, Steps, Transport
 from kvstore.client.nodes import NodeList, SocketAddress
 from kvstore.client.requests import Failure, RequestQueue
 from kvstore.client.session import LARGE_REPLY_MIN, POOL_LARGE_REPLY_MIN, ClientSession, SessionWriter
+from kvstore.client.tracking import PING, PING_TIMEOUT_S
 from kvstore.client.turns import Turns, Wake
 from kvstore.client.witnesses import Ask
 from kvstore.resp import notices
@@ -73,6 +75,8 @@ class ResumableConnection:
         self._output: Final[list[bytes]] = []
         self._node: Final = Attachment(self._link, nodes, self._output.append, timeout_s, reply_timeout_s)
         self._state: Final = self._node.state
+        self._tracking: Final = self._state.tracking
+        self._tracking.deliver, self._tracking.client_ids = self._push, nodes.client_ids
         self._queue: Final = RequestQueue(self._node, self._output)
         self._is_pooled: Final = spare_sessions is not None
         large_reply_min = POOL_LARGE_REPLY_MIN if self._is_pooled else LARGE_REPLY_MIN
@@ -88,6 +92,7 @@ class ResumableConnection:
         self.failure: Failure | None = None
         """Set when the connection gives up, before the resulting error replies are delivered."""
         self._is_closed = self._is_withdrawn = self._needs_node = self._frees_sessions = False
+        self._is_pinging = False
         self.is_done = False
         """True once both connections are closed, and nothing remains to be done."""
         self.counts = FailoverCounts()
@@ -99,7 +104,19 @@ class ResumableConnection:
     @property
     def deadline(self) -> float:
         """The time for the next `tick`; infinite if none is needed."""
-        return min(self._link.deadline, self._expires_at) if self.requests else self._link.deadline
+        deadline = min(self._link.deadline, self._expires_at) if self.requests else self._link.deadline
+        return min(deadline, self._cache_expires_at) if self._tracking.is_on else deadline
+
+    @property
+    def cache_trusted_until(self) -> float:
+        """The time from which a driver that has not called `tick` in time must do so before the cache is used."""
+        return self._tracking.trusted_until
+
+    @property
+    def _cache_expires_at(self) -> float:
+        """The time at which the node's silence drops the cache. A ping that was sent late still gets its time."""
+        trusted_until = self._tracking.trusted_until
+        return max(trusted_until, self._link.sent_at + PING_TIMEOUT_S) if self._is_pinging else trusted_until
 
     @property
     def connect_deadline(self) -> float:
@@ -159,6 +176,10 @@ class ResumableConnection:
             self.requests.extend(requests)
             self.tick(now)
 
+    def divert_invalidations(self, handler: Callable[[bytes], None]) -> None:
+        """Pass each invalidation to `handler` as soon as it arrives, instead of delivering it among the replies."""
+        self._tracking.deliver = handler
+
     def find_node(self) -> bool:
         """Make the next `tick` attach without a request, to learn `is_authenticated`. Return False if it has begun."""
         is_new, self._needs_node = not self._needs_node, True
@@ -202,6 +223,8 @@ class ResumableConnection:
         """Take bytes from the node."""
         self._link.now = now
         self._link.feed(data)
+        if self._tracking.is_on and data and self.requests and not self._is_pinging:
+            self._tracking.confirm(now)
         self.tick(now)
 
     def disconnected(self, reason: str, now: float) -> None:
@@ -215,6 +238,8 @@ class ResumableConnection:
         next(self._steps, None)
         if now >= self._expires_at and self.requests:
             self._expire()
+        if self._tracking.is_on and now >= self._cache_expires_at:
+            self._tracking.drop_cache(now)
         self._flush()
 
     def _expire(self) -> None:
@@ -233,6 +258,11 @@ class ResumableConnection:
             self._state.subscriptions.advance(notice.removeprefix(notices.POSITION).rstrip())
         elif notice in {notices.UNBLOCKED, notices.UNBLOCKED_WITH_ERROR}:
             self._queue.history().unblocked = notice
+
+    def _push(self, data: bytes) -> None:
+        """Deliver an invalidation at once: that of a connection which redirects to this one arrives between ticks."""
+        self._output.append(data)
+        self._flush()
 
     def _flush(self) -> None:
         if self._output:
@@ -266,16 +296,29 @@ class ResumableConnection:
     def _idle(self) -> Steps[None]:
         """Wait for a request. Meanwhile, deliver messages, keep a subscriber attached, and free a stored reply."""
         link, node, writer = self._link, self._node, self._writer
-        if link.address is None and (self._state.subscriptions or self._needs_node):
+        if link.address is None and (self._state.subscriptions or self._tracking.is_broadcast or self._needs_node):
             yield from self._attach()
         self._needs_node = False
         node.end_outage()
         while not (self.requests or self._queue.is_ended or self._needs_node):
             self._check_link()
-            link.deadline = min(writer.release_at, node.position_due)
+            ping_due = math.inf if link.address is None else self._tracking.ping_due
+            if link.now >= ping_due:
+                return (yield from self._ping())
+            link.deadline = min(writer.release_at, node.position_due, ping_due)
             if link.now >= link.deadline:
                 return (yield from writer.release_reply() if link.now >= writer.release_at else node.update_position())
             yield
+
+    def _ping(self) -> Steps[None]:
+        """Confirm that the node of a tracking connection is running. A driver may read the reply much later."""
+        self._link.send((PING,))
+        sent_at, self._is_pinging = self._link.now, True
+        try:
+            yield from self._queue.next_reply()
+        finally:
+            self._is_pinging = False
+        self._tracking.confirm(sent_at)
 
     def _serve(self) -> Steps[None]:
         """Take one step for the requests at the head of the queue."""
@@ -393,6 +436,7 @@ class ResumableConnection:
             self._expires_at = self._link.now + self._limit_s
 
     def _give_up(self, reason: str) -> None:
+        self._tracking.note_detached(self._link.now)
         self._flush()
         self.failure = Failure(reason, len(self.requests), self._queue.in_doubt)
         self._writer.set_aside()
@@ -402,6 +446,7 @@ class ResumableConnection:
     def _close(self, reason: str) -> None:
         self._state.subscriptions.clear()
         self._state.end_transaction()
+        self._tracking.close()
         self._link.on_message = lambda _: None
         if not self._is_closed:
             self._queue.is_ended = self._is_closed = True
@@ -410,4 +455,5 @@ class ResumableConnection:
 
     def _finish(self) -> None:
         self._link.close()
+        self._tracking.close()
         self._link.deadline, self.is_done = math.inf, True

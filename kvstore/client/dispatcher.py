@@ -9,10 +9,13 @@ from kvstore.client.frames import error_reply
 from kvstore.client.link import Steps
 from kvstore.client.requests import RUN_COMMANDS_MAX, RequestQueue
 from kvstore.client.session import SessionWriter
+from kvstore.client.tracking import PING
+from kvstore.resp.errors import NO_REDIRECT_TARGET
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
 
 _RUN_COMMANDS_MIN: Final = 8
+_NO_REDIRECT: Final = "ERR REDIRECT needs the proxy or a plain connection to a node"
 
 
 class Dispatcher:
@@ -44,7 +47,8 @@ class Dispatcher:
             case "subscribe":
                 return self._subscribe(request)
             case _:
-                return self._change_state(request)
+                is_tracking = [ascii_lower(word) for word in request[:2]] == ["client", "tracking"]
+                return self._set_tracking(request) if is_tracking else self._change_state(request)
 
     def handle_locally(self, request: Request) -> None:
         """Reply to a request that never reaches a node."""
@@ -62,6 +66,23 @@ class Dispatcher:
             queue.drop_all()
         else:
             queue.complete(error_reply(local_error(request)))
+            self._state.tracking.doubt_caching()
+
+    def _set_tracking(self, request: Request) -> Steps[None]:
+        tracking = self._state.tracking
+        try:
+            target = tracking.target_of(request)
+        except LookupError:
+            return self._queue.complete(
+                error_reply(_NO_REDIRECT if tracking.client_ids is None else NO_REDIRECT_TARGET)
+            )
+        self._link.on_invalidation = tracking.forward
+        self._link.send((PING, request))
+        yield from self._queue.next_reply()
+        if (reply := (yield from self._queue.next_reply()))[:1] != b"-":
+            tracking.record(request, target)
+            tracking.confirm(self._link.now)
+        return self._queue.complete(reply)
 
     def _change_state(self, request: Request) -> Steps[None]:
         name, state = ascii_lower(request[0]), self._state
@@ -75,6 +96,8 @@ class Dispatcher:
         elif reply[:1] != b"-":
             state.record(request)
             self._node.is_authenticated |= is_login
+        if name == "client" and reply[:1] == b":":
+            state.tracking.note_id(int(reply[1:]))
         self._queue.complete(reply)
         if name == "reset":
             yield from self._node.update_position()

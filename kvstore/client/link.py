@@ -10,6 +10,7 @@ from typing import Final, Literal, Protocol, TypeAlias, TypeVar
 
 from kvstore.client.frames import ReplySplitter, encode, text_of
 from kvstore.client.nodes import NodeList, SocketAddress
+from kvstore.client.tracking import PUSH
 from kvstore.client.witnesses import Ask, next_question_at
 from kvstore.resp import notices
 from kvstore.resp.parser import Request
@@ -83,6 +84,7 @@ class Link:
         """False if the node has rejected `SESSION ATTACH`, as releases before 0.3.0 do."""
         self.was_killed = self.is_paused = False
         self.on_message: Callable[[bytes], None] | None = None
+        self.on_invalidation: Callable[[bytes], None] | None = None
         self.on_replay: Callable[[], None] = lambda: None
         self.on_other_notice: Callable[[str], None] = lambda _: None
         self.is_resp3: Callable[[], bool] = lambda: False
@@ -139,6 +141,8 @@ class Link:
                 self._on_notice(frame.decode("latin-1"))
             elif self.on_message is not None and frame.startswith(MESSAGES) and not self._is_resp3_array(frame):
                 self.on_message(frame)
+            elif self.on_invalidation is not None and frame.startswith(PUSH):
+                self.on_invalidation(frame)
             else:
                 return frame
         if self._failure is not None:

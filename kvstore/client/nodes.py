@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from typing import Final, TypeAlias
 
 from kvstore.client.identity import ClusterIdentity, KnownCluster, Sighting
+from kvstore.client.tracking import ClientIds
 from kvstore.client.witnesses import Witnesses
 
 SocketAddress: TypeAlias = tuple[str, int]
@@ -41,6 +42,8 @@ class NodeList:
         self._failed_at: Final[dict[SocketAddress, float]] = {}
         self._failed_since_contact: Final[set[SocketAddress]] = set()
         self.cluster: Final = KnownCluster()
+        self.client_ids: ClientIds | None = {}
+        """The targets for `CLIENT TRACKING ... REDIRECT`; None if the connections are used by several threads."""
         self.witnesses: Final = Witnesses()
         self._surveyed: Final[dict[SocketAddress, str]] = {}
         """The cluster ID at a given address; empty if it did not tell, or is an abandoned relative."""

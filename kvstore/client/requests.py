@@ -117,7 +117,9 @@ class RequestQueue:
         elif state.reply_mode == "skip":
             state.reply_mode = "on"
         for _ in range(count):
-            self.waiting.popleft()
+            request = self.waiting.popleft()
+            if state.tracking.is_on:
+                state.tracking.note_reply(request, self._node.link.now, is_in_transaction=state.transaction is not None)
         self.in_flight, self.in_doubt, self.attempts = None, 0, None
         self._node.end_outage()
 

@@ -103,6 +103,7 @@ class SessionWriter:
         self._node.note(text_of(reply).partition(" ")[2])
         if is_exec:
             self._node.detach()  # the node has ended the transaction, and a new connection restores it
+        self._node.state.tracking.doubt_caching()
         self._node.begin_outage()
         if reply.startswith(b"-NOSESSION"):
             self.session = None
@@ -164,6 +165,7 @@ class SessionWriter:
             self._note_stored(self.session, reply)
         if count:
             queue.complete(items, count)
+            state.tracking.drop_cache(self._link.now)  # no node tracks the keys of a stored reply
         if count and is_exec:
             state.record_exec(items)
             self._node.detach()  # this connection has restored the transaction, and lacks its effects

@@ -4,6 +4,7 @@ from collections import Counter
 from typing import Final, Literal
 
 from kvstore.client.frames import ReplySplitter, split_array
+from kvstore.client.tracking import Tracking
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
 
@@ -33,6 +34,12 @@ class ConnectionState:
         self.is_monitoring = False
         self.reply_mode: Literal["on", "off", "skip"] = "on"
         self.subscriptions: Final = Subscriptions()
+        self.tracking: Final = Tracking(self)
+
+    @property
+    def is_subscribed(self) -> bool:
+        """True if the connection has any subscription."""
+        return bool(self.subscriptions)
 
     def is_resp3(self) -> bool:
         """Return True after HELLO 3."""
@@ -41,7 +48,7 @@ class ConnectionState:
     @property
     def is_bound_to_node(self) -> bool:
         """True if the node holds state that a move would lose or have to replay, so only its failure causes one."""
-        return self.is_watching or self.is_monitoring or bool(self.subscriptions)
+        return self.is_watching or self.is_monitoring or self.tracking.is_on or self.is_subscribed
 
     @property
     def needs_own_connection(self) -> bool:
@@ -101,6 +108,7 @@ class ConnectionState:
             del self._settings[name]
         self.end_transaction()
         self.subscriptions.clear()
+        self.tracking.stop()
         self.is_monitoring, self.reply_mode = False, "on"
 
     def enqueue(self, request: Request, *, is_rejected: bool) -> None:

@@ -586,7 +586,7 @@ class Gateway(Actor):
         self._confirm_users()
         self._resume_logins(self._logins.overdue(self.time.now, self.time.extension_s), self._logins.timeout_error)
         self._check_blocked()
-        self._attached.tick(self.time.now)
+        self._attached.tick(self.time.now, self._tracking)
         self._pending.unsent.extend(self._subscribers.probes(self.time.now))
         self._pending.unsent.extend(self._invalidator.tick())
         self._forwarder.resend()

@@ -1,6 +1,6 @@
 """The notices to connections that have sent `SESSION ATTACH`, by which their clients choose to stay or to move."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 from kvstore.gateway.ports import Connections
@@ -23,8 +23,14 @@ class AttachedClients:
         self._addresses = discovery.addresses()
         self._alive_due = Instant(0.0)
 
-    def tick(self, now: Instant) -> None:
-        """Tell the waiting clients that this node is running, if that is due."""
+    def tick(self, now: Instant, tracking: Iterable[int]) -> None:
+        """Tell the waiting clients that this node is running, if that is due.
+
+        A tracking client is told on every tick, because it drops its cache after a shorter silence.
+        """
+        for connection in tracking:
+            if connection in self.connections and self._sessions[connection].is_waiting:
+                self._sockets.send(connection, notices.ALIVE.encode())
         if self.connections and now >= self._alive_due:
             self._alive_due = Instant(now + notices.ALIVE_INTERVAL_S)
             for connection in self.connections:
