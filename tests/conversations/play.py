@@ -13,6 +13,7 @@ from unittest import mock
 
 from kvstore.client.link import MESSAGES
 from kvstore.client.nodes import NodeList
+from kvstore.client.tracking import PUSH
 from kvstore.keyspace.session_table import SessionRecord
 from tests.conversations.exceptions import ENDING, EXCEPTIONS, Difference, masked
 from tests.conversations.faults import Faults
@@ -22,6 +23,7 @@ from tests.conversations.stage import ConversationStage, PlainClient, PoolClient
 STEPS: Final = 12
 RECOVERY_S: Final = 12.0
 """Maximum seconds from the end of all faults to the last reply of a step."""
+STALE_MAX_S: Final = 1.0
 
 _SESSIONS_MAX: Final = 40
 _FEED_BYTES: Final = 500_000
@@ -158,11 +160,13 @@ class _Conversation:
         for program, turn in turns.items():
             speaker = speakers[program]
             speaker.requests, speaker.is_blocked = turn.requests if turn.sender == "client" else (), turn.blocks
+            speaker.tested.cache.expect_read(turn.caches)
             if turn.sender == "operator":
                 self._operate(speaker, turn.requests[0])
         self._exchange([*speakers.values(), self._peer], fault_after_s)
         for program, turn in turns.items():
             speaker = speakers[program]
+            self._wait_for_invalidation(speaker, turn.invalidates)
             if turn.reconnects:
                 speaker.reference.leave()
                 speaker.tested.leave()
@@ -173,11 +177,24 @@ class _Conversation:
             if speaker.tested.close_reason is not None:
                 raise FindingError(f"{speaker.name} was disconnected: {speaker.tested.close_reason}")
 
+    def _wait_for_invalidation(self, speaker: _Speaker, key: str | None) -> None:
+        """Check that a cached key, if any, is dropped soon after the reply to its write, even during a fault."""
+        if key is None:
+            return
+        due = self._cluster.now + STALE_MAX_S
+        while speaker.tested.use_cache() or not speaker.tested.cache.has_dropped(key):
+            if self._cluster.now > due:
+                raise FindingError(f"{speaker.name} still caches {key}, {STALE_MAX_S:g} s after its change")
+            self._cluster.run(0.02)
+        self._result.counts["invalidation"] += 1
+
     def _exchange(self, speakers: list[_Speaker], fault_after_s: float | None) -> None:
         """Send the speakers' requests to both clusters, and compare what they receive."""
         for speaker in speakers:
             speaker.send(is_tested=False)
         self._run_healthy(speakers)
+        for speaker in speakers:
+            speaker.reference.frames = [frame for frame in speaker.reference.frames if not frame.startswith(PUSH)]
         tested = [speaker.tested for speaker in speakers]
         for speaker in speakers:
             speaker.tested.interruptions = 0

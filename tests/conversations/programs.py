@@ -71,6 +71,10 @@ class Turn:
     """True if the client is blocked afterwards, until one of the program's later turns."""
     reconnects: bool = False
     """True if the connection may be closed in this step. It is replaced afterwards."""
+    caches: int = 0
+    """The position, from 1, of the request whose reply the client caches."""
+    invalidates: str | None = None
+    """A key that the client has cached and that this turn changes."""
 
 
 Turns = Iterator[Turn]
@@ -102,6 +106,7 @@ class Program:
                     self._worker: 5,
                     self._subscriber: 4,
                     self._follow: 1,
+                    self._cache: 3,
                     self._without_replies: 1,
                     self._log_in: 1,
                     self._start_anew: 2,
@@ -209,6 +214,21 @@ class Program:
         yield self._turn("CHANGES $ PREFIX config: WITHCURSOR")
         yield self._turn("SET config:mode {text}", sender="peer")
         yield self._turn(f"CHANGES {CURSOR} PREFIX config: {self._rng.choice(('', 'BLOCK 1000'))}", "INCR c1")
+
+    def _cache(self) -> Turns:
+        """Use client-side caching: read a key, and have it changed. The key has no database, so it names the client."""
+        rng, key = self._rng, f"cached{self.db}"
+        mode = rng.choice(("", "", "OPTIN", "OPTOUT", "NOLOOP", f"BCAST PREFIX {key}"))
+        self._is_resp3 = True
+        yield self._turn("HELLO 3", f"CLIENT TRACKING ON {mode}", "CLIENT TRACKINGINFO")
+        for _ in range(rng.randint(1, 2)):
+            read = rng.choice((f"GET {key}", f"EXISTS r0 {key}", f"EVAL \"return redis.call('GET', '{key}')\" 0"))
+            lines = rng.choice(([read], [read], ["MULTI", "SET r1 {text}", read, "EXEC"]))
+            lines = ["CLIENT CACHING YES"] * (mode == "OPTIN") + lines
+            yield self._turn(*lines, *self._data_commands(2), caches=len(lines))
+            sender = "peer" if mode == "NOLOOP" else rng.choice(("peer", "client"))
+            yield self._turn(f"SET {key} {{text}}", sender=sender, invalidates=key)
+        yield self._turn("CLIENT GETREDIR", "CLIENT TRACKING OFF")
 
     def _subscriber(self) -> Turns:
         """Subscribe, receive messages, and unsubscribe. With RESP3, other commands are sent meanwhile."""

@@ -7,6 +7,7 @@ from typing import Final
 from actors.settings import CLUSTER
 from actors.storage import MemoryStorage
 from kvstore.client.frames import ReplySplitter, encode
+from kvstore.client.tracking import PUSH, keys_in
 from kvstore.session.backpressure import UNREAD_MAX
 from messages.consensus import Restored
 from messages.gateway import Disconnected, Received
@@ -107,6 +108,34 @@ def _gateway_of(node):
     return node._mailboxes["gateway"]._handle.__self__
 
 
+class Cache:
+    """The keys that a client has been told to drop since it last had the reply to a read of one.
+
+    Invalidations are not compared with those of the healthy node, because a failure causes further ones.
+    """
+
+    def __init__(self) -> None:
+        self._dropped: set[bytes | None] = set()
+        self._replies_left = 0
+
+    def expect_read(self, replies: int) -> None:
+        """Note that the last of the next `replies` replies is the one that the client caches."""
+        self._replies_left = replies
+
+    def take(self, frames: list[bytes]) -> list[bytes]:
+        """Apply the invalidations among received frames, and return the others."""
+        for frame in frames:
+            if frame.startswith(PUSH):
+                self._dropped.update(keys_in(frame) or [None])
+            elif self._replies_left:
+                self._replies_left -= 1
+                self._dropped.clear()
+        return [frame for frame in frames if not frame.startswith(PUSH)]
+
+    def has_dropped(self, key: str) -> bool:
+        return not self._dropped.isdisjoint({None, key.encode()})
+
+
 class PlainClient:
     """A connection to one node. `frames` are its encoded replies and messages."""
 
@@ -141,6 +170,7 @@ class ProxyClient(Application):
 
     def __init__(self, stage: ConversationStage, nodes, **options) -> None:
         self.frames: list[bytes] = []
+        self.cache = Cache()
         self.connections = 0
         """The number of connections to nodes so far."""
         self.interruptions = 0
@@ -152,7 +182,7 @@ class ProxyClient(Application):
         super().connect(address)
 
     def deliver(self, data: bytes) -> None:
-        self.frames += ReplySplitter().feed(data)
+        self.frames += self.cache.take(ReplySplitter().feed(data))
 
     def hears(self, connection: int, data: bytes) -> None:
         self.interruptions += b"-UNKNOWN" in data
@@ -161,6 +191,9 @@ class ProxyClient(Application):
     def break_connection(self) -> None:
         self.interruptions += bool(self.core.requests)
         super().break_connection()
+
+    def use_cache(self) -> None:
+        """Do what the client does before it uses a cached reply."""
 
     def leave(self) -> None:
         self.end()
@@ -180,6 +213,10 @@ class PoolClient(ProxyClient):
             self._read()
         super()._event(lambda now: self.core.submit(list(requests), now))
         self._read()
+
+    def use_cache(self) -> None:
+        self._read()
+        super()._event(self.core.tick)
 
     def _read(self) -> None:
         unread, self._unread = self._unread, []

@@ -7,6 +7,7 @@ import pytest
 
 from kvstore.client import feed_position
 from kvstore.client.connection import ResumableConnection
+from kvstore.client.tracking import Tracking
 from kvstore.commands.sessions import lifecycle
 from kvstore.commands.table import GROUPS
 from tests.conversations.exceptions import AVOIDED, EXCEPTIONS
@@ -39,6 +40,7 @@ def test_conversations_reach_all_command_groups_faults_and_limits(outcome) -> No
     faults = [name for name in counts if name.startswith("fault: ")]
     assert (unused, len(faults)) == ([], 9)
     assert all(counts[name] for name in ("flood", "sessions at their limit", "operator: UNBLOCK", "operator: KILL"))
+    assert counts["invalidation"]
     assert counts["ended early"] <= len(SEEDS) / 20
 
 
@@ -52,6 +54,7 @@ def test_conversation_is_determined_by_its_seed() -> None:
     ("owner", "name", "wrong"),
     [
         (ResumableConnection, "_on_notice", lambda *_: None),
+        (Tracking, "drop_cache", lambda self, now: setattr(self, "_confirmed_at", now)),
         (feed_position, "resolved", lambda request, _: request),
         (lifecycle, "is_at_limit", lambda _, total, limit: total >= limit),
     ],
