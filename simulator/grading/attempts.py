@@ -7,7 +7,7 @@ from typing import Final
 
 from simulator.grading.advice import advice_for
 from simulator.grading.director import Director
-from simulator.grading.outcomes import FailureError, NotReachedError, Outcome
+from simulator.grading.outcomes import FailureError, MessageLimitError, NotReachedError, Outcome
 from simulator.grading.rules import Rule, Situation
 from simulator.grading.run import DirectedRun
 from simulator.scenarios.ids import NodeId
@@ -46,7 +46,7 @@ class Attempts:
             leader = await self._director.start()
             while not self._rule.needs_empty_log and (situation := self._next()) is not None:
                 leader = await self._attempt(situation, leader)
-        except NotReachedError as error:
+        except (NotReachedError, MessageLimitError) as error:
             self._obstacle = str(error)
         except FailureError as failure:
             # A stall during the set-up belongs to an earlier rule. Other evidence is a bug wherever it appears.

@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
 from simulator.clients.requests import Kind
 from simulator.grading.history import Request
 from simulator.grading.messages import Message
-from simulator.grading.outcomes import FailureError, NotReachedError
+from simulator.grading.outcomes import FailureError, MessageLimitError, NotReachedError
 from simulator.grading.run import DirectedRun, Route
+from simulator.grading.traffic import Counts, busiest_link
 from simulator.scenarios.ids import NodeId
 
 _START_S: Final = 60.0
 """Maximum seconds from the start of the processes to their hello messages."""
 _LIVELOCK_MESSAGES: Final = 100_000
-"""Messages after which the wait for progress is shortened, so that it ends before the run's message limit."""
+"""Number of messages within a majority, without an acknowledged request, beyond which it may be in a livelock."""
 _PROGRESS_S: Final = 30.0
 _PROGRESS_TIMEOUTS: Final = 20
 """A connected majority must serve a request within these seconds or election timeouts, whichever is longer."""
@@ -43,6 +46,18 @@ def listed(names: Collection[NodeId]) -> str:
     """Join replica IDs for a sentence."""
     *first, last = sorted(names)
     return f"{', '.join(first)} and {last}" if first else last
+
+
+@dataclass(frozen=True, slots=True)
+class _Wait:
+    """A wait for a connected majority to acknowledge a request, with the run's counters at its beginning."""
+
+    group: Collection[NodeId]
+    kind: Kind
+    began: float
+    delayed_s: float
+    counts: Counts
+    attempts: list[Request] = field(default_factory=list)
 
 
 class Director:
@@ -224,25 +239,37 @@ class Director:
 
     async def retry(self, group: Collection[NodeId], kind: Kind, key: str = "") -> Request:
         """Repeat a request until a connected majority acknowledges it. Without `key`, each attempt has a new one."""
-        run, began = self.run, self.run.now
-        delayed_s = run.scheduling_delay.worst[1]
+        run, usual_limit = self.run, self.run.message_limit
+        wait = _Wait(group, kind, run.now, run.scheduling_delay.worst[1], run.traffic.counts.copy())
+        # A livelock must be able to show itself, however few messages the test has left.
+        run.message_limit = max(usual_limit, run.router.traffic.total + 2 * _LIVELOCK_MESSAGES)
+        try:
+            request = await self._retry(wait, key)
+        except MessageLimitError:
+            if not self._is_flooded(wait):
+                raise
+            raise self._livelock(wait) from None
+        run.message_limit = usual_limit
+        return request
+
+    async def _retry(self, wait: _Wait, key: str) -> Request:
+        run, group, attempts = self.run, wait.group, wait.attempts
         # A leader may need a heartbeat to step back over each entry, and another to send it.
         repair_s = 2 * self.heartbeat_s * len(run.history)
         limit_s = max(_PROGRESS_S, _PROGRESS_TIMEOUTS * self.timeout_s) + repair_s
-        flooded_at = run.router.traffic.total + _LIVELOCK_MESSAGES
-        attempts: list[Request] = []
-        patience_s = 2 * self.timeout_s
+        timeout_s = 2 * self.timeout_s
         while not any(each.is_ok for each in attempts):
-            is_livelock = run.router.traffic.total > flooded_at and run.now - began > self.campaign_s + repair_s
-            if is_livelock or run.now - began > limit_s:
-                raise self._stalled(group, attempts, run.now - began, run.scheduling_delay.worst[1] - delayed_s)
+            if run.now - wait.began > min(self.campaign_s + repair_s, limit_s) and self._is_flooded(wait):
+                raise self._livelock(wait)
+            if run.now - wait.began > limit_s:
+                raise self._stalled(wait)
             leader = self._presumed_leader(group)
-            attempts.append(run.request(self._target(group, leader, attempts), kind, key or run.history.new_key()))
-            if not await self._await_news(group, leader, attempts, patience_s):
-                patience_s = min(1.5 * patience_s, limit_s / 6)
+            attempts.append(run.request(self._target(group, leader, attempts), wait.kind, key or run.history.new_key()))
+            if not await self._await_change(group, leader, attempts, timeout_s):
+                timeout_s = min(1.5 * timeout_s, limit_s / 6)
         return next(each for each in attempts if each.is_ok)
 
-    async def _await_news(
+    async def _await_change(
         self, group: Collection[NodeId], leader: NodeId | None, attempts: Sequence[Request], timeout_s: float
     ) -> bool:
         """Wait for an `ok`, a new leader or a refusal; return False after `timeout_s` without any."""
@@ -272,21 +299,38 @@ class Director:
             return NodeId(last.reply.leader)
         return self.run.rng.choice(sorted(group))
 
-    def _stalled(
-        self, group: Collection[NodeId], attempts: Sequence[Request], waited_s: float, delayed_s: float
-    ) -> Exception:
+    def _messages_of(self, wait: _Wait) -> Counts:
+        """Count the messages within the majority since the wait began."""
+        sent = self.run.traffic.counts - wait.counts
+        return Counter({link: count for link, count in sent.items() if set(link[:2]) <= set(wait.group)})
+
+    def _is_flooded(self, wait: _Wait) -> bool:
+        return self._messages_of(wait).total() > _LIVELOCK_MESSAGES
+
+    def _livelock(self, wait: _Wait) -> FailureError:
+        """Return the failure for a flood of messages. A busy machine is no excuse, as the flood itself is the load."""
+        sent = self._messages_of(wait)
+        self.run.message_limit += _LIVELOCK_MESSAGES  # for the observations that the hint needs
+        self.run.narrate(f"in {self.run.now - wait.began:.0f} s, {busiest_link(sent)}")
+        return self._no_progress(wait, f"exchanged {sent.total():,} messages")
+
+    def _stalled(self, wait: _Wait) -> Exception:
+        waited_s, delayed_s = self.run.now - wait.began, self.run.scheduling_delay.worst[1] - wait.delayed_s
         if delayed_s >= _BUSY_SHARE * waited_s:
             return NotReachedError(
                 f"the machine was too busy to judge: a process waited {delayed_s:.0f} s of {waited_s:.0f} s for a CPU"
             )
-        replies = [each.reply.type if each.reply else "" for each in attempts]
-        leader = self._presumed_leader(group)
+        return self._no_progress(wait, f"were connected for {waited_s:.0f} s")
+
+    def _no_progress(self, wait: _Wait, predicate: str) -> FailureError:
+        replies = [each.reply.type if each.reply else "" for each in wait.attempts]
+        leader = self._presumed_leader(wait.group)
         self.run.narrate(
-            f"of {len(attempts)} attempts, {replies.count('redirect')} got 'redirect', {replies.count('fail')} 'fail' "
+            f"of {len(replies)} attempts, {replies.count('redirect')} got 'redirect', {replies.count('fail')} 'fail' "
             f"and {replies.count('')} no reply; {leader or 'no replica'} now acts as leader"
         )
-        text = f"{listed(group)} were connected for {waited_s:.0f} s and acknowledged no {attempts[0].kind}"
-        return FailureError("no progress", text, since=self.run.now - waited_s, has_leader=leader is not None)
+        text = f"{listed(wait.group)} {predicate} and acknowledged no {wait.kind}"
+        return FailureError("no progress", text, since=wait.began, has_leader=leader is not None)
 
     # Phases of a test.
 

@@ -15,6 +15,10 @@ class NotReachedError(Exception):
     """The cluster did not get into the situation; the message gives the step that did not happen."""
 
 
+class MessageLimitError(Exception):
+    """The replicas have sent more messages than a test may record, so the test ends."""
+
+
 @dataclass(eq=False)
 class FailureError(Exception):
     """The replicas did something that no correct store does."""

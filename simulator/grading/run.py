@@ -9,8 +9,8 @@ from typing import ClassVar, Final, Literal, TypeAlias
 from simulator.clients.requests import Kind
 from simulator.grading.history import History, Request
 from simulator.grading.messages import Message
-from simulator.grading.outcomes import FailureError, Outcome
-from simulator.grading.traffic import Traffic
+from simulator.grading.outcomes import FailureError, MessageLimitError, Outcome
+from simulator.grading.traffic import Traffic, busiest_link
 from simulator.network.actions import Action, Exit, Pause, Resume, Terminate
 from simulator.network.cluster import Replica, State
 from simulator.network.observer import NULL_OBSERVER, RunObserver
@@ -35,7 +35,8 @@ Test: TypeAlias = Callable[["DirectedRun"], Coroutine[Condition, None, Outcome]]
 class DirectedRun(Run):
     """Runs one test, which is resumed when the condition that it awaits holds. Like `Run`, it does no I/O.
 
-    A wrong reply, a crash or a malformed datagram is raised in the test as `FailureError`.
+    A wrong reply, a crash or a malformed datagram is raised in the test as `FailureError`, and too many messages as
+    `MessageLimitError`.
     """
 
     HELLO: ClassVar = "hello"
@@ -61,12 +62,14 @@ class DirectedRun(Run):
         """The last message of each type that each replica sent."""
         self.bytes_max = 0
         """Size of the largest message so far."""
+        self.message_limit = CONFIG.max_packets
+        """Maximum number of messages between replicas. A wait for progress may raise it."""
         self.story: Final[list[Entry]] = []
         """The steps of the current attempt, for the report."""
         self.story_keys: Final[list[str]] = []
         """Keys of the current attempt whose requests are reported even if another key got the wrong reply."""
         self.outcome: Outcome | None = None
-        self._failure: FailureError | None = None
+        self._failure: FailureError | MessageLimitError | None = None
         self._test: Final = test(self)
         self._awaited: Condition = lambda: True
 
@@ -200,18 +203,14 @@ class DirectedRun(Run):
         others = [name for name in self.names if name != sender]
         for dst in others if header.dst == BROADCAST else [NodeId(header.dst)]:
             self._route(Message(src=sender, dst=dst, kind=header.type, leader=header.leader, payload=payload, at=now))
-        if self.router.traffic.total > CONFIG.max_packets:
-            reason = f"the replicas sent more than {CONFIG.max_packets:,} messages"
-            if not self.has_had_leader:
-                self._failure = FailureError("no progress", reason)
-                return
-            self.outcome = Outcome(verdict="not reached", reason=reason)
-            self._test.close()
-            self._finish(now)
+        if self.router.traffic.total > self.message_limit:
+            reason = f"the replicas sent more than {CONFIG.max_packets:,} messages; {busiest_link(self.traffic.counts)}"
+            self._failure = MessageLimitError(reason) if self.has_had_leader else FailureError("no progress", reason)
 
     def _route(self, message: Message) -> None:
         self.router.traffic.total += 1
         sent = message.src, message.dst, message.kind, message.payload
+        self.traffic.counts[message.src, message.dst, message.kind] += 1
         if message.src == message.dst:  # a replica may use the network to talk to itself
             self.observer.sent(*sent, "delivered")
             self._deliver(message.dst, message.payload)

@@ -1,10 +1,10 @@
-"""What the messages between replicas show about a replica's design, whatever their format."""
+"""Observations about a replica's design, derived from its messages to peers without knowing their format."""
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, TypeAlias
 
 from simulator.grading.messages import Message
 from simulator.run.journal import Entry
@@ -18,6 +18,15 @@ _SILENCE_S: Final = 3.0
 _UNPROMPTED_SHARE: Final = 0.1
 """Share of the bursts that may look unprompted because a process waited for a CPU."""
 
+Counts: TypeAlias = Counter[tuple[NodeId, NodeId, str]]
+"""Numbers of messages by sender, receiver and type."""
+
+
+def busiest_link(counts: Counts) -> str:
+    """Describe the most frequent message."""
+    (src, dst, kind), count = counts.most_common(1)[0]
+    return f"{src} sent {kind!r} to {dst} {count:,} times"
+
 
 class Traffic:
     """Observations of one run's messages."""
@@ -25,6 +34,7 @@ class Traffic:
     def __init__(self, marker: str) -> None:
         """`marker` is the text that all values contain."""
         self._marker: Final = marker
+        self.counts: Final[Counts] = Counter()
         self.shows_values = False
         """True once a written value has been recognized in a message."""
         self.leader_kinds: frozenset[str] = frozenset()

@@ -4,20 +4,23 @@ import base64
 import bz2
 import gzip
 import json
+import re
 import zlib
 
 import pytest
+from msgspec.structs import replace
 
+from simulator.grading import director
 from simulator.grading.attempts import Attempts
 from simulator.grading.messages import Message
 from simulator.grading.rules import RULES
-from simulator.grading.run import DirectedRun
+from simulator.grading.run import CONFIG, DirectedRun
 from tests.simulator.grading import textbook, thesis
 from tests.simulator.grading.figure_2 import Figure2
 from tests.simulator.grading.textbook import Textbook
 from tests.simulator.grading.thesis import Thesis
 from tests.simulator.grading.virtual import VirtualCluster, play, rules_for
-from tests.sizes import sampled, sized
+from tests.sizes import SOAK, sampled, sized
 
 PLANTED = [
     *((Textbook, bug, bug) for bug in textbook.BUGS),
@@ -120,10 +123,48 @@ def test_grader_learns_the_election_again_after_it_mistook_a_second_campaign_for
     assert run.outcome.verdict == "failed"
 
 
+@pytest.fixture
+def small_message_limits(monkeypatch):
+    """Divide the limits by 50, except in a soak run."""
+    if not SOAK:
+        monkeypatch.setattr(director, "_LIVELOCK_MESSAGES", director._LIVELOCK_MESSAGES // 50)
+        monkeypatch.setattr("simulator.grading.run.CONFIG", replace(CONFIG, max_packets=CONFIG.max_packets // 50))
+
+
+class RetriesAtOnce(Figure2):
+    """Repeats a rejected AppendEntries at once, without stepping back."""
+
+    def on_appended(self, message):
+        if self.role == "leader" and message["term"] == self.term and not message["success"]:
+            self.append_to(message["src"], 0)
+        else:
+            super().on_appended(message)
+
+
 @pytest.mark.sweep
-def test_grader_fails_a_livelock_before_it_reaches_the_message_limit():
-    """With this seed, followers lose acknowledged entries, and the leader retries at once after every rejection."""
-    assert play(Textbook, ["delayed-append"], "delayed-append", 8).outcome.evidence == "no progress"
+@pytest.mark.usefixtures("small_message_limits")
+@pytest.mark.parametrize(("delay_s", "is_busy"), [(0.0001, False), (0.002, False), (0.05, True)])
+def test_grader_fails_a_livelock_at_any_speed_although_it_keeps_the_machine_busy(delay_s, is_busy):
+    run = DirectedRun(lambda run: Attempts(RULES["catch-up"], run).play(), 1)
+    for second in range(200 * is_busy):
+        run.scheduler.at(second, lambda now: run.scheduling_delay.note("0001", now / 4))
+    VirtualCluster(run, RetriesAtOnce, [], delay_s).run_to_end()
+    assert run.outcome.evidence == "no progress"
+    assert re.search(r"exchanged [\d,]+ messages and acknowledged no put", run.outcome.reason)
+    assert any(re.search(r"sent 'append(ed)?' to \w+ [\d,]+ times", each.text) for each in run.outcome.events)
+    assert RULES["catch-up"].is_named_by(run.outcome.advice)
+
+
+@pytest.mark.sweep
+@pytest.mark.usefixtures("small_message_limits")
+def test_grader_does_not_fail_a_replica_that_serves_while_it_floods_the_network():
+    class AnswersEveryReply(Figure2):
+        def send_more(self, reply, before):
+            self.append_to(reply["src"], self.batch)
+
+    outcome = play(AnswersEveryReply, [], "figure-8", 1).outcome
+    assert outcome.verdict == "not reached"
+    assert re.search(r"sent more than [\d,]+ messages; \w+ sent 'append(ed)?' to", outcome.reason)
 
 
 def test_grader_does_not_blame_an_advanced_rule_for_a_failure_before_the_first_fault():
