@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from typing import Final
 
 from simulator.grading.advice import advice_for
 from simulator.grading.director import Director
-from simulator.grading.outcomes import FailureError, MessageLimitError, NotReachedError, Outcome
+from simulator.grading.outcomes import FailureError, MessageLimitError, NotReachedError, Outcome, RuledOutError
 from simulator.grading.rules import Rule, Situation
 from simulator.grading.run import DirectedRun
 from simulator.scenarios.ids import NodeId
@@ -20,6 +20,8 @@ _RETRIES_MIN: Final = 3
 _FIRST_LEADER_S: Final = 30.0
 _MISSES_PER_MEASUREMENT: Final = 3
 """Number of misses after which the replica's timing is measured again, as a busy machine may have distorted it."""
+_CONFIRMATIONS: Final = 3
+"""Number of times that a design must seem to rule out a situation. One late message can look the same."""
 
 
 class Attempts:
@@ -31,6 +33,8 @@ class Attempts:
         self._director: Final = Director(run)
         self._reached: Final[Counter[Situation]] = Counter()
         self._missed: Final[Counter[Situation]] = Counter()
+        self._ruled_out: Final[defaultdict[Situation, Counter[str]]] = defaultdict(Counter)
+        """For each situation, the designs that seemed to rule it out, and how often."""
         self._obstacle = ""
         self._count = 0
         self._is_measured = False
@@ -53,14 +57,20 @@ class Attempts:
             if self._has_begun or failure.evidence != "no progress" or not self._run.has_had_leader:
                 return self._failed(failure)
             self._obstacle = f"before the test began, {failure}"
-        is_passed = all(self._reached[each] for each in self._rule.situations)
+        designs = [self._design_against(each) for each in self._rule.situations if not self._reached[each]]
+        is_passed = all(designs)
         return Outcome(
             verdict="passed" if is_passed else "not reached",
-            reason="" if is_passed else self._obstacle,
+            reason="; ".join(dict.fromkeys(designs)) if is_passed else self._obstacle,
             had_leader=self._run.has_had_leader,
             reached=self._reached.total(),
             attempts=self._count,
         )
+
+    def _design_against(self, situation: Situation) -> str:
+        """Return the design that is confirmed to rule out a situation, or nothing."""
+        seen = sum(self._ruled_out.values(), Counter[str]())
+        return next((each for each in self._ruled_out[situation] if seen[each] >= _CONFIRMATIONS), "")
 
     def _next(self) -> Situation | None:
         """Return the least played situation that should be played again."""
@@ -69,10 +79,12 @@ class Attempts:
         def is_wanted(situation: Situation) -> bool:
             if self._reached[situation]:
                 return self._reached[situation] < self._rule.rounds and now < _REPEAT_S
-            return now < _RETRY_S or self._missed[situation] < _RETRIES_MIN
+            return not self._design_against(situation) and (now < _RETRY_S or self._missed[situation] < _RETRIES_MIN)
 
-        wanted = filter(is_wanted, self._rule.situations)
-        return min(wanted, key=lambda each: self._reached[each] + self._missed[each], default=None)
+        def plays(situation: Situation) -> int:
+            return self._reached[situation] + self._missed[situation] + self._ruled_out[situation].total()
+
+        return min(filter(is_wanted, self._rule.situations), key=plays, default=None)
 
     async def _attempt(self, situation: Situation, leader: NodeId) -> NodeId:
         """Play a situation once; return the next leader. Whether or not it is reached, the cluster must recover."""
@@ -85,6 +97,12 @@ class Attempts:
             self._run.story_keys.clear()
             self._has_begun = True
             await situation(director, leader)
+        except RuledOutError as error:
+            self._ruled_out[situation][str(error)] += 1
+            self._obstacle = f"it could not be confirmed that {error}"
+            self._run.journal.add(self._run.now, f"the situation seems impossible: {error}")
+            director.election_kinds, director.is_sticky = (), False  # the next attempt learns them again
+            return await director.heal()
         except NotReachedError as error:
             self._missed[situation] += 1
             self._is_measured = self._is_measured and self._missed.total() % _MISSES_PER_MEASUREMENT > 0

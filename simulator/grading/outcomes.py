@@ -15,6 +15,10 @@ class NotReachedError(Exception):
     """The cluster did not get into the situation; the message gives the step that did not happen."""
 
 
+class RuledOutError(NotReachedError):
+    """The replica's design seems to make the situation impossible; the message names that part of the design."""
+
+
 class MessageLimitError(Exception):
     """The replicas have sent more messages than a test may record, so the test ends."""
 
@@ -48,7 +52,7 @@ class Outcome:
 
     verdict: Verdict
     reason: str = ""
-    """The evidence of a failure, or why the situation was not reached."""
+    """The evidence of a failure, why a situation was not reached, or which design has ruled one out."""
     evidence: Evidence | None = None
     replica: str = ""
     """The replica that crashed or did not start."""

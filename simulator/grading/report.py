@@ -122,6 +122,9 @@ def as_plain_text(report: Report) -> str:
                 first = crashes.setdefault(result.reason.partition(": ")[2], result.rule)
                 details = details if first == result.rule else [f"The same error as in {first}.", *_files(result)]
             lines += ["", heading, *(f"  {line}" for line in details)]
+        elif result.verdict == "passed" and result.reason:
+            note = _wrapped(f"Not tested: a situation that cannot arise because {result.reason}.")
+            lines += ["", f"{result.rule}: passed", *(f"  {line}" for line in note)]
     counts = report.counts
     summary = ", ".join(f"{counts[each]} {each}" for each in ("passed", "failed", "not reached") if counts[each])
     lines += ["", f"Verdict: {summary} ({report.duration_s:.0f} s, seed {report.seed})", *_next_steps(report)]

@@ -9,7 +9,7 @@ from simulator.grading.ballots import collect_replies, learn_election, vote_requ
 from simulator.grading.director import Director, listed
 from simulator.grading.history import Request
 from simulator.grading.messages import Message
-from simulator.grading.outcomes import NotReachedError
+from simulator.grading.outcomes import NotReachedError, RuledOutError
 from simulator.scenarios.ids import NodeId
 
 COPIES: Final = 3
@@ -161,7 +161,7 @@ async def accumulated_votes(director: Director, leader: NodeId) -> None:
     run = director.run
     leader = await learn_election(director, leader)
     if len(director.election_kinds) > 1:
-        return  # with pre-vote, a candidate that reaches one voter does not enter another term
+        raise RuledOutError("a pre-vote keeps a candidate that reaches only one voter in its term")
     (candidate,) = await director.await_candidates(leader, 1)
     early, late, other = director.others(leader, candidate)
     votes = await collect_replies(director, await vote_requests(director, [candidate], [early]))

@@ -8,7 +8,7 @@ from typing import Literal
 from simulator.grading.ballots import collect_replies, learn_election, one_per_link, require_same_term, vote_requests
 from simulator.grading.director import Director, listed
 from simulator.grading.messages import Message
-from simulator.grading.outcomes import NotReachedError
+from simulator.grading.outcomes import NotReachedError, RuledOutError
 from simulator.grading.situations.elections import elected_among, expose_rivals, write_to_rivals
 from simulator.scenarios.ids import NodeId
 
@@ -77,7 +77,8 @@ async def late_rival(
     leader = await learn_election(director, leader)
     has_pre_vote = len(director.election_kinds) > 1
     if director.is_sticky and not has_pre_vote:
-        return  # such a voter hears the leader and ignores the rival, or else it leaves the term by its own campaign
+        # Such a voter hears the leader and ignores the rival, or else it leaves the term by its own campaign.
+        raise RuledOutError("voters ignore candidates while they hear a leader, and there is no pre-vote")
     first, rival, *voters = director.others(leader)
     if not has_pre_vote:
         director.replay(await director.copy_heartbeats(leader, [rival, *voters]))
@@ -105,7 +106,7 @@ async def late_rival(
         run.release(pre_votes)
         director.override(lambda message: message.src == rival and message.kind != won.kind, "drop")
         if not await director.await_held([rival], voters, director.reply_s):
-            return  # it counts only the replies to its latest pre-vote, so it cannot enter the term late
+            raise RuledOutError("a candidate counts only the replies to its latest pre-vote")
     requests = one_per_link(run.take([rival], voters))
     require_same_term([won, *requests])
     director.stop_replay(voters)

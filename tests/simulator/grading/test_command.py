@@ -31,7 +31,9 @@ def verdicts(monkeypatch):
         for name, task in tasks:
             seed = task.args[0].seed
             verdict, evidence = chosen.get((name, seed)) or chosen.get(name, ("passed", None))
-            result = replace(Result.of(RULES[name], verdict, "why"), evidence=evidence, seed=seed)
+            result = replace(
+                Result.of(RULES[name], verdict, "why" * (verdict != "passed")), evidence=evidence, seed=seed
+            )
             yield replace(result, had_leader=chosen.get("had_leader", True))
 
     monkeypatch.setattr(command, "call_in_parallel", call_in_parallel)

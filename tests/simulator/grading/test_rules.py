@@ -13,13 +13,14 @@ from msgspec.structs import replace
 from simulator.grading import director
 from simulator.grading.attempts import Attempts
 from simulator.grading.messages import Message
+from simulator.grading.report import Report, as_plain_text
 from simulator.grading.rules import RULES
 from simulator.grading.run import CONFIG, DirectedRun
-from tests.simulator.grading import textbook, thesis
+from tests.simulator.grading import mutants, textbook, thesis
 from tests.simulator.grading.figure_2 import Figure2
 from tests.simulator.grading.textbook import Textbook
 from tests.simulator.grading.thesis import Thesis
-from tests.simulator.grading.virtual import VirtualCluster, play, rules_for
+from tests.simulator.grading.virtual import VirtualCluster, play, report, rules_for
 from tests.sizes import SOAK, sampled, sized
 
 PLANTED = [
@@ -89,6 +90,25 @@ def test_grader_does_not_pass_a_rule_if_the_replica_that_took_the_puts_was_no_lo
     VirtualCluster(run, Resigning, ["votes-by-length"], 0.002).run_to_end()
     assert run.outcome.verdict == "not reached"
     assert "the replica that was sent a put was no longer the leader" in "".join(e.text for e in run.journal.entries)
+
+
+def test_grader_does_not_skip_a_situation_because_one_election_looked_like_that_of_another_design():
+    def misinformed(run):
+        attempts = Attempts(RULES["keep-vote"], run)
+        attempts._director.is_sticky = True
+        return attempts.play()
+
+    run = DirectedRun(misinformed, 1)
+    VirtualCluster(run, mutants.mistaken("append-clears-vote"), [], 0.002).run_to_end()
+    assert run.outcome.verdict == "failed"
+
+
+def test_grader_says_so_if_a_rule_passes_because_the_design_rules_out_its_situations(tmp_path):
+    result = report(Thesis, ["no-pre-vote"], "keep-vote", 1, tmp_path)
+    text = as_plain_text(Report(program="", seed=1, passed=True, duration_s=1.0, rules=(result,)))
+    assert (result.verdict, result.reached) == ("passed", 0)
+    assert result.attempts >= 3
+    assert "Not tested: a situation that cannot arise because voters ignore candidates" in text
 
 
 def test_grader_failure_lists_the_steps_and_the_wrong_reply():
