@@ -378,11 +378,12 @@ class Director:
         run.traffic.leader_kinds = frozenset(each.kind for each in run.held if each.leader == leader)
         reply = run.latest.get((follower, leader))
         self.acknowledges_heartbeats = reply is not None and reply.at > began + self.heartbeat_s
+        has_heartbeats = len(gaps) >= _HEARTBEATS_MEASURED
         if run.held:
             run.traffic.inspect(run.held, put.key)
         run.held.clear()
         self.connect(run.names)
-        if run.traffic.is_only_prompted(run.now):
+        if not has_heartbeats and run.traffic.is_only_prompted(run.now):
             text = f"the replicas sent no heartbeats and held no election in {run.now - began:.0f} s without requests"
             raise FailureError("no progress", text, since=began)
         if not run.cluster.leader_terms:

@@ -234,7 +234,7 @@ class DirectedRun(Run):
 
     def _hello(self, now: float, sender: NodeId) -> None:
         super()._hello(now, sender)
-        self.traffic.note_received(now, sender)
+        self.traffic.note_started(now, sender)
 
     def _deliver(self, to: NodeId, payload: bytes) -> None:
         self.traffic.note_received(self.now, to)

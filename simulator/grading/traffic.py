@@ -68,8 +68,12 @@ class Traffic:
         self.shows_values = self.shows_values or any(each.carries(self._marker) for each in messages)
         self._is_readable = any(each.carries(key) for each in messages) or not any(each.is_opaque for each in messages)
 
+    def note_started(self, now: float, name: NodeId) -> None:
+        """Record a replica's hello. The time that it took to start is not a silence."""
+        self._received_at[name] = self._sent_at = now
+
     def note_received(self, now: float, name: NodeId) -> None:
-        """Record that a replica was given a request, a message or its start."""
+        """Record that a replica has received a request or a message."""
         self._received_at[name] = now
 
     def note_sent(self, message: Message) -> None:

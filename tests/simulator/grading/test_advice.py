@@ -87,6 +87,24 @@ def test_replica_that_checks_its_timers_after_a_blocking_read_is_told_so(switche
     assert "only after a blocking read, such as recvfrom" in outcome.advice
 
 
+def test_replica_that_starts_slowly_and_campaigns_soon_is_not_taken_for_one_with_a_blocking_read():
+    class SlowStart(Figure2):
+        def __init__(self, *arguments):
+            super().__init__(*arguments)
+            self.due = self.ready_at = self.now + 4
+
+        def step(self, now, payload):
+            if now < self.ready_at:
+                return []
+            if self.due == self.ready_at:
+                self.restart_timer()
+            return super().step(now, payload)
+
+    run = play(SlowStart, ["timeout=0.1"], "serve", 1)
+    assert run.outcome.verdict == "passed"
+    assert not run.traffic.is_only_prompted(run.now)
+
+
 def test_crash_during_the_set_up_fails_and_is_not_blamed_on_the_rule_or_the_machine(tmp_path):
     result = report(CrashesAsCandidate, [], "figure-8", 1, tmp_path)
     text = printed(result, replace(result, rule="one-vote"))
