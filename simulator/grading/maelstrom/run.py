@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from itertools import count
 from typing import ClassVar, Final
 
 import msgspec
@@ -35,6 +36,7 @@ class MaelstromRun(DirectedRun):
     def _enter(self) -> None:
         super()._enter()
         self._leaders = LeaderInference(self.NAMES)
+        self._ids = count()
 
     async def identify_leader(self, commit: Callable[[], Awaitable[NodeId]]) -> NodeId:
         """Find the node that all traffic is from or to, before, during and after a put, and learn its messages."""
@@ -135,6 +137,11 @@ class MaelstromRun(DirectedRun):
             super()._dispatch(now, sender, header, payload)
 
     # To the nodes.
+
+    def _act(self, action: Action) -> None:
+        if isinstance(action, Deliver):
+            action = Deliver(to=action.to, payload=wire.with_id(action.payload, next(self._ids)))
+        super()._act(action)
 
     def _start(self, now: float, name: NodeId) -> None:
         before = self.cluster.replicas[name].state

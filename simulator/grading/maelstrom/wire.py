@@ -78,6 +78,11 @@ def init_line(name: NodeId, names: Sequence[NodeId]) -> bytes:
     return encode({"src": INIT_CLIENT, "dest": name, "body": body})
 
 
+def with_id(line: bytes, number: int) -> bytes:
+    """Add the field `id`. Maelstrom does not document it, but sends it in every line, so a node may require it."""
+    return b'{"id":%d,%b' % (number, line.removeprefix(b"{"))
+
+
 def request_line(request: Request) -> bytes:
     """Encode a request. Keys and values are integers, as in Maelstrom's own tests."""
     body: dict[str, object] = {"type": request_type(request), "msg_id": request.number, "key": int(request.key)}

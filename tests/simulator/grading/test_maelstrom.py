@@ -96,6 +96,18 @@ def test_grader_accepts_a_value_as_a_float_but_not_as_a_string(convert, verdict)
     assert play(rewriting(change), [], "serve", 1).outcome.verdict == verdict
 
 
+def test_every_line_to_a_node_has_its_own_id_as_in_maelstrom():
+    ids = []
+
+    class RequiresId(MaelstromNode):
+        def step(self, now, line):
+            ids.extend([json.loads(line)["id"]] if line else [])
+            return super().step(now, line)
+
+    assert play(RequiresId, [], "serve", 1).outcome.verdict == "passed"
+    assert len(set(ids)) == len(ids) > 0
+
+
 def test_grader_says_so_if_a_leaders_messages_look_like_its_followers():
     outcome = play(as_maelstrom(Thesis), [], "serve", 1).outcome
     assert (outcome.verdict, outcome.had_leader) == ("not reached", False)
