@@ -14,6 +14,7 @@ from simulator.grading.messages import Message
 from simulator.grading.outcomes import FailureError, MessageLimitError, NotReachedError
 from simulator.grading.run import DirectedRun, Route
 from simulator.grading.traffic import Counts, busiest_link
+from simulator.network.cluster import State
 from simulator.scenarios.ids import NodeId
 
 _START_S: Final = 60.0
@@ -438,6 +439,8 @@ class Director:
         self._replayed.clear()
         self.connect(self.run.names)
         self.run.narrate("all replicas are connected")
+        if starting := [name for name, each in self.run.cluster.replicas.items() if each.state is State.STARTING]:
+            await self.await_hello(starting)
         return await self.commit(self.run.cluster.living())
 
     async def await_replication(self, leader: NodeId, followers: Collection[NodeId]) -> None:

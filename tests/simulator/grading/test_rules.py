@@ -207,6 +207,23 @@ def test_grader_does_not_fail_a_replica_for_lack_of_progress_on_a_busy_machine()
     assert "too busy" in run.outcome.reason
 
 
+def test_grader_waits_for_replicas_that_a_busy_machine_restarts_late():
+    class LateRestart(Figure2):
+        def __init__(self, *arguments):
+            super().__init__(*arguments)
+            self.ready_at = 70 * bool(self.disk.read())
+            self.due = max(self.due, self.ready_at)
+
+        def step(self, now, payload):
+            return super().step(now, payload) if now >= self.ready_at else []
+
+    run = DirectedRun(lambda run: Attempts(RULES["durable-log"], run).play(), 1)
+    run.scheduler.at(30, lambda _: run.scheduling_delay.note("0001", 20))
+    VirtualCluster(run, LateRestart, [], 0.002).run_to_end()
+    assert run.outcome.verdict == "passed"
+    assert any("too busy to start" in each.text for each in run.journal.entries)
+
+
 def test_grader_fails_a_crashed_replica_and_shows_its_last_line_of_output():
     outcome = play(Textbook, ["crash"], "serve", 1).outcome
     assert outcome.evidence == "crash"
