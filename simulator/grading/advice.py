@@ -1,4 +1,4 @@
-"""The hint for a failure. It follows the evidence: a rule's own advice is given only where it can be the cause."""
+"""The choice of a failure's hint. A rule's own advice is given only if the evidence shows no other cause."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ _UNKNOWN_VALUE: Final = (
 )
 _TWO_LEADERS: Final = (
     "One term had two leaders, so the mistake is in elections rather than in this rule. Either a replica voted twice, "
-    "a candidate miscounted, or a leader adopted a higher term and went on leading. The rules about votes and "
-    "step-down tell which."
+    "a candidate miscounted, or a leader adopted a higher term and went on leading. To find out which, run the "
+    "rules one-vote, self-vote, keep-vote, duplicate-votes, stale-votes and step-down."
 )
 _LOST_IN_SET_UP: Final = "This happened before the test of this rule began. Look at the rules that come before it."
 NO_LEADER: Final = (
@@ -37,8 +37,8 @@ _MANY_LEADERS: Final = (
     "the election timer on every AppendEntries of the current term, even one that is rejected."
 )
 _NO_COMMIT: Final = (
-    "A leader is in office, but its requests do not complete. Follow one on the page: do the followers accept its "
-    "AppendEntries, does commitIndex advance, and is the client answered when the entry is applied?"
+    "There is a leader, but requests do not complete. Follow one on the page: do the followers accept the leader's "
+    "AppendEntries, does commitIndex advance, and does the client get a reply when the entry is applied?"
 )
 _MAELSTROM: Final = (
     "A node reads one JSON message per line from stdin, and writes one per line to stdout, flushed at once. It answers "
@@ -49,7 +49,7 @@ _LEADERS_MAX: Final = 3
 
 
 def advice_for(failure: FailureError, rule: Rule | None, run: DirectedRun) -> str:
-    """Return the hint, or nothing if it has to come from the trail. `rule` is None before its test has begun."""
+    """Return the hint, or '' if it must be derived from the trail. `rule` is None during a test's set-up."""
     match failure.evidence:
         case _ if failure.advice:
             return failure.advice

@@ -39,7 +39,7 @@ class Attempts:
         self._count = 0
         self._is_measured = False
         self._has_begun = rule.is_basic
-        """True once a situation has begun; an earlier failure says nothing about this rule."""
+        """True once a situation has begun. A failure before that is not attributed to this rule."""
 
     async def play(self) -> Outcome:
         """Run the test to its verdict."""
@@ -68,12 +68,12 @@ class Attempts:
         )
 
     def _design_against(self, situation: Situation) -> str:
-        """Return the design that is confirmed to rule out a situation, or nothing."""
+        """Return the design that is confirmed to rule out a situation, or ''."""
         seen = sum(self._ruled_out.values(), Counter[str]())
         return next((each for each in self._ruled_out[situation] if seen[each] >= _CONFIRMATIONS), "")
 
     def _next(self) -> Situation | None:
-        """Return the least played situation that should be played again."""
+        """Return the situation with the fewest attempts among those that need another, or None."""
         now = self._run.now
 
         def is_wanted(situation: Situation) -> bool:

@@ -11,7 +11,7 @@ from simulator.grading.outcomes import NotReachedError
 from simulator.scenarios.ids import NodeId
 
 _ROUNDS_MAX: Final = 2
-"""A pre-vote and a vote."""
+"""Maximum rounds of an election: a pre-vote and a vote."""
 _SAME_SIZE_BYTES: Final = 4
 """Maximum difference in size between two copies of one request, which may contain a counter or be compressed."""
 
@@ -90,7 +90,7 @@ async def collect_replies(director: Director, requests: Sequence[Message], share
     run.release(requests)
 
     def replies() -> list[Message]:
-        # A voter's own campaign is recognized by a copy that goes to a replica that has not asked it anything.
+        # A voter's own campaign is recognized by a copy that goes to a replica that has sent it no request.
         unasked = [each for each in run.held if each.src in voters and (each.src, each.dst) not in links]
         asked = [each for each in run.held if (each.src, each.dst) in links]
         return [each for each in asked if not any(_is_copy(each, other) for other in unasked)]

@@ -1,4 +1,4 @@
-"""Main function of `typed-raft grade`: parses the arguments, tests the rules side by side, and writes the reports."""
+"""Main function of `typed-raft grade`: parses the arguments, tests the rules in parallel, and writes the reports."""
 
 from __future__ import annotations
 
@@ -31,9 +31,9 @@ from util.installation import document
 from util.program_name import command
 
 _JOBS_PER_CPU: Final = 3
-"""A test mostly waits for timeouts."""
+"""Default number of tests per CPU; above one because a test mostly waits for timeouts."""
 _DEFAULT_JOBS_MAX: Final = 9
-"""A container may see many more CPUs than its quota lets it use."""
+"""Upper limit of the default, because a container may see many more CPUs than its quota lets it use."""
 _JOBS_MAX: Final = 64
 _REPEAT_MAX: Final = 1_000
 _SEEDS: Final = 2**63

@@ -1,4 +1,4 @@
-"""The events and the hint of a failure: those of the test, completed from the trail where the test cannot know them."""
+"""The events and the hint of a failure. For crashes, protocol errors and failed elections, they come from the trail."""
 
 from __future__ import annotations
 

@@ -23,7 +23,7 @@ _LIVELOCK_MESSAGES: Final = 100_000
 """Number of messages within a majority, without an acknowledged request, beyond which it may be in a livelock."""
 _PROGRESS_S: Final = 30.0
 _PROGRESS_TIMEOUTS: Final = 20
-"""A connected majority must serve a request within these seconds or election timeouts, whichever is longer."""
+"""Maximum wait for a connected majority to serve a request, in seconds and election timeouts; the longer applies."""
 _BUSY_SHARE: Final = 0.1
 """Share of a wait that a process may spend waiting for a CPU; beyond it, a lack of progress proves nothing."""
 _HEARTBEATS_MEASURED: Final = 4
@@ -39,7 +39,9 @@ _MESSAGE_BYTES_MAX: Final = 8_000
 _ELECTION_TRIES: Final = 8
 _STEP_DOWN_TRIES: Final = 4
 _SHORT_TRIES: Final = 2
-"""Later tries let the voters run longer: one that counts ticks does not forget its leader while it is frozen."""
+"""Number of campaigns with a short wait for votes. Later ones wait longer, because a voter that measures time in ticks
+still considers its old leader alive after a pause.
+"""
 _UNSTABLE: Final = "the leader changed although no fault was injected"
 
 
@@ -62,7 +64,7 @@ class _Wait:
 
 
 class Director:
-    """Steers a run from the outside. All waits scale with the replica's own timing, which it measures first."""
+    """Injects faults and sends requests. All waits scale with the replica's timing, which is measured first."""
 
     def __init__(self, run: DirectedRun) -> None:
         self.run: Final = run
@@ -99,7 +101,7 @@ class Director:
 
     @property
     def long_log(self) -> int:
-        """A number of puts above the usual limits of entries per AppendEntries, or 1 if the log should stay short.
+        """The number of puts that overfills a typical AppendEntries, or 1 if the log must stay short.
 
         A replica that sends its whole log in one message could otherwise exceed the size of a datagram.
         """
@@ -200,7 +202,7 @@ class Director:
         return [(await self.write(leader)).key for _ in range(count) if self.run.now < deadline]
 
     async def require_leader(self, leader: NodeId, put: Request) -> None:
-        """Check that the replica that was sent a put acted as leader afterwards, so that it has taken the put."""
+        """Check that a replica acted as leader after it was sent a put, and so has appended it."""
 
         def has_led() -> bool:
             sent = self.run.latest_of_kind.values()
@@ -231,7 +233,7 @@ class Director:
     async def read(self, group: Collection[NodeId], keys: Sequence[str]) -> NodeId:
         """Read keys from a connected majority, and return its leader.
 
-        A put comes first, so that only the test of a new leader's reads depends on how a term begins.
+        A put comes first, so that a bug in a new leader's first reads fails only the rule `new-leader-reads`.
         """
         leader = await self.commit(group)
         for key in keys:
@@ -242,7 +244,7 @@ class Director:
         """Repeat a request until a connected majority acknowledges it. Without `key`, each attempt has a new one."""
         run, usual_limit = self.run, self.run.message_limit
         wait = _Wait(group, kind, run.now, run.scheduling_delay.worst[1], run.traffic.counts.copy())
-        # A livelock must be able to show itself, however few messages the test has left.
+        # Allow enough messages to recognize a livelock, even if the test is close to its limit.
         run.message_limit = max(usual_limit, run.router.traffic.total + 2 * _LIVELOCK_MESSAGES)
         try:
             request = await self._retry(wait, key)
@@ -405,21 +407,23 @@ class Director:
 
         Unless voters are sticky, the other followers hear the leader until then, so that they do not campaign too.
         """
-        loyal = [] if self.is_sticky else sorted(self.others(leader), key=lambda name: name not in preferred)[count:]
-        isolated = set(self.run.cluster.living()) - {leader, *loyal}
+        connected = (
+            [] if self.is_sticky else sorted(self.others(leader), key=lambda name: name not in preferred)[count:]
+        )
+        isolated = set(self.run.cluster.living()) - {leader, *connected}
         self.run.narrate(f"{leader}, the leader, is cut off from {listed(isolated)}")
-        candidates = await self._await_campaigns(leader, count, loyal)
-        if loyal:
-            self.run.narrate(f"{leader} is cut off from {listed(loyal)} too")
+        candidates = await self._await_campaigns(leader, count, connected)
+        if connected:
+            self.run.narrate(f"{leader} is cut off from {listed(connected)} too")
         return candidates
 
-    async def _await_campaigns(self, leader: NodeId, count: int, loyal: Sequence[NodeId]) -> list[NodeId]:
-        """A follower that writes to another follower is taken to campaign."""
+    async def _await_campaigns(self, leader: NodeId, count: int, connected: Sequence[NodeId]) -> list[NodeId]:
+        """Wait until `count` followers campaign. Any message from one follower to another counts as a campaign."""
         run, followers = self.run, self.others(leader)
-        self.connect([leader, *loyal])
+        self.connect([leader, *connected])
         await self.heartbeats(0.25)  # lets the replies to the leader's last messages pass
         run.held.clear()
-        self.connect([leader, *loyal], followers)
+        self.connect([leader, *connected], followers)
         self.override(lambda message: leader not in {message.src, message.dst}, "hold")
         has_begun = await run.until(lambda: len({each.src for each in run.held}) >= count, self.campaign_s)
         self.connect(followers, route="hold")
@@ -506,7 +510,7 @@ class Director:
             run.release(requests)
             self.connect(*links)
             if any(map(self.is_from_leader, requests)):
-                # A leader of an earlier term first has to step down. It may campaign at once, and must not win unseen.
+                # A leader of an earlier term first has to step down. It may campaign at once, and that is dropped.
                 self.override(lambda message: message.src == candidate, "drop")
                 await run.sleep(self.reply_s)
                 continue

@@ -31,7 +31,7 @@ class Progress:
         self._finished = 0
 
     def show(self, running: Sequence[str]) -> None:
-        """Take note of the rules that are being tested."""
+        """Display the rules that are being tested; plain output omits them."""
 
     def add(self, result: Result) -> None:
         """Record a finished test."""

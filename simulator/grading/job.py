@@ -34,7 +34,7 @@ _PAGE: Final = "page.html"
 
 
 class Protocol(NamedTuple):
-    """The run that understands a protocol's messages, and the driver that carries them."""
+    """The classes that interpret and transport a protocol's messages."""
 
     run: type[DirectedRun]
     hub: type[Hub]
@@ -101,7 +101,7 @@ def conclude(rule: Rule, outcome: Outcome, directory: Path) -> Result:
         return result
     title, story = f"{rule.name}: {outcome.verdict}", None
     if outcome.evidence is not None:
-        check = rule.title if result.is_about_its_rule else "The replicas run and keep to the protocol"
+        check = rule.title if result.is_about_its_rule else "The replicas run and follow the protocol"
         diagnosis = diagnose(outcome, directory)
         told = explanation(check, diagnosis, 0.0, len(diagnosis.steps))
         append_verdict([Check(name=check, held=False, detail=outcome.reason)], [told], directory)
@@ -110,6 +110,6 @@ def conclude(rule: Rule, outcome: Outcome, directory: Path) -> Result:
         title = title if result.is_about_its_rule else f"{outcome.evidence} during {rule.name}"
     try:
         trails.show(directory, directory / _PAGE, title, story)
-    except ConfigError:  # the verdict stands without a page
+    except ConfigError:  # the verdict is valid without a page
         return result
     return replace(result, page=str(directory / _PAGE))

@@ -1,4 +1,4 @@
-"""A message between replicas, with the little that a test may know about it."""
+"""A message between replicas, and the recognition of values and terms in its unknown format."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from simulator.scenarios.ids import NodeId
 _STRING: Final = re.compile(rb'"(?:[^"\\]|\\.)*"')
 _BYTE_LIST: Final = re.compile(rb"\[(?:\s*-?\d{1,3}\s*,){16}")
 _ENCODED_BYTES_MIN: Final = 40
-"""A shorter string cannot be an encoded value of 32 characters."""
+"""Minimum length of a string that may be an encoded value of 32 characters."""
 _INFLATED_BYTES_MAX: Final = 1_000_000
 _DECODERS: Final[tuple[Callable[[str], bytes], ...]] = (
     lambda text: base64.urlsafe_b64decode(text + "=="),
@@ -49,7 +49,7 @@ class Message:
     payload: bytes
     at: float
     number: int = 0
-    """Its number in the network trail."""
+    """The message's number in the network trail."""
     is_delivered: bool = False
 
     def carries(self, value: str) -> bool:

@@ -1,4 +1,4 @@
-"""The ways in which a directed test can end."""
+"""The verdicts of a directed test, and the exceptions that end a test or one of its attempts."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class MessageLimitError(Exception):
 
 @dataclass(eq=False)
 class FailureError(Exception):
-    """The replicas did something that no correct store does."""
+    """Evidence of a bug, such as a wrong reply or a crash."""
 
     evidence: Evidence
     text: str
@@ -59,7 +59,7 @@ class Outcome:
     events: tuple[Entry, ...] = ()
     """The events that led to a failure."""
     advice: str = ""
-    """The hint, unless it has to come from the trail."""
+    """The hint; empty if it is derived from the trail later."""
     had_leader: bool = True
     """False if no replica was ever seen to lead, so that no other rule can be tested either."""
     reached: int = 0

@@ -47,7 +47,7 @@ class Result:
     seed: int = 0
     runs: int = 1
     runs_passed: int = 0
-    """Of several runs, the other fields describe the first that failed, if any did."""
+    """The number of runs that passed. The other fields describe the first run that failed, if any did."""
     attempts: int = 0
     reached: int = 0
     duration_s: float = 0.0
@@ -66,7 +66,7 @@ class Result:
 
     @property
     def is_about_its_rule(self) -> bool:
-        """False after a crash or a breach of the protocol, which any test could have met."""
+        """False after a crash, a missing hello or a protocol error, which are not specific to a rule."""
         return self.evidence not in {"crash", "no hello", "protocol error"}
 
 
@@ -137,7 +137,7 @@ def _next_steps(report: Report) -> Iterator[str]:
     if skipped := [each for each in missed if not each.repeat]:
         yield f"{counted(len(skipped), 'rule')} not tested: {skipped[0].reason}."
     if len(failed) > 1:
-        # A test that shows its own rule's mistake is a better lead than one that only met a consequence.
+        # Prefer a failure with its rule's own hint; the others may be consequences of it.
         leads = (each for each in failed if each.evidence == "crash" or RULES[each.rule].is_named_by(each.advice))
         first = next(leads, failed[0])
         what = f"the crash in {first.rule}" if first.evidence == "crash" else first.rule

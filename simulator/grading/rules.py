@@ -39,7 +39,7 @@ class Rule:
     rounds: int = 2
     """Number of times that each situation is played if the replica's timeouts are short enough."""
     is_basic: bool = False
-    """True if the test relies on no other rule, so that a failure before its first fault is its own."""
+    """True if the test relies on no other rule, so that a failure during its set-up also fails this rule."""
     needs_empty_log: bool = False
     """True if the only situation is played before any other put, and so before the replica's timing is known."""
     makes_rivals: bool = False
@@ -333,4 +333,4 @@ _RULES: Final = (
 
 RULES: Final[Mapping[str, Rule]] = {rule.name: rule for rule in _RULES}
 FIRST_RULE: Final = _RULES[0]
-"""The rule without which no other can be tested."""
+"""The rule that is tested first, because all other tests rely on it."""

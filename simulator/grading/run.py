@@ -53,7 +53,7 @@ class DirectedRun(Run):
         self.now = 0.0
         self.policy: Policy = lambda _: "deliver"
         self.is_delayed: Callable[[Message], bool] = lambda _: False
-        """Selects messages that the policy drops, but that the test may still release from `latest`."""
+        """Selects dropped messages that the trail records as delayed, because the test may release them later."""
         self.traffic: Final = Traffic(self.history.marker)
         self.held: list[Message] = []
         self.latest: Final[dict[tuple[NodeId, NodeId], Message]] = {}
@@ -211,7 +211,7 @@ class DirectedRun(Run):
         self.router.traffic.total += 1
         sent = message.src, message.dst, message.kind, message.payload
         self.traffic.counts[message.src, message.dst, message.kind] += 1
-        if message.src == message.dst:  # a replica may use the network to talk to itself
+        if message.src == message.dst:  # a replica may use the network to send a message to itself
             self.observer.sent(*sent, "delivered")
             self._deliver(message.dst, message.payload)
             return

@@ -29,7 +29,7 @@ def busiest_link(counts: Counts) -> str:
 
 
 class Traffic:
-    """Observations of one run's messages."""
+    """Statistics and anomalies of one run's messages between replicas."""
 
     def __init__(self, marker: str) -> None:
         """`marker` is the text that all values contain."""
@@ -42,7 +42,7 @@ class Traffic:
         self.rival_leaders: Entry | None = None
         """The first time that two replicas acted as leader of one term, as far as terms are recognized."""
         self.unelected_leader: Entry | None = None
-        """The first time that a leader went on leading in a higher term."""
+        """The first time that a leader continued to lead in a higher term without a campaign."""
         self._leader_of_term: Final[dict[int, NodeId]] = {}
         self._term_of_leader: Final[dict[NodeId, int]] = {}
         self._asked: Final[defaultdict[NodeId, set[NodeId]]] = defaultdict(set)
@@ -102,6 +102,6 @@ class Traffic:
             self.unelected_leader = Entry(at=message.at, text=text)
 
     def is_only_prompted(self, now: float) -> bool:
-        """Return True if the replicas have fallen silent for seconds, and never broke a silence by themselves."""
+        """Return True if all traffic has paused for seconds, and bursts nearly always follow a received message."""
         was_silent = max(self._silence_s, now - self._sent_at) > _SILENCE_S
         return was_silent and self._bursts > 0 and self._unprompted <= _UNPROMPTED_SHARE * self._bursts

@@ -100,7 +100,7 @@ class MaelstromRun(DirectedRun):
         line, body = wire.read_line(payload)
         if line.dest == wire.INIT_CLIENT:
             if body.get("type") != self.HELLO:
-                raise MalformedError(f"answers 'init' with {body.get('type')!r} instead of '{self.HELLO}'")
+                raise MalformedError(f"replies to 'init' with {body.get('type')!r} instead of '{self.HELLO}'")
             return wire.encode({"src": sender, "dst": BROADCAST, "leader": NOBODY, "type": HELLO})
         if line.dest in self.CLIENTS:
             return self._translate_reply(sender, line)

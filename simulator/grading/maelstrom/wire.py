@@ -69,7 +69,7 @@ def read_reply(line: Line) -> Reply:
     try:
         return _reply(line.body)
     except msgspec.DecodeError as error:
-        raise MalformedError(f"is no reply to a client: {error}") from None
+        raise MalformedError(f"is not a valid reply to a client: {error}") from None
 
 
 def init_line(name: NodeId, names: Sequence[NodeId]) -> bytes:
@@ -112,7 +112,9 @@ def answer_fields(reply: Reply, request: Request) -> dict[str, object]:
     if reply.type == wanted:
         return {"type": "ok", "value": _text(reply.value)} if request.kind == "get" else {"type": "ok"}
     if reply.type != "error" or reply.code is None:
-        raise MalformedError(f"answers a {request_type(request)} with neither '{wanted}' nor an 'error' with a 'code'")
+        raise MalformedError(
+            f"replies to a {request_type(request)} with neither '{wanted}' nor an 'error' with a 'code'"
+        )
     if request.kind == "get" and reply.code == _KEY_DOES_NOT_EXIST:
         return {"type": "ok", "value": ""}
     is_rejected = request.expected is not None and reply.code in {_KEY_DOES_NOT_EXIST, _PRECONDITION_FAILED}

@@ -1,4 +1,4 @@
-"""Maelstrom's `cas`, which the simulator protocol lacks."""
+"""Situations for Maelstrom's `cas` request, which the simulator protocol lacks."""
 
 from __future__ import annotations
 

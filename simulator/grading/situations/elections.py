@@ -66,7 +66,7 @@ async def append_alone(director: Director, leader: NodeId, count: int) -> list[R
 async def refuse(
     director: Director, candidate: NodeId, voters: Sequence[NodeId], key: str, tries: int = _REFUSED_CAMPAIGNS
 ) -> None:
-    """Give an outdated candidate its chances. If it loses, a voter must win in the same way, as a control."""
+    """Let a candidate with an outdated log campaign. If it loses, elect a voter in the same way, as a control."""
     if await director.campaign(candidate, voters, tries):
         director.admit([candidate, *voters])
         await director.read([candidate, *voters], [key])

@@ -13,7 +13,7 @@ async def partitioned_leader(director: Director, leader: NodeId) -> None:
 
 
 async def paused_leader(director: Director, leader: NodeId) -> None:
-    """A leader that was paused during an election gets a read before it can notice that it has no majority."""
+    """A leader that was paused during an election gets a read before it can detect that it has no majority."""
     await _read_from_deposed(director, leader, is_paused=True)
 
 

@@ -168,7 +168,7 @@ def _drop_entries(director: Director, heartbeat: Message, receivers: Sequence[No
 
 
 def _send_only_heartbeats(director: Director, heartbeat: Message, leader: NodeId, deposed: NodeId) -> None:
-    """Withhold entries from a deposed leader. Until it hears a heartbeat, it is muted, as it may campaign."""
+    """Drop entries to a deposed leader. Until it gets a heartbeat, drop its messages too, as it may campaign."""
     run, began = director.run, director.run.now
     _drop_entries(director, heartbeat, [deposed])
 

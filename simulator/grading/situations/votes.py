@@ -41,7 +41,7 @@ async def rivals_ask_each_other(director: Director, leader: NodeId) -> None:
 
 
 async def _elect_without(director: Director, leader: NodeId) -> tuple[NodeId, list[NodeId]]:
-    """Replace the leader; return the next one and two followers that did not vote, so that they recall no old vote."""
+    """Replace the leader; return the next one and two followers that did not vote, so that their votedFor is empty."""
     follower, *majority = director.others(leader)
     absent = [leader, follower]
     director.connect(absent, majority)
@@ -61,7 +61,7 @@ async def accepted_append(director: Director, leader: NodeId) -> None:
 
 
 async def rejected_append(director: Director, leader: NodeId) -> None:
-    """Voters reject the new leader's first AppendEntries, so that a no-op does not make their logs too new."""
+    """Voters reject the new leader's first AppendEntries, so that a no-op cannot make them refuse the rival."""
     await late_rival(director, leader, do_voters_lag=True)
 
 

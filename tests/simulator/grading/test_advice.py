@@ -132,7 +132,7 @@ def test_cluster_that_never_elects_a_leader_is_told_so_with_its_elections(wrap, 
 def test_leader_that_never_replies_is_not_advised_about_elections(wrap):
     outcome = play(wrap(changed("self.commit = index", "pass")), [], "serve", 1).outcome
     assert outcome.had_leader
-    assert outcome.advice.startswith("A leader is in office")
+    assert outcome.advice.startswith("There is a leader, but")
 
 
 def test_replica_that_applies_one_entry_late_is_told_so():

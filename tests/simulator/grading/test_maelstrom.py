@@ -77,7 +77,7 @@ def test_grader_fails_a_wrong_cas(correct, wrong, reason):
         (lambda line: {**line, "dest": "lin-kv"}, "no services"),
         (with_body("init_ok", type="error"), "instead of 'init_ok'"),
         (with_body("write_ok", in_reply_to=77), "sent no such 'msg_id'"),
-        (with_body("write_ok", in_reply_to=None), "is no reply to a client"),
+        (with_body("write_ok", in_reply_to=None), "is not a valid reply to a client"),
         (with_body("write_ok", type="ok"), "neither 'write_ok' nor an 'error'"),
     ],
 )
