@@ -27,7 +27,7 @@ _TWO_LEADERS: Final = (
     "a candidate miscounted, or a leader adopted a higher term and went on leading. To find out which, run the "
     "rules one-vote, self-vote, keep-vote, duplicate-votes, stale-votes and step-down."
 )
-_LOST_IN_SET_UP: Final = "This happened before the test of this rule began. Look at the rules that come before it."
+_IN_SET_UP: Final = "This happened before the test of this rule began. Look at the rules that come before it."
 NO_LEADER: Final = (
     "No replica is elected. Check that a follower campaigns after a new random timeout each time, that a higher term "
     "clears votedFor, and that three votes of five, including the candidate's own, are enough."
@@ -39,6 +39,10 @@ _MANY_LEADERS: Final = (
 _NO_COMMIT: Final = (
     "There is a leader, but requests do not complete. Follow one on the page: do the followers accept the leader's "
     "AppendEntries, does commitIndex advance, and does the client get a reply when the entry is applied?"
+)
+_LIVELOCK: Final = (
+    "This is a livelock: the replicas reply to each other endlessly. Usually a leader repeats an AppendEntries that "
+    "a follower keeps rejecting, because nextIndex does not fall or because the follower has lost acknowledged entries."
 )
 _MAELSTROM: Final = (
     "A node reads one JSON message per line from stdin, and writes one per line to stdout, flushed at once. It answers "
@@ -55,6 +59,8 @@ def advice_for(failure: FailureError, rule: Rule | None, run: DirectedRun) -> st
             return failure.advice
         case "wrong reply":
             return _for_wrong_reply(failure, rule, run)
+        case "no progress" if rule is None and run.has_had_leader:
+            return f"{_for_stall(failure, rule, run)} {_IN_SET_UP}"
         case "no progress":
             return _for_stall(failure, rule, run)
         case "no hello" | "protocol error" if isinstance(run, MaelstromRun):
@@ -72,7 +78,7 @@ def _for_wrong_reply(failure: FailureError, rule: Rule | None, run: DirectedRun)
         return RULES["step-down"].advice
     if run.traffic.rival_leaders is not None and (rule is None or not rule.makes_rivals):
         return _TWO_LEADERS
-    return _LOST_IN_SET_UP if rule is None else rule.advice
+    return _IN_SET_UP if rule is None else rule.advice
 
 
 def _for_stall(failure: FailureError, rule: Rule | None, run: DirectedRun) -> str:
@@ -82,6 +88,7 @@ def _for_stall(failure: FailureError, rule: Rule | None, run: DirectedRun) -> st
         return _MANY_LEADERS
     if not failure.has_leader:
         return NO_LEADER
+    general = _LIVELOCK if failure.is_livelock else _NO_COMMIT
     if rule is None:
-        return _NO_COMMIT
-    return f"{_NO_COMMIT} {rule.stall_advice or f'The logs may also have diverged in this test. {rule.advice}'}"
+        return general
+    return f"{general} {rule.stall_advice or f'The logs may also have diverged in this test. {rule.advice}'}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
+from contextlib import suppress
 from typing import Final
 
 from simulator.grading.advice import advice_for
@@ -39,24 +40,21 @@ class Attempts:
         self._count = 0
         self._is_measured = False
         self._has_begun = rule.is_basic
-        """True once a situation has begun. A failure before that is not attributed to this rule."""
+        """True once a situation has begun. A failure before that does not get this rule's advice."""
 
     async def play(self) -> Outcome:
         """Run the test to its verdict."""
         try:
-            await self._director.await_hello(self._run.names)
-            if self._rule.needs_empty_log:
-                await self._attempt_first(*self._rule.situations)
-            leader = await self._director.start()
-            while not self._rule.needs_empty_log and (situation := self._next()) is not None:
-                leader = await self._attempt(situation, leader)
-        except (NotReachedError, MessageLimitError) as error:
+            try:
+                await self._attempt_all()
+            except MessageLimitError as error:
+                self._obstacle = str(error)
+                with suppress(NotReachedError, MessageLimitError):
+                    await self._director.require_progress_of_busiest_link()
+        except NotReachedError as error:
             self._obstacle = str(error)
         except FailureError as failure:
-            # A stall during the set-up belongs to an earlier rule. Other evidence is a bug wherever it appears.
-            if self._has_begun or failure.evidence != "no progress" or not self._run.has_had_leader:
-                return self._failed(failure)
-            self._obstacle = f"before the test began, {failure}"
+            return self._failed(failure)
         designs = [self._design_against(each) for each in self._rule.situations if not self._reached[each]]
         is_passed = all(designs)
         return Outcome(
@@ -66,6 +64,14 @@ class Attempts:
             reached=self._reached.total(),
             attempts=self._count,
         )
+
+    async def _attempt_all(self) -> None:
+        await self._director.await_hello(self._run.names)
+        if self._rule.needs_empty_log:
+            await self._attempt_first(*self._rule.situations)
+        leader = await self._director.start()
+        while not self._rule.needs_empty_log and (situation := self._next()) is not None:
+            leader = await self._attempt(situation, leader)
 
     def _design_against(self, situation: Situation) -> str:
         """Return the design that is confirmed to rule out a situation, or ''."""

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, field
-from itertools import pairwise
+from itertools import islice, pairwise
 from typing import Final
 
 from simulator.clients.requests import Kind
@@ -27,6 +27,7 @@ _PROGRESS_TIMEOUTS: Final = 20
 _BUSY_SHARE: Final = 0.1
 """Share of a wait that a process may spend waiting for a CPU; beyond it, a lack of progress proves nothing."""
 _HEARTBEATS_MEASURED: Final = 4
+_OBSERVE_MAX_S: Final = 10.0
 _OBSERVE_MIN_S: Final = 0.3
 _HEARTBEAT_MIN_S: Final = 0.02
 _TIMEOUT_MIN_S: Final = 0.1
@@ -315,7 +316,9 @@ class Director:
         sent = self._messages_of(wait)
         self.run.message_limit += _LIVELOCK_MESSAGES  # for the observations that the hint needs
         self.run.narrate(f"in {self.run.now - wait.began:.0f} s, {busiest_link(sent)}")
-        return self._no_progress(wait, f"exchanged {sent.total():,} messages")
+        failure = self._no_progress(wait, f"exchanged {sent.total():,} messages")
+        failure.is_livelock = True
+        return failure
 
     def _stalled(self, wait: _Wait) -> Exception:
         waited_s, delayed_s = self.run.now - wait.began, self.run.scheduling_delay.worst[1] - wait.delayed_s
@@ -372,16 +375,19 @@ class Director:
         put = await self.retry(run.names, "put")
         began = run.now
 
-        def beats() -> list[float]:
-            return [each.at for each in run.held if each.dst == follower and each.at > began]
+        def beats() -> Iterator[float]:
+            return (each.at for each in run.held if each.dst == follower and each.at > began)
 
-        await run.until(lambda: len(beats()) >= _HEARTBEATS_MEASURED and run.now > began + _OBSERVE_MIN_S, 10.0)
+        def has_enough_beats() -> bool:
+            return len(list(islice(beats(), _HEARTBEATS_MEASURED))) == _HEARTBEATS_MEASURED
+
+        await run.sleep(_OBSERVE_MIN_S)
+        has_heartbeats = await run.until(has_enough_beats, _OBSERVE_MAX_S - _OBSERVE_MIN_S)
         gaps = [later - each for each, later in pairwise([began, *beats()])]
         self._heartbeat_s = max(_HEARTBEAT_MIN_S, *gaps) if gaps else self._heartbeat_s
         run.traffic.leader_kinds = frozenset(each.kind for each in run.held if each.leader == leader)
         reply = run.latest.get((follower, leader))
         self.acknowledges_heartbeats = reply is not None and reply.at > began + self.heartbeat_s
-        has_heartbeats = len(gaps) >= _HEARTBEATS_MEASURED
         if run.held:
             run.traffic.inspect(run.held, put.key)
         run.held.clear()
@@ -438,14 +444,28 @@ class Director:
 
     async def heal(self) -> NodeId:
         """End all faults and require progress; return the leader."""
-        self.run.held.clear()
-        self.run.is_delayed = lambda _: False
-        self._replayed.clear()
+        self._end_faults()
         self.connect(self.run.names)
         self.run.narrate("all replicas are connected")
         if starting := [name for name, each in self.run.cluster.replicas.items() if each.state is State.STARTING]:
             await self.await_hello(starting)
         return await self.commit(self.run.cluster.living())
+
+    async def require_progress_of_busiest_link(self) -> None:
+        """Require a put of a bare majority that includes the busiest link. Larger ones can serve despite a livelock."""
+        run = self.run
+        link, _ = run.traffic.counts.most_common(1)[0]
+        group = sorted(run.cluster.living(), key=lambda name: name not in link[:2])[: len(run.names) // 2 + 1]
+        if len(group) > len(run.names) // 2:
+            self._end_faults()
+            self.connect(group)
+            run.narrate(f"after a flood of messages, {listed(group)} are connected to each other alone")
+            await self.commit(group)
+
+    def _end_faults(self) -> None:
+        self.run.held.clear()
+        self.run.is_delayed = lambda _: False
+        self._replayed.clear()
 
     async def await_replication(self, leader: NodeId, followers: Collection[NodeId]) -> None:
         """Wait until the leader sends no more values to the followers and they have replied, or until a timeout."""

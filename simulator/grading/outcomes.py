@@ -37,6 +37,8 @@ class FailureError(Exception):
     """The time at which a lack of progress began."""
     has_leader: bool = False
     """True if a replica acted as leader at the end of a lack of progress."""
+    is_livelock: bool = False
+    """True if a lack of progress came with a flood of messages."""
     replica: str = ""
     """The replica that crashed or did not start."""
     advice: str = ""

@@ -172,7 +172,7 @@ def test_grader_fails_a_livelock_at_any_speed_although_it_keeps_the_machine_busy
     assert run.outcome.evidence == "no progress"
     assert re.search(r"exchanged [\d,]+ messages and acknowledged no put", run.outcome.reason)
     assert any(re.search(r"sent 'append(ed)?' to \w+ [\d,]+ times", each.text) for each in run.outcome.events)
-    assert RULES["catch-up"].is_named_by(run.outcome.advice)
+    assert run.outcome.advice.startswith("This is a livelock")
 
 
 @pytest.mark.sweep
@@ -194,8 +194,9 @@ def test_grader_does_not_blame_an_advanced_rule_for_a_failure_before_the_first_f
 
     assert play(Mute, [], "serve", 1).outcome.evidence == "no progress"
     outcome = play(Mute, [], "figure-8", 1).outcome
-    assert outcome.verdict == "not reached"
-    assert outcome.reason.startswith("before the test began")
+    assert outcome.evidence == "no progress"
+    assert "before the test of this rule began" in outcome.advice
+    assert RULES["figure-8"].advice not in outcome.advice
 
 
 def test_grader_does_not_fail_a_replica_for_lack_of_progress_on_a_busy_machine():
