@@ -27,6 +27,8 @@ _PROGRESS_TIMEOUTS: Final = 20
 _BUSY_SHARE: Final = 0.1
 """Share of a wait that a process may spend waiting for a CPU; beyond it, a lack of progress proves nothing."""
 _HEARTBEATS_MEASURED: Final = 4
+_OVERDUE_HEARTBEATS: Final = 1.2
+"""Heartbeat intervals after which a leader that sends only to other peers is taken to skip a follower."""
 _OBSERVE_MAX_S: Final = 10.0
 _OBSERVE_MIN_S: Final = 0.3
 _HEARTBEAT_MIN_S: Final = 0.02
@@ -124,6 +126,17 @@ class Director:
         sent = [each for each in self.run.latest_of_kind.values() if each.src == name and each.at > since]
         return any(map(self.is_from_leader, sent)) and max(sent, key=lambda each: each.at).leader == name
 
+    def skips(self, leader: NodeId, follower: NodeId) -> bool:
+        """Return True if a leader sends to other peers, but a heartbeat to a follower that has replied is overdue.
+
+        The Raft of Maelstrom's tutorial sends no heartbeats while it resends entries to a lagging peer. Its other
+        followers then campaign, unless requests keep arriving.
+        """
+        sent, reply = self.run.latest.get((leader, follower)), self.run.latest.get((follower, leader))
+        if sent is None or reply is None or reply.at < sent.at or not self.is_from_leader(sent):
+            return False
+        return self.run.latest_of_kind[leader, sent.kind].at > sent.at + _OVERDUE_HEARTBEATS * self.heartbeat_s
+
     # The network.
 
     def connect(self, *groups: Collection[NodeId], route: Route = "deliver") -> None:
@@ -148,6 +161,14 @@ class Director:
     async def heartbeats(self, count: float) -> None:
         """Wait for about `count` heartbeat intervals."""
         await self.run.sleep(count * self.heartbeat_s)
+
+    async def keep_leading(self, leader: NodeId, follower: NodeId, count: float) -> None:
+        """Wait for `count` heartbeat intervals. If the leader skips a connected follower, a put makes it send again."""
+        run = self.run
+        deadline = run.now + count * self.heartbeat_s
+        while run.now < deadline and await run.until(lambda: self.skips(leader, follower), deadline - run.now):
+            await self.acknowledged(self.put(leader), self.heartbeat_s / 2)
+            await self.heartbeats(0.1)
 
     async def copy_heartbeats(self, leader: NodeId, followers: Collection[NodeId]) -> list[Message]:
         """Return a copy of an idle leader's next heartbeat to each follower."""
@@ -276,17 +297,25 @@ class Director:
     async def _await_change(
         self, group: Collection[NodeId], leader: NodeId | None, attempts: Sequence[Request], timeout_s: float
     ) -> bool:
-        """Wait for an `ok`, a new leader or a refusal; return False after `timeout_s` without any."""
+        """Wait for an `ok`, a new leader, a refusal or a skipped follower; return False after `timeout_s`."""
         last = attempts[-1]
 
         def has_changed() -> bool:
             is_elsewhere = self._presumed_leader(group) not in {leader, last.replica, None}
             return is_elsewhere or any(each.is_ok for each in attempts)
 
-        if not await self.run.until(lambda: last.reply or has_changed(), timeout_s):
+        def needs_request() -> bool:
+            is_due = self.run.now > last.sent_at + self.heartbeat_s
+            return is_due and leader is not None and self._skips_any(leader, group)
+
+        if not await self.run.until(lambda: last.reply or has_changed() or needs_request(), timeout_s):
             return False
-        await self.run.until(has_changed, self.heartbeat_s * (1 + len(attempts) // _QUICK_RETRIES))
+        pause_s = self.heartbeat_s * (1 + len(attempts) // _QUICK_RETRIES)
+        await self.run.until(lambda: has_changed() or needs_request(), pause_s)
         return True
+
+    def _skips_any(self, leader: NodeId, group: Collection[NodeId]) -> bool:
+        return any(self.skips(leader, each) for each in group)
 
     def _presumed_leader(self, group: Collection[NodeId]) -> NodeId | None:
         since = self.run.now - 2 * self.timeout_s
@@ -297,7 +326,7 @@ class Director:
     def _target(self, group: Collection[NodeId], leader: NodeId | None, attempts: Sequence[Request]) -> NodeId:
         """Choose the presumed leader, unless it was just tried; else follow a redirect; else choose at random."""
         last = attempts[-1] if attempts else None
-        if leader is not None and (last is None or last.replica != leader):
+        if leader is not None and (last is None or last.replica != leader or self._skips_any(leader, group)):
             return leader
         if last is not None and last.reply is not None and last.reply.leader in group:
             return NodeId(last.reply.leader)
@@ -472,6 +501,8 @@ class Director:
         run, began = self.run, self.run.now
 
         def is_idle(follower: NodeId) -> bool:
+            if run.now > began and self.skips(leader, follower):
+                return True
             sent = run.latest.get((leader, follower))
             reply = run.latest.get((follower, leader)) if self.acknowledges_heartbeats else sent
             if sent is None or reply is None or min(sent.at, reply.at) < began + self.heartbeat_s:

@@ -51,7 +51,11 @@ async def _play(director: Director, s1: NodeId, count: int) -> None:
         return sent.at >= began and sent.carries(put.value)
 
     # A leader may step back by one entry per heartbeat. A message that is not recognized has arrived by then, too.
-    if not await run.until(has_arrived, (count + 4) * director.heartbeat_s) and run.traffic.shows_values:
+    deadline = began + (count + 4) * director.heartbeat_s
+    await run.until(lambda: has_arrived() or director.skips(s1, s2), deadline - run.now)
+    if director.skips(s1, s2):  # it will campaign, and a put to prevent that would end the situation
+        director.override(lambda message: message.src == s2, "drop")
+    if not await run.until(has_arrived, deadline - run.now) and run.traffic.shows_values:
         raise NotReachedError("the re-elected leader did not send its old entry")
     director.override(lambda message: (message.src, message.dst) == (s1, s3), "drop")
     await director.heartbeats(1.5)

@@ -189,7 +189,7 @@ async def acknowledged_conflict(director: Director, deposed: NodeId) -> None:
     director.admit([successor, helper, other], [successor, deposed])
     director.override(lambda message: message.src == deposed, "hold")
     run.narrate(f"{deposed} gets heartbeats of {successor} that match its log before its uncommitted entries")
-    await director.heartbeats(2.5)
+    await director.keep_leading(successor, helper, 2.5)
     replies = [each for each in run.take([deposed], [successor]) if not director.is_from_leader(each)]
     if not replies and director.acknowledges_heartbeats:
         raise NotReachedError("the follower did not reply to the leader")
@@ -292,12 +292,14 @@ async def heartbeat_at_conflict(director: Director, deposed: NodeId) -> None:
     put = await director.write(second)
     await director.await_replication(second, [third, helper])
     heartbeat = run.latest[second, helper]
+    if director.skips(second, third):  # without heartbeats, only another entry announces the commit
+        await director.write(second)
     await director.elect(third, [second, helper])
     director.admit([third, second, helper], [third, deposed])
     _send_only_heartbeats(director, heartbeat, third, deposed)
     run.narrate(f"{deposed} gets heartbeats of {third}, whose prevLogIndex is one of its uncommitted entries")
     began = run.now
-    await director.heartbeats(2.5)
+    await director.keep_leading(third, helper, 2.5)
     if not director.leads(third, began):
         raise NotReachedError("the new leader stepped down")
     await director.catch_up(third, deposed, helper)
@@ -335,7 +337,7 @@ async def commit_index_ahead(director: Director, leader: NodeId) -> None:
     _send_only_heartbeats(director, run.latest[successor, helper], successor, leader)
     run.narrate(f"{leader} gets the heartbeats of {successor}, with the new commit index, but no entries")
     began = run.now
-    await director.heartbeats(2.5)
+    await director.keep_leading(successor, helper, 2.5)
     if not director.leads(successor, began):
         raise NotReachedError("the new leader stepped down")
     await director.catch_up(successor, leader, helper)

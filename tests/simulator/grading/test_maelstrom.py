@@ -16,6 +16,7 @@ from tests.simulator.grading.figure_2 import Figure2
 from tests.simulator.grading.maelstrom import MaelstromNode, as_maelstrom
 from tests.simulator.grading.textbook import Textbook
 from tests.simulator.grading.thesis import Thesis
+from tests.simulator.grading.tutorial import Tutorial
 from tests.simulator.grading.virtual import play, report, rules_for
 from tests.sizes import sampled, sized
 
@@ -24,6 +25,7 @@ CORRECT = [
     (Figure2, "no-op refuse timer-first timeout=2"),
     (Textbook, "silent quiet"),
     (Thesis, "typed"),
+    (Tutorial, "timeout=2"),
 ]
 NAMES = ("n0", "n1", "n2")
 
@@ -44,12 +46,19 @@ def with_body(kind, **fields):
 
 
 @pytest.mark.sweep
-@pytest.mark.parametrize(("design", "switches"), sampled(CORRECT, every=4))
+@pytest.mark.parametrize(("design", "switches"), sampled(CORRECT, every=len(CORRECT)))
 def test_grader_passes_a_correct_maelstrom_node_on_every_rule(design, switches):
     node = as_maelstrom(design)
     for seed in range(sized(5)):
         outcomes = {rule: play(node, switches.split(), rule, seed).outcome for rule in rules_for(node)}
         assert {rule: each.reason for rule, each in outcomes.items() if each.verdict != "passed"} == {}
+
+
+@pytest.mark.parametrize("rule", ["failover", "follower-ack", "follower-commit", "figure-8"])
+def test_grader_reaches_its_situations_with_a_leader_that_sends_no_heartbeats_while_a_follower_lags(rule):
+    for seed in range(sized(5)):
+        outcome = play(as_maelstrom(Tutorial), ["timeout=2", "no-op"], rule, seed).outcome
+        assert (outcome.verdict, outcome.reason) == ("passed", "")
 
 
 @pytest.mark.parametrize(

@@ -6,6 +6,7 @@ from simulator.grading.rules import RULES
 from tests.layout import ROOT
 from tests.simulator.grading import mutants, score
 from tests.simulator.grading.maelstrom import as_maelstrom
+from tests.simulator.grading.tutorial import TutorialTiming
 from tests.simulator.grading.virtual import play
 from tests.sizes import sampled, sized
 
@@ -26,6 +27,7 @@ CASES = [
     for switches in ("", "no-op", "empty-heartbeats timer-first")
     if (name, switches) not in HIDDEN
 ]
+HARMFUL = [case for case in score.cases() if score.reason_for(*case) is None]
 
 
 @pytest.mark.parametrize(("name", "switches"), CASES)
@@ -43,10 +45,19 @@ def test_grader_finds_a_common_mistake_in_a_maelstrom_node(name):
     assert (outcome.evidence, outcome.advice) == ("wrong reply", rule.advice)
 
 
+@pytest.mark.parametrize("name", list(mutants.MISTAKES)[:6])
+def test_grader_finds_a_common_mistake_in_a_node_with_the_timing_of_maelstroms_tutorial(name):
+    rule = RULES[mutants.MISTAKES[name][0]]
+    design = type("Mistaken", (TutorialTiming, mutants.mistaken(name)), {})
+    for seed in range(sized(5)):
+        outcome = play(as_maelstrom(design), ["timeout=2"], rule.name, seed).outcome
+        assert (outcome.evidence, outcome.advice) == ("wrong reply", rule.advice)
+
+
 @pytest.mark.sweep
-@pytest.mark.parametrize(("name", "design"), sampled(score.cases(), every=53))
+@pytest.mark.parametrize(("name", "design"), sampled(HARMFUL, every=29))
 def test_grader_catches_a_systematic_mutant_unless_it_is_listed_as_a_survivor(name, design):
-    assert score.first_failure(name, design) or score.reason_for(name, design)
+    assert score.first_failure(name, design)
 
 
 def test_every_listed_survivor_is_a_mutant_and_the_manual_has_its_reason():

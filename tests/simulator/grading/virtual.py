@@ -116,6 +116,6 @@ def report(design, switches, rule, seed, directory):
 def rules_for(design):
     """Return the names of the rules that a fixture replica is built for."""
     is_maelstrom = issubclass(design, MaelstromNode)
-    is_complete = (design.DESIGN if is_maelstrom else design).__name__ == "Figure2"
+    is_complete = (design.DESIGN if is_maelstrom else design).__name__ in {"Figure2", "Tutorial"}
     options = {"", "--durable" * is_complete, "--protocol maelstrom" * (is_complete and is_maelstrom)}
     return [name for name, rule in RULES.items() if rule.needs in options]
