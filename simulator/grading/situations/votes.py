@@ -204,10 +204,10 @@ async def _outvote(
         raise NotReachedError("the first follower to campaign was not elected")
     run.narrate(f"{successor} is elected by {listed(voters)} in the next term")
     director.admit([successor, *voters])
-    began = run.now
+    admitted_at = run.now
     if news == "rejection":
         director.connect([successor, *voters], [leader, voters[0]])
-        await run.until(lambda: run.latest[voters[0], leader].at > began, 2 * director.heartbeat_s)
+        await run.until(lambda: run.latest[voters[0], leader].at > admitted_at, 2 * director.heartbeat_s)
         director.connect([successor, *voters])
         run.narrate(f"{leader} sends a heartbeat to {voters[0]}, which is in the higher term")
     else:
@@ -218,8 +218,8 @@ async def _outvote(
             raise NotReachedError(f"the successor sent no {news} to the old leader")
         run.narrate(f"{leader} gets the {news} of {successor}, with the higher term")
         run.release([message])
-    await director.heartbeats(0.25)
-    began = run.now
-    if await run.until(lambda: director.leads(leader, began), 1.5 * director.heartbeat_s):
+    # The first heartbeat counts: a leader with check-quorum may step down by itself before the second.
+    informed_at = run.now
+    if await run.until(lambda: director.leads(leader, informed_at), 1.75 * director.heartbeat_s):
         # A correct leader may have ignored the message (thesis §4.2.3), so only a wrong reply counts.
         await write_to_rivals(director, await elected_among(director, [leader, successor], began), voters)
