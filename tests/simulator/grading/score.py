@@ -23,6 +23,9 @@ SURVIVORS = {
         "on_append: … min((message['commit'] - 1), checked)",
         'on_append: … min(message["commit"], (checked - 1))',
     ),
+    "The first entry of a term is committed only together with the next one.": (
+        "advance_commit: … self.log[(index - 1)]",
+    ),
     "Another check makes this one redundant.": (
         "on_request_vote: … granted = True and",
         'on_request_vote: … message["term"] >= (self.term - 1)',
