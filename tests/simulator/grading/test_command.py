@@ -11,6 +11,7 @@ from xml.etree import ElementTree
 import pytest
 from rich.console import Console
 
+from simulator.cli.program import TOO_BUSY
 from simulator.grading import command
 from simulator.grading.display import LiveProgress
 from simulator.grading.report import Report, Result, as_json, as_junit
@@ -20,6 +21,15 @@ from tests.simulator.grading import textbook
 
 REPLICA = shlex.join([sys.executable, "-S", "-m", textbook.__name__, "--timeout=1"])
 USUAL = [name for name, rule in RULES.items() if not rule.needs]
+
+
+def grade_until_judged(arguments, capsys):
+    """Run the command with real processes, and repeat it if the machine was too slow for the test's situation."""
+    for _ in range(3):
+        capsys.readouterr()
+        if (code := command.main(arguments)) != TOO_BUSY:
+            break
+    return code
 
 
 @pytest.fixture
@@ -45,7 +55,7 @@ def test_grader_reports_a_planted_bug_with_its_events_an_html_report_and_a_comma
     monkeypatch.chdir(ROOT)
     replica = f"{REPLICA} --confirmed-reads"
     outputs = ["--json", tmp_path / "r.json", "--junit", tmp_path / "r.xml", "--trails", tmp_path]
-    assert command.main(["confirmed-reads", "--replica", replica, "--seed", "5", *map(str, outputs)]) == 1
+    assert grade_until_judged(["confirmed-reads", "--replica", replica, "--seed", "5", *map(str, outputs)], capsys) == 1
     (result,) = json.loads((tmp_path / "r.json").read_text())["rules"]
     printed = capsys.readouterr().out
     assert printed.startswith("FAILED       confirmed-reads")

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from simulator.grading import command
 from simulator.grading.maelstrom.leaders import LeaderInference
 from simulator.grading.rules import RULES
 from tests.layout import ROOT
 from tests.simulator.grading import maelstrom, mutants
 from tests.simulator.grading.figure_2 import Figure2
 from tests.simulator.grading.maelstrom import MaelstromNode, as_maelstrom
+from tests.simulator.grading.test_command import grade_until_judged
 from tests.simulator.grading.textbook import Textbook
 from tests.simulator.grading.thesis import Thesis
 from tests.simulator.grading.tutorial import Tutorial
@@ -150,7 +150,8 @@ def test_grader_restarts_real_maelstrom_nodes_and_finds_a_forgotten_log(tmp_path
     monkeypatch.chdir(ROOT)
     node = shlex.join([sys.executable, "-S", "-m", maelstrom.__name__, "--mistake=forgets-log", "--timeout=1"])
     options = ["--replica", node, "--protocol", "maelstrom", "--durable", "--seed", "5"]
-    assert command.main(["durable-log", *options, "--trails", str(tmp_path), "--json", str(tmp_path / "r.json")]) == 1
+    outputs = ["--trails", str(tmp_path), "--json", str(tmp_path / "r.json")]
+    assert grade_until_judged(["durable-log", *options, *outputs], capsys) == 1
     (result,) = json.loads((tmp_path / "r.json").read_text())["rules"]
     assert result["advice"] == RULES["durable-log"].advice
     assert "n0, n1, n2, n3 and n4 are killed and restarted" in capsys.readouterr().out
