@@ -17,7 +17,7 @@ from kvstore.session.auth import Users
 from messages.ids import NodeId
 from server.console.keys import Reader, keys_page, value_page
 from server.console.locks import locks_page
-from server.console.objects import objects_page
+from server.console.objects import entries_page, object_page, objects_page
 from server.console.slow_commands import slow_commands
 from server.console.store_client import ConsoleError, StoreClient
 from server.console.streams import streams_page
@@ -40,6 +40,8 @@ _PAGES: Final[Mapping[str, Callable[[Reader, Mapping[str, str]], object]]] = {
     "/api/locks": locks_page,
     "/api/streams": streams_page,
     "/api/objects": objects_page,
+    "/api/object": object_page,
+    "/api/entries": entries_page,
 }
 
 

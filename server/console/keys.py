@@ -101,7 +101,12 @@ def search(reader: Reader, query: Mapping[str, str], suffix: str = "", type_: st
 
 
 def _pattern(query: Mapping[str, str]) -> str:
-    return re.sub(r"[\\*?\[\]]", r"\\\g<0>", query.get("prefix", "")) + "*"
+    return escape_glob(query.get("prefix", "")) + "*"
+
+
+def escape_glob(text: str) -> str:
+    """Return the pattern that matches exactly this text."""
+    return re.sub(r"[\\*?\[\]]", r"\\\g<0>", text)
 
 
 def with_rows(page: Page[str], rows: Sequence[T]) -> Page[T]:
@@ -120,7 +125,7 @@ def keys_page(reader: Reader, query: Mapping[str, str]) -> Page[KeyRow]:
     if not cursor.startswith(_SORTED):
         page = search(reader, query)
     elif rest == "0":
-        end = _offset(cursor.removeprefix(_SORTED)) + PAGE_ROWS
+        end = parse_offset(cursor.removeprefix(_SORTED)) + PAGE_ROWS
         following = f"{_SORTED}{end}" if end < len(sample) else None
         page = Page(rows=sample[end - PAGE_ROWS : end], cursor=following, searched=1.0, total=len(sample))
     else:
@@ -166,16 +171,21 @@ def value_page(reader: Reader, query: Mapping[str, str]) -> Value:
         raise ConsoleError("This key does not exist.", HTTPStatus.NOT_FOUND)
     (about,) = described
     if type_ == "string":
-        text, following = _string(client, key, _offset(cursor))
+        text, following = _string(client, key, parse_offset(cursor))
         return Value(about=about, columns=_COLUMNS[type_], rows=[[text]], cursor=following)
-    (usage,) = client.try_all([("MEMORY", "USAGE", key)])
-    count = max(1, min(PAGE_ROWS, COLLECTION_PAGE_BYTES * (about.size or PAGE_ROWS) // (usage or 1)))
-    rows, following = _members(client, key, type_, cursor, count)
+    rows, following = _members(client, key, type_, cursor, members_per_page(client, key, about.size))
     cells = [[shown(cell, CELL_BYTES) for cell in row] for row in rows]
     return Value(about=about, columns=_COLUMNS[type_], rows=cells, cursor=following)
 
 
-def _offset(cursor: str) -> int:
+def members_per_page(client: StoreClient, key: str, size: int | None) -> int:
+    """Return the number of members of a collection of `size` that fit on a page."""
+    (usage,) = client.try_all([("MEMORY", "USAGE", key)])
+    return max(1, min(PAGE_ROWS, COLLECTION_PAGE_BYTES * (size or PAGE_ROWS) // int(usage or 1)))
+
+
+def parse_offset(cursor: str) -> int:
+    """Return the position that a cursor gives as a number."""
     if not re.fullmatch("[0-9]{1,18}", cursor):
         raise ConsoleError("The cursor must be a number.", HTTPStatus.BAD_REQUEST)
     return int(cursor)
@@ -201,7 +211,7 @@ def _members(
         entries = client.call("XRANGE", key, cursor, "+", "COUNT", count + 1)
         rows = [(id_, "\n".join(map(": ".join, pairs(fields)))) for id_, fields in entries[:count]]
         return rows, entries[count][0] if len(entries) > count else None
-    start = _offset(cursor)
+    start = parse_offset(cursor)
     if type_ == "list":
         rows = [(str(at), each) for at, each in enumerate(client.call("LRANGE", key, start, start + count), start)]
     else:

@@ -7,17 +7,17 @@ const PAGE_ROWS = 50, SEARCH_REQUESTS_MAX = 20, DATABASES = 16, OLD_S = 60;
 const UNITS = { hash: ["field"], list: ["element"], set: ["member"], zset: ["member"], stream: ["entry", "entries"] };
 
 /** Stored text. It is isolated, so that right-to-left characters cannot reorder what surrounds it. */
-const stored = (text) => h("bdi.stored", text);
-const empty = (text) => h("p.empty", text);
+export const stored = (text) => h("bdi.stored", text);
+export const empty = (text) => h("p.empty", text);
 const ttl = (ms) => (ms == null ? NONE : ms < 0 ? h("span.muted", "none") : duration(ms / 1000));
 const sizeOf = (row) => (row.size == null ? NONE : row.type === "string" ? size(row.size) : plural(row.size, ...UNITS[row.type]));
 const keyLink = (key, db) => (key.id == null ? stored(key.text)
   : h("a", { href: link("value", { db, key: key.id }) }, key.text ? stored(key.text) : "(empty name)"));
 
 /** Keep exact bytes as they are, and escape only what is not percent-encoded yet. */
-const exact = (id) => encodeURIComponent(id.toWellFormed()).replace(/%25([0-9A-F]{2})/g, "%$1");
+export const exact = (id) => encodeURIComponent(id.toWellFormed()).replace(/%25([0-9A-F]{2})/g, "%$1");
 
-function readable(id) {
+export function readable(id) {
   try {
     return decodeURIComponent(id);
   } catch {
@@ -29,7 +29,7 @@ function readable(id) {
  * Show a card whose content is loaded page by page. `load(cursor, progress)` returns { content, cursor, note }.
  * Returns the function that updates the content's age.
  */
-function pagedCard(page, heading, load, signal) {
+export function pagedCard(page, heading, load, signal) {
   const body = h("div.results"), note = h("span.muted", { role: "status" }), age = h("span.muted");
   const cursors = [""];
   let following = null, readAt = null, isBusy = false;
@@ -77,10 +77,10 @@ function failure({ status, message }) {
   return h("div.empty", { role: "alert" }, h("strong", title), h("p", status ? message : "This node does not respond."));
 }
 
-const within = (signal) => AbortSignal.any([signal, AbortSignal.timeout(20000)]);
+export const within = (signal) => AbortSignal.any([signal, AbortSignal.timeout(20000)]);
 
 /** Create a page that searches keys by prefix. `render(found, db, prefix)` shows the rows. */
-function searchPage(name, title, noun, render) {
+export function searchPage(name, title, noun, render) {
   return (page, parameters, signal) => {
     const db = parameters.get("db") ?? "", prefix = parameters.get("prefix") ?? "";
     const input = h("input", { id: "prefix", type: "search", placeholder: "Prefix", "aria-label": "Prefix", value: readable(prefix), spellcheck: false, autocomplete: "off" });
@@ -148,11 +148,6 @@ export const streamsPage = searchPage("streams", "Streams", "stream", ({ rows },
     if (!lines.length || omitted) lines.push(remark(omitted ? `and ${count(omitted)} more` : groups ? "none" : "not permitted"));
     return lines.map((cells, place) => (place ? [null, null, ...cells] : [keyLink(key, db), count(length), ...cells]));
   })));
-
-export const objectsPage = searchPage("objects", "Objects", "object", ({ rows }, db) => table(
-  ["Class", ["Name", "wide"], "Contents", ["Entries", "number"], ["Key", "wide"]],
-  rows.map((row) => [stored(row.class_name), stored(row.name), row.field ? stored(row.field) : h("span.muted", "plain fields"),
-    count(row.size), keyLink(row.key, db)])));
 
 export function valuePage(page, parameters, signal) {
   const db = parameters.get("db") ?? "", key = parameters.get("key") ?? "", name = stored(readable(key));

@@ -1,8 +1,9 @@
 // The console's frame: navigation, the theme, and the health that it polls once a second.
 
-import { keysPage, locksPage, objectsPage, slowPage, streamsPage, valuePage } from "./data.js";
+import { keysPage, locksPage, slowPage, streamsPage, valuePage } from "./data.js";
 import { api, h, link, repeat, update } from "./dom.js";
 import { headline, verdict } from "./health.js";
+import { entriesPage, objectPage, objectsPage } from "./objects.js";
 import { overviewPage } from "./overview.js";
 
 const POLL_MS = 1000, TIMEOUT_MS = 2500;
@@ -16,6 +17,8 @@ const PAGES = new Map([
   ["locks", { title: "Locks", open: locksPage }],
   ["streams", { title: "Streams", open: streamsPage }],
   ["objects", { title: "Objects", open: objectsPage }],
+  ["object", { tab: "objects", open: objectPage }],
+  ["entries", { tab: "objects", open: entriesPage }],
   ["slow", { title: "Slow commands", open: slowPage }],
 ]);
 

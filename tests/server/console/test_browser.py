@@ -14,6 +14,7 @@ from server.net.address import HostPort
 from tests.audit.browser import PATIENCE_S, browser, chromium
 from tests.harness.nodes import Nodes, endpoints_with_metrics
 from tests.harness.scraping import http_get
+from tests.server.console.shop import store_shop
 from tests.server.monitoring.conftest import fill_disk, metrics_of, name_of, on_small_disk
 from typed_raft.admin.membership import request_change
 from typed_raft.admin.node_client import Access
@@ -189,6 +190,22 @@ def test_web_console_shows_markup_in_keys_and_values_as_text_reachable_by_keyboa
     assert page.evaluate("document.querySelectorAll('main script, main img').length") == 0
     assert page.chrome.errors == []
     assert {url.split("/")[2] for url in page.chrome.requested} == {metrics_of(nodes.all[0])}
+
+
+def test_web_console_leads_from_an_object_to_its_timers_and_to_an_entry_by_its_key(nodes, page) -> None:
+    with nodes.all[0].endpoint.connect(retries=True) as client:
+        store_shop(client, "main", orders=60)
+        page.open(nodes.all[0], "#objects")
+        for text in "Failed timers", "KeyError: -1":
+            page.shows(text, ".results")
+            page.evaluate("document.querySelector('.results td a').click()")
+        page.shows("50 of 60 entries, in the order of their keys", ".controls")
+        page.tab_to("#entry")
+        page.chrome.call("Input.insertText", text="57")
+        page.press("Enter", 13)
+        page.shows('"customer": "Customer 57"', ".results")
+        assert (page.text("#page h2"), page.chrome.errors) == ("Objects / Shop main / orders", [])
+        client.delete(*client.keys("object:*"))
 
 
 def test_every_web_console_page_fits_a_narrow_window_in_both_themes(nodes, page) -> None:

@@ -13,6 +13,7 @@ import pytest
 import typed_raft
 from server.console import keys
 from tests.harness.nodes import Endpoint, Nodes, free_ports, until
+from tests.server.console.shop import store_shop
 
 pytestmark = pytest.mark.processes
 
@@ -52,7 +53,7 @@ class Console:
             status, body = self.get(f"{path}?{urlencode({**query, 'cursor': cursor})}", user)
             assert status == 200, body
             found.append(json.loads(body))
-            cursor = found[-1]["cursor"]
+            cursor = found[-1].get("cursor")
         return found
 
     def rows(self, path: str, user: str = "default", **query) -> list:
@@ -212,12 +213,47 @@ def test_web_console_shows_the_backlog_of_the_consumer_groups_of_a_stream(consol
     assert (row["length"], group["name"], group["consumers"], group["lag"], group["pending"]) == (5, "workers", 1, 3, 2)
 
 
-def test_web_console_lists_the_hashes_of_replicated_objects(console) -> None:
-    console.store.hset("object:Bank:a:b", mapping={"transfers": 1, "$schema": "{}"})
-    console.store.hset("object:Bank:a:b/balances", mapping={"ann": 1, "bob": 2})
-    rows = [(row["class_name"], row["name"], row["field"], row["size"]) for row in console.rows("objects")]
-    assert rows == [("Bank", "a:b", "", 1), ("Bank", "a:b", "balances", 2)]
+def test_web_console_lists_each_replicated_object_once_with_its_timers(console) -> None:
+    for number in range(60):
+        store_shop(console.store, f"a:{number}", orders=1)
+    console.store.hset("object:Bank:old/balances", "ann", 1)  # as 0.3.0 stored an object without plain fields
+    rows = [(row["class_name"], row["name"], row["pending"], row["failed"]) for row in console.rows("objects")]
+    assert sorted(rows) == sorted([("Bank", "old", 0, 0), *(("Shop", f"a:{number}", 1, 1) for number in range(60))])
     assert console.rows("objects", "app") == []
+    (old,) = console.pages("object", key="object:Bank:old")
+    assert [(each["name"], each["kind"], each["size"]) for each in old["fields"]] == [("balances", "Map", 1)]
+
+
+def test_web_console_shows_the_fields_of_an_object_by_their_current_names_and_its_timers(console) -> None:
+    store_shop(console.store, "main", orders=3)
+    console.store.hset("object:Shop:main", mapping={"large": "1" * 200_000, "broken": b"{\xff"})
+    (shop,) = console.pages("object", key="object:Shop:main")
+    assert [(each["name"], each["kind"], each["value"] or each["size"]) for each in shop["fields"]] == [
+        ("broken", "plain", "{\\xff"),
+        ("large", "plain", "(200,000 bytes: too large to show)"),
+        ("orders", "SortedMap", 3),
+        ("prices", "plain", '{"tée": 250}'),
+        ("stock", "Map", 3),
+    ]
+    (pending,), (failed,) = shop["pending"], shop["failed"]
+    assert (pending["method"], pending["arguments"], pending["attempts"]) == ("release", '{"number": 0}', 0)
+    assert (failed["error"], failed["attempts"], failed["next_ms"]) == ("KeyError: -1", 10, None)
+    assert pending["next_ms"] == pending["due_ms"] > failed["due_ms"]
+    console.store.delete(*(f"object:Shop:main{each}" for each in ("", "/orders", "/stock")))
+    assert console.pages("object", key="object:Shop:main")[0]["failed"] == [failed]
+    assert [console.get(f"object?key={key}")[0] for key in ("secret", "object:Shop:none")] == [404, 404]
+    assert {console.get(f"{path}?key=object:Shop:main/stock", "app")[0] for path in ("object", "entries")} == {403}
+
+
+def test_web_console_pages_through_a_sorted_map_in_order_and_finds_entries_by_key(console) -> None:
+    store_shop(console.store, "main", orders=700)
+    rows = console.rows("entries", key="object:Shop:main/orders")
+    assert [key for key, _ in rows] == [str(number) for number in range(700)]
+    assert rows[0][1].startswith('{\n  "customer": "Customer 0",\n')
+    found = [key for key, _ in console.rows("entries", key="object:Shop:main/orders", search="7")]
+    assert (found[0], sorted(found, key=int)) == ("7", [str(each) for each in range(700) if "7" in str(each)])
+    assert len(console.rows("entries", key="object:Shop:main/stock")) == 700
+    assert console.rows("entries", key="object:Shop:main/stock", search="é*699") == [["thé*699", "699"]]
 
 
 def test_web_console_shows_the_holder_and_the_waiters_of_a_lock(console) -> None:
