@@ -26,6 +26,7 @@ BENCHMARKS: Final = {
     "scaling": Entry("1 min", "growth of each command's CPU time, compared with the complexity in Redis"),
     "sessions": Entry("1 min", "rate of SET with a session and through the proxy, relative to plain SET"),
     "slow-follower": Entry("1 min", "write latency while one follower is slowed by 20 ms"),
+    "sorted-maps": Entry("1 min", "the first ten entries of a SortedMap of 200,000, relative to one of 100"),
     "trail": Entry("1 min", "rate of SET with each level of the audit trail"),
     "transfers": Entry("1 min", "write interruption during leadership transfers"),
 }

@@ -113,6 +113,8 @@ def test_audit_trail_with_replicated_object_calls_replays_without_the_users_modu
             wait_until(lambda: bank.balance("ann") == 0)
             with pytest.raises(OverdrawnError):
                 bank.transfer("ann", "bob", 6)
+            ranks = "self.ranks.update({-1: 1, 2: 2}); result = list(self.ranks.irange(-5, reverse=True))"
+            assert [Lab.open(store, "main").do(ranks) for _ in range(2)] == [[2, -1]] * 2
             with pytest.raises(ObjectError, match="crashed"):
                 Lab.open(store, "main").do("self.count; os._exit(1)")
             bank.draw()
