@@ -67,9 +67,13 @@ def test_calls_give_the_same_results_on_a_plain_object_in_memory_and_on_a_node(c
     with typed_raft.connect(cluster.addresses) as store:
         plain, others = PlainShop(), (Shop.local(), Shop.open(store, "generated"))
         others[1].delete_object()
+        watches, summary = [each.summary.watch() for each in others], None
         for name, *arguments in calls:
             before = copy.deepcopy(plain)
             expected = outcome(plain, name, arguments)
             plain = before if issubclass(expected[0], Exception) else plain
             assert [outcome(each, name, arguments) for each in others] == [expected] * 2
+            if plain.summary() != summary:
+                summary = plain.summary()
+                assert [exactly(each.next(timeout_s=60)) for each in watches] == [exactly(summary)] * 2
         assert [state_of(each) for each in others] == [state_of(plain)] * 2
