@@ -3,24 +3,24 @@
 Three nodes on loopback serve 64 connections at the leader. Runs with and without an archiver are interleaved; it reads
 from a follower, or with --leader from the leader, and shares the nodes' processors and disk.
 
-Targets: the median ratio of the rates is at least 0.9, and the archive is less than 2 s behind. The exit code is 0 if
-both are met, otherwise 1.
+Targets: the median ratio of the rates is at least 0.9, and the archive is less than 2 s behind.
 """
 
-import sys
-import tempfile
 import threading
 import time
+from argparse import Namespace
+from collections.abc import Iterator
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 from statistics import median
 from typing import Final
 
-from benchmarks.cluster import RedisEndpoint
+from benchmarks.support.throughput import Workload, redis_benchmark
 from tests.harness.archiver import ArchiverProcess
-from tests.harness.command_line import benchmark_parser
-from tests.harness.nodes import Nodes
-from tests.harness.throughput import Load
+from tests.harness.background import Background
+from tests.harness.nodes import Node, Nodes
+from tests.harness.runner import Parser, require
 from typed_raft.archive.files import segment_head
 from typed_raft.archive.local_store import LocalStore
 
@@ -29,55 +29,41 @@ AGE_MAX_S: Final = 2.0
 LOADS_PER_RUN: Final = 8
 
 
-def rate(endpoint: RedisEndpoint) -> float:
+def rate(node: Node) -> float:
     """Return the requests per second over several seconds."""
-    results = [endpoint.run_load(Load(kind="SET", connections=64)) for _ in range(LOADS_PER_RUN)]
-    return len(results) / sum(1 / each.per_s for each in results if each is not None)
+    load = Workload("SET", 64)
+    return redis_benchmark(node.endpoint.port, (), load, LOADS_PER_RUN * load.requests).per_s
 
 
-def rate_with_archiver(endpoint: RedisEndpoint, archiver: ArchiverProcess, ages_s: list[float]) -> float:
-    """Return the rate once the archiver has its base backup, and add samples of the archive's age to `ages_s`."""
-    is_over = threading.Event()
-
-    def sample() -> None:
-        while not is_over.wait(0.3):
-            latest = [each for each in LocalStore(archiver.directory).files() if each.name.endswith(".segment")][-1]
-            ages_s.append(time.time() - segment_head(latest).until_ms / 1000)
-
-    archiver.start()
-    archiver.wait_until_complete(0)
-    sampler = threading.Thread(target=sample)
-    sampler.start()
-    try:
-        return rate(endpoint)
-    finally:
-        is_over.set()
-        sampler.join()
+def sample_age(archive: Path, ages_s: list[float], is_over: threading.Event) -> None:
+    """Add samples of the archive's age to `ages_s`."""
+    while not is_over.wait(0.3):
+        latest = [each for each in LocalStore(archive).files() if each.name.endswith(".segment")][-1]
+        ages_s.append(time.time() - segment_head(latest).until_ms / 1000)
 
 
-def main() -> int:
-    """Run the benchmark, and return the exit code."""
-    parser = benchmark_parser("archive", __doc__)
-    parser.add_argument("--rounds", type=int, default=7, help="number of pairs of runs (default: 7)")
+def add_options(parser: Parser) -> None:
+    parser.number("--rounds", 7, "pairs of runs")
     parser.add_argument("--leader", action="store_true", help="archive from the leader")
-    options = parser.parse_args()
-    ratios: list[float] = []
-    ages_s: list[float] = []
-    with tempfile.TemporaryDirectory() as temporary, Nodes(Path(temporary)) as nodes:
+
+
+def run(options: Namespace, directory: Path) -> Iterator[str]:
+    require("redis-benchmark")
+    ratios, ages_s = list[float](), list[float]()
+    with Nodes(directory) as nodes:
         leader = nodes.leader()
-        source = leader if options.leader else next(each for each in nodes.all if each is not leader)
-        endpoint = RedisEndpoint("typed-raft", leader.endpoint.port)
-        rate(endpoint)  # the keys now exist
+        source = leader if options.leader else nodes.other_than(leader)
+        rate(leader)  # the keys now exist
         for number in range(options.rounds):
-            without = rate(endpoint)
-            with closing(ArchiverProcess(Path(temporary) / f"archive{number}", source.name)) as archiver:
-                archived = rate_with_archiver(endpoint, archiver, ages_s)
+            without = rate(leader)
+            with closing(ArchiverProcess(directory / f"archive{number}", source.name)) as archiver:
+                archiver.start()
+                archiver.wait_until_complete(0)
+                with Background([partial(sample_age, archiver.directory, ages_s)]):
+                    archived = rate(leader)
             ratios.append(archived / without)
             print(f"SET/s without the archiver {without:,.0f}, with it {archived:,.0f}: {ratios[-1]:.2f}", flush=True)
     print(f"Median ratio: {median(ratios):.2f}")
     print(f"Age of the archive: median {median(ages_s):.1f} s, maximum {max(ages_s):.1f} s")
-    return 0 if median(ratios) >= RATIO_MIN and max(ages_s) < AGE_MAX_S else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    if median(ratios) < RATIO_MIN or max(ages_s) >= AGE_MAX_S:
+        yield f"the targets are a ratio of {RATIO_MIN} and an age below {AGE_MAX_S:g} s"

@@ -1,34 +1,32 @@
 """Duration of a backup, and its effect on client latency.
 
-Three nodes on loopback hold MEGABYTES of data in 10 kB values, and one client per node reads and writes sequentially.
+Three nodes on loopback hold data in 10 kB values, and one client per node reads and writes sequentially.
 Backups are taken from a follower, interleaved with periods without a backup. The last one is then restored and compared
 with the cluster's data.
 
-Targets: a backup of 1 GB takes at most 30 s and raises the median latency by at most 20 %. The exit code is 0 if both
-are met and the restored data is equal, otherwise 1.
+Targets: a backup of 1 GB takes at most 30 s and raises the median latency by at most 20 %.
+The restored data must be equal.
 """
 
 import hashlib
-import subprocess
-import sys
-import tempfile
-import threading
 import time
-from collections.abc import Callable, Iterable
+from argparse import Namespace
+from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from random import Random
-from statistics import median, quantiles
+from statistics import median
 from typing import Final
 
 import redis
 
-from tests.harness.command_line import benchmark_parser
-from tests.harness.nodes import ROOT, Endpoint, Node, Nodes, free_ports
+from tests.harness.load import Load, describe_latencies
+from tests.harness.nodes import Node, Nodes, run_command
+from tests.harness.runner import Parser
 
 VALUE_BYTES: Final = 10_000
 BATCH_SIZE: Final = 100
 QUIET_S: Final = 10.0
-ROUNDS: Final = 3
 DURATION_MAX_S: Final = 30.0
 SLOWDOWN_MAX: Final = 0.2
 """Maximum relative increase of the median latency during a backup of 1 GB."""
@@ -45,47 +43,11 @@ def fill(node: Node, megabytes: int) -> None:
             pipeline.execute()
 
 
-def measure_latencies(nodes: Iterable[Node], is_over: Callable[[], bool]) -> list[float]:
-    """Run one client per node until `is_over` returns true, and return all request latencies in milliseconds."""
-    found: list[float] = []
-
-    def ask(node: Node) -> None:
-        random = Random(node.name)
-        with node.endpoint.connect() as client:
-            while not is_over():
-                begun = time.perf_counter()
-                if random.random() < 0.5:
-                    client.incr("count")
-                else:
-                    client.get("count")
-                found.append(1000 * (time.perf_counter() - begun))
-                time.sleep(0.002)
-
-    threads = [threading.Thread(target=ask, args=(node,)) for node in nodes]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    return found
-
-
-def print_latencies(what: str, found: list[float]) -> float:
-    """Print the median and the 99th percentile, and return the median."""
-    last = quantiles(found, n=100)[98]
-    sys.stdout.write(f"{what:24}median {median(found):.2f} ms, p99 {last:.2f} ms, {len(found)} requests\n")
-    return median(found)
-
-
-def run(*words: object) -> None:
-    """Run a `typed-raft` subcommand with its output visible; raises CalledProcessError."""
-    subprocess.run([sys.executable, "-m", "typed_raft", *map(str, words)], cwd=ROOT, check=True)  # noqa: S603  # trusted command
-
-
 def digest(node: Node) -> str:
-    """Return a hash of all keys and values, except the counter that the clients keep changing."""
+    """Return a hash of all keys and values, except those that the clients keep changing."""
     found = hashlib.sha256()
     with redis.Redis(port=node.endpoint.port) as client:
-        keys = sorted(key for key in client.scan_iter(count=1000) if key != b"count")
+        keys = sorted(key for key in client.scan_iter(count=1000) if not key.startswith(b"probe:"))
         for first in range(0, len(keys), BATCH_SIZE):
             some = keys[first : first + BATCH_SIZE]
             for key, value in zip(some, client.mget(some), strict=True):
@@ -93,58 +55,46 @@ def digest(node: Node) -> str:
     return found.hexdigest()
 
 
+def median_latency_s(nodes: Nodes, name: str, work: Callable[[], object]) -> float:
+    """Print the latencies of one client per node during `work`, and return their median."""
+    (load := Load(pause_s=0.004)).add_probes(nodes.all, "INCR", "GET")
+    with load:
+        work()
+    print(f"{name}: {describe_latencies(load.latencies_s())}")
+    if load.exceptions:
+        raise load.exceptions[0]
+    return median(load.latencies_s())
+
+
 def back_up(nodes: Nodes, follower: Node, file: Path) -> tuple[float, float]:
     """Take one backup; return its duration in seconds and the relative increase of the median latency during it."""
-    until = time.monotonic() + QUIET_S
-    before = print_latencies("without a backup", measure_latencies(nodes.all, lambda: time.monotonic() > until))
-    begun = time.monotonic()
-    taking = threading.Thread(target=run, args=("backup", follower.name, file))
-    taking.start()
-    during = measure_latencies(nodes.all, lambda: not taking.is_alive())
-    took = time.monotonic() - begun
-    longer = print_latencies("during the backup", during) / before - 1
-    sys.stdout.write(f"the backup took {took:.1f} s, median latency {100 * longer:+.0f} %\n")
-    sys.stdout.flush()
-    return took, longer
+    before_s = median_latency_s(nodes, "without a backup", partial(time.sleep, QUIET_S))
+    began = time.monotonic()
+    during_s = median_latency_s(nodes, "during the backup", partial(run_command, "backup", follower.name, file))
+    took_s, longer = time.monotonic() - began, during_s / before_s - 1
+    print(f"the backup took {took_s:.1f} s, median latency {longer:+.0%}", flush=True)
+    return took_s, longer
 
 
-def is_restored(file: Path, directory: Path, held: str) -> bool:
-    """Restore the backup into a new node, and return true if its data has the digest `held`."""
-    begun = time.monotonic()
-    run("restore", file, directory)
-    sys.stdout.write(f"the restore took {time.monotonic() - begun:.1f} s\n")
-    (port,) = free_ports(1)
-    new = Node(directory, Endpoint(port=port), f"127.0.0.1:{port}")
-    new.start()
-    try:
-        new.wait_until_serving()
-        return digest(new) == held
-    finally:
-        new.kill()
+def add_options(parser: Parser) -> None:
+    parser.number("megabytes", 1000, "size of the data")
+    parser.number("--rounds", 3, "number of backups")
 
 
-def main(arguments: list[str]) -> int:
-    """Run the benchmark and return the exit code."""
-    parser = benchmark_parser("backup", __doc__)
-    parser.add_argument(
-        "megabytes", type=int, nargs="?", default=1000, metavar="MEGABYTES", help="size of the data (default: 1000)"
-    )
-    megabytes = parser.parse_args(arguments).megabytes
-    with tempfile.TemporaryDirectory(prefix="backup-") as name:
-        directory = Path(name)
-        with Nodes(directory) as nodes:
-            leader = nodes.leader()
-            fill(leader, megabytes)
-            follower = next(node for node in nodes.all if node is not leader)
-            files = [directory / f"backup{turn}" for turn in range(ROUNDS)]
-            found = [back_up(nodes, follower, file) for file in files]
-            held = digest(follower)
-        is_equal = is_restored(files[-1], directory / "new", held)
-    took, longer = (median(each) for each in zip(*found, strict=True))
-    sys.stdout.write(f"the restored data is {'equal' if is_equal else 'NOT EQUAL'}\n")
-    sys.stdout.write(f"medians: {took:.1f} s, latency {100 * longer:+.0f} %\n")
-    return 0 if is_equal and took <= DURATION_MAX_S and longer <= SLOWDOWN_MAX else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+def run(options: Namespace, directory: Path) -> Iterator[str]:
+    with Nodes(directory) as nodes:
+        fill(nodes.leader(), options.megabytes)
+        follower = nodes.followers()[0]
+        files = [directory / f"backup{number}" for number in range(options.rounds)]
+        found = [back_up(nodes, follower, file) for file in files]
+        expected = digest(follower)
+    began = time.monotonic()
+    run_command("restore", files[-1], directory / "new" / "node1")
+    print(f"the restore took {time.monotonic() - began:.1f} s")
+    with Nodes(directory / "new", size=1) as restored:
+        if digest(restored.all[0]) != expected:
+            yield "the restored data is not equal"
+    took_s, longer = (median(each) for each in zip(*found, strict=True))
+    print(f"medians: {took_s:.1f} s, latency {longer:+.0%}")
+    if took_s > DURATION_MAX_S or longer > SLOWDOWN_MAX:
+        yield f"the targets are {DURATION_MAX_S:g} s and {SLOWDOWN_MAX:+.0%}"

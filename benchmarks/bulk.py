@@ -8,22 +8,21 @@ With `--against`, the runs of the checkouts are interleaved. The output has thei
 within a round. Linux only.
 """
 
-import shutil
-import statistics
-import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from argparse import Namespace
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
 from itertools import chain, product
 from pathlib import Path
+from statistics import median
 from typing import Final, NamedTuple
 
-from tests.harness.command_line import benchmark_parser
-from tests.harness.nodes import ROOT, Endpoint, Node, free_ports, until
+from benchmarks.support.throughput import Workload, redis_benchmark
+from tests.harness.nodes import ROOT, Node, Nodes, until
+from tests.harness.runner import Parser, print_table, require
 
-SET_LOAD: Final = ("-t", "set", "-c", "64", "-P", "16", "-r", "1000", "-d", "32")
 SET_TURNS: Final = 6
 SETS_PER_TURN: Final = 40_960
 IDLE_SHARE: Final = 0.05
@@ -59,18 +58,13 @@ def large_commands(members: int) -> list[tuple[str, ...]]:
 
 
 @contextmanager
-def new_node(checkout: Path) -> Iterator[Node]:
+def new_node(directory: Path, checkout: Path) -> Iterator[Node]:
     """Start a single node with the code of a checkout, and wait until it serves."""
-    with tempfile.TemporaryDirectory() as directory:
-        node = Node(Path(directory) / "node", Endpoint(port=free_ports(1)[0]), None)
-        node.run_from(checkout)
-        try:
-            node.start()
-            until(lambda: "became leader" in node.output, "the node has not led")  # polling it would use its CPU
-            node.wait_until_serving()
-            yield node
-        finally:
-            node.close()
+    with closing(Nodes(Path(tempfile.mkdtemp(dir=directory)), size=1, checkout=checkout).all[0]) as node:
+        node.start()
+        until(lambda: "became leader" in node.output, "the node has not led")  # polling it would use its CPU
+        node.wait_until_serving()
+        yield node
 
 
 def wait_until_idle(node: Node) -> None:
@@ -81,11 +75,11 @@ def wait_until_idle(node: Node) -> None:
         time.sleep(0.5)
 
 
-def measure(checkouts: Sequence[Path], members: int) -> list[Costs]:
+def measure(directory: Path, checkouts: Sequence[Path], members: int) -> list[Costs]:
     """Measure the costs of each checkout once. The nodes take turns, because a machine's speed may vary."""
     commands = large_commands(members)
     with ExitStack() as stack:
-        nodes = [stack.enter_context(new_node(checkout)) for checkout in checkouts]
+        nodes = [stack.enter_context(new_node(directory, checkout)) for checkout in checkouts]
         start_s = [node.total_cpu_s for node in nodes]
         for command, node in product(commands, nodes):
             with node.endpoint.connect(retries=True) as client:
@@ -95,11 +89,10 @@ def measure(checkouts: Sequence[Path], members: int) -> list[Costs]:
         member_us = cpu_us_since(nodes, start_s, members * len(commands))
         restart_s = [restart(node, members) for node in nodes]
     with ExitStack() as stack:
-        nodes = [stack.enter_context(new_node(checkout)) for checkout in checkouts]
+        nodes = [stack.enter_context(new_node(directory, checkout)) for checkout in checkouts]
         before_s = [node.total_cpu_s for node in nodes]
         for _, node in product(range(SET_TURNS), nodes):
-            load = ("redis-benchmark", "-p", str(node.endpoint.port), "-n", str(SETS_PER_TURN), *SET_LOAD)
-            subprocess.run(load, check=True, capture_output=True)  # noqa: S603 # fixed arguments
+            redis_benchmark(node.endpoint.port, (), Workload("SET", 64, 16), SETS_PER_TURN)
         set_us = cpu_us_since(nodes, before_s, SET_TURNS * SETS_PER_TURN)
     return [Costs(*each) for each in zip(member_us, restart_s, set_us, start_s, strict=True)]
 
@@ -112,8 +105,7 @@ def cpu_us_since(nodes: Sequence[Node], before_s: Sequence[float], count: int) -
 def restart(node: Node, members: int) -> float:
     """Kill and restart a node after the large commands, and return its CPU seconds until it serves."""
     node.kill()
-    node.start()
-    node.wait_until_serving()
+    node.restart()
     cpu_s = node.total_cpu_s
     with node.endpoint.connect() as client:
         if (found := client.hlen("copy")) != members:
@@ -121,29 +113,24 @@ def restart(node: Node, members: int) -> float:
     return cpu_s
 
 
-def main() -> int:
-    """Run the benchmark and print the result table."""
-    parser = benchmark_parser("bulk", __doc__)
-    parser.add_argument("--rounds", type=int, default=3, metavar="N", help="runs of each checkout (default: 3)")
-    parser.add_argument("--members", type=int, default=50_000, metavar="N", help="members per command (default: 50000)")
-    parser.add_argument("--against", type=Path, metavar="DIR", help="also measure the checkout in this directory")
-    options = parser.parse_args()
-    if shutil.which("redis-benchmark") is None:
-        sys.exit("This benchmark needs redis-benchmark on the PATH.")
+def add_options(parser: Parser) -> None:
+    parser.number("--rounds", 3, "runs of each checkout")
+    parser.number("--members", 50_000, "members per command")
+    parser.path("--against", "also measure the checkout in this directory")
+
+
+def run(options: Namespace, directory: Path) -> Iterable[str]:
+    require("redis-benchmark")
     checkouts = [ROOT] if options.against is None else [ROOT, options.against]
     for checkout in checkouts:
-        with new_node(checkout):
+        with new_node(directory, checkout):
             pass  # compiles the modules, which a first start of an installed package does not pay for
-    rounds = [measure(checkouts, options.members) for _ in range(options.rounds)]
-    headings = ["CPU time", "This checkout", *([] if options.against is None else [str(options.against), "Ratio"])]
-    print(f"| {' | '.join(headings)} |\n{'|---' * len(headings)}|")
+    rounds = [measure(directory, checkouts, options.members) for _ in range(options.rounds)]
+    rows = []
     for at, row in enumerate(ROWS):
-        cells = [statistics.median(run[at] for run in runs) for runs in zip(*rounds, strict=True)]
+        cells = [median(costs[at] for costs in runs) for runs in zip(*rounds, strict=True)]
         if options.against is not None:
-            cells.append(statistics.median(ours[at] / theirs[at] for ours, theirs in rounds))
-        print(f"| {row} | {' | '.join(f'{cell:.2f}' for cell in cells)} |")
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+            cells.append(median(ours[at] / theirs[at] for ours, theirs in rounds))
+        rows.append((row, *(f"{cell:.2f}" for cell in cells)))
+    print_table(("CPU time", "This checkout", *([] if options.against is None else [options.against, "Ratio"])), *rows)
+    return ()

@@ -4,26 +4,24 @@ Three nodes run on loopback. Each round creates small keys, a large set and larg
 short-lived hashes after the set was deleted, and deletes everything. One node per round is stopped or killed, misses
 some of the writes, and restarts; every third time it misses so many that it needs a snapshot.
 
-The exit code is 1 if a node exceeds the sizing of docs/operations.md, or fails; otherwise 0. Linux only.
+No node may fail, or exceed the sizing of docs/operations.md. Linux only.
 """
 
-import argparse
 import os
 import signal
-import sys
-import tempfile
 import time
+from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
-from itertools import count
+from functools import partial
 from pathlib import Path
 from typing import Final, TypeAlias
 
-import redis
-
-from tests.harness.command_line import benchmark_parser
-from tests.harness.nodes import READY_TIMEOUT_S, Client, Node, Nodes
+from tests.harness.load import retrying
+from tests.harness.nodes import Client, Node, Nodes
+from tests.harness.resource_usage import memory_mb
+from tests.harness.runner import Parser
 
 MEMORY_MB: Final = (2.5, 100)
 DISK_MB: Final = (2, 1000)
@@ -41,16 +39,6 @@ BEYOND_THE_LOG: Final = 300
 SAMPLE_S: Final = 0.25
 
 Command: TypeAlias = tuple[str | bytes | int, ...]
-
-
-def arguments() -> argparse.Namespace:
-    """Parse the command line."""
-    parser = benchmark_parser("churn", __doc__)
-    parser.add_argument("--minutes", type=float, default=10, metavar="N", help="duration (default: 10)")
-    parser.add_argument(
-        "--cores", type=float, default=0.35, metavar="N", help="average CPU use to pace the load to (default: 0.35)"
-    )
-    return parser.parse_args()
 
 
 def create() -> Iterator[Command]:
@@ -89,7 +77,7 @@ class Peaks:
 class Churn:
     """The workload that creates, overwrites and deletes data, throttled to an average CPU usage of `--cores`."""
 
-    def __init__(self, nodes: Nodes, options: argparse.Namespace) -> None:
+    def __init__(self, nodes: Nodes, options: Namespace) -> None:
         self.peaks: Final = Peaks()
         self.commands = 0
         self._nodes: Final = nodes
@@ -133,7 +121,7 @@ class Churn:
         for command in commands:
             if self.is_over:
                 return
-            _execute(client, command)
+            retrying(partial(client.execute_command, *command))
             self.commands += 1
             if time.monotonic() >= self._sampled_at + SAMPLE_S:
                 self._sample(client)
@@ -147,22 +135,8 @@ class Churn:
         for node in self._nodes.all:
             with suppress(FileNotFoundError):  # the process or a file has just gone
                 peaks.disk = max(peaks.disk, _disk_mb(node))
-                peaks.memory = max(peaks.memory, _peak_resident_mb(node))
+                peaks.memory = max(peaks.memory, memory_mb(node.pid, "VmHWM"))
                 self._cpu_s[node.pid] = node.total_cpu_s
-
-
-def _execute(client: Client, command: Command) -> None:
-    """Execute a command, and repeat it after an election. Raises redis.RedisError."""
-    until = time.monotonic() + READY_TIMEOUT_S
-    while True:
-        try:
-            client.execute_command(*command)  # type: ignore[no-untyped-call]  # untyped in redis-py
-        except redis.RedisError:
-            if time.monotonic() > until:
-                raise
-            time.sleep(0.1)
-        else:
-            return
 
 
 def _disk_mb(node: Node) -> float:
@@ -170,37 +144,24 @@ def _disk_mb(node: Node) -> float:
     return sum(file.stat().st_size for file in node.directory.glob("*/raft.sqlite*")) / 1e6
 
 
-def _peak_resident_mb(node: Node) -> float:
-    lines = Path(f"/proc/{node.pid}/status").read_text().splitlines()
-    return next((int(line.split()[1]) for line in lines if line.startswith("VmHWM")), 0) * 1024 / 1e6
+def add_options(parser: Parser) -> None:
+    parser.number("--minutes", 10.0, "duration", least=0.1)
+    parser.number("--cores", 0.35, "average CPU use to pace the load to", least=0.01)
 
 
-def main() -> int:
-    """Run the benchmark and return the exit code."""
-    options = arguments()
-    with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes:
+def run(options: Namespace, directory: Path) -> Iterator[str]:
+    with Nodes(directory) as nodes:
         nodes.elections.end()
         churn = Churn(nodes, options)
         peaks = churn.peaks
-        for number in count():
-            churn.round(number)
-            print(
-                f"round {number + 1}: peak data {peaks.data:.0f} MB, RSS {peaks.memory:.0f} MB, disk {peaks.disk:.0f} "
-                f"MB; restart {peaks.restarts_s[-1]:.1f} s",
-                flush=True,
-            )
-            if churn.is_over:
-                break
+        while not churn.is_over:
+            churn.round(number := len(peaks.restarts_s))
+            sizes = f"data {peaks.data:.0f} MB, RSS {peaks.memory:.0f} MB, disk {peaks.disk:.0f} MB"
+            print(f"round {number + 1}: peak {sizes}; restart {peaks.restarts_s[-1]:.1f} s", flush=True)
         print(f"{churn.commands:,} commands, {len(peaks.restarts_s)} restarts, {churn.cores:.2f} cores on average")
-        holds = not nodes.failed
-        for node in nodes.failed:
-            print(f"Node {node.name} failed: {node.output[-2000:]}")
+        yield from (f"Node {node.name} failed: {node.output[-2000:]}" for node in nodes.failed)
     for name, peak, (factor, constant) in (("RSS", peaks.memory, MEMORY_MB), ("disk", peaks.disk, DISK_MB)):
         limit = factor * peaks.data + constant
         print(f"peak {name} {peak:.0f} MB; limit {limit:.0f} MB for {peaks.data:.0f} MB of data")
-        holds = holds and peak <= limit
-    return 0 if holds else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+        if peak > limit:
+            yield f"the peak {name} exceeds its limit"

@@ -3,23 +3,22 @@
 A thread sends the requests of the overview page, each once a second, which is the page's highest rate. Periods with and
 without it are interleaved. The other pages read data only when they are opened.
 
-The exit code is 1 if the open console costs the nodes together 5 % of a core or more, otherwise 0.
+Target: the open console costs the nodes together less than 5 % of a core.
 """
 
 import json
-import signal
-import statistics
 import sys
-import tempfile
 import time
-from collections.abc import Sequence
+from argparse import Namespace
+from collections.abc import Iterator, Sequence
+from functools import partial
 from pathlib import Path
+from statistics import median
 from typing import Final
 
-import redis
-
-from tests.harness.command_line import benchmark_parser
+from tests.harness.load import retrying
 from tests.harness.nodes import Node, Nodes, endpoints_with_metrics
+from tests.harness.runner import Parser
 from tests.harness.scraping import http_get
 
 SHARE_MAX: Final = 0.05
@@ -30,15 +29,9 @@ BATCH: Final = 2000
 
 def fill(node: Node, count: int) -> None:
     """Write `count` small keys. A batch that fails, as in an election on a busy machine, is sent again."""
-    first = 0
     with node.endpoint.connect(retries=True) as client:
-        while first < count:
-            try:
-                client.mset({f"key:{number}": number for number in range(first, min(first + BATCH, count))})
-                first += BATCH
-            except redis.ResponseError as error:
-                if not str(error).startswith(("UNAVAILABLE", "UNKNOWN")):
-                    raise
+        for first in range(0, count, BATCH):
+            retrying(partial(client.mset, {f"key:{n}": n for n in range(first, min(first + BATCH, count))}))
 
 
 def get(address: str, path: str) -> str:
@@ -65,26 +58,22 @@ def page_s(address: str, path: str) -> float:
     return time.monotonic() - began
 
 
-def main() -> int:
-    """Run the benchmark, print the figures, and return the exit code."""
-    parser = benchmark_parser("console", __doc__)
-    parser.add_argument("--keys", type=int, default=1_000_000, metavar="N", help="number of keys (default: 1,000,000)")
-    parser.add_argument("--rounds", type=int, default=3, metavar="N", help="periods per setting (default: 3)")
-    options = parser.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory), endpoints_with_metrics()) as nodes:
+def add_options(parser: Parser) -> None:
+    parser.number("--keys", 1_000_000, "number of keys")
+    parser.number("--rounds", 3, "periods per setting")
+
+
+def run(options: Namespace, directory: Path) -> Iterator[str]:
+    with Nodes(directory, endpoints_with_metrics()) as nodes:
         nodes.elections.end()
         fill(nodes.leader(), options.keys)
         address = nodes.all[0].endpoint.options[1]
         cpu_share(nodes.all, address, ())  # until the snapshots are written
         rounds = [[cpu_share(nodes.all, address, paths) for paths in ((), POLLED)] for _ in range(options.rounds)]
-        closed, opened = map(statistics.median, zip(*rounds, strict=True))
+        closed, opened = map(median, zip(*rounds, strict=True))
         print(f"three nodes use {closed:.1%} of a core, and {opened:.1%} with an open console")
         print(f"first page of keys: {page_s(address, '/api/keys?db=0'):.2f} s")
         print(f"search of all keys for locks: {page_s(address, '/api/locks?db=0'):.1f} s")
-    print(f"the console costs {opened - closed:.1%} of a core; target: below {SHARE_MAX:.0%}")
-    return int(opened - closed >= SHARE_MAX)
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    print(f"the console costs {opened - closed:.1%} of a core")
+    if opened - closed >= SHARE_MAX:
+        yield f"the target is below {SHARE_MAX:.0%}"

@@ -4,32 +4,29 @@ Three nodes run on loopback, and clients of the unaffected nodes write and read 
 
 - `kill`: a follower is killed and restarted. With `--cold` its files are first dropped from the page cache, as after a
   power cycle. Target: 15 s.
-- `stop`: a follower is paused with SIGSTOP until the entries that it lacks are compacted, so that it needs a snapshot
-  when it resumes. Target: 60 s.
+- `freeze`: a follower is frozen until the entries that it lacks are compacted, so that it needs a snapshot when it
+  resumes. Target: 60 s.
 - `join`: a fourth node joins and receives all data. Target: 60 s.
 
-No request may take longer than 500 ms. The exit code is 1 if a target is missed, otherwise 0.
+No request may take longer than 500 ms.
 """
 
-import argparse
 import os
 import random
 import signal
-import sys
-import tempfile
-import threading
 import time
-from collections.abc import Callable, Iterable
-from contextlib import ExitStack
-from functools import partial
+from argparse import Namespace
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
 import redis
 
-from tests.harness.background import Background
-from tests.harness.command_line import benchmark_parser
-from tests.harness.nodes import Endpoint, Node, Nodes, free_ports
+from tests.harness.faults import Faults
+from tests.harness.load import Load, describe_latencies
+from tests.harness.nodes import Node, Nodes, until
+from tests.harness.resource_usage import Usage
+from tests.harness.runner import Parser
 
 RESTART_MAX_S: Final = 15.0
 CATCH_UP_MAX_S: Final = 60.0
@@ -37,53 +34,6 @@ LATENCY_MAX_S: Final = 0.5
 GIVE_UP_S: Final = 180.0
 BATCH_SIZE: Final = 50
 """The number of keys per MSET when the data is loaded."""
-
-PAUSE_S: Final = 0.01
-PARTS: Final = ("kill", "stop", "join")
-
-
-class LatencyProbe(Background):
-    """One client per node that writes and reads a small value, and records latencies and errors."""
-
-    def __init__(self, nodes: Iterable[Node]) -> None:
-        super().__init__(partial(self._ask, node) for node in nodes)
-        self.errors: Final[list[str]] = []
-        self._took: Final[list[float]] = []
-
-    def _ask(self, node: Node, is_over: threading.Event) -> None:
-        key = f"watch {node.name}"
-        with node.endpoint.connect() as client:
-            while not is_over.wait(PAUSE_S):
-                self._time(lambda: client.set(key, "seen"))
-                self._time(lambda: client.get(key))
-
-    def _time(self, ask: Callable[[], object]) -> None:
-        began = time.monotonic()
-        try:
-            ask()
-        except redis.RedisError as error:
-            self.errors.append(str(error))
-        self._took.append(time.monotonic() - began)
-
-    def collect(self) -> tuple[float, str]:
-        """Return the maximum latency since the last call in seconds and a summary text, and reset the samples."""
-        took, self._took[:] = sorted(self._took), []
-        p99 = took[len(took) * 99 // 100]
-        return took[-1], f"{len(took):,} replies, p99 {p99 * 1000:.0f} ms, longest {took[-1] * 1000:.0f} ms"
-
-
-def arguments() -> argparse.Namespace:
-    """Parse the command line."""
-    parser = benchmark_parser("large-store", __doc__)
-    parser.add_argument("--keys", type=int, default=100_000, metavar="N", help="number of keys (default: 100,000)")
-    parser.add_argument("--bytes", type=int, default=10_000, metavar="N", help="size of each value (default: 10,000)")
-    parser.add_argument("--binary", action="store_true", help="use binary values instead of text")
-    parser.add_argument(
-        "--missed", type=int, default=40_000, metavar="N", help="writes during the pause (default: 40,000)"
-    )
-    parser.add_argument("--cold", action="store_true", help="drop the killed node's files from the page cache")
-    parser.add_argument("--only", choices=PARTS, help="run only this part (default: all)")
-    return parser.parse_args()
 
 
 def fill(node: Node, keys: Iterable[int], size: int, *, binary: bool) -> float:
@@ -98,37 +48,16 @@ def fill(node: Node, keys: Iterable[int], size: int, *, binary: bool) -> float:
     return time.monotonic() - began
 
 
-def resident_mb(node: Node) -> float:
-    """Return the resident memory of a node's process."""
-    with node.endpoint.connect() as client:
-        process = client.info("server")["process_id"]
-    return int(Path(f"/proc/{process}/statm").read_text().split()[1]) * 4096 / 1e6
-
-
-def directory_mb(node: Node) -> float:
-    """Return the total size of the files in a node's directory."""
-    return sum(path.stat().st_size for path in node.directory.rglob("*") if path.is_file()) / 1e6
-
-
-def applied(node: Node) -> int:
-    """Return a node's applied index, or -1 if the node cannot be queried."""
-    try:
-        with node.endpoint.connect() as client:
-            return int(client.info("raft")["applied_index"])
-    except redis.RedisError:
-        return -1
-
-
 def wait_for_catch_up(node: Node, leader: Node) -> float:
-    """Wait until the node reaches the leader's current applied index; return the seconds taken, or raise
-    TimeoutError.
-    """
-    began, goal = time.monotonic(), applied(leader)
-    while time.monotonic() < began + GIVE_UP_S:
-        if applied(node) >= goal:
-            return time.monotonic() - began
+    """Wait until the node reaches the leader's current applied index, and return the seconds taken."""
+    began, goal = time.monotonic(), leader.info()["applied_index"]
+
+    def has_caught_up() -> bool:
         time.sleep(0.1)
-    raise TimeoutError(f"Node {node.name} did not catch up within {GIVE_UP_S:.0f} s.")
+        return bool(node.info().get("applied_index", -1) >= goal)
+
+    until(has_caught_up, f"{node.name} has not caught up", GIVE_UP_S)
+    return time.monotonic() - began
 
 
 def drop_page_cache(directory: Path) -> None:
@@ -140,96 +69,73 @@ def drop_page_cache(directory: Path) -> None:
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
-def restart(node: Node, leader: Node, *, cold: bool) -> float:
+def kill(nodes: Nodes, node: Node, options: Namespace) -> float:
     """Kill and restart a node, and wait until it has caught up; return the seconds until it served again."""
-    node.kill()
-    if cold:
-        drop_page_cache(node.directory)
-    node.start()
-    began = time.monotonic()
-    node.wait_until_serving()
+    with Faults(nodes).applied("kill", node):
+        if options.cold:
+            drop_page_cache(node.directory)
+        began = time.monotonic()
     serves_s = time.monotonic() - began
-    wait_for_catch_up(node, leader)
+    wait_for_catch_up(node, nodes.leader())
     return serves_s
 
 
-def lose_contact(node: Node, leader: Node, options: argparse.Namespace) -> float:
-    """Pause a node while the leader writes enough to compact the log; return the seconds that it needs to catch up."""
-    node.signal(signal.SIGSTOP)
+def freeze(nodes: Nodes, node: Node, options: Namespace) -> float:
+    """Freeze a node while the leader writes enough to compact the log; return the seconds that it needs to catch up."""
+    leader = nodes.leader()
+    node.signal(signal.SIGSTOP)  # `Faults` would give up on a node that needs a minute to serve again
     fill(leader, range(options.missed), options.bytes, binary=options.binary)
     node.signal(signal.SIGCONT)
     return wait_for_catch_up(node, leader)
 
 
-def join(node: Node, leader: Node) -> float:
+def join(nodes: Nodes, _follower: Node, _options: Namespace) -> float:
     """Start a node with `--join`, and return the seconds until it has all data."""
-    node.start("--join", leader.name)
+    leader = nodes.leader()
+    (node := nodes.add("--join", leader.name)).start()
     return wait_for_catch_up(node, leader)
 
 
-class Trial:
-    """Runner for the selected parts. Afterwards, `held` is true if all targets were met."""
-
-    def __init__(self, nodes: Nodes, newcomer: Node, options: argparse.Namespace) -> None:
-        self._options: Final = options
-        self._leader: Final = nodes.leader()
-        self._first, self._second = (node for node in nodes.all if node is not self._leader)
-        self._newcomer: Final = newcomer
-        self.held = True
-
-    def _parts(self) -> dict[str, tuple[str, float, Callable[[], float]]]:
-        """Return, for each part, its label, its target in seconds, and the function that measures it."""
-        cold = self._options.cold
-        return {
-            "kill": ("Serving after a kill", RESTART_MAX_S, lambda: restart(self._first, self._leader, cold=cold)),
-            "stop": (
-                "Caught up after a pause",
-                CATCH_UP_MAX_S,
-                lambda: lose_contact(self._first, self._leader, self._options),
-            ),
-            "join": ("New node caught up", CATCH_UP_MAX_S, lambda: join(self._newcomer, self._leader)),
-        }
-
-    def run(self) -> None:
-        """Run the selected parts and print a line for each."""
-        with LatencyProbe([self._leader, self._second]) as watch:
-            time.sleep(5)
-            print(f"Baseline: {watch.collect()[1]}", flush=True)
-            for part, (name, max_s, do) in self._parts().items():
-                if self._options.only in {None, part}:
-                    took_s = do()
-                    gap_s, figures = watch.collect()
-                    print(f"{name}: {took_s:.1f} s (target {max_s:.0f}); {figures}", flush=True)
-                    self.held = self.held and took_s < max_s and gap_s < LATENCY_MAX_S
-        print("\n".join(sorted(set(watch.errors))[:10]))
-        self.held = self.held and not watch.errors
+PARTS: Final = {
+    "kill": (kill, "Serving after a kill", RESTART_MAX_S),
+    "freeze": (freeze, "Caught up after a freeze", CATCH_UP_MAX_S),
+    "join": (join, "New node caught up", CATCH_UP_MAX_S),
+}
 
 
-def main() -> int:
-    """Run the benchmark and return the exit code."""
-    options = arguments()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes, ExitStack() as ending:
-        took = fill(nodes.leader(), range(options.keys), options.bytes, binary=options.binary)
-        print(
-            f"{options.keys:,} keys, {options.keys * options.bytes / 1e6:,.0f} MB, written in {took:.0f} s", flush=True
-        )
-        newcomer = Node(Path(directory) / "node4", Endpoint(port=free_ports(1)[0]), None)
-        ending.callback(newcomer.kill)
-        trial = Trial(nodes, newcomer, options)
+def print_usage(nodes: Nodes) -> None:
+    """Print each node's memory and disk usage."""
+    for node in nodes.all:
+        usage = Usage.of(node.pid, node.directory)
+        print(f"  {node.name}: memory {usage.memory_mb:,.0f} MB, directory {usage.data_mb + usage.trail_mb:,.0f} MB")
+
+
+def add_options(parser: Parser) -> None:
+    parser.number("--keys", 100_000, "number of keys")
+    parser.number("--bytes", 10_000, "size of each value")
+    parser.number("--missed", 40_000, "writes during the freeze")
+    parser.add_argument("--binary", action="store_true", help="use binary values instead of text")
+    parser.add_argument("--cold", action="store_true", help="drop the killed node's files from the page cache")
+    parser.some_of("--only", tuple(PARTS))
+
+
+def run(options: Namespace, directory: Path) -> Iterator[str]:
+    with Nodes(directory) as nodes:
+        took_s = fill(nodes.leader(), range(options.keys), options.bytes, binary=options.binary)
+        print(f"{options.keys:,} keys, {options.keys * options.bytes / 1e6:,.0f} MB, written in {took_s:.0f} s")
         for node in nodes.all:
             wait_for_catch_up(node, nodes.leader())
-        show(nodes.all)
-        trial.run()
-        show((*nodes.all, newcomer) if options.only in {None, "join"} else nodes.all)
-    return 0 if trial.held else 1
-
-
-def show(nodes: Iterable[Node]) -> None:
-    """Print each node's memory and disk usage."""
-    for node in nodes:
-        print(f"  node {node.name}: memory {resident_mb(node):,.0f} MB, directory {directory_mb(node):,.0f} MB")
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+        print_usage(nodes)
+        victim, other = nodes.followers()
+        (load := Load(pause_s=0.01)).add_probes([nodes.leader(), other], "SET", "GET")
+        with load:
+            time.sleep(5)
+            print(f"Baseline: {describe_latencies(load.latencies_s())}", flush=True)
+            for part, name, target_s in map(PARTS.__getitem__, options.only):
+                began = time.monotonic()
+                took_s, latencies_s = part(nodes, victim, options), load.latencies_s(began)
+                print(f"{name}: {took_s:.1f} s; {describe_latencies(latencies_s)}", flush=True)
+                if took_s >= target_s or latencies_s[-1] >= LATENCY_MAX_S:
+                    yield f"the targets are {target_s:.0f} s and {1000 * LATENCY_MAX_S:.0f} ms"
+        yield from sorted(set(map(str, load.exceptions)))[:10]
+        print_usage(nodes)

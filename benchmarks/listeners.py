@@ -4,23 +4,21 @@ One node runs on loopback. Rounds with 0, n and 10 n listeners of each kind are 
 pattern subscribers, idle CHANGES clients and clients blocked in BLPOP. One client sends sequential requests that
 concern none of them. Figures are the median CPU time of the node's process per request. It needs Linux.
 
-The exit code is 0 if 10 n listeners of each kind make a SET at most 1.2 times as expensive as none, otherwise 1.
+Target: 10 n listeners of each kind make a SET at most 1.2 times as expensive as none.
 """
 
 import resource
-import signal
 import socket
-import sys
-import tempfile
+from argparse import Namespace
 from collections import defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
 from typing import Final
 
-from tests.harness.command_line import benchmark_parser
 from tests.harness.nodes import Client, Endpoint, Node, Nodes, free_ports, until
+from tests.harness.runner import Parser, print_table
 
 RATIO_MAX: Final = 1.2
 LISTENERS: Final = (
@@ -59,39 +57,24 @@ def _listening(client: Client) -> int:
     return sum(each["flags"] != "N" for each in client.client_list())
 
 
-def main() -> int:
-    """Run the benchmark and return the exit code."""
-    parser = benchmark_parser("listeners", __doc__)
-    parser.add_argument(
-        "--listeners", type=int, default=100, metavar="N", help="n, the listeners per kind (default: 100)"
-    )
-    parser.add_argument("--rounds", type=int, default=5, metavar="N", help="number of rounds (default: 5)")
-    parser.add_argument("--requests", type=int, default=500, metavar="N", help="requests per figure (default: 500)")
-    options = parser.parse_args()
-    if min(options.listeners, options.rounds, options.requests) < 1:
-        parser.error("--listeners, --rounds and --requests must be at least 1")
+def add_options(parser: Parser) -> None:
+    parser.number("--listeners", 100, "n, the listeners per kind")
+    parser.number("--rounds", 5, "number of rounds")
+    parser.number("--requests", 500, "requests per figure")
+
+
+def run(options: Namespace, directory: Path) -> Iterator[str]:
     sizes = 0, options.listeners, 10 * options.listeners
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, sizes[-1] * len(LISTENERS) + 100), hard))
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     costs = defaultdict[tuple[str, int], list[float]](list)
     endpoints = [Endpoint(port=free_ports(1)[0], access={"protocol": 2})]
-    with (
-        tempfile.TemporaryDirectory() as directory,
-        Nodes(Path(directory), endpoints) as nodes,
-        endpoints[0].connect() as client,
-    ):
+    with Nodes(directory, endpoints) as nodes, endpoints[0].connect() as client:
         for size in sizes * options.rounds:
             for name, cost in measure(nodes.all[0], client, size, options.requests).items():
                 costs[name, size].append(cost)
-    print(f"{'Listeners of each kind':<24}" + "".join(f"{size:>11,}" for size in sizes) + "      ratio")
-    ratios = {}
-    for name in REQUESTS:
-        medians = [median(costs[name, size]) for size in sizes]
-        ratios[name] = medians[-1] / medians[0]
-        print(f"{name:<24}" + "".join(f"{each:>8.0f} µs" for each in medians) + f"{ratios[name]:>11.2f}")
-    return 0 if ratios["SET"] <= RATIO_MAX else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    medians = {name: [median(costs[name, size]) for size in sizes] for name in REQUESTS}
+    rows = ((name, *(f"{cost:.0f} µs" for cost in each), f"{each[-1] / each[0]:.2f}") for name, each in medians.items())
+    print_table(("Listeners of each kind", *sizes, "Ratio"), *rows)
+    if medians["SET"][-1] > RATIO_MAX * medians["SET"][0]:
+        yield f"the target for SET is a ratio of {RATIO_MAX}"

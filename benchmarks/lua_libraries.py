@@ -6,12 +6,12 @@ Each case is a script that repeats one call. It runs in this process's script en
 
 import shutil
 import time
-from collections.abc import Callable, Iterator
+from argparse import Namespace
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from statistics import median
-from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
 import msgspec
@@ -19,10 +19,8 @@ import redis
 
 from kvstore.lua.engine import Engine, sha1hex
 from kvstore.lua.runner import TIME_LIMIT_MS
-from tests.campaigns.support.failover_clients import running
-from tests.harness.command_line import benchmark_parser
-from tests.harness.nodes import until
-from util.tables import aligned
+from tests.harness.programs import redis_server
+from tests.harness.runner import Parser, print_table
 
 JOB_ARGUMENTS: Final = ["bull:jobs:", "", "send-email", 1_767_225_600_000.0, None, None, None, None, None]
 JOB_OPTIONS: Final = {
@@ -87,24 +85,20 @@ def own_runner() -> Runner:
 
 
 @contextmanager
-def redis_runner() -> Iterator[Runner]:
+def redis_runner(directory: Path) -> Iterator[Runner]:
     """Start `redis-server`, and yield a runner that uses it."""
-    with TemporaryDirectory() as name:
-        directory, path = Path(name), Path(name, "socket")
-        command = ("redis-server", "--port", "0", "--unixsocket", str(path), "--save", "")
-        with running(command, directory / "log", directory), redis.Redis(unix_socket_path=str(path)) as client:
-            until(path.exists, "redis-server has not started")
+    with redis_server(directory) as port, redis.Redis(port=port) as client:
 
-            def used_s() -> float:
-                cpu = client.info("cpu")
-                return float(cpu["used_cpu_sys"] + cpu["used_cpu_user"])
+        def used_s() -> float:
+            cpu = client.info("cpu")
+            return float(cpu["used_cpu_sys"] + cpu["used_cpu_user"])
 
-            def run(case: Case, calls: int) -> float:
-                began = used_s()
-                client.eval(case.script, 0, *case.arguments, calls)
-                return used_s() - began
+        def run(case: Case, calls: int) -> float:
+            began = used_s()
+            client.eval(case.script, 0, *case.arguments, calls)
+            return used_s() - began
 
-            yield run
+        yield run
 
 
 def call_us(run: Runner, case: Case) -> float:
@@ -112,23 +106,20 @@ def call_us(run: Runner, case: Case) -> float:
     return (run(case, case.calls + 1) - run(case, 1)) / case.calls * 1e6
 
 
-def main() -> None:
-    """Run the benchmark and print the results."""
-    parser = benchmark_parser("lua-libraries", __doc__)
-    parser.add_argument("--rounds", type=int, default=5, help="rounds per case (default: %(default)s)")
-    rounds = parser.parse_args().rounds
+def add_options(parser: Parser) -> None:
+    parser.number("--rounds", 5, "rounds per case")
+
+
+def run(options: Namespace, directory: Path) -> Iterable[str]:
     with ExitStack() as stack:
         runners = {"typed-raft": own_runner()}
         if shutil.which("redis-server"):
-            runners["Redis"] = stack.enter_context(redis_runner())
+            runners["Redis"] = stack.enter_context(redis_runner(directory))
         rows = [("input", "function", *(f"{name} (us)" for name in runners))]
         for name, (value, calls) in INPUTS.items():
             for function in FUNCTIONS:
                 case = case_of(function, value, calls)
-                times = [[call_us(run, case) for run in runners.values()] for _ in range(rounds)]
+                times = [[call_us(runner, case) for runner in runners.values()] for _ in range(options.rounds)]
                 rows.append((name, function, *(f"{median(each):,.1f}" for each in zip(*times, strict=True))))
-    print("\n".join(aligned(rows)))
-
-
-if __name__ == "__main__":
-    main()
+    print_table(*rows)
+    return ()

@@ -4,28 +4,24 @@ Three nodes run on loopback. Members are added to hashes, sets, sorted sets and 
 members and one with 1,000,000. Then the large keys are deleted or overwritten while clients at each node read and write
 other keys; their latency is compared with that in the seconds before.
 
-Targets: adding to the large key costs at most 3 times as much, and a deletion delays no request by more than 50 ms. The
-exit code is 0 if both are met, otherwise 1.
+Targets: adding to the large key costs at most 3 times as much, and a deletion delays no request by more than 50 ms.
 """
 
-import signal
-import sys
-import tempfile
 import time
+from argparse import Namespace
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from statistics import median
 from typing import Final
 
-from benchmarks.expiry import LatencyClients, cpu_wait_s, format_latencies
-from tests.harness.command_line import benchmark_parser
+from benchmarks.expiry import longest_latency_s, readers_and_writers
 from tests.harness.nodes import Node, Nodes
+from tests.harness.runner import Parser
 
-MEMBERS: Final = 1_000_000
 FEW: Final = 10
 RATIO_MAX: Final = 3.0
 WAIT_S: Final = 0.05
-"""Maximum additional latency that deleting a key with `MEMBERS` members may cause, in seconds."""
+"""Maximum additional latency that deleting a large key may cause, in seconds."""
 
 BATCH_SIZE: Final = 1_000
 ROUNDS: Final = 15
@@ -35,42 +31,23 @@ WATCHED_S: Final = 5.0
 Words = tuple[str, ...]
 
 
-def field(key: str, numbers: Iterable[int]) -> Iterator[Words]:
-    """Generate one HSET command per number."""
-    return (("HSET", key, f"field:{number:07d}", "value") for number in numbers)
-
-
-def member(key: str, numbers: Iterable[int]) -> Iterator[Words]:
-    """Generate one SADD command per number."""
-    return (("SADD", key, f"member:{number:07d}") for number in numbers)
-
-
-def scored(key: str, numbers: Iterable[int]) -> Iterator[Words]:
-    """Generate one ZADD command per number, with scores scattered over the whole set."""
-    return (("ZADD", key, str(number * 7919 % 1_000_003), f"member:{number:07d}") for number in numbers)
-
-
-def element(key: str, numbers: Iterable[int]) -> Iterator[Words]:
-    """Generate one LPUSH command per number."""
-    return (("LPUSH", key, f"element:{number:07d}") for number in numbers)
-
-
-KINDS: Final[dict[str, Callable[[str, Iterable[int]], Iterator[Words]]]] = {
-    "HSET": field,
-    "SADD": member,
-    "ZADD": scored,
-    "LPUSH": element,
+KINDS: Final[dict[str, Callable[[int], Words]]] = {
+    "HSET": lambda number: (f"field:{number:07d}", "value"),
+    "SADD": lambda number: (f"member:{number:07d}",),
+    "ZADD": lambda number: (str(number * 7919 % 1_000_003), f"member:{number:07d}"),
+    "LPUSH": lambda number: (f"element:{number:07d}",),
 }
+"""The arguments that add a member, for each command. The scores are scattered over the whole set."""
 UNDONE_BY: Final = {"HSET": "HDEL", "SADD": "SREM", "ZADD": "ZREM"}
 """The command that removes members by name, for each command that adds them. Lists use LPOP instead."""
 
 
-def fill(node: Node, key: str, count: int, words: Callable[[str, Iterable[int]], Iterator[Words]]) -> None:
-    """Add `count` members to a key, many per command."""
+def fill(node: Node, name: str, count: int) -> None:
+    """Add `count` members to the key `NAME:COUNT` with the command `name`, many at a time."""
     with node.endpoint.connect() as client:
         for start in range(0, count, BATCH_SIZE):
-            single = list(words(key, range(start, min(start + BATCH_SIZE, count))))
-            client.execute_command(*single[0][:2], *(word for each in single for word in each[2:]))
+            members = map(KINDS[name], range(start, min(start + BATCH_SIZE, count)))
+            client.execute_command(name, f"{name}:{count}", *(word for words in members for word in words))
 
 
 def time_pipeline(node: Node, commands: Iterable[Words]) -> float:
@@ -89,18 +66,17 @@ def compare(node: Node, members: int) -> float:
     with node.endpoint.connect() as client:
         for name, words in KINDS.items():
             for count in (FEW, members):
-                fill(node, f"{name}:{count}", count, words)
+                fill(node, name, count)
             took: dict[int, list[float]] = {FEW: [], members: []}
             for turn in range(ROUNDS):
                 for count, found in took.items():
                     # The new members are removed again, so that both keys keep their size.
                     key, new = f"{name}:{count}", range(count + turn * BATCH_SIZE, count + (turn + 1) * BATCH_SIZE)
-                    found.append(time_pipeline(node, words(key, new)))
+                    found.append(time_pipeline(node, ((name, key, *words(number)) for number in new)))
                     if name == "LPUSH":
                         client.execute_command("LPOP", key, BATCH_SIZE)
                     else:
-                        at = 3 if name == "ZADD" else 2
-                        client.execute_command(UNDONE_BY[name], key, *(each[at] for each in words(key, new)))
+                        client.execute_command(UNDONE_BY[name], key, *(words(number)[name == "ZADD"] for number in new))
             few, many = (median(found) for found in took.values())
             ratios.append(many / few)
             print(
@@ -122,37 +98,31 @@ def delete(nodes: Nodes, members: int) -> float:
         ("DEL", f"ZADD:{members}"),
         ("SET", f"LPUSH:{members}", "text"),
     )
-    with nodes.leader().endpoint.connect() as client, LatencyClients(nodes) as clients:
+    with nodes.leader().endpoint.connect() as client, readers_and_writers(nodes) as load:
 
-        def watched(name: str, *words: str) -> float:
+        def watched(*words: str) -> float:
             """Execute the command, and return the maximum latency of the other clients in the following seconds."""
-            began, cpu_waited_s = time.monotonic(), cpu_wait_s(nodes)
-            client.execute_command(*words)
-            took_ms = (time.monotonic() - began) * 1000
-            time.sleep(WATCHED_S)
-            waits = clients.between(began, time.monotonic())
-            print(f"{' '.join(words)} took {took_ms:.1f} ms")
-            print(format_latencies(f"  {name}", waits, cpu_wait_s(nodes) - cpu_waited_s), flush=True)
-            return waits[-1]
 
-        longest = [(watched("before", "GET", "nothing"), watched("after", *words)) for words in removals]
+            def work() -> None:
+                client.execute_command(*words)
+                time.sleep(WATCHED_S)
+
+            return longest_latency_s(" ".join(words), nodes, load, work)
+
+        longest = [(watched("GET", "nothing"), watched(*words)) for words in removals]
+    if load.exceptions:
+        raise load.exceptions[0]
     return max(max(after for _, after in longest) - max(before for before, _ in longest), 0.0)
 
 
-def main() -> int:
-    """Run the benchmark and return the exit code."""
-    parser = benchmark_parser("members", __doc__)
-    parser.add_argument(
-        "--members", type=int, default=MEMBERS, metavar="N", help=f"size of the large keys (default: {MEMBERS:,})"
-    )
-    options = parser.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes:
+def add_options(parser: Parser) -> None:
+    parser.number("--members", 1_000_000, "size of the large keys", least=FEW + 1)
+
+
+def run(options: Namespace, directory: Path) -> Iterator[str]:
+    with Nodes(directory) as nodes:
         ratio = compare(nodes.leader(), options.members)
         longer_s = delete(nodes, options.members)
     print(f"Adding to a large key costs up to {ratio:.2f} times as much; deletion added {longer_s * 1000:.1f} ms.")
-    return 0 if ratio <= RATIO_MAX and longer_s <= WAIT_S else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    if ratio > RATIO_MAX or longer_s > WAIT_S:
+        yield f"the targets are {RATIO_MAX:g} times and {WAIT_S * 1000:.0f} ms"

@@ -3,14 +3,16 @@
 Every command that touches data runs in this process at n and at 10 n. Its time includes execution, applying the entry,
 and the bookkeeping for the change feed and the next snapshot; it excludes the network and the disk.
 
-A command may grow 3 times more than Redis' documented complexity says, which covers a logarithm and cache misses. The
-exit code is 1 if one grows more, unless docs/performance.md lists it with a reason.
+A command may grow 3 times more than Redis' documented complexity says, which covers a logarithm and cache misses. One
+that grows more is a failure, unless docs/performance.md lists it with a reason.
 """
 
 import gc
 import sys
 import time
+from argparse import Namespace
 from collections.abc import Iterable, Iterator
+from pathlib import Path
 from typing import Final
 
 from kvstore.executor import BatchExecutor
@@ -25,7 +27,7 @@ from messages.leadership import Usable
 from messages.snapshot import Change
 from messages.versions import NEWEST
 from tests.harness.command_cases import CASES, SCRIPT, STRING_BYTES_PER_MEMBER, Case, key, member, words_of
-from tests.harness.command_line import benchmark_parser
+from tests.harness.runner import Parser
 
 FACTOR: Final = 10
 TOLERANCE: Final = 3.0
@@ -162,21 +164,16 @@ def measure(cases: Iterable[Case], n: int) -> int:
     return worse
 
 
-def main() -> int:
-    """Run the benchmark and return the exit code."""
-    parser = benchmark_parser("scaling", __doc__)
+def add_options(parser: Parser) -> None:
     parser.add_argument("names", nargs="*", metavar="COMMAND", help="measure only these commands (default: all)")
-    parser.add_argument("-n", type=int, default=3_000, help="members of the smaller collections (default: 3000)")
-    options = parser.parse_args()
+    parser.number("-n", 3_000, "members of the smaller collections", least=SMALL)
+
+
+def run(options: Namespace, _directory: Path) -> Iterator[str]:
     names = {name.upper() for name in options.names}
     cases = [case for case in CASES if not names or case.line.split()[0] in names]
-    if not cases or options.n < SMALL:
-        parser.error(f"expected commands that touch data, and an n of at least {SMALL}")
+    if not cases:
+        sys.exit("None of these commands touches data.")
     gc.disable()  # a node, too, never collects its old objects
-    worse = measure(cases, options.n)
-    print(f"{worse} of {len(cases)} cases grow faster than Redis documents, without a listed reason.")
-    return 1 if worse else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    if worse := measure(cases, options.n):
+        yield f"{worse} of {len(cases)} cases grow faster than Redis documents, without a listed reason"

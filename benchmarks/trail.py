@@ -1,16 +1,29 @@
-"""Overhead of the audit trail: the rate of SET on 64 connections with each `RAFT_TRAIL_LEVEL`."""
+"""Overhead of the audit trail: the rate of SET on 64 connections with each level of `--trail`.
 
-import tempfile
+One cluster of three nodes per level runs on loopback, and their leaders are loaded in turn by `redis-benchmark`.
+"""
+
+from argparse import Namespace
+from collections.abc import Iterable
+from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
-from benchmarks.cluster import RedisEndpoint
-from tests.harness.command_line import benchmark_parser
-from tests.harness.nodes import Endpoint, Nodes, free_ports
-from tests.harness.throughput import Load
+from benchmarks.support.throughput import Workload, compare, redis_benchmark
+from tests.harness.nodes import Nodes
+from tests.harness.runner import Parser, require
 
-if __name__ == "__main__":
-    benchmark_parser("trail", __doc__).parse_args()
-    for level in ("off", "events", "full"):
-        endpoints = [Endpoint(port=port, inside=("env", f"RAFT_TRAIL_LEVEL={level}")) for port in free_ports(3)]
-        with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory), endpoints) as nodes:
-            print(level, RedisEndpoint(level, nodes.leader().endpoint.port).run_load(Load(kind="SET", connections=64)))
+
+def add_options(parser: Parser) -> None:
+    parser.number("--rounds", 9, "runs per level")
+
+
+def run(options: Namespace, directory: Path) -> Iterable[str]:
+    require("redis-benchmark")
+    with ExitStack() as stack:
+        loads = {}
+        for level in ("off", "events", "full"):
+            nodes = stack.enter_context(Nodes(directory / level, options=("--trail", level)))
+            loads[level] = partial(redis_benchmark, nodes.leader().endpoint.port, nodes.all, Workload("SET", 64))
+        compare("Trail level", loads, options.rounds)
+    return ()

@@ -4,158 +4,72 @@ Three nodes run on loopback, each with a client that writes continuously and mov
 The longest gap between each client's replies is measured without a transfer, during `typed-raft transfer`, and when the
 leader gets SIGTERM and transfers leadership by itself.
 
-The exit code is 0 if every gap during a transfer is below 100 ms and no write is rejected, otherwise 1.
+Targets: every gap during a transfer is below 100 ms, and no write is rejected.
 """
 
-import signal
-import statistics
-import sys
-import tempfile
 import time
-from collections import defaultdict
-from collections.abc import Callable, Sequence
+from argparse import Namespace
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from itertools import pairwise
+from itertools import cycle, islice
 from pathlib import Path
-from threading import Event
-from typing import Final, TypeAlias
+from statistics import median
+from typing import Final
 
-import redis
-
-from server.net.address import HostPort
-from tests.harness.background import Background
 from tests.harness.checked_clients import outcome_of
-from tests.harness.command_line import benchmark_parser
-from tests.harness.growing_cluster import GrowingCluster
-from tests.harness.nodes import Node
-from typed_raft.admin.membership import members_of, request_change
-from typed_raft.admin.node_client import Access
+from tests.harness.load import Load, connect_to_next, in_turn, longest_gap_s
+from tests.harness.nodes import Node, Nodes
+from tests.harness.runner import Parser
 
-TIMES: Final = 10
 GAP_MAX_MS: Final = 100.0
-PAUSE_S: Final = 0.001
-"""Pause between two writes of a client, in seconds."""
-
 AROUND_S: Final = 0.5
 """Seconds for which the clients write before and after each transfer."""
 
-Gaps: TypeAlias = defaultdict[str, list[float]]
-"""Reply gaps in milliseconds, keyed by the role of the client's node before the transfer."""
+
+def transfer(nodes: Nodes, leader: Node) -> None:
+    """Transfer the leadership to the next node."""
+    nodes.transfer(nodes.all[nodes.all.index(leader) - 1])
 
 
-class Writers(Background):
-    """One client per node that writes continuously, and moves to the next node when its connection is lost."""
-
-    def __init__(self, nodes: Sequence[Node]) -> None:
-        super().__init__(partial(self._write, number) for number in range(len(nodes)))
-        self._nodes: Final = nodes
-        self._answered_at: Final[list[list[float]]] = [[] for _ in nodes]
-        self.refusals: Final[list[str]] = []
-
-    def _write(self, number: int, is_over: Event) -> None:
-        current = number
-        while not is_over.is_set():
-            try:
-                with self._nodes[current].endpoint.connect() as client:
-                    while not is_over.wait(PAUSE_S):
-                        client.set(f"writer {number}", "x")
-                        self._answered_at[number].append(time.monotonic())
-            except redis.RedisError as error:
-                if outcome_of(error) != "lost":
-                    self.refusals.append(str(error))
-                current = (current + 1) % len(self._nodes)
-
-    def longest_ms(self) -> tuple[float, ...]:
-        """Return each client's longest gap between two replies."""
-        return tuple(1000 * max(later - earlier for earlier, later in pairwise(at)) for at in self._answered_at)
+EVENTS: Final[dict[str, Callable[[Nodes, Node], object]]] = {
+    "No transfer": lambda *_: None,
+    "`typed-raft transfer`": transfer,
+    "SIGTERM": lambda _, leader: leader.stop(),
+}
 
 
-class Transfers:
-    """Driver that triggers leadership transfers under write load, and collects reply gaps and rejected writes."""
-
-    def __init__(self, nodes: GrowingCluster) -> None:
-        self._nodes: Final = nodes
-        self.refusals: Final[list[str]] = []
-
-    def _leader(self) -> Node:
-        found = members_of(HostPort.parse(self._nodes.all[0].name), Access())
-        address = next(each["address"] for each in found["members"] if each["node"] == found["leader"])
-        return next(node for node in self._nodes.all if node.name == address)
-
-    def rest(self) -> Gaps:
-        """Measure the reply gaps without a transfer, as a baseline."""
-        return self._watched(lambda _: None)
-
-    def transfer(self) -> Gaps:
-        """Measure the reply gaps while leadership is transferred to the next node."""
-        names = {node: self._nodes.name(node) for node in self._nodes.all}
-
-        def to_the_next(leader: Node) -> None:
-            following = self._nodes.all[(self._nodes.all.index(leader) + 1) % len(self._nodes.all)]
-            refusal = request_change("transfer", names[following], HostPort.parse(leader.name), Access())
-            if refusal is not None:
-                raise RuntimeError(refusal)
-
-        return self._watched(to_the_next)
-
-    def end(self) -> Gaps:
-        """Measure the reply gaps while the leader shuts down on SIGTERM, and restart it afterwards."""
-        ended: list[Node] = []
-
-        def end(leader: Node) -> None:
-            ended.append(leader)
-            leader.signal(signal.SIGTERM)
-            leader.wait()
-
-        gaps = self._watched(end)
-        for node in ended:
-            node.start()
-            node.wait_until_serving()
-        return gaps
-
-    def _watched(self, happens: Callable[[Node], None]) -> Gaps:
-        leader = self._leader()
-        with Writers(self._nodes.all) as writers:
-            time.sleep(AROUND_S)
-            happens(leader)
-            time.sleep(AROUND_S)
-        self.refusals.extend(writers.refusals)
-        gaps: Gaps = defaultdict(list)
-        for node, gap_ms in zip(self._nodes.all, writers.longest_ms(), strict=True):
-            gaps["the leader" if node is leader else "a follower"].append(gap_ms)
-        return gaps
+def writers(nodes: Sequence[Node]) -> Load:
+    """Return one client per node that writes continuously, and moves to the next node after an error."""
+    load = Load(pause_s=0.002)
+    for number in range(len(nodes)):
+        remaining = islice(cycle(nodes), number, None)
+        load.add(partial(connect_to_next, remaining), in_turn(("SET", f"writer {number}", "x")))
+    return load
 
 
-def print_gaps(name: str, measured: Sequence[Gaps]) -> float:
-    """Print the median and the maximum gap per role of the client's node, and return the overall maximum."""
-    longest_ms = 0.0
-    for whose in measured[0]:
-        each = [gap_ms for gaps in measured for gap_ms in gaps[whose]]
-        longest_ms = max(longest_ms, *each)
-        print(f"{name}, clients of {whose}: median {statistics.median(each):.0f} ms, longest {max(each):.0f} ms")
-    sys.stdout.flush()
-    return longest_ms
+def add_options(parser: Parser) -> None:
+    parser.number("--times", 10, "transfers of each kind")
 
 
-def main() -> int:
-    """Run the benchmark and return the exit code."""
-    parser = benchmark_parser("transfers", __doc__)
-    parser.add_argument(
-        "--times", type=int, default=TIMES, metavar="N", help=f"transfers of each kind (default: {TIMES})"
-    )
-    times = max(1, parser.parse_args().times)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    with tempfile.TemporaryDirectory() as directory, GrowingCluster(Path(directory)) as nodes:
-        nodes.joined()
-        nodes.joined()
-        handovers = Transfers(nodes)
-        print_gaps("No transfer", [handovers.rest() for _ in range(times)])
-        nodes.elections.end()
-        transfer_ms = print_gaps("`typed-raft transfer`", [handovers.transfer() for _ in range(times)])
-        end_ms = print_gaps("SIGTERM", [handovers.end() for _ in range(times)])
-    print("\n".join(sorted(set(handovers.refusals))) or "No write was rejected.")
-    return 0 if max(transfer_ms, end_ms) < GAP_MAX_MS and not handovers.refusals else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def run(options: Namespace, directory: Path) -> Iterator[str]:
+    with Nodes(directory) as nodes:
+        for name, event in EVENTS.items():
+            gaps_ms: dict[str, list[float]] = {"the leader": [], "a follower": []}
+            for _ in range(options.times):
+                leader = nodes.leader()
+                with writers(nodes.all) as load:
+                    time.sleep(AROUND_S)
+                    began = time.monotonic() - AROUND_S / 2
+                    event(nodes, leader)
+                    time.sleep(AROUND_S)
+                    ended = time.monotonic()
+                for node, samples in zip(nodes.all, load.samples, strict=True):
+                    gap_ms = 1000 * longest_gap_s(samples, began, ended)
+                    gaps_ms["the leader" if node is leader else "a follower"].append(gap_ms)
+                yield from {f"{name}: {error}" for error in load.exceptions if outcome_of(error) != "lost"}
+                if not leader.is_running:
+                    leader.restart()
+            for role, found in gaps_ms.items():
+                print(f"{name}, clients of {role}: median {median(found):.0f} ms, longest {max(found):.0f} ms")
+                if name != "No transfer" and max(found) >= GAP_MAX_MS:
+                    yield f"the target is below {GAP_MAX_MS:.0f} ms"

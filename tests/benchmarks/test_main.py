@@ -23,16 +23,15 @@ def test_listing_has_every_module(package, capsys) -> None:
     assert PROGRAMS[package].main([]) == 0
     listed = {line.split()[0].replace("-", "_") for line in capsys.readouterr().out.splitlines() if line[:2] == "  "}
     modules = {path.stem for path in (ROOT / package.replace(".", "/")).glob("[a-z]*.py")}
-    assert listed == {name for name in modules if not name.startswith("test_")} - {"pysyncobj_bank"}
+    assert listed == {name for name in modules if not name.startswith("test_")}
 
 
-@pytest.mark.filterwarnings("ignore:.*found in sys.modules:RuntimeWarning")
 @pytest.mark.parametrize(("package", "name"), NAMES)
 def test_every_listed_module_prints_its_help(package, name, capsys) -> None:
     with pytest.raises(SystemExit) as ended:
         PROGRAMS[package].main([name, "--help"])
     assert ended.value.code == 0
-    assert f" {name} " in capsys.readouterr().out.splitlines()[0]
+    assert capsys.readouterr().out.startswith(f"usage: python -m {package} {name} ")
 
 
 def test_unknown_name_is_an_error_with_a_suggestion(capsys) -> None:

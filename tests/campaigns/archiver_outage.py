@@ -2,23 +2,22 @@
 
 The archiver of three nodes is killed. A client writes one entry at a time, and all nodes are restarted halfway. Then
 the archiver's node is killed, and the archiver continues at another: the archive must have no gap, and restore the last
-write. It is then stopped for good. Further writes must not make a node's database larger than its bound allows, and
+write. It is then killed for good. Further writes must not make a node's database larger than its bound allows, and
 `archivers --forget` must reach every node.
-
-The exit code is 0 if all of this holds, otherwise 1.
 """
 
-import sys
-import tempfile
 import time
+from argparse import Namespace
+from collections.abc import Iterable
 from contextlib import closing
 from pathlib import Path
 from typing import Final
 
 from storage.schema import DATABASE
 from tests.harness.archiver import ArchiverProcess
-from tests.harness.command_line import benchmark_parser
+from tests.harness.faults import Faults
 from tests.harness.nodes import Node, Nodes, until
+from tests.harness.runner import Parser
 from typed_raft.archive.catalog import open_catalog
 from typed_raft.archive.replay import recover_state
 from typed_raft.command import main as typed_raft
@@ -47,20 +46,13 @@ def check_outage(nodes: Nodes, archiver: ArchiverProcess, entries: int) -> list[
     """Keep the archiver down for `entries` entries, and return what went wrong."""
     archiver.kill()
     write(nodes.leader(), entries // 2, "v")
-    for node in nodes.all:
-        node.kill()
-    for node in nodes.all:
-        node.start()
-    for node in nodes.all:
-        node.wait_until_serving()
+    Faults(nodes).inject("kill", *nodes.all)
     write(nodes.leader(), entries - entries // 2, "v")
     write(nodes.leader(), 1, "last")
-    nodes.all[0].kill()
-    archiver.start()
-    archiver.wait_until_complete(int(1000 * time.time()))
-    archiver.kill()
-    nodes.all[0].start()
-    nodes.all[0].wait_until_serving()
+    with Faults(nodes).applied("kill", nodes.all[0]):
+        archiver.start()
+        archiver.wait_until_complete(int(1000 * time.time()))
+        archiver.kill()
     ranges = open_catalog(archiver.directory).ranges()
     print(f"After an outage of {entries:,} entries, the archive has {len(ranges) - 1} gaps.")
     with closing(recover_state(archiver.directory, None, print).records()) as records:
@@ -83,18 +75,16 @@ def check_forgetting(nodes: Nodes, archive: Path) -> list[str]:
     """Forget the archiver while a node is down. Raises TimeoutError unless all nodes do."""
 
     def is_forgotten(node: Node) -> bool:
-        with node.endpoint.connect() as client:
-            return "no longer kept" in node.output and "archive_age_seconds" not in client.info("metrics")
+        metrics = node.info("metrics")
+        return "no longer kept" in node.output and bool(metrics) and "archive_age_seconds" not in metrics
 
-    nodes.all[2].kill()
-    failed = typed_raft(["archivers", nodes.all[0].name, "--forget", str(archive)])
-    nodes.all[2].start()
-    nodes.all[2].wait_until_serving()
+    with Faults(nodes).applied("kill", nodes.all[2]):
+        failed = typed_raft(["archivers", nodes.all[0].name, "--forget", str(archive)])
     until(lambda: failed or all(map(is_forgotten, nodes.all)), "a node still knows the archiver")
     return ["the archiver cannot be forgotten"] * bool(failed)
 
 
-def run(nodes: Nodes, directory: Path, entries: int, *, exceeds_bound: bool) -> list[str]:
+def check(nodes: Nodes, directory: Path, entries: int, *, exceeds_bound: bool) -> list[str]:
     """Start the nodes, run the test with an archive in `directory`, and return what went wrong."""
     with nodes, closing(ArchiverProcess(directory / "archive", nodes.all[0].name)) as archiver:
         nodes.elections.end()
@@ -105,18 +95,11 @@ def run(nodes: Nodes, directory: Path, entries: int, *, exceeds_bound: bool) -> 
         return wrong + (check_bound(nodes) if exceeds_bound else []) + check_forgetting(nodes, archiver.directory)
 
 
-def main() -> int:
-    """Run the test, and return the exit code."""
-    parser = benchmark_parser("archiver-outage", __doc__)
-    parser.add_argument("--entries", type=int, default=100_000, help="entries during the outage (default: 100,000)")
+def add_options(parser: Parser) -> None:
+    parser.number("--entries", 100_000, "entries during the outage")
     parser.add_argument("--no-bound", action="store_true", help="skip the writes that exceed the bound")
-    options = parser.parse_args()
-    with tempfile.TemporaryDirectory() as temporary:
-        nodes = Nodes(Path(temporary), options=("--archive-log", str(BOUND_MB)))
-        wrong = run(nodes, Path(temporary), options.entries, exceeds_bound=not options.no_bound)
-    print("\n".join(wrong) or "All checks passed.")
-    return 1 if wrong else 0
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+def run(options: Namespace, directory: Path) -> Iterable[str]:
+    nodes = Nodes(directory, options=("--archive-log", str(BOUND_MB)))
+    return check(nodes, directory, options.entries, exceeds_bound=not options.no_bound)

@@ -5,7 +5,7 @@ which is the leader in every other round, and increment 20 times a second. Then 
 client has recovered through another node. Recovery is a client's longest wait between two acknowledged increments.
 Finally Celery runs 1,000 tasks while each node is killed once.
 
-The exit code is 1 if an increment or task is lost, an increment is doubled, or a client does not recover.
+No increment or task may be lost, no increment may be doubled, and every client must recover.
 
 Clients other than redis-py need `node`, `haproxy`, and packages in a directory outside the project:
 
@@ -13,13 +13,10 @@ Clients other than redis-py need `node`, `haproxy`, and packages in a directory 
     python -m venv DIR/venv && DIR/venv/bin/pip install celery django redis packaging
 """
 
-import argparse
 import os
 import shutil
-import signal
-import sys
-import tempfile
 import time
+from argparse import Namespace
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, suppress
@@ -29,12 +26,14 @@ from typing import Final
 import redis
 
 from tests.campaigns.support.failover_celery import run_celery
-from tests.campaigns.support.failover_clients import COUNTING, NODE_JS, CountingClient, counting, running
-from tests.harness.command_line import benchmark_parser
-from tests.harness.namespaces import Machines, machines, namespaces_available, run_in_namespaces
-from tests.harness.node_faults import FAULTS, NodeFaults
+from tests.campaigns.support.failover_clients import COUNTING, NODE_JS, CountingClient, counting
+from tests.harness.faults import FAULTS, Faults
+from tests.harness.namespaces import Machines, machines
 from tests.harness.nodes import ROOT, Endpoint, Nodes, until
+from tests.harness.programs import running
+from tests.harness.runner import MissingError, Parser, print_table
 
+IN_NAMESPACES: Final = True
 CLIENTS: Final = (*COUNTING, "celery")
 
 ACKNOWLEDGED_MIN: Final = 5
@@ -52,7 +51,7 @@ class Trial:
     def __init__(self, nodes: Nodes, links: Machines, clients: Sequence[CountingClient]) -> None:
         self._nodes: Final = nodes
         self._links: Final = links
-        self._faults: Final = NodeFaults(nodes, links)
+        self._faults: Final = Faults(nodes, links)
         self._clients: Final = clients
         self._victim, self._survivor, _ = nodes.all
         self.slowest_s: Final[defaultdict[tuple[str, str], float]] = defaultdict(float)
@@ -61,7 +60,7 @@ class Trial:
     def run_round(self, fault: str, number: int) -> Iterator[str]:
         """Run one round, and yield its failures."""
         until(self._find_master, "the nodes do not name the same master")
-        self._faults.make_leader(self._survivor if number % 2 else self._victim)
+        self._nodes.transfer(self._survivor if number % 2 else self._victim)
         for client in self._clients:
             client.begin(f"{client.name}:{fault}:{number}", self._victim.endpoint.host)
         yield from self._wait_for_progress(0.0, "did not start")
@@ -74,7 +73,6 @@ class Trial:
             for client in self._clients:
                 client.end()
             until(lambda: all(client.round.is_done for client in self._clients), "a client has not stopped")
-        self._victim.wait_until_serving()
         time.sleep(SETTLE_S)  # a thawed node may still execute what was sent to it
         with self._survivor.endpoint.connect() as store:
             for client in self._clients:
@@ -105,7 +103,7 @@ class Trial:
 
         with suppress(TimeoutError):
             until(lambda: not stuck(), "")
-        yield from (f"{client.name} {otherwise}: {client.last_words}" for client in stuck())
+        yield from (f"{client.name} {otherwise}: {client.last_errors}" for client in stuck())
 
     def _check_proxy(self) -> Iterator[str]:
         for _ in self._nodes.all:
@@ -114,12 +112,19 @@ class Trial:
                     yield "HAProxy still uses the node that has no majority"
 
 
-def _run(options: argparse.Namespace, directory: Path) -> Iterator[str]:
-    """Run all rounds, print the table, and yield the failures."""
+def add_options(parser: Parser) -> None:
+    parser.some_of("--clients", CLIENTS)
+    parser.some_of("--faults", FAULTS)
+    parser.number("--rounds", 5, "rounds per fault")
+    parser.path("--packages", "directory with the client packages (default: .)", ".")
+
+
+def run(options: Namespace, directory: Path) -> Iterator[str]:
+    if missing := list(_missing(options.clients, options.packages)):
+        raise MissingError("; ".join(missing))
     with ExitStack() as stack:
         links = stack.enter_context(machines(directory))
-        endpoints = links.endpoints
-        nodes = stack.enter_context(Nodes(directory, endpoints))
+        nodes = stack.enter_context(Nodes(directory, links.endpoints))
         nodes.elections.end()
         files = directory / "certificates"
         (files / "node_modules").symlink_to(options.packages / "node_modules")
@@ -141,57 +146,16 @@ def _run(options: argparse.Namespace, directory: Path) -> Iterator[str]:
 
 
 def _print_table(trial: Trial, clients: Sequence[str], faults: Sequence[str]) -> None:
-    print(f"\nSlowest recovery in seconds:\n\n| Client | {' | '.join(faults)} |\n|---|{'---|' * len(faults)}")
-    for name in clients:
-        print(f"| {name} | {' | '.join(f'{trial.slowest_s[name, fault]:.1f}' for fault in faults)} |")
-    print(f"\n{trial.acknowledged} increments were acknowledged, and {trial.errors} ended in an error.")
+    rows = ((name, *(f"{trial.slowest_s[name, fault]:.1f}" for fault in faults)) for name in clients)
+    print_table(("Slowest recovery in seconds", *faults), *rows)
+    print(f"{trial.acknowledged} increments were acknowledged, and {trial.errors} ended in an error.")
 
 
 def _missing(clients: Sequence[str], packages: Path) -> Iterator[str]:
     """Yield a description of each prerequisite of `clients` that is missing on this machine."""
-    if not namespaces_available():
-        yield "permission to create network namespaces"
     if set(clients) & set(NODE_JS) and not (shutil.which("node") and (packages / "node_modules").exists()):
         yield "node, and ioredis and redis in --packages"
     if set(clients) & {"django", "celery"} and not (packages / "venv").exists():
         yield "Celery and Django in --packages"
     if "haproxy" in clients and not shutil.which("haproxy"):
         yield "haproxy"
-
-
-def main(arguments: list[str]) -> int:
-    """Re-execute this module inside new namespaces, run the benchmark there, and return the exit code."""
-    parser = benchmark_parser("client-failover", __doc__)
-    parser.add_argument(
-        "--clients",
-        nargs="+",
-        choices=CLIENTS,
-        default=CLIENTS,
-        metavar="NAME",
-        help="any of %(choices)s (default: all)",
-    )
-    parser.add_argument("--faults", nargs="+", choices=FAULTS, default=FAULTS, help="faults to inject (default: all)")
-    parser.add_argument("--rounds", type=int, default=5, metavar="N", help="rounds per fault (default: 5)")
-    parser.add_argument(
-        "--packages", type=Path, default=Path(), metavar="DIR", help="directory with the client packages (default: .)"
-    )
-    parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
-    options = parser.parse_args(arguments)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    if options.inside is not None:
-        failures = 0
-        for failures, failure in enumerate(_run(options, options.inside), 1):  # noqa: B007
-            print(f"FAILED {failure}", flush=True)
-        return 1 if failures else 0
-    if missing := list(_missing(options.clients, options.packages)):
-        parser.error(f"missing: {'; '.join(missing)}. See --help.")
-    try:
-        with tempfile.TemporaryDirectory() as directory:
-            more = ("--packages", str(options.packages.resolve()), "--inside", directory)
-            return run_in_namespaces("tests.campaigns.client_failover", (*arguments, *more))
-    except KeyboardInterrupt:
-        return 130
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

@@ -1,22 +1,22 @@
-"""`Lock`, `Election` and `watch` on three real nodes, while nodes and holders are killed and paused.
+"""`Lock`, `Election` and `watch` on three real nodes, while nodes and holders are killed and frozen.
 
 - Eight processes contend for a lock, and three for an election. Leases must not overlap, tokens must grow, no token may
   have two holders, and a file that checks tokens must take no write from a former holder.
 - A watch must report every write once, and its copy of keys of all six types must equal direct reads. At the end it
   falls behind a snapshot on every node, and must resync.
 
-The exit code is 1 after a violation, or if the run has not exercised one of these cases; otherwise 0.
+A run that has not exercised one of these cases fails too.
 """
 
 import logging
 import random
-import sys
-import tempfile
 import threading
 import time
+from argparse import Namespace
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from itertools import islice
 from pathlib import Path
 from typing import Final
 
@@ -24,44 +24,39 @@ import redis
 
 import typed_raft
 from tests.campaigns.support.contention import Contention, shared_tokens
-from tests.campaigns.support.watched_prefix import PATIENCE_S, PREFIX, WRITES, WatchedPrefix, retrying
-from tests.harness.command_line import benchmark_parser
-from typed_raft.testing import LocalCluster
+from tests.campaigns.support.watched_prefix import PREFIX, WRITES, WatchedPrefix
+from tests.harness.faults import Faults
+from tests.harness.load import retrying
+from tests.harness.nodes import Nodes
+from tests.harness.runner import Parser
 
-NODE_PAUSE_S: Final = 3.0
+TIMEOUT_S: Final = 60.0
+FREEZE_S: Final = 3.0
 FILLER_MB: Final = 12
 """More than a node writes between two snapshots."""
 
 
-def disturb_nodes(cluster: LocalCluster, kills: int) -> None:
-    """Kill the leader and a random node in turn, and pause the leader after every fifth kill."""
-    choose = random.Random(1).choice
+def disturb_nodes(nodes: Nodes, kills: int) -> None:
+    """Kill the leader and a random node in turn, and freeze the leader after every fifth kill."""
+    faults, choose = Faults(nodes), random.Random(1).choice
     for number in range(1, kills + 1):
         time.sleep(1)
-        node = cluster.leader() if number % 2 else choose(cluster.nodes)
-        node.restart()
-        cluster.wait_until_serving()
+        faults.inject("kill", nodes.leader() if number % 2 else choose(nodes.all))
         if number % 5 == 0:
-            (node := cluster.leader()).pause()
-            time.sleep(NODE_PAUSE_S)
-            node.resume()
+            faults.inject("freeze", nodes.leader(), seconds=FREEZE_S)
 
 
-def discard_history(cluster: LocalCluster, store: redis.Redis) -> None:
-    """Make every node take a snapshot, and restart from it."""
+def force_snapshots(store: redis.Redis) -> None:
+    """Make every node take a snapshot. After a restart, it then has no earlier changes."""
     for number in range(FILLER_MB):
         retrying(partial(store.set, f"filler:{number}", "x" * 1_000_000))
-    cluster.wait_until_serving()
-    for node in cluster.nodes:
-        node.restart()
-    cluster.wait_until_serving()
 
 
 def check_contention(name: str, contention: Contention) -> Iterator[str]:
     """Print the figures of a lock or election, and yield its violations."""
     counts = contention.counts
     print(
-        f"{name}: {contention.acquisitions} acquisitions; holders killed {counts['killed']}, paused {counts['paused']};"
+        f"{name}: {contention.acquisitions} acquisitions; holders killed {counts['killed']}, frozen {counts['frozen']};"
         f" writes of former holders rejected: {counts['rejected']}"
     )
     yield from (f"{name}: {violation}" for violation in contention.violations())
@@ -83,14 +78,14 @@ def check_watch(watched: WatchedPrefix, resyncs_before: int) -> Iterator[str]:
         yield "watch: not exercised: a type is missing, or there was no resync"
 
 
-def run(cluster: LocalCluster, directory: Path, kills: int, acquisitions: int) -> Iterator[str]:
+def check(nodes: Nodes, directory: Path, kills: int, acquisitions: int) -> Iterator[str]:
     """Run the clients under faults, and yield the violations."""
     stop, stop_watch = threading.Event(), threading.Event()
-    lock = Contention(cluster.addresses, "lock", 8, directory / "lock")
-    election = Contention(cluster.addresses, "election", 3, directory / "election")
+    lock = Contention(nodes.addresses, "lock", 8, directory / "lock")
+    election = Contention(nodes.addresses, "election", 3, directory / "election")
     with (
-        typed_raft.connect(cluster.addresses, decode_responses=True) as store,
-        typed_raft.connect(cluster.addresses[::-1]) as reader,
+        typed_raft.connect(nodes.addresses, decode_responses=True) as store,
+        typed_raft.connect(nodes.addresses[::-1]) as reader,
         ThreadPoolExecutor(7) as pool,
     ):
         watched = WatchedPrefix(store, typed_raft.watch(reader, PREFIX, stop=stop_watch))
@@ -99,28 +94,31 @@ def run(cluster: LocalCluster, directory: Path, kills: int, acquisitions: int) -
             jobs = [pool.submit(job, stop) for job in (lock.run, election.run, watched.keep_writing)]
             jobs += [pool.submit(lock.guard_file), pool.submit(election.guard_file)]
             following = pool.submit(watched.follow, stop.is_set)
-            disturb_nodes(cluster, kills)
-            deadline = time.monotonic() + PATIENCE_S
+            disturb_nodes(nodes, kills)
+            deadline = time.monotonic() + TIMEOUT_S
             while lock.acquisitions < acquisitions and time.monotonic() < deadline:
                 time.sleep(0.5)
             stop.set()
             for job in jobs:
                 job.result()
             watched.write()  # ends the watcher's wait
-            following.result(PATIENCE_S)
+            following.result(TIMEOUT_S)
             resyncs_before = watched.resyncs
             for _ in range(10):
                 watched.write()
-            discard_history(cluster, store)
+            force_snapshots(store)
+            for node in nodes.all:
+                node.wait_until_serving()
+                Faults(nodes).inject("kill", node)
             for _ in range(2):  # the resync, and changes after it
-                pool.submit(watched.follow, lambda: watched.seen == watched.written).result(PATIENCE_S)
+                pool.submit(watched.follow, lambda: watched.seen == watched.written).result(TIMEOUT_S)
                 watched.write()
-            pool.submit(watched.follow, lambda: watched.seen == watched.written).result(PATIENCE_S)
+            pool.submit(watched.follow, lambda: watched.seen == watched.written).result(TIMEOUT_S)
         finally:
             stop.set()
             stop_watch.set()
     leaders = [leader for leader in observed.result() if leader]
-    print(f"nodes killed {kills}, paused {kills // 5}; leaders observed: {len(leaders)}")
+    print(f"nodes killed {kills}, frozen {kills // 5}; leaders observed: {len(leaders)}")
     yield from check_contention("lock", lock)
     yield from check_contention("election", election)
     yield from shared_tokens([*leaders, *((hold.token, hold.holder) for hold in election.holds)])
@@ -129,20 +127,12 @@ def run(cluster: LocalCluster, directory: Path, kills: int, acquisitions: int) -
         yield f"not exercised: fewer than {acquisitions} acquisitions, or no observed leader"
 
 
-def main() -> int:
-    """Run the test, print its figures and violations, and return the exit code."""
-    parser = benchmark_parser("coordination", __doc__)
-    parser.add_argument("--kills", type=int, default=20, metavar="N", help="node kills (default: 20)")
-    parser.add_argument(
-        "--acquisitions", type=int, default=500, metavar="N", help="minimum acquisitions (default: 500)"
-    )
-    options = parser.parse_args()
+def add_options(parser: Parser) -> None:
+    parser.number("--kills", 20, "node kills")
+    parser.number("--acquisitions", 500, "minimum acquisitions")
+
+
+def run(options: Namespace, directory: Path) -> Iterator[str]:
     logging.getLogger("typed_raft").setLevel(logging.ERROR)
-    with tempfile.TemporaryDirectory() as directory, LocalCluster() as cluster:
-        found = list(run(cluster, Path(directory), options.kills, options.acquisitions))
-    print(*found[:20], f"{len(found)} violations", sep="\n")
-    return int(bool(found))
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    with Nodes(directory) as nodes:
+        yield from islice(check(nodes, directory, options.kills, options.acquisitions), 20)

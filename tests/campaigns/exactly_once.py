@@ -10,25 +10,23 @@ every other round, and lasts until all clients have continued. The parts are:
     failover     redis-py through the proxy and `connect` count together, and their node is the leader in every round
     etcd         for comparison, the time from a kill of etcd's leader to the next write, with its default settings
 
-The exit code is 1 after any error, and if anything was lost, repeated or reordered. A client that is not installed is
-skipped. ioredis, GLIDE and Celery are taken from a directory outside the project:
+There may be no error, and nothing may be lost, repeated or reordered. GLIDE and redis-rb give up sooner
+than a failover may take, unless `--client-timeout` raises their timeouts. A client that is not installed is skipped.
+ioredis, GLIDE and Celery are taken from a directory outside the project:
 
     npm install --prefix DIR ioredis
     python -m venv DIR/venv && DIR/venv/bin/pip install celery redis packaging valkey-glide
 """
 
-import argparse
-import json
 import os
 import shutil
-import signal
-import sys
 import tempfile
 import time
+from argparse import Namespace
 from collections import defaultdict
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -40,16 +38,16 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from tests.campaigns.support.counting import DIRECT, INSTALLATION, THROUGH_PROXY, Counter, command_of, counter
-from tests.campaigns.support.failover_clients import running
-from tests.harness.command_line import benchmark_parser
 from tests.harness.etcd import Etcd
-from tests.harness.namespaces import create_certificates, machines, namespaces_available, run_in_namespaces
-from tests.harness.node_faults import FAULTS, RESTART_ALL, NodeFaults
+from tests.harness.faults import FAULTS, RESTART_ALL, Faults
+from tests.harness.namespaces import create_certificates, machines
 from tests.harness.nodes import Node, Nodes, until
+from tests.harness.programs import running
+from tests.harness.runner import Parser, print_table
 from typed_raft.testing import LocalProxy
 
+IN_NAMESPACES: Final = True
 PARTS: Final = ("proxy", "connect", "celery", "subscriber", "failover", "etcd")
-ALL_FAULTS: Final = (*FAULTS, RESTART_ALL)
 TASKS: Final = 3000
 KILLS: Final = 30
 MESSAGES: Final = 10_000
@@ -81,7 +79,7 @@ if __name__ == "__main__":
 class Trial:
     """A cluster with a proxy. Each part is a method that prints its results and yields its failures."""
 
-    def __init__(self, options: argparse.Namespace, directory: Path, stack: ExitStack) -> None:
+    def __init__(self, options: Namespace, directory: Path, stack: ExitStack) -> None:
         self._options: Final = options
         self._directory: Final = directory
         links = stack.enter_context(machines(directory, [f"db{each + 1}" for each in range(options.nodes)]))
@@ -89,7 +87,7 @@ class Trial:
         os.environ["SSL_CERT_FILE"] = self._node_authority  # redis-py would load the system's CAs for each poll
         self._nodes: Final = stack.enter_context(Nodes(directory, links.endpoints))
         self._nodes.elections.end()
-        self._faults: Final = NodeFaults(self._nodes, links)
+        self._faults: Final = Faults(self._nodes, links)
         self._password: Final = links.password
         self._user = self._authority = ""
         more: tuple[str, ...] = ()
@@ -99,8 +97,9 @@ class Trial:
             more = ("--listen-tls", str(files / "localhost"))
             with self._nodes.all[0].endpoint.connect() as client:
                 client.execute_command("ACL", "SETUSER", USER, "on", f">{links.password}", *_RIGHTS)
-        addresses = [node.name for node in self._nodes.all]
-        self._proxy: Final = stack.enter_context(LocalProxy(addresses, ("--tls", self._node_authority, *more)))
+        self._proxy: Final = stack.enter_context(
+            LocalProxy(self._nodes.addresses, ("--tls", self._node_authority, *more))
+        )
 
     def _connect(self) -> redis.Redis:
         """Return a client of the proxy that hides no error by a retry."""
@@ -131,20 +130,14 @@ class Trial:
         """Return the node in use, after making it the leader or a follower."""
         victim = find()
         if (self._nodes.leader() is victim) != is_leader:
-            self._faults.make_leader(victim if is_leader else self._faults.other_than(victim))
+            self._nodes.transfer(victim if is_leader else self._nodes.other_than(victim))
         return find()
 
     def _wait_until_healed(self) -> None:
         for node in self._nodes.all:
             node.wait_until_serving()
-
-        def all_vote() -> bool:
-            with suppress(redis.ResponseError), self._nodes.leader().endpoint.connect() as client:
-                members = json.loads(client.execute_command("RAFT", "MEMBERS"))["members"]
-                return [each["standing"] for each in members] == ["voter"] * len(self._nodes.all)
-            return False
-
-        until(all_vote, "the new member does not vote")
+        voters = dict.fromkeys(self._nodes.addresses, "voter")
+        until(lambda: self._nodes.standing(self._nodes.all[0]) == voters, "the new member does not vote")
 
     # --- counting ----------------------------------------------------------------------------------------------
 
@@ -174,7 +167,7 @@ class Trial:
         folder = Path(tempfile.mkdtemp(dir=self._directory))
         variables = {
             "PORT": str(self._proxy.port),
-            "NODES": ",".join(node.name for node in self._nodes.all),
+            "NODES": ",".join(self._nodes.addresses),
             "USERNAME": self._user,
             "PASSWORD": self._password,
             "TIMEOUT": str(self._options.client_timeout or ""),
@@ -332,54 +325,31 @@ def _summary(waits_s: Sequence[float]) -> str:
 
 
 def _print_counts(counters: Sequence[Counter], faults: Sequence[str], waits_s: _Waits) -> None:
-    print("\nCounts, and the median and maximum of each round's longest wait in seconds:\n")
-    print(f"| Client | Increments | Errors | Wrong counts | {' | '.join(faults)} |\n|{'---|' * (4 + len(faults))}")
+    rows = []
     for each in counters:
-        waits = " | ".join(_summary(waits_s[each.name, fault]) for fault in faults)
-        print(f"| {each.name} | {len(each.times)} | {len(each.errors)} | {len(each.wrong)} | {waits} |")
-    print(flush=True)
+        waits = (_summary(waits_s[each.name, fault]) for fault in faults)
+        rows.append((each.name, len(each.times), len(each.errors), len(each.wrong), *waits))
+    print("\nCounts, and the median and maximum of each round's longest wait in seconds:")
+    print_table(("Client", "Increments", "Errors", "Wrong counts", *faults), *rows)
 
 
-def _run(options: argparse.Namespace, directory: Path) -> int:
-    failures = 0
+def add_options(parser: Parser) -> None:
+    parser.some_of("--parts", PARTS)
+    parser.some_of("--clients", THROUGH_PROXY)
+    parser.some_of("--faults", (*FAULTS, RESTART_ALL))
+    parser.number("--rounds", 10, "rounds per fault")
+    parser.number("--nodes", 3, "number of nodes", least=3, most=7)
+    parser.number("--client-timeout", 0, "read timeout of the proxy's clients in seconds; 0 for their own", least=0)
+    parser.add_argument("--secure", action="store_true", help="reach the proxy with TLS, and as a restricted user")
+    parser.path("--packages", "directory with the client packages (default: .)", ".")
+
+
+def run(options: Namespace, directory: Path) -> Iterator[str]:
     with ExitStack() as stack:
-        trial = Trial(options, directory, stack)
+        trial, has_failed = Trial(options, directory, stack), False
         for part in options.parts:
             for failure in getattr(trial, part)():
-                failures += 1
-                print(f"FAILED {failure}", flush=True)
-        if failures:
+                has_failed = True
+                yield failure
+        if has_failed:
             print("The proxy's log:", *trial.warnings(), sep="\n")
-    return 1 if failures else 0
-
-
-def main(arguments: list[str]) -> int:
-    """Re-execute this module inside new namespaces, run the benchmark there, and return the exit code."""
-    parser = benchmark_parser("exactly-once", __doc__)
-    add = parser.add_argument
-    for option, names in (("--parts", PARTS), ("--clients", THROUGH_PROXY), ("--faults", ALL_FAULTS)):
-        add(option, nargs="+", choices=names, default=names, metavar="NAME", help="any of %(choices)s (default: all)")
-    add("--rounds", type=int, default=10, metavar="N", help="rounds per fault (default: 10)")
-    add("--nodes", type=int, choices=(3, 5, 7), default=3, help="number of nodes (default: 3)")
-    add("--secure", action="store_true", help="reach the proxy with TLS; count and subscribe as a restricted user")
-    add("--client-timeout", type=int, metavar="S", help="read timeout of the proxy's clients (default: their own)")
-    add("--packages", type=Path, default=Path(), metavar="DIR", help="directory with the client packages (default: .)")
-    add("--inside", type=Path, help=argparse.SUPPRESS)
-    options = parser.parse_args(arguments)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    if options.inside is not None:
-        return _run(options, options.inside)
-    if options.rounds < 1:
-        parser.error("--rounds must be at least 1")
-    if not namespaces_available():
-        parser.error("missing: permission to create network namespaces")
-    try:
-        with tempfile.TemporaryDirectory() as directory:
-            more = ("--packages", str(options.packages.resolve()), "--inside", directory)
-            return run_in_namespaces("tests.campaigns.exactly_once", (*arguments, *more))
-    except KeyboardInterrupt:
-        return 130
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

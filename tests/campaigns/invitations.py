@@ -7,23 +7,19 @@ No acknowledged write may be lost while certificates are renewed, and the nodes 
 certificates have expired. A removed node must be rejected, and so must a new node that uses its copy of the CA key.
 `tcpdump` captures the bridge: it must see no secret, but must see a plaintext marker.
 
-The exit code is 0 if all of that holds, otherwise 1. Requires `unshare`, `ip`, `openssl` and `tcpdump`; leaves nothing
-behind.
+Requires `tcpdump`.
 """
 
-import argparse
 import contextlib
 import shlex
 import shutil
-import signal
 import socket
 import ssl
-import subprocess
-import sys
-import tempfile
 import time
+from argparse import Namespace
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
 from typing import Any, Final
@@ -33,12 +29,11 @@ from server.net.tls import CREDENTIALS_DIR
 from server.security.credentials import Credentials
 from tests.campaigns.support.packet_capture import PacketCapture
 from tests.harness.checked_clients import PAUSE_S, CheckedClients
-from tests.harness.command_line import benchmark_parser
-from tests.harness.namespaces import BRIDGE, NAMES, PORT, address_of, machines, run_in_namespaces
-from tests.harness.nodes import READY_TIMEOUT_S, ROOT, Endpoint, Node, until
-from typed_raft.admin.membership import request_change
-from typed_raft.admin.node_client import Access
+from tests.harness.namespaces import BRIDGE, NAMES, PORT, Machines, address_of, machines
+from tests.harness.nodes import READY_TIMEOUT_S, Endpoint, Node, Nodes, run_command, until
+from tests.harness.runner import Parser, require
 
+IN_NAMESPACES: Final = True
 REPLIES: Final = 200
 """The number of successful requests to wait for after the last step."""
 
@@ -51,65 +46,52 @@ EXIT_TIMEOUT_S: Final = 120.0
 PLAINTEXT_MARKER: Final = "can-anybody-read-this"
 
 
-def main(arguments: list[str]) -> int:
-    """Re-execute this module inside new namespaces, run the scenario there, and return the exit code."""
-    parser = benchmark_parser("invitations", __doc__)
-    parser.add_argument(
-        "--lifetime", type=int, default=60, metavar="SECONDS", help="certificate lifetime (default: 60)"
-    )
-    parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
-    asked = parser.parse_args(arguments)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    if asked.inside is not None:
-        return 0 if _Scenario(asked.inside, asked.lifetime).run() else 1
-    try:
-        with tempfile.TemporaryDirectory() as directory:
-            return run_in_namespaces("tests.campaigns.invitations", (*arguments, "--inside", directory))
-    except KeyboardInterrupt:
-        return 130
+def add_options(parser: Parser) -> None:
+    parser.number("--lifetime", 60, "certificate lifetime in seconds")
+
+
+def run(options: Namespace, directory: Path) -> Iterator[str]:
+    require("tcpdump")
+    with machines(directory, NAMES) as links:
+        yield from _Scenario(directory, links, options.lifetime).run()
 
 
 class _Scenario:
     """The steps of the test. A step that fails raises RuntimeError or TimeoutError."""
 
-    def __init__(self, directory: Path, lifetime_s: int) -> None:
+    def __init__(self, directory: Path, links: Machines, lifetime_s: int) -> None:
         self._directory: Final = directory
         self._lifetime_s: Final = lifetime_s
         self._lifetime_option: Final = ("--certificate-lifetime", f"{lifetime_s}s")
-        self._access: Final[dict[str, Any]] = {"ssl": True}
+        self._access: Final[dict[str, Any]] = {}
         self._secrets: Final[list[str]] = []
-        self._nodes: tuple[Node, ...] = ()
+        first, *others = (
+            Endpoint(host=address_of(number), port=PORT, inside=each.inside, access=self._access)
+            for number, each in enumerate(links.endpoints)
+        )
+        options = ("--names", first.host, "--secure", *self._lifetime_option)
+        self._cluster: Final = Nodes(directory, [replace(first, address=f"{NAMES[0]}:{PORT}", options=options)])
+        self._others: Final = others
+        self._nodes: Final = self._cluster.all
 
-    def run(self) -> bool:
-        """Run the scenario, print the results, and return true if it passed."""
-        with machines(self._directory, NAMES) as links, ExitStack() as stack:
-            self._nodes = tuple(
-                Node(
-                    self._directory / f"node{number + 1}",
-                    Endpoint(host=address_of(number), port=PORT, inside=endpoint.inside, access=self._access),
-                    None,
-                )
-                for number, endpoint in enumerate(links.endpoints)
-            )
-            for node in self._nodes:
-                stack.callback(node.kill)
+    def run(self) -> Iterator[str]:
+        """Run the scenario, and yield its failures."""
+        with self._cluster:
+            self._cluster.elections.end()
             try:
                 with ExitStack() as asking:
                     clients = self._run_steps(asking)
             except (RuntimeError, TimeoutError) as error:
-                print(error, *(f"{node.name}: {node.output}" for node in self._nodes), sep="\n")
-                return False
-            wrong = [complaint for each in clients for complaint in each.violations()]
-            print("\n".join(wrong) or "No acknowledged write was lost, and no secret was captured.")
-            return not wrong
+                yield "\n".join((str(error), *(f"{node.name}: {node.output}" for node in self._nodes)))
+            else:
+                yield from (violation for each in clients for violation in each.violations())
 
     def _run_steps(self, asking: ExitStack) -> tuple[CheckedClients, ...]:
         """Run all steps and return the clients.
 
         Each step has its own packet capture, because a capture must know at its start which secrets to search for.
         """
-        one, two, three = self._nodes
-        self._step("the first node creates the CA", self._begin)
+        one, two, three = self._nodes[0], *(self._cluster.add(endpoint=each) for each in self._others)
         self._secrets.extend(self._shared_secrets())
         clients = asking.enter_context(CheckedClients([one], each=2))
         self._secrets.extend(clients.words)
@@ -127,8 +109,7 @@ class _Scenario:
         began = time.monotonic()
         with self._capturing(*self._secrets):
             do()
-        print(f"{name}: {time.monotonic() - began:.1f} s")
-        sys.stdout.flush()
+        print(f"{name}: {time.monotonic() - began:.1f} s", flush=True)
 
     @contextmanager
     def _capturing(self, *secrets: str) -> Iterator[None]:
@@ -147,31 +128,15 @@ class _Scenario:
 
     def _shared_secrets(self) -> tuple[str, ...]:
         """Return the cluster's shared secrets: the password and the lines of the CA key."""
-        files = self._nodes[0].directory / CREDENTIALS_DIR
+        files = self._cluster.credentials
         key = (files / "authority.key").read_text("ascii").splitlines()[1:-1]
         return (files / "password").read_text("ascii").strip(), *key
-
-    def _begin(self) -> None:
-        one = self._nodes[0]
-        address = ("--address", f"{NAMES[0]}:{PORT}", "--names", one.endpoint.host)
-        one.run(*address, "--secure", *self._lifetime_option)
-        files = one.directory / CREDENTIALS_DIR
-        until((files / "node.pem").exists, "there is no certificate")
-        self._access.update(password=(files / "password").read_text("ascii").strip())
-        self._access.update(ssl_ca_certs=str(files / "authority.pem"))
-        one.wait_until_serving()
-
-    def _invite(self, by: Node) -> str:
-        """Run `typed-raft invite` and return the join command that it prints."""
-        files = str(self._nodes[0].directory / CREDENTIALS_DIR)
-        command = (sys.executable, "-m", "typed_raft", "invite", by.name, "--tls", files)
-        return subprocess.run(command, cwd=ROOT, check=True, capture_output=True, text=True).stdout
 
     def _join(self, by: Node, node: Node) -> None:
         """Run the printed join command, changing only the directory, and check that its secret is neither visible nor
         reusable.
         """
-        line = self._invite(by)
+        line = run_command("invite", by.name, "--tls", self._cluster.credentials)
         program, verb, _, *options = shlex.split(line)
         if (program, verb) != ("typed-raft", "start"):
             raise RuntimeError(f"Not a `typed-raft start` command: {line}")
@@ -184,7 +149,7 @@ class _Scenario:
     def _expect_rejection(self, options: tuple[str, ...], sentence: str) -> None:
         """Start a fresh node on the last machine, and check that it exits with code 2 and logs `sentence`."""
         endpoint = Endpoint(host=address_of(2), port=PORT + 1, inside=self._nodes[2].endpoint.inside)
-        stranger = Node(self._directory / "stranger", endpoint, None)
+        stranger = Node(self._directory / "stranger", endpoint)
         shutil.rmtree(stranger.directory, ignore_errors=True)
         try:
             stranger.start(*options)
@@ -222,18 +187,14 @@ class _Scenario:
             "not all certificates were renewed",
         )
         three = self._nodes[2]
-        three.signal(signal.SIGTERM)
-        three.wait()
+        three.stop()
         three.run()  # with the default lifetime: once removed, it cannot renew the certificate that it needs to be told
         three.wait_until_serving()
 
     def _remove(self) -> None:
         one, _, three = self._nodes
         shutil.copytree(three.directory / CREDENTIALS_DIR, self._directory / "stolen")
-        access = Access(password=self._access["password"], authority=Path(self._access["ssl_ca_certs"]))
-        refusal = request_change("remove", "0003", HostPort.parse(one.name), access)
-        if refusal is not None or three.wait(EXIT_TIMEOUT_S) != 0:
-            raise RuntimeError(refusal or f"The removed node exited with an error: {three.output}")
+        self._cluster.remove(three, by=one)
         three.run()
         if (
             three.wait(EXIT_TIMEOUT_S) != 0
@@ -253,7 +214,3 @@ class _Scenario:
         forged.renew(HostPort(host=address_of(2), port=PORT + 1))
         options = ("--join", self._nodes[0].name, "--tls", str(stolen), "--password-file", str(stolen / "password"))
         self._expect_rejection(options, "presented a key that belongs to no member")
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

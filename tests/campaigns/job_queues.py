@@ -4,20 +4,15 @@ Both libraries use one cluster at the same time, in Sentinel mode. Each accepts 
 killed and restarted in the middle of every round. Only the libraries' own recovery is used, and a worker that exits is
 restarted. Redis has one master, two replicas, three sentinels and `appendonly yes`.
 
-The exit code is 1 if an accepted job does not finish.
-
-The benchmark needs `node`, and packages in a directory outside the project:
+Every accepted job must finish. The campaign needs `node`, and packages in a directory outside the project:
 
     npm install --prefix DIR bullmq ioredis
     python -m venv DIR/venv && DIR/venv/bin/pip install rq
 """
 
-import shutil
-import signal
-import sys
-import tempfile
 import time
-from collections.abc import Callable, Sequence
+from argparse import Namespace
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
@@ -27,10 +22,10 @@ import redis
 
 from tests.campaigns.support.job_libraries import LIBRARIES, JobQueue
 from tests.campaigns.support.redis_sentinel import RedisWithSentinel
-from tests.harness.command_line import benchmark_parser
-from tests.harness.nodes import until
+from tests.harness.faults import Faults
+from tests.harness.nodes import Nodes, until
+from tests.harness.runner import MissingError, Parser, require
 from typed_raft.launcher.ports import HOST
-from typed_raft.testing import LocalCluster
 
 JOBS_PER_ROUND: Final = 200
 RECOVERY_S: Final = 150.0
@@ -47,16 +42,13 @@ class Store(NamedTuple):
 
 
 def _start_typed_raft(stack: ExitStack, directory: Path) -> Store:
-    cluster = stack.enter_context(LocalCluster(directory=directory))
+    nodes = stack.enter_context(Nodes(directory))
 
     def kill_leader() -> None:
-        victim = cluster.leader()
-        victim.kill()
-        cluster.leader()
-        victim.restart()
-        cluster.wait_until_serving()
+        with Faults(nodes).applied("kill", nodes.leader()):
+            nodes.leader()
 
-    return Store([node.port for node in cluster.nodes], lambda: cluster.leader().port, kill_leader)
+    return Store([node.endpoint.port for node in nodes.all], lambda: nodes.leader().endpoint.port, kill_leader)
 
 
 def _start_redis(stack: ExitStack, directory: Path) -> Store:
@@ -92,8 +84,8 @@ def _wait_for_jobs(client: redis.Redis, queues: Sequence[JobQueue]) -> None:
         time.sleep(2)
 
 
-def _report(client: redis.Redis, queue: JobQueue) -> int:
-    """Print the result of one library, and return the number of unfinished jobs."""
+def _report(client: redis.Redis, queue: JobQueue) -> Iterator[str]:
+    """Print the result of one library, and yield a message for each unfinished job."""
     unfinished, executed = queue.unfinished(client), queue.executed()
     print(
         f"{queue.library.name}: {len(queue.accepted())} accepted, {len(unfinished)} unfinished, "
@@ -101,39 +93,25 @@ def _report(client: redis.Redis, queue: JobQueue) -> int:
     )
     for job in sorted(unfinished):
         data = "is in the store" if client.exists(queue.library.job_prefix + job) else "is LOST"
-        print(f"  {job}: executed {executed.count(job)} times; its data {data}.")
-    return len(unfinished)
+        yield f"{job} is unfinished, after {executed.count(job)} executions; its data {data}."
 
 
-def main(arguments: list[str]) -> int:
-    """Run the benchmark, and return the exit code."""
-    parser = benchmark_parser("job-queues", __doc__)
+def add_options(parser: Parser) -> None:
     parser.add_argument("--store", choices=STORES, default="typed-raft", help="store to test (default: typed-raft)")
-    parser.add_argument("--kills", type=int, default=10, metavar="N", help="number of rounds (default: 10)")
-    parser.add_argument(
-        "--packages", type=Path, default=Path(), metavar="DIR", help="directory with the queue packages (default: .)"
-    )
-    parser.add_argument("--keep", type=Path, metavar="DIR", help="a new directory in which data and logs are kept")
-    options = parser.parse_args(arguments)
-    packages = options.packages.resolve()
-    if not (
-        shutil.which("node") and (packages / "node_modules/bullmq").exists() and (packages / "venv/bin/rq").exists()
-    ):
-        parser.error("missing: node, or BullMQ or RQ in --packages. See --help.")
-    if options.store == "redis" and not shutil.which("redis-server"):
-        parser.error("missing: redis-server.")
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    parser.number("--kills", 10, "number of rounds")
+    parser.path("--packages", "directory with the queue packages (default: .)", ".")
+
+
+def run(options: Namespace, directory: Path) -> Iterator[str]:
+    require("node", *(["redis-server"] if options.store == "redis" else []))
+    if not all((options.packages / name).exists() for name in ("node_modules/bullmq", "venv/bin/rq")):
+        raise MissingError("BullMQ and RQ in --packages")
     with ExitStack() as stack:
-        directory = Path(options.keep or stack.enter_context(tempfile.TemporaryDirectory())).resolve()
-        directory.mkdir(exist_ok=options.keep is None)
         store = STORES[options.store](stack, directory)
-        queues = [JobQueue(stack, library, store.sentinels, directory, packages) for library in LIBRARIES]
+        queues = [JobQueue(stack, library, store.sentinels, directory, options.packages) for library in LIBRARIES]
         for number in range(1, options.kills + 1):
             _run_round(store, queues, number)
         client = stack.enter_context(redis.Redis(HOST, store.leader_port(), decode_responses=True))
         _wait_for_jobs(client, queues)
-        return 1 if sum(_report(client, queue) for queue in queues) else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+        for queue in queues:
+            yield from _report(client, queue)

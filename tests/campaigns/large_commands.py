@@ -3,26 +3,26 @@
 Three nodes on loopback get 1,000,000 small keys, a string of 8 MB, and a hash, set, sorted set and list of 500,000
 members each. The commands run one by one, at each node in turn; then ten large ones run at once. Meanwhile another
 client at each node, the bystander, writes and reads a key of its own. The RAFT commands that change the cluster are
-left out. The exit code is 1 if there was an election, or if a bystander or a command got an error.
+left out. There may be no election, and neither a bystander nor a command may get an error.
 """
 
 import re
 import socket
 import sys
-import tempfile
-import threading
 import time
-from collections.abc import Iterator, Sequence
+from argparse import Namespace
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 from typing import Final
 
 from kvstore.commands.table import find
-from tests.harness.background import Background
+from server.net.resp_connection import encode_commands
 from tests.harness.command_cases import CASES, words_of
-from tests.harness.command_line import benchmark_parser
-from tests.harness.nodes import Node, Nodes
+from tests.harness.load import RECONNECT, Load, describe_latencies, in_turn
+from tests.harness.nodes import Node, Nodes, until
+from tests.harness.runner import Parser
 
 MEMBERS: Final = 500_000
 TIMEOUT_S: Final = 300.0
@@ -117,7 +117,7 @@ def names_in(steps: Sequence[str]) -> set[str]:
 
 
 def plan(*, is_quick: bool = False) -> list[list[str]]:
-    """Return the benchmark's steps (comma-separated command lines), in groups whose steps run concurrently.
+    """Return the campaign's steps (comma-separated command lines), in groups whose steps run concurrently.
 
     A command that has no step of its own here uses its line from `command_cases.CASES`, on the large keys.
     """
@@ -129,14 +129,9 @@ def plan(*, is_quick: bool = False) -> list[list[str]]:
     return [*([step] for step in (*before, *others, *after)), _steps(_AT_ONCE), *([step] for step in _steps(_REMOVE))]
 
 
-def _request(commands: Sequence[tuple[str, ...]]) -> bytes:
-    parts = (f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words) for words in commands)
-    return "".join(parts).encode("latin-1")
-
-
 def send(node: Node, commands: Sequence[tuple[str, ...]]) -> bytes:
     """Send commands on a new connection and return the replies unparsed. A broken connection counts as an error."""
-    request, end = _request([*commands, ("PING", _END)]), f"{_END}\r\n".encode()
+    request, end = encode_commands([*commands, ("PING", _END)], "latin-1"), f"{_END}\r\n".encode()
     received = bytearray()
     try:
         with socket.create_connection((node.endpoint.host, node.endpoint.port), TIMEOUT_S) as connection:
@@ -154,31 +149,6 @@ def _error_in(replies: bytes) -> str:
     return "" if found is None else found[1].decode("latin-1")
 
 
-def _term(nodes: Nodes) -> int:
-    """Return the highest term of the nodes that reply."""
-    replies = b"".join(send(node, [("INFO", "raft")]) for node in nodes.all)
-    return max(map(int, re.findall(rb"\nterm:(\d+)", replies)), default=0)
-
-
-class Bystanders:
-    """The errors and the longest wait of clients that write and read small keys."""
-
-    def __init__(self) -> None:
-        self.errors: Final[list[str]] = []
-        self.requests = 0
-        self.longest_s = 0.0
-
-    def run(self, node: Node, is_over: threading.Event) -> None:
-        """Write and read a small key at `node` until `is_over` is set, recording errors and the longest latency."""
-        while not is_over.wait(0.05):
-            for words in (("SET", node.name, "v"), ("GET", node.name)):
-                began = time.monotonic()
-                if error := _error_in(send(node, [words])):
-                    self.errors.append(error)
-                self.requests += 1
-                self.longest_s = max(self.longest_s, time.monotonic() - began)
-
-
 def _run_step(node: Node, step: str, size: int) -> str:
     """Run a step, print how it went, and return its error, if any."""
     commands, began = list(commands_of(step, size)), time.monotonic()
@@ -187,42 +157,38 @@ def _run_step(node: Node, step: str, size: int) -> str:
     return error
 
 
-def run(nodes: Nodes, groups: list[list[str]], size: int) -> bool:
-    """Run the plan and print the results; return True if there was no election and no error."""
-    bystanders, failed, began = Bystanders(), 0, time.monotonic()
-    first_term = term = _term(nodes)
-    with Background(partial(bystanders.run, node) for node in nodes.all), ThreadPoolExecutor(10) as threads:
+def check(nodes: Nodes, groups: list[list[str]], size: int) -> Iterator[str]:
+    """Run the plan and print the results; yield each election and error."""
+    bystanders, began, term = Load(pause_s=0.05), time.monotonic(), until(nodes.term, "no node replies", TIMEOUT_S)
+    for node in nodes.all:
+        request = in_turn(("SET", node.name, "v"), ("GET", node.name))
+        bystanders.add(partial(node.endpoint.connect, timeout_s=TIMEOUT_S), partial(_on_new_connection, request))
+    with bystanders, ThreadPoolExecutor(10) as threads:
         for number, group in enumerate(groups):
-            errors_before, term_before = len(bystanders.errors), term
             if len(group) > 1:
                 print(f"The next {len(group)} run at once.")
             places = (nodes.all[(number + each) % len(nodes.all)] for each in range(len(group)))
-            failed += sum(map(bool, threads.map(partial(_run_step, size=size), places, group)))
-            term, errors = max(term, _term(nodes)), bystanders.errors[errors_before:]
-            if term > term_before or errors:
-                print(f"  {term - term_before} elections; {len(errors)} errors of bystanders: {errors[:1]}")
+            yield from filter(None, threads.map(partial(_run_step, size=size), places, group))
+            term_before, term = term, max(term, until(nodes.term, "no node replies", TIMEOUT_S))
+            if term > term_before:
+                yield f"{term - term_before} elections"
             sys.stdout.flush()
-    elections = max(term, _term(nodes)) - first_term
-    print(
-        f"{2 * size:,} keys and collections of {size:,} in {time.monotonic() - began:.0f} s: {elections} elections, "
-        f"{failed} commands failed. Bystanders got {len(bystanders.errors)} errors in {bystanders.requests:,} "
-        f"requests, and waited {bystanders.longest_s:.1f} s at most."
-    )
-    return not (elections or failed or bystanders.errors)
+    print(f"{2 * size:,} keys and collections of {size:,} in {time.monotonic() - began:.0f} s.")
+    print(f"Bystanders: {describe_latencies(bystanders.latencies_s())}")
+    yield from (f"a bystander got {error}" for error in sorted(set(map(repr, bystanders.exceptions))))
 
 
-def main() -> int:
-    """Run the benchmark and return the exit code."""
-    parser = benchmark_parser("large-commands", __doc__)
-    parser.add_argument("--scale", type=float, default=1.0, help="share of the full size, from 0.001 to 1 (default: 1)")
+def _on_new_connection(request: Callable[[object], object], store: object) -> object:
+    request(store)
+    return RECONNECT
+
+
+def add_options(parser: Parser) -> None:
+    parser.number("--scale", 1.0, "share of the full size", least=0.001, most=1)
     parser.add_argument("--quick", action="store_true", help="skip the commands that only fill or empty one more copy")
-    options = parser.parse_args()
-    if not 0.001 <= options.scale <= 1:
-        parser.error("--scale must be between 0.001 and 1")
-    with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory)) as nodes:
+
+
+def run(options: Namespace, directory: Path) -> Iterator[str]:
+    with Nodes(directory) as nodes:
         nodes.elections.end()  # every election counts here, also if the machine was busy
-        return 0 if run(nodes, plan(is_quick=options.quick), round(MEMBERS * options.scale)) else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+        yield from check(nodes, plan(is_quick=options.quick), round(MEMBERS * options.scale))

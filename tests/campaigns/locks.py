@@ -6,53 +6,53 @@ upgrade  A client of 0.2.0 and a current one contend 500 times. Needs --earlier,
 web      FastAPI under gunicorn --preload serves 2,000 requests with a lock as a dependency, while its four workers are
          recycled and the leader is killed. Needs --web-python, with fastapi, gunicorn, uvicorn-worker and redis.
 
-Holders must not overlap, and their tokens must grow. The exit code is 1 after a violation, otherwise 0.
+Holders must not overlap, and their tokens must grow.
 """
 
 import subprocess
 import sys
-import tempfile
 import time
+from argparse import Namespace
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from itertools import pairwise
+from itertools import islice, pairwise
 from pathlib import Path
 from typing import Final
 
 import typed_raft
 from tests.campaigns.support.lock_programs import CONTENDER, journal_violations, post, web_service
-from tests.harness.command_line import benchmark_parser
-from tests.harness.nodes import ROOT
-from typed_raft.testing import LocalCluster
+from tests.harness.faults import Faults
+from tests.harness.nodes import ROOT, Nodes
+from tests.harness.runner import MissingError, Parser
 
 WAITERS: Final = 200
 NAMES: Final = 10_000
 ACQUISITIONS: Final = 500
 REQUESTS: Final = 2000
-PATIENCE_S: Final = 120
+TIMEOUT_S: Final = 120
 
 
 def wait_until(condition: Callable[[], bool]) -> float:
-    """Return the seconds until `condition` holds, or about `PATIENCE_S`."""
+    """Return the seconds until `condition` holds, or about `TIMEOUT_S`."""
     began = time.monotonic()
-    while not condition() and time.monotonic() < began + PATIENCE_S:
+    while not condition() and time.monotonic() < began + TIMEOUT_S:
         time.sleep(0.2)
     return time.monotonic() - began
 
 
-def crowd(cluster: LocalCluster) -> Iterator[str]:
+def crowd(nodes: Nodes) -> Iterator[str]:
     """Let all waiters queue behind a holder for ten TTLs, and then serve them."""
     served: list[str] = []
 
     def wait(value: str) -> None:
         with (
-            typed_raft.connect(cluster.addresses) as own,
-            typed_raft.Lock(own, "crowd", ttl_s=1, value=value).acquire(PATIENCE_S),
+            typed_raft.connect(nodes.addresses) as own,
+            typed_raft.Lock(own, "crowd", ttl_s=1, value=value).acquire(TIMEOUT_S),
         ):
             served.append(value)
 
-    with typed_raft.connect(cluster.addresses) as store, ThreadPoolExecutor(WAITERS) as pool:
+    with typed_raft.connect(nodes.addresses) as store, ThreadPoolExecutor(WAITERS) as pool:
         with (lock := typed_raft.Lock(store, "crowd")):
             jobs = [pool.submit(wait, str(number)) for number in range(WAITERS)]
             wait_until(lambda: len(lock.waiters()) == WAITERS)
@@ -68,9 +68,9 @@ def crowd(cluster: LocalCluster) -> Iterator[str]:
         yield "crowd: the waiters were not all served in the order of the queue"
 
 
-def names(cluster: LocalCluster) -> Iterator[str]:
+def names(nodes: Nodes) -> Iterator[str]:
     """Use each name once, and wait for the keys to go."""
-    with typed_raft.connect(cluster.addresses) as store, ThreadPoolExecutor(16) as pool:
+    with typed_raft.connect(nodes.addresses) as store, ThreadPoolExecutor(16) as pool:
 
         def use(name: str) -> None:
             typed_raft.Lock(store, name).acquire().release()
@@ -89,14 +89,14 @@ def names(cluster: LocalCluster) -> Iterator[str]:
             yield "names: keys were left behind"
 
 
-def upgrade(cluster: LocalCluster, earlier: Path, journal: Path) -> Iterator[str]:
+def upgrade(nodes: Nodes, earlier: Path, journal: Path) -> Iterator[str]:
     """Run one contender from each checkout, on a name that neither has used."""
-    command = sys.executable, "-c", CONTENDER, ",".join(cluster.addresses), str(journal), str(ACQUISITIONS // 2)
+    command = sys.executable, "-c", CONTENDER, ",".join(nodes.addresses), str(journal), str(ACQUISITIONS // 2)
     processes = [
         subprocess.Popen(command, cwd=checkout, env={"PYTHONDONTWRITEBYTECODE": "1"}) for checkout in (ROOT, earlier)
     ]
     try:
-        codes = [process.wait(PATIENCE_S) for process in processes]
+        codes = [process.wait(TIMEOUT_S) for process in processes]
     finally:
         for process in processes:
             process.kill()
@@ -108,18 +108,17 @@ def upgrade(cluster: LocalCluster, earlier: Path, journal: Path) -> Iterator[str
         yield f"upgrade: not exercised: the exit codes were {codes}, after {turns} turns"
 
 
-def web(cluster: LocalCluster, python: Path, journal: Path) -> Iterator[str]:
+def web(nodes: Nodes, python: Path, journal: Path) -> Iterator[str]:
     """Send the requests, to a threaded and an asynchronous endpoint in turn, and kill the leader three times."""
     with (
-        typed_raft.connect(cluster.addresses) as store,
-        web_service(python, cluster.addresses, journal) as port,
+        typed_raft.connect(nodes.addresses) as store,
+        web_service(python, nodes.addresses, journal) as port,
         ThreadPoolExecutor(16) as pool,
     ):
         jobs = [pool.submit(post, port, ("/threads", "/tasks")[number % 2]) for number in range(REQUESTS)]
         for quarter in (1, 2, 3):
             jobs[quarter * REQUESTS // 4].result()
-            cluster.leader().restart()
-            cluster.wait_until_serving()
+            Faults(nodes).inject("kill", nodes.leader())
         failed = sum(job.result() != 200 for job in jobs)
         try:
             typed_raft.Lock(store, "web").acquire(timeout_s=5).release()
@@ -135,32 +134,25 @@ def web(cluster: LocalCluster, python: Path, journal: Path) -> Iterator[str]:
         yield "web: requests have failed, or no worker was recycled"
 
 
-def main() -> int:
-    """Run the parts, print their figures and violations, and return the exit code."""
-    parser = benchmark_parser("locks", __doc__)
-    parser.add_argument("--only", choices=("crowd", "names", "upgrade", "web"), help="run one part")
-    parser.add_argument("--earlier", type=Path, metavar="DIR", help="a checkout of release 0.2.0")
-    parser.add_argument("--web-python", type=Path, metavar="PYTHON", help="the interpreter of the web service")
-    options, found = parser.parse_args(), list[str]()
+def add_options(parser: Parser) -> None:
+    parser.some_of("--only", ("crowd", "names", "upgrade", "web"))
+    parser.path("--earlier", "a checkout of release 0.2.0")
+    parser.path("--web-python", "the interpreter of the web service")
+
+
+def run(options: Namespace, directory: Path) -> Iterator[str]:
     if options.earlier and not (options.earlier / "typed_raft/client/lock.py").exists():
-        parser.error(f"{options.earlier} is not a checkout of release 0.2.0")
-    with tempfile.TemporaryDirectory() as directory:
-        parts: dict[str, Callable[[LocalCluster], Iterator[str]] | None] = {
-            "crowd": crowd,
-            "names": names,
-            "upgrade": options.earlier
-            and partial(upgrade, earlier=options.earlier, journal=Path(directory, "upgrade")),
-            "web": options.web_python and partial(web, python=options.web_python, journal=Path(directory, "web")),
-        }
-        for name in [options.only] if options.only else parts:
-            if part := parts[name]:
-                with LocalCluster() as cluster:
-                    found += part(cluster)
-            else:
-                print(f"{name}: not run; --help names the option that it needs")
-    print(*found[:20], f"{len(found)} violations", sep="\n")
-    return int(bool(found))
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+        raise MissingError(f"a checkout of release 0.2.0 in {options.earlier}")
+    parts: dict[str, Callable[[Nodes], Iterator[str]] | None] = {
+        "crowd": crowd,
+        "names": names,
+        "upgrade": options.earlier and partial(upgrade, earlier=options.earlier, journal=directory / "upgrade.txt"),
+        "web": options.web_python and partial(web, python=options.web_python, journal=directory / "web.txt"),
+    }
+    for name in options.only:
+        if part := parts[name]:
+            with Nodes(directory / name) as nodes:
+                nodes.elections.end()
+                yield from islice(part(nodes), 20)
+        else:
+            print(f"{name}: not run; --help names the option that it needs")

@@ -2,32 +2,29 @@
 
 Clients write at three nodes, and the change feed records the cluster's state at every log index. Restores to random
 indexes must equal those states. At the end, FLUSHALL is sent while the archiver is down. A cluster that is restored to
-one second earlier must have every write that was acknowledged by then, and none that was sent later.
-
-The exit code is 0 if all of this holds and the archive has no gap, otherwise 1.
+one second earlier must have every write that was acknowledged by then, and none that was sent later. The archive
+must have no gap.
 """
 
 import io
-import sys
-import tempfile
-import threading
 import time
-from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager, redirect_stdout, suppress
-from itertools import count, cycle
+from argparse import Namespace
+from collections.abc import Iterable
+from contextlib import ExitStack, closing, redirect_stdout
+from functools import partial
+from itertools import cycle
 from pathlib import Path
 from random import Random
-from typing import Final, NamedTuple, TypeAlias
-
-import redis
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from kvstore.rdb.model import Key
 from server.backup.export import open_export
 from server.backup.image import open_image
 from server.backup.restore import RESTORED
 from tests.harness.archiver import ArchiverProcess
-from tests.harness.command_line import benchmark_parser
-from tests.harness.nodes import Endpoint, Node, Nodes, free_ports, until
+from tests.harness.load import Load, connect_to_next
+from tests.harness.nodes import Nodes, until
+from tests.harness.runner import Parser
 from typed_raft.archive.catalog import open_catalog
 from typed_raft.archive.times import time_text
 from typed_raft.command import main as typed_raft
@@ -35,7 +32,6 @@ from typed_raft.command import main as typed_raft
 State: TypeAlias = dict[str, dict[str, str]]
 """The fields of each hash. A string is its only field, with an empty name."""
 
-WRITE_PAUSE_S: Final = 0.01
 CLOCK_ERROR_MS: Final = 100
 """Allowance for the difference between cluster time and this process's clock (`kvstore.cluster_clock.DELAY_MS`)."""
 
@@ -48,31 +44,19 @@ class Write(NamedTuple):
     acknowledged_s: float
 
 
-class Clients:
+class Clients(Load):
     """A writer at each node, and a reader of the change feed."""
 
     def __init__(self, nodes: Nodes) -> None:
+        super().__init__(pause_s=0.02)
         self.writes: Final[list[Write]] = []
         self._changes: Final[list[tuple[int, str | None, str, list[str] | str]]] = []
-        self._nodes: Final = nodes
-        self._is_over: Final = threading.Event()
         with nodes.all[0].endpoint.connect() as client:
             self.seen: int = client.execute_command("CHANGES", "$")[0]
             """The index up to which the feed was read."""
-
-    @contextmanager
-    def running(self) -> Iterator[None]:
-        """Run the clients on threads during the block."""
-        threads = [threading.Thread(target=self._write, args=(node,)) for node in self._nodes.all]
-        threads.append(threading.Thread(target=self._follow))
-        for thread in threads:
-            thread.start()
-        try:
-            yield
-        finally:
-            self._is_over.set()
-            for thread in threads:
-                thread.join()
+        for node in nodes.all:
+            self.add(node.endpoint.connect, partial(self._write, node.directory.name, Random(node.directory.name)))
+        self.add(partial(connect_to_next, cycle(nodes.all)), self._follow)
 
     def wait_for_progress(self, seconds: float) -> None:
         """Wait until a write is acknowledged that was sent this much later, and the feed has reported it."""
@@ -94,34 +78,25 @@ class Clients:
                 state[key] = {name: value for name, value in (state.get(key, {}) | dict(pairs)).items() if value}
         return state
 
-    def _write(self, node: Node) -> None:
-        random, numbers = Random(node.directory.name), count()
-        while not self._is_over.wait(WRITE_PAUSE_S):
-            with suppress(redis.RedisError), node.endpoint.connect() as client:
-                while not self._is_over.wait(WRITE_PAUSE_S):
-                    key, sent_s = f"{node.directory.name}:{next(numbers)}:{time.time()}", time.time()
-                    client.set(key, "1")
-                    self.writes.append(Write(key, sent_s, time.time()))
-                    some, field = random.randrange(5), random.randrange(5)
-                    choices = (
-                        ("INCR", f"count{some}"),
-                        ("HSET", f"hash{some}", field, key),
-                        ("HDEL", f"hash{some}", field),
-                        ("APPEND", f"text{some}", key * 50),
-                        ("DEL", random.choice((f"hash{some}", f"text{random.randrange(10)}"))),
-                        ("PUBLISH", "news", key),
-                    )
-                    client.execute_command(*random.choice(choices))
+    def _write(self, name: str, random: Random, client: Any) -> None:
+        key, sent_s = f"{name}:{len(self.writes)}:{time.time()}", time.time()
+        client.set(key, "1")
+        self.writes.append(Write(key, sent_s, time.time()))
+        some, field = random.randrange(5), random.randrange(5)
+        choices = (
+            ("INCR", f"count{some}"),
+            ("HSET", f"hash{some}", field, key),
+            ("HDEL", f"hash{some}", field),
+            ("APPEND", f"text{some}", key * 50),
+            ("DEL", random.choice((f"hash{some}", f"text{random.randrange(10)}"))),
+            ("PUBLISH", "news", key),
+        )
+        client.execute_command(*random.choice(choices))
 
-    def _follow(self) -> None:
-        for node in cycle(self._nodes.all):
-            with suppress(redis.RedisError), node.endpoint.connect() as client:
-                while not self._is_over.is_set():
-                    seen, changes = client.execute_command("CHANGES", self.seen, "BLOCK", 200)
-                    self._changes.extend((index, key, kind, what) for index, key, kind, _, what in changes)
-                    self.seen = seen
-            if self._is_over.wait(WRITE_PAUSE_S):
-                return
+    def _follow(self, client: Any) -> None:
+        seen, changes = client.execute_command("CHANGES", self.seen, "BLOCK", 200)
+        self._changes.extend((index, key, kind, what) for index, key, kind, _, what in changes)
+        self.seen = seen
 
 
 def restore(archive: Path, directory: Path, when: str) -> None:
@@ -167,7 +142,7 @@ def inject_faults(
 def check_before_flush(directory: Path, archive: Path, writes: list[Write], at_ms: int) -> list[str]:
     """Start a node from the state at `at_ms`, and return what is wrong with it."""
     restore(archive, directory / "node1", time_text(at_ms))
-    with Nodes(directory, [Endpoint(port=free_ports(1)[0])]) as restored, restored.all[0].endpoint.connect() as client:
+    with Nodes(directory, size=1) as restored, restored.all[0].endpoint.connect() as client:
         keys = set(client.scan_iter("node*", count=1000))
     due = {each.key for each in writes if each.acknowledged_s * 1000 <= at_ms}
     later = {key for key in keys if float(key.rpartition(":")[2]) * 1000 > at_ms + CLOCK_ERROR_MS}
@@ -177,7 +152,7 @@ def check_before_flush(directory: Path, archive: Path, writes: list[Write], at_m
     return [*(f"{key} is missing" for key in due - keys), *(f"{key} was sent later" for key in later)]
 
 
-def run(directory: Path, node_kills: int, archiver_kills: int, restores: int) -> list[str]:
+def check(directory: Path, node_kills: int, archiver_kills: int, restores: int) -> list[str]:
     """Run the test in `directory`, and return what went wrong."""
     with ExitStack() as stack:
         nodes = stack.enter_context(Nodes(directory))
@@ -187,7 +162,7 @@ def run(directory: Path, node_kills: int, archiver_kills: int, restores: int) ->
         archiver.start()
         archiver.wait_until_complete(0)
         clients = Clients(nodes)
-        with clients.running():
+        with clients:
             flushed_s = inject_faults(nodes, archiver, clients, node_kills, archiver_kills)
             archiver.wait_until_complete(int(1000 * flushed_s))
     first, *others = open_catalog(archive).ranges()
@@ -206,18 +181,11 @@ def run(directory: Path, node_kills: int, archiver_kills: int, restores: int) ->
     )
 
 
-def main() -> int:
-    """Run the test, and return the exit code."""
-    parser = benchmark_parser("point-in-time", __doc__)
-    parser.add_argument("--node-kills", type=int, default=10, help="default: 10")
-    parser.add_argument("--archiver-kills", type=int, default=3, help="default: 3")
-    parser.add_argument("--restores", type=int, default=20, help="restores to random indexes (default: 20)")
-    options = parser.parse_args()
-    with tempfile.TemporaryDirectory() as temporary:
-        wrong = run(Path(temporary), options.node_kills, options.archiver_kills, options.restores)
-    print("\n".join(wrong) or "All restores are right.")
-    return 1 if wrong else 0
+def add_options(parser: Parser) -> None:
+    parser.number("--node-kills", 10, "kills of a node")
+    parser.number("--archiver-kills", 3, "kills of the archiver")
+    parser.number("--restores", 20, "restores to random indexes")
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+def run(options: Namespace, directory: Path) -> Iterable[str]:
+    return check(directory, options.node_kills, options.archiver_kills, options.restores)

@@ -1,4 +1,4 @@
-"""The checks of the benchmarks `coordination` and `locks` report wrong histories."""
+"""The checks of the campaigns `coordination` and `locks` report wrong histories."""
 
 from tests.campaigns.support.contention import Hold, shared_tokens, violations
 from tests.campaigns.support.lock_programs import journal_violations

@@ -1,4 +1,4 @@
-"""The checks of `python -m benchmarks client-failover`, and the snippets that it takes from the guide."""
+"""The checks of `python -m tests.campaigns client-failover`, and the snippets that it takes from the guide."""
 
 import ast
 

@@ -1,6 +1,5 @@
 """The verdict, the report and the evidence of the fault test."""
 
-import argparse
 import tempfile
 
 import pytest
@@ -11,9 +10,10 @@ from tests.campaigns.support.fault_test import FaultTest, add_arguments, proxy_f
 from tests.harness.checked_clients import CheckedClients, _Caller
 from tests.harness.links import relayed
 from tests.harness.nodes import Nodes
+from tests.harness.runner import Parser
 
 
-def test_fault_benchmark_table_has_the_median_and_maximum_of_each_kind_of_fault() -> None:
+def test_fault_test_table_has_the_median_and_maximum_of_each_kind_of_fault() -> None:
     kinds = {"1": "kill", "2": "cut", "3": "kill", "4": "kill"}
     waits_s = {"pinned": {"": 9.0, "1": 0.5, "2": 0.25, "3": 2.0, "4": 0.6}, "proxy": {"1": 1.0, "3": 3.0}}
     head, *rows = wait_table(kinds, waits_s).splitlines()
@@ -32,12 +32,12 @@ def test_fault_benchmark_table_has_the_median_and_maximum_of_each_kind_of_fault(
         ("proxy", redis.ConnectionError("closed"), True),
     ],
 )
-def test_fault_benchmark_fails_on_a_timeout_and_on_any_error_through_connect_or_the_proxy(route, error, is_failure):
+def test_fault_test_fails_on_a_timeout_and_on_any_error_through_connect_or_the_proxy(route, error, is_failure):
     def fail():
         raise error
 
     notes = []
-    clients = CheckedClients([], proxied=1, note=lambda text, _: notes.append(text))
+    clients = CheckedClients([], note=lambda text, _: notes.append(text))
     clients._send(_Caller(name="c", store=None, route=route, source="c"), "GET", fail)
     assert len(notes) == 1
     assert str(error) in notes[0]
@@ -45,15 +45,15 @@ def test_fault_benchmark_fails_on_a_timeout_and_on_any_error_through_connect_or_
 
 
 @pytest.mark.processes
-def test_fault_benchmark_keeps_the_times_logs_and_trails_of_a_slow_round(tmp_path, monkeypatch, capsys):
+def test_fault_test_keeps_the_times_logs_and_trails_of_a_slow_round(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     monkeypatch.setattr(fault_test, "GAP_S", 0.0)
-    add_arguments(parser := argparse.ArgumentParser(), rounds=1)
-    options = parser.parse_args(["--only", "stop the leader", "--pause", "200", "--failover-clients", "1"])
+    add_arguments(parser := Parser(), rounds=1)
+    options = parser.parse_args(["--only", "freeze the leader", "--pause", "200", "--failover-clients", "1"])
     with relayed() as links, Nodes(tmp_path, links.endpoints) as nodes, proxy_for(nodes) as proxy:
         nodes.elections.end()
         test = FaultTest(options, nodes, links, proxy)
-        assert not test.run()
+        assert "with a majority waited" in test.run()[0]
     assert all(outcomes["done"] for outcomes in test.clients.outcomes_by_route.values())
     assert any(operation.client.startswith("proxy") for operation in test.clients.history)
     (folder,) = tmp_path.glob("typed-raft-rounds-*/round-1")

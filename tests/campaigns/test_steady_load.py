@@ -1,4 +1,4 @@
-"""The measurements and checks of the benchmark `steady-load`."""
+"""The measurements and checks of the campaign `steady-load`."""
 
 import os
 import subprocess
@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from tests.campaigns.steady_load import archive_violations
-from tests.campaigns.support.resource_usage import Usage, growth
+from tests.harness.resource_usage import Usage, growth
 
 USUAL = Usage(memory_mb=80, threads=22, open_files=37, data_mb=20, trail_mb=1)
 

@@ -1,4 +1,4 @@
-"""Background threads that generate load while a benchmark does something else."""
+"""Background threads that generate load while a test or benchmark does something else."""
 
 import threading
 from collections.abc import Callable, Iterable
@@ -10,14 +10,15 @@ class Background:
     """Context manager that runs each function on its own thread, and passes it an event that is set on exit."""
 
     def __init__(self, works: Iterable[Callable[[threading.Event], None]]) -> None:
-        self._works = tuple(works)
+        self.works = list(works)
         self._is_over = threading.Event()
-        self._threads = ThreadPoolExecutor(len(self._works))
+        self._threads: ThreadPoolExecutor
         self._working: list[Future[None]] = []
 
     def __enter__(self) -> Self:
         """Start the threads."""
-        self._working = [self._threads.submit(work, self._is_over) for work in self._works]
+        self._threads = ThreadPoolExecutor(len(self.works))
+        self._working = [self._threads.submit(work, self._is_over) for work in self.works]
         return self
 
     def __exit__(self, *_: object) -> None:

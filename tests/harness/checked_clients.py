@@ -1,12 +1,11 @@
 """Clients that load a real cluster and record their operations, to check afterwards for lost or duplicated writes."""
 
-import contextlib
 import threading
 import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
-from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import count
 from random import Random
 from typing import Final, Literal, TypeAlias
@@ -15,6 +14,7 @@ import redis
 
 import typed_raft
 from linearizability import Operation, check
+from tests.harness.load import RECONNECT, Load, Sample
 from tests.harness.nodes import READY_TIMEOUT_S, Client, Endpoint, Node
 from tests.harness.reply_gaps import ReplyGaps
 
@@ -94,8 +94,8 @@ class _Caller:
     source: Node | str
 
 
-class CheckedClients:
-    """Client threads, `each` per node, that run for the duration of a `with` block and record their operations.
+class CheckedClients(Load):
+    """A load of `each` clients per node that record their operations.
 
     Half of them increment counters, and half read and write registers. Each `seed` has its own keys. With `retries`
     they use redis-py's default policy, which sends a command up to 11 times; otherwise they never retry.
@@ -103,7 +103,8 @@ class CheckedClients:
     These clients are pinned to their node. Another `failover` clients per node use `typed_raft.connect`, on the same
     keys, with that node as their first address. Another `proxied` clients are plain ones at `proxy`, and never retry.
 
-    `note` is called with a description of each failed or slow request, and its duration.
+    `note` is called with a description of each failed or slow request, and its duration. Several instances can share
+    one tracker of `gaps`.
     """
 
     def __init__(
@@ -117,8 +118,10 @@ class CheckedClients:
         seed: int | str = 1,
         retries: bool = False,
         note: Callable[[str, float], None] = lambda *_: None,
+        gaps: ReplyGaps | None = None,
     ) -> None:
-        self.gaps_by_route: Final = {route: ReplyGaps() for route in ROUTES}
+        super().__init__(PAUSE_S)
+        self.gaps_by_route: Final = {route: (route == "pinned" and gaps) or ReplyGaps() for route in ROUTES}
         """The reply gaps of each single client, except for the pinned ones."""
         self.gaps: Final = self.gaps_by_route["pinned"]
         """The reply gaps of each node, over all its pinned clients."""
@@ -130,48 +133,30 @@ class CheckedClients:
         self.increments: Final[list[Increment]] = []
         self.history: Final[list[Operation]] = []
         self.outcomes: Final[Counter[Outcome]] = Counter()
-        self.pause_s = PAUSE_S
-        """Maximum pause between two requests, in seconds; may be changed while the clients run."""
         self.repeated = 0
         """The number of times that a request was resent."""
         self.errors: Final[Counter[str]] = Counter()
         """Error counts, keyed by the first six words of the error."""
         self._nodes: Final = tuple(nodes)
-        self._is_over: Final = threading.Event()
         self._progress: Final = threading.Condition()
-        self._each: Final = each
-        self._failover: Final = failover
-        self._proxied: Final = proxied
-        self._proxy: Final = proxy
         self._note: Final = note
         self._generation = 0
         """Failover clients are recreated whenever this changes."""
         self._served: Final[set[str]] = set()
         """The clients of `connect` and of the proxy that have had a successful reply in this generation."""
         self._seed: Final = seed
-        self._retries: Final = retries
-        self._threads: Final = ThreadPoolExecutor((each + failover) * len(self._nodes) + proxied)
-        self._futures: Final[list[Future[None]]] = []
-
-    def __enter__(self) -> "CheckedClients":
-        """Start the client threads."""
-        for node in self._nodes:
-            for number in range(self._each):
-                name, counts = f"{node.name}.{number}", number % 2 == 0
-                self._futures.append(self._threads.submit(self._run_client, node, name, counts))
-            for number in range(self._failover):
-                name, counts = f"{node.name}.failover{number}", number % 2 == 0
-                self._futures.append(self._threads.submit(self._run_failover_client, node, name, counts))
-        for number in range(self._proxied):
-            self._futures.append(self._threads.submit(self._run_proxy_client, f"proxy.{number}", number % 2 == 0))
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        """Stop the clients, wait for their last replies, and re-raise any exception from their threads."""
-        self._is_over.set()
-        self._threads.shutdown()
-        for each in self._futures:
-            each.result()
+        self._unpinned: Final[dict[str, list[Sample]]] = {}
+        """The samples of the clients of `connect` and of the proxy. Their only errors are failures to connect."""
+        for start, node in enumerate(self._nodes):
+            for number in range(each):
+                self._add_client(
+                    f"{node.name}.", number, "pinned", partial(node.endpoint.connect, retries=retries), node
+                )
+            for number in range(failover):
+                self._add_client(f"{node.name}.failover", number, "connect", partial(self._connect_to_all, start))
+        for number in range(proxied):
+            assert proxy is not None
+            self._add_client("proxy.", number, "proxy", partial(proxy.connect, timeout_s=PROXY_REPLY_TIMEOUT_S))
 
     @property
     def words(self) -> tuple[str, ...]:
@@ -193,44 +178,39 @@ class CheckedClients:
         with self._progress:
             self._generation += 1
             self._served.clear()
-            wanted = self._failover * len(self._nodes) + self._proxied
-            if not self._progress.wait_for(lambda: len(self._served) == wanted, READY_TIMEOUT_S):
+            if not self._progress.wait_for(lambda: len(self._served) == len(self._unpinned), READY_TIMEOUT_S):
                 raise TimeoutError(f"A failover client had no successful reply within {READY_TIMEOUT_S:.0f} s.")
 
-    def _run_client(self, node: Node, name: str, counts: bool) -> None:
-        """Send requests one at a time until stopped, and reconnect whenever the connection is lost."""
-        random, numbers = Random(f"{self._seed}/{name}"), count(1)
-        while not self._is_over.wait(random.uniform(0, self.pause_s)):
-            with contextlib.suppress(redis.RedisError), node.endpoint.connect(retries=self._retries) as client:
-                caller = _Caller(name=name, store=client, route="pinned", source=node)
-                outcome: Outcome = "done"
-                while outcome != "lost" and not self._is_over.wait(random.uniform(0, self.pause_s)):
-                    outcome = self._request(caller, random, numbers, counts=counts)
-
-    def _run_failover_client(self, first: Node, name: str, counts: bool) -> None:
-        """Send requests one at a time until stopped. They wait for a node for as long as nodes may take to start."""
-        random, numbers = Random(f"{self._seed}/{name}"), count(1)
-        start = self._nodes.index(first)
+    def _connect_to_all(self, start: int) -> redis.Redis:
+        """Return a failover client that waits for a node for as long as nodes may take to start."""
         addresses = [(node.endpoint.host, node.endpoint.port) for node in self._nodes[start:] + self._nodes[:start]]
-        options = {"decode_responses": True, "failover_timeout_s": READY_TIMEOUT_S, **first.endpoint.access}
-        while not self._is_over.is_set():
-            generation = self._generation
-            with typed_raft.connect(addresses, **options) as store:
-                caller = _Caller(name=name, store=store, route="connect", source=name)
-                while generation == self._generation and not self._is_over.wait(random.uniform(0, self.pause_s)):
-                    if self._request(caller, random, numbers, counts=counts) == "done":
-                        self._mark_served(name, generation)
+        options = {"decode_responses": True, "failover_timeout_s": READY_TIMEOUT_S, **self._nodes[0].endpoint.access}
+        return typed_raft.connect(addresses, **options)
 
-    def _run_proxy_client(self, name: str, counts: bool) -> None:
-        """Send requests one at a time until stopped, on one connection unless the proxy closes it."""
-        assert self._proxy is not None
-        random, numbers = Random(f"{self._seed}/{name}"), count(1)
-        with self._proxy.connect(timeout_s=PROXY_REPLY_TIMEOUT_S) as store:
-            caller = _Caller(name=name, store=store, route="proxy", source=name)
-            while not self._is_over.wait(random.uniform(0, self.pause_s)):
-                generation = self._generation
-                if self._request(caller, random, numbers, counts=counts) == "done":
-                    self._mark_served(name, generation)
+    def _add_client(
+        self, prefix: str, number: int, route: Route, connect: Callable[[], redis.Redis], node: Node | None = None
+    ) -> None:
+        name, numbers, connected_in = f"{prefix}{number}", count(1), 0
+        random = Random(f"{self._seed}/{name}")
+
+        def reconnect() -> redis.Redis:
+            nonlocal connected_in
+            connected_in = self._generation
+            return connect()
+
+        def request(store: redis.Redis) -> object:
+            caller = _Caller(name=name, store=store, route=route, source=node or name)
+            generation = connected_in if route == "connect" else self._generation
+            outcome = self._request(caller, random, numbers, counts=number % 2 == 0)
+            if route == "pinned":
+                return RECONNECT if outcome == "lost" else None
+            if outcome == "done":
+                self._mark_served(name, generation)
+            return RECONNECT if route == "connect" and generation != self._generation else None
+
+        samples = self.add(reconnect, request)
+        if route != "pinned":
+            self._unpinned[name] = samples
 
     def _mark_served(self, name: str, generation: int) -> None:
         with self._progress:
@@ -321,6 +301,8 @@ class CheckedClients:
         """Yield a message for each consistency violation. Call this after the clients have stopped and all
         nodes serve.
         """
+        for name, samples in self._unpinned.items():
+            yield from (f"The client {name} could not connect: {each.error}" for each in samples if each.error)
         for node in self._nodes:
             with node.endpoint.connect() as client:
                 caller = _Caller(name="last", store=client, route="pinned", source=node)

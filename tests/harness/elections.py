@@ -1,4 +1,4 @@
-"""The check "no election without a fault" for real processes, which every launcher of a cluster applies.
+"""The check "no election without a fault" for real processes, which the cluster launcher applies.
 
 A machine that keeps a node from running is a fault too, although nobody injected it. So stalls are measured while the
 check is on, and an election counts as a defect only if there was none.

@@ -47,7 +47,7 @@ def namespaces_available() -> bool:
 def run_in_namespaces(module: str, arguments: Sequence[str]) -> int:
     """Run a module in private namespaces, and return its exit code once all its processes are gone."""
     command = (*_unshare(), sys.executable, "-m", module, *arguments)
-    with subprocess.Popen(command, cwd=ROOT, start_new_session=True) as process:
+    with subprocess.Popen(command, start_new_session=True) as process:
         try:
             return process.wait()
         finally:

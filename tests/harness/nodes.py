@@ -1,24 +1,27 @@
-"""Clusters of real nodes for benchmarks and tests, with endpoints, TLS and namespaces that `LocalCluster` lacks."""
+"""The launcher of real clusters, with the endpoints, TLS, namespaces and new members that `LocalCluster` lacks."""
 
 import os
 import signal
+import subprocess
 import sys
 import time
-from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass, field, replace
-from functools import cached_property
 from pathlib import Path
-from types import TracebackType
-from typing import Any, Final, Self
+from typing import Any, Final, Self, TypeVar
 
 import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from server.net.address import HostPort
+from server.net.errors import ClusterError
+from server.net.tls import CREDENTIALS_DIR
 from simulator.real.processes import waited_s
 from tests.harness.elections import ElectionCheck, Stalls
+from typed_raft.admin.membership import members_of, request_change
+from typed_raft.admin.node_client import Access, NodeClient, node_info
 from typed_raft.launcher.ports import free_ports as free_ports  # noqa: PLC0414  # part of this module's interface
 from typed_raft.launcher.process import NodeProcess
 
@@ -28,6 +31,8 @@ REPLY_TIMEOUT_S: Final = 6.0
 
 READY_TIMEOUT_S: Final = 30.0
 """Maximum wait for a node to start or recover, in seconds; generous enough for a busy machine."""
+
+T = TypeVar("T")
 
 
 class Client(redis.Redis):
@@ -63,6 +68,12 @@ class Endpoint:
         """The address at which the other nodes reach this node."""
         return self.address or f"{self.host}:{self.port}"
 
+    @property
+    def admin_access(self) -> Access:
+        """The password and the CA, for the functions of `typed_raft.admin`."""
+        authority = self.access.get("ssl_ca_certs")
+        return Access(password=self.access.get("password"), authority=Path(authority) if authority else None)
+
     def connect(self, *, retries: bool = False, timeout_s: float = REPLY_TIMEOUT_S) -> Client:
         """Return a connected client that never retries, or with `retries` one with redis-py's defaults.
 
@@ -84,23 +95,25 @@ def endpoints_with_metrics() -> list[Endpoint]:
 class Node(NodeProcess):
     """A node process with an endpoint. It inherits this process's environment, and runs in the checkout."""
 
-    def __init__(self, directory: Path, endpoint: Endpoint, cluster: str | None, more: tuple[str, ...] = ()) -> None:
-        """Prepare a node. `cluster` lists the addresses of all initial members, or is None to omit `--cluster`."""
+    def __init__(self, directory: Path, endpoint: Endpoint, options: tuple[str, ...] = ()) -> None:
         super().__init__(directory)
         self.endpoint = endpoint
         self.program = (sys.executable, "-m", "typed_raft")
-        self._more: Final = (*(() if cluster is None else ("--cluster", cluster)), *more)
+        self.options = options
+        """The options of every start, besides those of the endpoint."""
         self.before_signal: Callable[[], None] = lambda: None
         """Callback run before each signal is sent to the process; the cluster uses it to stop its election check."""
 
     def run_from(self, checkout: Path) -> None:
         """Use the code of another checkout from the next start on, and let it cache its bytecode."""
+        if not (checkout / "typed_raft" / "__main__.py").exists():
+            sys.exit(f"{checkout} is not a checkout of typed-raft.")
         variables = (f"PYTHONPATH={checkout.resolve()}", "PYTHONDONTWRITEBYTECODE=")
         self.program = ("env", *variables, sys.executable, "-P", "-m", "typed_raft")
 
     def start(self, *more: str) -> None:
         """Start the node with its configured options and `more`, without waiting for it."""
-        self.run("--address", self.name, *self.endpoint.options, *self._more, *more)
+        self.run("--address", self.name, *self.endpoint.options, *self.options, *more)
 
     def run(self, *options: str) -> None:
         """Start the node with exactly these options, without waiting for it."""
@@ -141,6 +154,29 @@ class Node(NodeProcess):
             self.before_signal()
             super().signal(number)
 
+    def stop(self) -> int | None:
+        """Shut the node down with SIGTERM, and return its exit code."""
+        self.signal(signal.SIGTERM)
+        return self.wait()
+
+    def restart(self) -> None:
+        """Stop the node if it is running, start it, and wait until it serves."""
+        self.stop()
+        self.start()
+        self.wait_until_serving()
+
+    def info(self, section: str = "raft") -> dict[str, Any]:
+        """Return a section of INFO, which is empty if the node does not reply."""
+        with suppress(redis.RedisError), self.endpoint.connect() as client:
+            return dict(client.info(section))
+        return {}
+
+    def id(self) -> str:
+        """Return the node's ID in the cluster, such as `0001`; raises ClusterError."""
+        address = HostPort(host=self.endpoint.host, port=self.endpoint.port)
+        with closing(NodeClient(address, self.endpoint.admin_access)) as client:
+            return node_info(client)["node"]
+
     def wait_until_running(self) -> None:
         """Wait until the node replies to PING; raises TimeoutError."""
         self._until_answered("PING")
@@ -165,101 +201,171 @@ class Node(NodeProcess):
         )
 
 
-class NodeGroup(ABC):
-    """Base class of cluster launchers: a context manager that kills all its nodes on exit.
+class Nodes:
+    """A cluster on `endpoints`, or of `size` nodes on loopback, which serves for the duration of a `with` block.
 
-    The exit raises UnexpectedElectionError if there was an election before the first fault. A signal to a node ends
-    that check; call `elections.end()` before any other fault, and before a leadership transfer.
+    `options` go to every node. If the first endpoint has the option `--secure`, its `access` must be a dictionary,
+    which gets the password and the CA that the node creates. With `checkout`, the nodes run the code in that directory.
+
+    The exit kills all nodes, and raises UnexpectedElectionError if there was an election before the first fault. A
+    signal to a node, `transfer` and `remove` end that check; call `elections.end()` before any other fault.
     """
 
-    all: Sequence[Node]
-    """All nodes that were ever started."""
-
-    @abstractmethod
-    def _begin(self) -> None:
-        """Start the initial members and wait until they serve."""
+    def __init__(
+        self,
+        directory: Path,
+        endpoints: Sequence[Endpoint] = (),
+        options: tuple[str, ...] = (),
+        *,
+        size: int = 3,
+        checkout: Path | None = None,
+    ) -> None:
+        self.options: Final = options
+        self.all: Final[list[Node]] = []
+        """All nodes, including those that were added or removed later."""
+        self.elections: Final = ElectionCheck(self.term, lambda: self.measure_stalls().stop)
+        self._directory: Final = directory
+        self._checkout: Final = checkout
+        endpoints = endpoints or [Endpoint(port=port) for port in free_ports(size)]
+        cluster = ("--cluster", ",".join(each.advertised for each in endpoints)) if len(endpoints) > 1 else ()
+        for endpoint in endpoints:
+            self.add(*cluster, endpoint=endpoint)
 
     def __enter__(self) -> Self:
-        """Start the cluster and the check for unexpected elections."""
+        """Start the nodes, wait until they serve, and begin the check for unexpected elections."""
         try:
-            self._begin()
+            self._directory.mkdir(parents=True, exist_ok=True)
             for node in self.all:
-                node.before_signal = self.elections.end
+                node.start()
+            if "--secure" in self.all[0].endpoint.options:
+                self._read_credentials()
+            for node in self.all:
+                node.wait_until_serving()
             self.elections.begin()
         except BaseException:
             self._end()
             raise
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         """Kill all nodes, and raise if there was an unexpected election."""
         self._end()
-        if error is None:
+        if kind is None:
             self.elections.verify()
-
-    @cached_property
-    def elections(self) -> ElectionCheck:
-        """The check that there is no election without a fault."""
-        return ElectionCheck(self._term, lambda: Stalls(lambda: filter(None, (node.pid for node in self.all))).stop)
-
-    def _term(self) -> int | None:
-        """The highest term of the nodes that reply."""
-        terms = []
-        for node in self.all:
-            with suppress(redis.RedisError, KeyError), node.endpoint.connect() as client:
-                terms.append(int(client.info("raft")["term"]))
-        return max(terms, default=None)
 
     def _end(self) -> None:
         with ExitStack() as stack:
             for node in self.all:
                 stack.callback(node.close)
 
+    def _read_credentials(self) -> None:
+        files, access = self.credentials, self.all[0].endpoint.access
+        assert isinstance(access, dict)
+        until((files / "node.pem").exists, "there is no certificate")
+        password = (files / "password").read_text("ascii").strip()
+        access.update(ssl=True, ssl_ca_certs=str(files / "authority.pem"), password=password)
 
-class Nodes(NodeGroup):
-    """A cluster with a fixed set of members, by default three on loopback."""
+    @property
+    def credentials(self) -> Path:
+        """The directory with the first node's certificates and password, if it was started with `--secure`."""
+        return self.all[0].directory / CREDENTIALS_DIR
 
-    def __init__(self, directory: Path, endpoints: Sequence[Endpoint] = (), options: tuple[str, ...] = ()) -> None:
-        endpoints = endpoints or [Endpoint(port=port) for port in free_ports(3)]
-        cluster = ",".join(endpoint.advertised for endpoint in endpoints)
-        self.all = tuple(
-            Node(directory / f"node{number}", endpoint, cluster, options)
-            for number, endpoint in enumerate(endpoints, 1)
-        )
-
-    def _begin(self) -> None:
-        for node in self.all:
-            node.start()
-        for node in self.all:
-            node.wait_until_serving()
+    @property
+    def addresses(self) -> list[str]:
+        """The advertised addresses of all nodes."""
+        return [node.name for node in self.all]
 
     @property
     def failed(self) -> tuple[Node, ...]:
         """The nodes whose process has exited with an error."""
         return tuple(node for node in self.all if node.has_failed)
 
+    def measure_stalls(self) -> Stalls:
+        """Start measuring how long the machine keeps a node from running."""
+        return Stalls(lambda: filter(None, (node.pid for node in self.all)))
+
+    def term(self) -> int | None:
+        """Return the highest term of the nodes that reply."""
+        return max((int(facts["term"]) for node in self.all if "term" in (facts := node.info())), default=None)
+
     def leader(self) -> Node:
         """Wait for a node that reports itself as the leader, and return it; raises TimeoutError."""
-        until = time.monotonic() + READY_TIMEOUT_S
-        while time.monotonic() < until:
-            for node in self.all:
-                try:
-                    with node.endpoint.connect() as client:
-                        facts = client.info("raft")
-                except redis.RedisError:
-                    continue
-                if facts["leader"] == facts["node"]:
-                    return node
-            time.sleep(0.02)
-        raise TimeoutError(f"No leader was elected within {READY_TIMEOUT_S:.0f} s.")
+
+        def leads(node: Node) -> bool:
+            facts = node.info()
+            return bool(facts) and facts["leader"] == facts["node"]
+
+        return until(lambda: next(filter(leads, self.all), None), "no leader was elected")
+
+    def followers(self) -> list[Node]:
+        """Wait for a leader, and return all other nodes."""
+        leader = self.leader()
+        return [node for node in self.all if node is not leader]
+
+    def other_than(self, node: Node) -> Node:
+        """Return the first running node that is not this one."""
+        return next(each for each in self.all if each is not node and each.is_running)
+
+    def add(self, *options: str, endpoint: Endpoint | None = None) -> Node:
+        """Add a node with further options, by default on a free loopback port, without starting it."""
+        endpoint = endpoint or Endpoint(port=free_ports(1)[0])
+        node = Node(self._directory / f"node{len(self.all) + 1}", endpoint, (*options, *self.options))
+        node.before_signal = self.elections.end
+        if self._checkout is not None:
+            node.run_from(self._checkout)
+        self.all.append(node)
+        return node
+
+    def join(self, *options: str, by: Node | None = None, endpoint: Endpoint | None = None) -> Node:
+        """Start a new node that joins through `by` (default: the first node), and wait until it is a voter."""
+        known = by or self.all[0]
+        node = self.add("--join", known.name, *options, endpoint=endpoint)
+        node.start()
+        until(lambda: self.standing(known).get(node.name) == "voter", "the new node is not a voter")
+        return node
+
+    def members(self, asked: Node) -> dict[str, Any]:
+        """Return the members as `typed-raft members` reports them, by ID; none if the node cannot be queried."""
+        with suppress(ClusterError):
+            found = members_of(HostPort.parse(asked.name), asked.endpoint.admin_access)["members"]
+            return {each["node"]: each for each in found}
+        return {}
+
+    def standing(self, asked: Node) -> dict[str, str]:
+        """Return each member's status, such as `voter`, by address."""
+        return {each["address"]: each["standing"] for each in self.members(asked).values()}
+
+    def transfer(self, node: Node) -> None:
+        """Transfer the leadership to a node; raises TimeoutError."""
+        self.elections.end()
+        until(lambda: _change("transfer", node, node) is None, f"{node.name} has not become the leader")
+
+    def remove(self, node: Node, by: Node | None = None) -> None:
+        """Remove a member through the node `by`, and wait for its exit; raises RuntimeError."""
+        self.elections.end()
+        refusal = _change("remove", node, by or self.other_than(node))
+        if refusal is not None or node.wait() != 0:
+            raise RuntimeError(refusal or f"The removed node exited with an error: {node.output}")
 
 
-def until(holds: Callable[[], object], otherwise: str, timeout_s: float = READY_TIMEOUT_S) -> None:
-    """Poll until `holds` returns a true value; on timeout, raise TimeoutError with the text `otherwise`."""
+def _change(verb: str, node: Node, by: Node) -> str | None:
+    return request_change(verb, node.id(), HostPort.parse(by.name), by.endpoint.admin_access)
+
+
+def run_command(*arguments: object) -> str:
+    """Run `typed-raft` in another process, and return its output; raises RuntimeError if it fails."""
+    command = (sys.executable, "-m", "typed_raft", *map(str, arguments))
+    done = subprocess.run(command, cwd=ROOT, check=False, capture_output=True, text=True)
+    if done.returncode:
+        raise RuntimeError(f"`typed-raft {arguments[0]}` failed: {done.stderr}")
+    return done.stdout
+
+
+def until(holds: Callable[[], T | None], otherwise: str, timeout_s: float = READY_TIMEOUT_S) -> T:
+    """Poll `holds` and return its first true value; on timeout, raise TimeoutError with the text `otherwise`."""
     end = time.monotonic() + timeout_s
-    while not holds():
+    while not (found := holds()):
         if time.monotonic() > end:
             raise TimeoutError(f"After {timeout_s:.0f} s, {otherwise}.")
         time.sleep(0.02)
+    return found

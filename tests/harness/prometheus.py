@@ -1,19 +1,19 @@
 """A real Prometheus server that scrapes nodes, with a client for its query API."""
 
 import json
+import os
 import shutil
-import subprocess
-import time
 import urllib.error
 import urllib.parse
 import urllib.request
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from http import HTTPStatus
 from pathlib import Path
-from types import TracebackType
 from typing import Any, Final
 
-from tests.harness.nodes import READY_TIMEOUT_S, free_ports
+from tests.harness.nodes import free_ports, until
+from typed_raft.launcher.process import NodeProcess
 
 JOB: Final = "typed-raft"
 
@@ -40,47 +40,31 @@ class Prometheus:
             "scrape_configs": [{"job_name": JOB, "static_configs": [{"targets": list(targets)}], **(job or {})}],
         }
         (directory / "prometheus.yml").write_text(json.dumps(config), encoding="utf-8")  # JSON is YAML
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: Final = NodeProcess(directory / "data")
 
     def __enter__(self) -> "Prometheus":
         """Start the server and wait until it accepts queries."""
-        with (self._directory / "log").open("wb") as log:
-            self._process = subprocess.Popen(
-                (
-                    *("prometheus", f"--config.file={self._directory / 'prometheus.yml'}"),
-                    *(
-                        f"--storage.tsdb.path={self._directory / 'data'}",
-                        f"--web.listen-address=127.0.0.1:{self._port}",
-                    ),
-                ),
-                stdout=log,
-                stderr=log,
-            )
+        options = (
+            f"--config.file={self._directory / 'prometheus.yml'}",
+            f"--storage.tsdb.path={self._process.directory}",
+            f"--web.listen-address=127.0.0.1:{self._port}",
+        )
+        self._process.spawn(("prometheus", *options), os.environ)
         try:
-            self._wait()
+            until(self._responds, f"Prometheus is not responding; see {self._process.log_file}")
         except BaseException:
-            self.__exit__(None, None, None)
+            self._process.close()
             raise
         return self
 
-    def _wait(self) -> None:
-        until = time.monotonic() + READY_TIMEOUT_S
-        while time.monotonic() < until:
-            try:
-                self.query("vector(1)")
-            except OSError:
-                time.sleep(0.05)
-            else:
-                return
-        raise TimeoutError(f"Prometheus is not responding: {(self._directory / 'log').read_text()[-1000:]}")
+    def __exit__(self, *_: object) -> None:
+        """Kill the server."""
+        self._process.close()
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
-        """Stop the server."""
-        if self._process is not None:
-            self._process.terminate()
-            self._process.wait()
+    def _responds(self) -> bool:
+        with suppress(OSError):
+            return bool(self.query("vector(1)"))
+        return False
 
     def query(self, expression: str) -> dict[str, float]:
         """Evaluate an instant query and return its values by labels; raises OSError, or ValueError for an invalid

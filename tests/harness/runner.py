@@ -14,7 +14,6 @@ import argparse
 import difflib
 import importlib
 import math
-import runpy
 import shutil
 import signal
 import sys
@@ -43,7 +42,7 @@ def require(*programs: str) -> None:
 
 def print_table(*rows: Sequence[object]) -> None:
     """Print rows with aligned columns, between empty lines."""
-    print("", *aligned([tuple(map(str, row)) for row in rows]), "", sep="\n")
+    print("", *aligned([tuple(map(str, row)) for row in rows]), "", sep="\n", flush=True)
 
 
 class Parser(argparse.ArgumentParser):
@@ -104,10 +103,6 @@ def main(package: str, entries: Mapping[str, Entry], footer: str, arguments: Seq
 
 def _run(package: str, name: str, arguments: Sequence[str]) -> int:
     module = importlib.import_module(f"{package}.{name.replace('-', '_')}")
-    if not hasattr(module, "add_options"):
-        sys.argv[1:] = arguments
-        runpy.run_module(module.__name__, run_name="__main__", alter_sys=True)
-        return 0
     parser = Parser(
         f"python -m {package} {name}", description=module.__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )

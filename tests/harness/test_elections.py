@@ -8,8 +8,8 @@ import pytest
 from server.net.address import HostPort
 from tests.harness import elections
 from tests.harness.elections import STALL_S, ElectionCheck, Stalls, UnexpectedElectionError
-from tests.harness.nodes import Endpoint, Nodes, free_ports, until
-from typed_raft.admin.membership import members_of, request_change
+from tests.harness.nodes import Nodes, until
+from typed_raft.admin.membership import request_change
 from typed_raft.admin.node_client import Access
 
 
@@ -20,17 +20,17 @@ def begun(*terms: int | None, stall_s: float = 0.0) -> ElectionCheck:
     return check
 
 
-def test_benchmark_fails_on_an_election_without_a_machine_stall() -> None:
+def test_launcher_fails_on_an_election_without_a_machine_stall() -> None:
     with pytest.raises(UnexpectedElectionError, match="from 1 to 3"):
         begun(1, 3, stall_s=STALL_S / 2).verify()
 
 
-def test_benchmark_only_warns_about_an_election_on_a_machine_that_stalled(capsys: pytest.CaptureFixture[str]) -> None:
+def test_launcher_only_warns_about_an_election_on_a_machine_that_stalled(capsys: pytest.CaptureFixture[str]) -> None:
     begun(1, 3, stall_s=0.6).verify()
     assert "stalled for 0.60 s" in capsys.readouterr().err
 
 
-def test_benchmark_still_reports_at_the_end_an_election_that_came_before_a_fault() -> None:
+def test_launcher_still_reports_at_the_end_an_election_that_came_before_a_fault() -> None:
     check = begun(1, 2)
     check.end()
     with pytest.raises(UnexpectedElectionError):
@@ -38,11 +38,11 @@ def test_benchmark_still_reports_at_the_end_an_election_that_came_before_a_fault
 
 
 @pytest.mark.parametrize("terms", [(2, 2), (2, None), (None,)])
-def test_benchmark_election_check_passes_for_an_unchanged_or_unknown_term(terms: tuple[int | None, ...]) -> None:
+def test_launcher_election_check_passes_for_an_unchanged_or_unknown_term(terms: tuple[int | None, ...]) -> None:
     begun(*terms).verify()
 
 
-def test_benchmark_counts_time_spent_waiting_for_a_processor_as_a_machine_stall(
+def test_launcher_counts_time_spent_waiting_for_a_processor_as_a_machine_stall(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     waited = count(7, 100)
@@ -50,22 +50,17 @@ def test_benchmark_counts_time_spent_waiting_for_a_processor_as_a_machine_stall(
     assert Stalls(lambda: [os.getpid()]).stop() >= 100
 
 
-def test_benchmark_counts_a_thread_blocked_on_the_disk_as_a_machine_stall(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_launcher_counts_a_thread_blocked_on_the_disk_as_a_machine_stall(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(elections, "_blocked_threads", lambda _: ["1 2 3 4"])
     assert Stalls(lambda: [os.getpid()]).stop() >= STALL_S
 
 
 @pytest.mark.processes
-def test_benchmark_fails_on_an_unexpected_election_of_real_nodes(tmp_path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_launcher_fails_on_an_unexpected_election_of_real_nodes(tmp_path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A leadership transfer that was not announced stands in for a defect."""
     monkeypatch.setattr(elections, "STALL_S", float("inf"))
 
-    def transfer(nodes: Nodes) -> bool:
-        address = HostPort.parse(nodes.leader().name)
-        known = members_of(address, Access())
-        other = next(each["node"] for each in known["members"] if each["node"] != known["leader"])
-        return request_change("transfer", other, address, Access()) is None
-
-    endpoints = [Endpoint(port=port) for port in free_ports(2)]
-    with pytest.raises(UnexpectedElectionError), Nodes(tmp_path, endpoints) as nodes:
-        until(lambda: transfer(nodes), "leadership was not transferred")
+    with pytest.raises(UnexpectedElectionError), Nodes(tmp_path, size=2) as nodes:  # noqa: PT012  # raised on exit
+        (follower,) = nodes.followers()
+        arguments = "transfer", follower.id(), HostPort.parse(follower.name), Access()
+        until(lambda: request_change(*arguments) is None, "leadership was not transferred")

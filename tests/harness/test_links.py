@@ -30,7 +30,7 @@ class FakeLinks(Links):
         ([(0, 1), (1, 2), (2, 0)], ()),
     ],
 )
-def test_partition_benchmark_expects_a_node_to_serve_only_if_it_reaches_a_majority_both_ways(cut, reaching) -> None:
+def test_node_is_expected_to_serve_only_if_it_reaches_a_majority_both_ways(cut, reaching) -> None:
     assert FakeLinks(3).reaching(cut) == reaching
 
 
@@ -58,7 +58,7 @@ def ends(links):
 
 
 @pytest.mark.processes
-def test_closed_benchmark_link_ends_the_connection_partway_through_the_next_data(links, ends) -> None:
+def test_closed_link_ends_the_connection_partway_through_the_next_data(links, ends) -> None:
     dials, stream = ends
     links.set_state((0, 1), "closed")
     dials.sendall(FRAME)
@@ -67,7 +67,7 @@ def test_closed_benchmark_link_ends_the_connection_partway_through_the_next_data
 
 
 @pytest.mark.processes
-def test_stalled_benchmark_link_passes_nothing_until_it_is_reopened(links, ends) -> None:
+def test_stalled_link_passes_nothing_until_it_is_reopened(links, ends) -> None:
     dials, stream = ends
     links.set_state((0, 1), "stalled")
     dials.sendall(FRAME)

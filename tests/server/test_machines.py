@@ -24,10 +24,10 @@ def possible() -> None:
         pytest.skip("needs network namespaces, which this user may not make here")
 
 
-def run_trial(scratch: Path, timeout_s: float, module: str, *options: str) -> str:
-    """Run a trial, check that it passed and cleaned up, and return its output."""
+def run_campaign(scratch: Path, timeout_s: float, *arguments: str) -> None:
+    """Run a campaign, and check that it passed and cleaned up."""
     done = subprocess.run(
-        [sys.executable, "-m", module, *options],
+        [sys.executable, "-m", "tests.campaigns", *arguments],
         cwd=ROOT,
         env=os.environ | {"TMPDIR": str(scratch)},
         capture_output=True,
@@ -35,26 +35,13 @@ def run_trial(scratch: Path, timeout_s: float, module: str, *options: str) -> st
         timeout=timeout_s,
         check=False,
     )
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert (done.returncode, done.stdout.splitlines()[-1:]) == (0, ["Passed."]), done.stdout + done.stderr
     assert list(scratch.iterdir()) == []
-    return done.stdout
 
 
 def test_tls_cluster_across_machines_loses_no_write_and_leaks_no_plaintext(tmp_path) -> None:
-    said = run_trial(
-        tmp_path,
-        120,
-        "tests.campaigns.cluster_machines",
-        "--rounds",
-        "1",
-        "--clients",
-        "2",
-        "--only",
-        "kill the leader",
-    )
-    assert "The capture contains no key, value or password, and a certificate from another CA was rejected." in said
+    run_campaign(tmp_path, 120, "cluster-machines", "--rounds", "1", "--clients", "2", "--only", "kill the leader")
 
 
 def test_machines_join_by_invitation_and_renew_certificates_without_leaks(tmp_path) -> None:
-    said = run_trial(tmp_path, 300, "tests.campaigns.invitations", "--lifetime", "20")
-    assert "No acknowledged write was lost, and no secret was captured." in said
+    run_campaign(tmp_path, 300, "invitations", "--lifetime", "20")

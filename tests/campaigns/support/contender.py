@@ -1,9 +1,9 @@
-"""A process of the benchmark `coordination`, which acquires a lock or a leadership again and again.
+"""A process of the campaign `coordination`, which acquires a lock or a leadership again and again.
 
 python -m tests.campaigns.support.contender ADDRESSES lock|election
 
 It prints `holds PID HOLDER TOKEN TIME` after each check of its lease, and `writes PID HOLDER TOKEN TIME` a moment later
-without another check, so that a pause in between makes it write as a former holder. It ends with its parent.
+without another check, so that a freeze in between makes it write as a former holder. It ends with its parent.
 """
 
 import os

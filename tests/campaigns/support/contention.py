@@ -15,7 +15,7 @@ from tests.campaigns.support.contender import TTL_S
 from tests.harness.nodes import ROOT
 
 FAULT_EVERY_S: Final = 8.0
-PAUSE_S: Final = 2 * TTL_S
+FREEZE_S: Final = 2 * TTL_S
 
 
 class Hold(NamedTuple):
@@ -83,8 +83,8 @@ class Contention:
                     self.counts["rejected"] += 1
 
     def run(self, stop: threading.Event) -> None:
-        """Run the contenders until `stop`, and pause or kill the holder at intervals."""
-        faults = cycle(("paused", "killed"))
+        """Run the contenders until `stop`, and freeze or kill the holder at intervals."""
+        faults = cycle(("frozen", "killed"))
         try:
             for _ in range(self._count):
                 self._start()
@@ -107,9 +107,9 @@ class Contention:
     def _disturb_holder(self, fault: str, stop: threading.Event) -> None:
         process = self._processes[self._holder_pid]
         self.counts[fault] += 1
-        if fault == "paused":
+        if fault == "frozen":
             process.send_signal(signal.SIGSTOP)
-            stop.wait(PAUSE_S)
+            stop.wait(FREEZE_S)
             process.send_signal(signal.SIGCONT)
         else:
             process.kill()

@@ -19,8 +19,8 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
-from tests.campaigns.support.failover_clients import running
 from tests.harness.nodes import ROOT
+from tests.harness.programs import running
 
 THROUGH_PROXY: Final = ("redis-py", "ioredis", "go-redis", "redis-rb", "glide")
 DIRECT: Final = ("connect", "connect-asyncio")
@@ -125,7 +125,7 @@ class Counter:
 
 @contextmanager
 def counter(name: str, command: Sequence[str], variables: Mapping[str, str], directory: Path) -> Iterator[Counter]:
-    """Run a client in `directory`."""
-    key, log = f"count:{name}", directory / f"{name}.log"
+    """Run a client in `directory`. Its key is specific to that directory, so that each run counts from 0."""
+    key, log = f"count:{directory.name}:{name}", directory / f"{name}.log"
     with running(("env", *map("=".join, variables.items()), *command, key), log, directory) as process:
         yield Counter(name, key, process, log)

@@ -5,8 +5,9 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from tests.campaigns.support.failover_clients import running, snippets, source_of
+from tests.campaigns.support.failover_clients import snippets, source_of
 from tests.harness.nodes import Node, until
+from tests.harness.programs import running
 
 TASKS: Final = 1000
 

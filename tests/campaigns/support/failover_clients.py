@@ -5,7 +5,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from itertools import pairwise
@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from tests.harness.nodes import ROOT
+from tests.harness.programs import running
 
 REDIS_PY: Final = ("redis-py-sentinel", "redis-py-cluster", "asyncio-sentinel", "asyncio-cluster")
 NODE_JS: Final = ("ioredis-sentinel", "ioredis-cluster", "node-redis-sentinel", "node-redis-cluster")
@@ -104,24 +105,9 @@ class CountingClient:
             print(line, file=self._process.stdin, flush=True)
 
     @property
-    def last_words(self) -> str:
+    def last_errors(self) -> str:
         """The client's last error and the end of its stderr."""
         return " ".join((*self.round.errors[-1:], self._log.read_text("utf-8", "replace")[-600:]))
-
-
-@contextmanager
-def running(command: Sequence[str | Path], log: Path, cwd: Path) -> Iterator["subprocess.Popen[str]"]:
-    """Run a program until the end of the block, with its stderr in `log`."""
-    with (
-        log.open("w") as errors,
-        subprocess.Popen(
-            command, cwd=cwd, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, text=True
-        ) as process,
-    ):
-        try:
-            yield process
-        finally:
-            process.kill()
 
 
 @contextmanager

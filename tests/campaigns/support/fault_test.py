@@ -2,11 +2,12 @@
 checks.
 """
 
-import argparse
 import statistics
+import sys
 import time
+from argparse import Namespace
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from random import Random
 from typing import Final
@@ -14,12 +15,36 @@ from typing import Final
 from server.process import TRAIL_FLUSH_S
 from tests.campaigns.support.round_evidence import RoundEvidence
 from tests.harness.checked_clients import PAUSE_S, CheckedClients, Outcome, Route
-from tests.harness.elections import Stalls
-from tests.harness.fault_injector import NETWORK_FAULTS, NODE_FAULTS, FaultInjector
-from tests.harness.links import Links
+from tests.harness.faults import Faults
+from tests.harness.links import Link, Links, LinkState
 from tests.harness.nodes import Endpoint, Nodes
+from tests.harness.runner import Parser
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S
 from typed_raft.testing.proxy import LocalProxy
+from util.tables import aligned
+
+FAULTS: Final = (
+    *("kill the leader", "kill the leader", "kill a follower", "kill all"),
+    *("stop the leader", "freeze the leader", "freeze the leader", "freeze a follower"),
+    *("power-off the leader", "power-off a follower"),
+    *("cut the leader off", "cut the leader off", "cut a follower off", "cut the leader from a follower"),
+    *(
+        "cut the links from the leader",
+        "cut the links to the leader",
+        "cut random links",
+        "cut random links repeatedly",
+    ),
+)
+"""The kinds of round. Except for `cut`, the first word is a fault of `Faults`."""
+
+FAULT_S: Final = (0.0, 3.0)
+"""Minimum and maximum duration of a fault, in seconds."""
+
+FLAP_S: Final = (0.0, 0.4)
+"""Minimum and maximum duration of each cut when links are cut repeatedly, in seconds."""
+
+QUIET_S: Final = (0.0, 1.0)
+"""Minimum and maximum pause between faults in seconds; short, so that some faults hit during recovery."""
 
 GAP_S: Final = 1.5
 """Maximum gap between replies, in seconds, for clients of a running node that reaches a majority."""
@@ -30,7 +55,7 @@ SLOW_FAILOVER_S: Final = 2.5
 A wait is a violation from the default time limit of `connect`.
 """
 
-_WITHOUT_MAJORITY: Final = ("kill all", "cut any ways", "cut any ways, again and again")
+_WITHOUT_MAJORITY: Final = ("kill all", "cut random links", "cut random links repeatedly")
 """The faults during which there may be no majority, so that their duration is deducted for these limits."""
 
 SLOWEST: Final = 5
@@ -39,36 +64,17 @@ SLOWEST: Final = 5
 OUTPUT_MAX: Final = 4000
 """Maximum number of characters of a crashed node's output in the report."""
 
-_SUCCESS: Final = (
-    "No acknowledged write was lost or executed twice, the history is linearizable, no request timed out, "
-    "and none failed through connect or the proxy."
-)
 
-
-def add_arguments(parser: argparse.ArgumentParser, rounds: int) -> None:
+def add_arguments(parser: Parser, rounds: int) -> None:
     """Add the fault test's options to a parser; `rounds` is the default of `--rounds`."""
-    parser.add_argument(
-        "--rounds", type=int, default=rounds, metavar="N", help=f"maximum number of faults (default: {rounds})"
-    )
-    parser.add_argument("--seed", type=int, default=1, metavar="N", help="random seed for the faults (default: 1)")
-    parser.add_argument(
-        "--minutes", type=float, default=10, metavar="M", help="time limit for new faults (default: 10)"
-    )
-    parser.add_argument(
-        "--only", default="", metavar="WORDS", help="inject only faults whose name contains WORDS, such as 'kill'"
-    )
-    parser.add_argument("--clients", type=int, default=4, metavar="N", help="pinned clients per node (default: 4)")
-    parser.add_argument(
-        "--failover-clients", type=int, default=2, metavar="N", help="clients of `connect` per node (default: 2)"
-    )
-    parser.add_argument("--proxy-clients", type=int, default=4, metavar="N", help="clients of the proxy (default: 4)")
-    parser.add_argument(
-        "--pause",
-        type=float,
-        default=1000 * PAUSE_S,
-        metavar="MS",
-        help="maximum pause between a client's requests; a longer one needs less CPU (default: %(default)g)",
-    )
+    parser.number("--rounds", rounds, "maximum number of faults")
+    parser.number("--seed", 1, "random seed for the faults", least=0)
+    parser.number("--minutes", 10.0, "time limit for new faults", least=0)
+    parser.add_argument("--only", default="", metavar="WORDS", help="only faults whose name has WORDS, such as 'kill'")
+    parser.number("--clients", 4, "pinned clients per node")
+    parser.number("--failover-clients", 2, "clients of `connect` per node", least=0)
+    parser.number("--proxy-clients", 4, "clients of the proxy", least=0)
+    parser.number("--pause", 1000 * PAUSE_S, "maximum milliseconds between a client's requests", least=0)
     parser.add_argument("--retries", action="store_true", help="let pinned clients retry, as redis-py does by default")
 
 
@@ -81,13 +87,12 @@ def proxy_for(nodes: Nodes) -> LocalProxy:
 
 def wait_table(kinds: Mapping[str, str], waits_s: Mapping[Route, Mapping[str, float]]) -> str:
     """Return a table of the median and maximum wait per kind of fault and route. Kinds and waits are keyed by round."""
-    routes = "".join(f"{route.capitalize():>17}" for route in waits_s)
-    lines = [f"{'Longest wait of a round, median / maximum':<42}{'Rounds':>6}{routes}"]
+    rows = [("Longest wait of a round, median / maximum", "Rounds", *map(str.capitalize, waits_s))]
     for kind, count in sorted(Counter(kinds.values()).items()):
         names = [name for name in kinds if kinds[name] == kind]
         cells = (_spread([waits[name] for name in names if name in waits]) for waits in waits_s.values())
-        lines.append(f"{kind:<42}{count:>6}" + "".join(f"{cell:>17}" for cell in cells))
-    return "\n".join(lines)
+        rows.append((kind, str(count), *cells))
+    return "\n".join(aligned(rows))
 
 
 def _spread(waits_s: Sequence[float]) -> str:
@@ -104,7 +109,7 @@ def _summary(outcomes: Counter[Outcome]) -> str:
 class FaultTest:
     """A test that injects random faults into a cluster under load, and then checks consistency and availability."""
 
-    def __init__(self, options: argparse.Namespace, nodes: Nodes, links: Links, proxy: LocalProxy) -> None:
+    def __init__(self, options: Namespace, nodes: Nodes, links: Links, proxy: LocalProxy) -> None:
         self._options: Final = options
         self._nodes: Final = nodes
         self._links: Final = links
@@ -124,9 +129,11 @@ class FaultTest:
             retries=options.retries,
             note=self._evidence.note,
         )
+        self._faults: Final = Faults(nodes, links, self.clients.gaps, self._evidence.note)
+        self._random: Final = Random(f"{options.seed}/kills")
 
-    def run(self) -> bool:
-        """Run the test, print the report, and return true if there was no violation."""
+    def run(self) -> list[str]:
+        """Run the test, print the report, and return the violations."""
         try:
             self._run_rounds()
             found = [*self.clients.failures, *self._final_violations()]
@@ -136,21 +143,48 @@ class FaultTest:
         if found:
             self._keep("end", found)
         print(self._report())
-        print("\n".join((*self._violations, *found)) or _SUCCESS)
-        return not (self._violations or found)
+        return [*self._violations, *found]
 
     def _run_rounds(self) -> None:
-        random = Random(f"{self._options.seed}/kills")
-        until = time.monotonic() + self._options.minutes * 60
-        chosen = [kind for kind in NODE_FAULTS + NETWORK_FAULTS if self._options.only in kind]
+        deadline = time.monotonic() + self._options.minutes * 60
+        if not (chosen := [kind for kind in FAULTS if self._options.only in kind]):
+            sys.exit(f"--only matches none of these faults: {', '.join(dict.fromkeys(FAULTS))}.")
         self.clients.pause_s = self._options.pause / 1000
         with self.clients:
-            injector = FaultInjector(self._nodes, self._links, self.clients, random, self._evidence.note)
             self.clients.reset_failover_clients()
-            while len(self._kinds) < self._options.rounds and time.monotonic() < until and not self._nodes.failed:
-                self._run_round(injector, random.choice(chosen))
+            while len(self._kinds) < self._options.rounds and time.monotonic() < deadline and not self._nodes.failed:
+                self._run_round(self._random.choice(chosen))
 
-    def _run_round(self, injector: FaultInjector, kind: str) -> None:
+    def _inject(self, kind: str) -> None:
+        """Inject one fault of this kind, and wait until the affected nodes serve again."""
+        random, nodes, leader = self._random, self._nodes.all, self._nodes.leader()
+        follower = random.choice([node for node in nodes if node is not leader])
+        self._evidence.note(f"the leader is {leader.directory.name} ({leader.name})")
+        fault, duration_s = kind.split(maxsplit=1)[0], random.uniform(*FAULT_S)
+        if fault == "cut":
+            deadline = time.monotonic() + duration_s
+            while True:
+                state: LinkState = random.choice(("closed", "stalled"))
+                with self._faults.cut(self._links_to_cut(kind, nodes.index(leader), nodes.index(follower)), state):
+                    time.sleep(random.uniform(*FLAP_S) if kind.endswith("repeatedly") else duration_s)
+                if time.monotonic() >= deadline:
+                    break
+        else:
+            victims = {"leader": [leader], "follower": [follower], "all": nodes}[kind.rsplit(maxsplit=1)[-1]]
+            self._faults.inject(fault, *victims, seconds=duration_s)
+        time.sleep(random.uniform(*QUIET_S))
+
+    def _links_to_cut(self, kind: str, leader: int, follower: int) -> list[Link]:
+        tests: dict[str, Callable[[Link], bool]] = {
+            "cut the leader off": lambda link: leader in link,
+            "cut a follower off": lambda link: follower in link,
+            "cut the leader from a follower": lambda link: set(link) == {leader, follower},
+            "cut the links from the leader": lambda link: link[0] == leader,
+            "cut the links to the leader": lambda link: link[1] == leader,
+        }
+        return list(filter(tests.get(kind, lambda _: self._random.random() < 1 / 3), self._links.all))
+
+    def _run_round(self, kind: str) -> None:
         """Inject one fault, and keep the evidence if the round was slow or had a violation."""
         clients, number = self.clients, len(self._kinds) + 1
         name = f"round {number} at {datetime.now(UTC):%H:%M:%S} UTC, {kind}"
@@ -158,10 +192,10 @@ class FaultTest:
         self._evidence.note(name)
         for gaps in clients.gaps_by_route.values():
             gaps.during = name
-        stalls = Stalls(lambda: filter(None, (node.pid for node in self._nodes.all)))
+        stalls = self._nodes.measure_stalls()
         try:
             began = time.monotonic()
-            injector.run(kind)
+            self._inject(kind)
             outage_s = time.monotonic() - began if kind in _WITHOUT_MAJORITY else 0.0
             clients.reset_failover_clients()
         finally:
@@ -190,8 +224,7 @@ class FaultTest:
         """Yield a message for each crashed node and each consistency violation."""
         for node in self._nodes.failed:
             yield f"Node {node.name} crashed. Its output:\n{node.output[-OUTPUT_MAX:]}"
-            node.start()
-            node.wait_until_serving()
+            node.restart()
         yield from self.clients.violations()
 
     def _report(self) -> str:

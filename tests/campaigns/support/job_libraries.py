@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 
 import redis
 
-from tests.campaigns.support.failover_clients import running
+from tests.harness.programs import running
 
 _RQ: Final = """
 import sys, time, traceback, uuid

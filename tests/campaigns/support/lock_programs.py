@@ -1,4 +1,4 @@
-"""The programs of the benchmark `locks`, which run with other packages or releases, and the check of their journal.
+"""The programs of the campaign `locks`, which run with other packages or releases, and the check of their journal.
 
 Each holder appends `begin TOKEN PID` and `end TOKEN PID` to the journal.
 """

@@ -9,8 +9,8 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from tests.campaigns.support.failover_clients import running
 from tests.harness.nodes import until
+from tests.harness.programs import running
 from typed_raft.launcher.ports import HOST, reserved_ports
 
 SERVICE: Final = "typed-raft"

@@ -1,4 +1,4 @@
-"""The class that the benchmark `object-migration` ends with."""
+"""The class that the campaign `object-migration` ends with."""
 
 from dataclasses import dataclass
 

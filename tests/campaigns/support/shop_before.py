@@ -1,4 +1,4 @@
-"""The class that the benchmark `object-migration` starts with."""
+"""The class that the campaign `object-migration` starts with."""
 
 from dataclasses import dataclass
 

@@ -2,19 +2,17 @@
 
 import random
 import threading
-import time
 from collections.abc import Callable, Iterator
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias
 
 import redis
 
 import typed_raft
-from typed_raft.client.errors import is_transient
+from tests.harness.load import retrying
 
 PREFIX: Final = "watched:"
 STEP: Final = f"{PREFIX}step"
 COMPARE_EVERY: Final = 10
-PATIENCE_S: Final = 60.0
 
 WRITES: Final = {
     "string": ("SET {key} {n}", "APPEND {key} {m}", "SETRANGE {key} 3 {m}"),
@@ -41,19 +39,6 @@ redis.call('SET', KEYS[1], ARGV[1])
 """A write and its number. A repeated or delayed request has no effect."""
 
 State: TypeAlias = dict[str, tuple[str, int | None, object]]
-T = TypeVar("T")
-
-
-def retrying(request: Callable[[], T]) -> T:
-    """Repeat an idempotent request until it succeeds, for `PATIENCE_S` at most."""
-    deadline = time.monotonic() + PATIENCE_S
-    while True:
-        try:
-            return request()
-        except redis.RedisError as error:
-            if not is_transient(error) or time.monotonic() > deadline:
-                raise
-            time.sleep(0.1)
 
 
 class WatchedPrefix:

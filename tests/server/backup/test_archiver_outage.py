@@ -33,7 +33,7 @@ def test_nodes_keep_their_log_for_an_archiver_across_restarts_and_within_the_bou
     nodes = Nodes(tmp_path, options=("--archive-log", "10"))
     for node in nodes.all:
         node.program = (sys.executable, "-c", WITH_A_SHORT_LOG)
-    assert archiver_outage.run(nodes, tmp_path, 200, exceeds_bound=True) == []
+    assert archiver_outage.check(nodes, tmp_path, 200, exceeds_bound=True) == []
 
 
 def test_archivers_command_lists_archivers_and_forgets_only_the_one_that_is_named(capsys) -> None:

@@ -95,7 +95,7 @@ def test_cluster_health_names_a_full_disk_and_does_not_count_a_learner_for_failu
     options = ("--metrics", f"127.0.0.1:{metrics}")
     with Nodes(tmp_path, [Endpoint(port=port, options=options, inside=on_small_disk(tmp_path / "node1"))]) as nodes:
         (node,) = nodes.all
-        learner = Node(tmp_path / "learner", Endpoint(port=learner_port), None, ("--join", node.name, "--learner"))
+        learner = Node(tmp_path / "learner", Endpoint(port=learner_port), ("--join", node.name, "--learner"))
         nodes.all = (node, learner)
         learner.start()
         learner.wait_until_serving()

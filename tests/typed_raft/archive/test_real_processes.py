@@ -23,7 +23,7 @@ pytestmark = pytest.mark.processes
 
 
 def test_archive_restores_correctly_after_nodes_and_the_archiver_were_killed(tmp_path) -> None:
-    assert point_in_time.run(tmp_path, node_kills=sized(10), archiver_kills=sized(5), restores=sized(20)) == []
+    assert point_in_time.check(tmp_path, node_kills=sized(10), archiver_kills=sized(5), restores=sized(20)) == []
 
 
 @pytest.fixture(scope="module")

@@ -1,12 +1,9 @@
 """The procedures of docs/cluster.md on real nodes: add, replace, remove, transfer leadership, change address."""
 
-import signal
-
 import pytest
 
 from tests.harness.checked_clients import CheckedClients
-from tests.harness.growing_cluster import GrowingCluster
-from tests.harness.nodes import free_ports, until
+from tests.harness.nodes import Nodes, free_ports, until
 from typed_raft.admin import membership
 from typed_raft.cli import members, recover
 
@@ -14,11 +11,9 @@ from typed_raft.cli import members, recover
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory):
     """Three nodes, two of which have joined. Each test continues from the state that the previous one left."""
-    with GrowingCluster(tmp_path_factory.mktemp("cluster")) as nodes:
-        for number in (2, 3):
-            node = nodes.start("--join", nodes.all[0].name)
-            until(lambda: len(nodes.members(nodes.all[0])) == number, "it has not joined")  # noqa: B023  # at once
-        until(lambda: list(nodes.standing(node).values()) == ["voter"] * 3, "they have no votes")
+    with Nodes(tmp_path_factory.mktemp("cluster"), size=1) as nodes:
+        nodes.join()
+        nodes.join()
         nodes.elections.end()  # the tests transfer leadership, and remove leaders
         yield nodes
 
@@ -44,7 +39,7 @@ def test_leadership_transfer_causes_no_client_errors(nodes, capfd) -> None:
 def test_replaced_node_shuts_down_when_it_comes_back(nodes) -> None:
     first, second, _ = nodes.all
     second.kill()
-    fourth = nodes.joined("--replace", second.name)
+    fourth = nodes.join("--replace", second.name)
     until(lambda: second.name not in nodes.standing(first), "the other one is still a member")
     assert list(nodes.standing(fourth).values()) == ["voter"] * 3
     second.start()
@@ -101,9 +96,9 @@ def test_interrupted_remove_command_warns_that_the_membership_change_may_still_c
 @pytest.mark.processes
 def test_learner_with_a_mistyped_address_is_listed_and_can_be_removed(nodes, capfd, tmp_path) -> None:
     first = nodes.all[0]
-    (wrong,) = free_ports(1)
-    listens = nodes._places[len(nodes.all)].advertised
-    learner = nodes.start("--learner", "--join", first.name, "--address", f"127.0.0.1:{wrong}", "--listen", listens)
+    wrong, port = free_ports(2)
+    learner = nodes.add("--learner", "--join", first.name, "--address", f"127.0.0.1:{wrong}")
+    learner.start("--listen", f"127.0.0.1:{port}")
     until(lambda: "Node 0005 of a cluster of 3 serves" in learner.output, "it did not join")
     assert nodes.standing(first)[f"127.0.0.1:{wrong}"] == "learner"
     assert said(capfd, members.remove, first.name, "0005")[0] == 0
@@ -116,8 +111,7 @@ def test_cluster_survives_a_change_of_all_addresses_given_one_peer(nodes) -> Non
     with first.endpoint.connect() as client:
         client.set("kept", "here")
     for node in (first, fourth):
-        node.signal(signal.SIGTERM)
-        assert node.wait() == 0
+        assert node.stop() == 0
     for node, port in zip((first, fourth), free_ports(2), strict=True):
         node.move(port)
     first.start()

@@ -14,7 +14,7 @@ from contextlib import contextmanager
 import pytest
 
 import typed_raft
-from tests.campaigns.coordination import discard_history
+from tests.campaigns.coordination import force_snapshots
 from tests.campaigns.support.lock_programs import gunicorn
 from tests.campaigns.support.watched_prefix import PREFIX, WatchedPrefix
 from tests.harness.nodes import ROOT
@@ -136,7 +136,11 @@ def test_watch_older_than_a_snapshot_resyncs_and_continues(cluster):
         store.delete(f"{PREFIX}deleted")
         for _ in range(5):
             watched.write()
-        discard_history(cluster, store)
+        force_snapshots(store)
+        cluster.wait_until_serving()
+        for node in cluster.nodes:
+            node.restart()
+        cluster.wait_until_serving()
         catch_up()
         watched.write()
         catch_up()

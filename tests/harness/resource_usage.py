@@ -19,16 +19,16 @@ class Usage(NamedTuple):
     @classmethod
     def of(cls, pid: int | None, directory: Path | None = None) -> "Usage":
         """Measure a running process, and its directory if it has one. Linux only."""
-        measured = [_measure(Path(f"/proc/{pid}"))]
+        measured = [_measure(pid)]
         for children in Path(f"/proc/{pid}/task").glob("*/children"):
             with suppress(OSError):  # the thread or the child has just ended
-                measured.extend(_measure(Path("/proc", child)) for child in children.read_text().split())
-        memory_mb, threads, open_files = map(sum, zip(*measured, strict=True))
+                measured.extend(_measure(child) for child in children.read_text().split())
+        memory, threads, open_files = map(sum, zip(*measured, strict=True))
         if directory is None:
-            return cls(memory_mb, threads, open_files, data_mb=0, trail_mb=0)
+            return cls(memory, threads, open_files, data_mb=0, trail_mb=0)
         trail = directory / "trail"
         data_mb = _size_mb(path for path in directory.rglob("*") if trail not in path.parents)
-        return cls(memory_mb, threads, open_files, data_mb, trail_mb=_size_mb(trail.rglob("*")))
+        return cls(memory, threads, open_files, data_mb, trail_mb=_size_mb(trail.rglob("*")))
 
     @classmethod
     def median(cls, samples: Sequence["Usage"]) -> "Usage":
@@ -47,11 +47,17 @@ def growth(before: Usage, after: Usage) -> Iterator[str]:
             yield f"{name} grew from {first:.1f} to {last:.1f}"
 
 
-def _measure(process: Path) -> tuple[float, float, float]:
-    """Return the memory in MB, the threads and the open files of the process with this folder in /proc."""
-    status = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
-    memory_kb = int(status.get("VmRSS", "0").split()[0])  # a process that has exited has none
-    return memory_kb * 1024 / 1e6, int(status["Threads"]), len(list((process / "fd").iterdir()))
+def memory_mb(pid: int | str | None, field: str = "VmRSS") -> float:
+    """Return the resident memory of a process, or with `VmHWM` its peak. A process that has exited has none."""
+    return int(_status(pid).get(field, "0").split()[0]) * 1024 / 1e6
+
+
+def _status(pid: int | str | None) -> dict[str, str]:
+    return dict(line.split(":", 1) for line in Path(f"/proc/{pid}/status").read_text().splitlines())
+
+
+def _measure(pid: int | str | None) -> tuple[float, float, float]:
+    return memory_mb(pid), int(_status(pid)["Threads"]), len(list(Path(f"/proc/{pid}/fd").iterdir()))
 
 
 def _size_mb(paths: Iterable[Path]) -> float:
