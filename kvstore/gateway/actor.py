@@ -137,7 +137,7 @@ class Gateway(Actor):
         )
         self.slow_log: Final = self._factory.diagnostics.slow_log
         self._tracking: Final = self._clients.tracking.clients
-        self._invalidator: Final = Invalidator(self._clients, store, self.time, wait_scale)
+        self._invalidator: Final = Invalidator(self._clients.tracking, self._sessions, store, self.time, wait_scale)
         self._unrecorded: Final = self._factory.diagnostics.replies
         self._forwarder: Final = Forwarder(me, process, datagrams, store, self._pending, self.time)
         self._clock_lag_s = TICK_S

@@ -7,7 +7,7 @@ the table. A reply that arrives after the change finds it in `RecentChanges`, an
 
 import math
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final
 
 from kvstore.commands.table import find
@@ -17,9 +17,10 @@ from kvstore.gateway.deadlines import Deadlines
 from kvstore.gateway.freshness import Freshness
 from kvstore.gateway.pending import PendingRequest
 from kvstore.resp.text import ascii_lower
-from kvstore.session.clients import Clients
 from kvstore.session.connection import Connection
+from kvstore.session.session import Session
 from kvstore.session.tracking import delivery
+from kvstore.session.tracking.table import TrackingTable
 from messages.access import Access
 from messages.address import Address
 from messages.call import Call
@@ -64,9 +65,16 @@ class RecentChanges:
 class Invalidator:
     """The sender of a gateway's invalidations. The store reports changed keys only while a client is tracking."""
 
-    def __init__(self, clients: Clients, store: Address[ReportKeys], time: Deadlines, wait_scale: float) -> None:
-        self._clients: Final = clients
-        self._table: Final = clients.tracking
+    def __init__(
+        self,
+        table: TrackingTable,
+        sessions: Mapping[int, Session],
+        store: Address[ReportKeys],
+        time: Deadlines,
+        wait_scale: float,
+    ) -> None:
+        self._table: Final = table
+        self._sessions: Final = sessions
         self._store: Final = store
         self._time: Final = time
         self._wait_scale: Final = wait_scale
@@ -165,7 +173,7 @@ class Invalidator:
                 self._notify_readers(key, math.inf)
 
     def _connection(self, client: int) -> Connection:
-        return self._clients.sessions[client].connection
+        return self._sessions[client].connection
 
     # --- replies -----------------------------------------------------------------------------------------------
 

@@ -1,13 +1,10 @@
 """The sessions of one node, for the commands by which one client sees or affects the others."""
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
+from typing import Final, Literal, NamedTuple, Protocol
 
 from kvstore.session.diagnostics.monitor import monitor_line
 from kvstore.session.tracking.table import TrackingTable
-
-if TYPE_CHECKING:
-    from kvstore.session.connection import Connection
 
 FIRST_STREAM_ID: Final = 2**40
 """The connection number of the first stream (`kvstore.gateway.streams`). Those of sockets are lower."""
@@ -23,11 +20,23 @@ class Handover(NamedTuple):
     local_address: str
 
 
+class Recipient(Protocol):
+    """The state of a connection that decides which invalidations it gets for another client."""
+
+    id: int
+    protocol: Literal[2, 3]
+    is_attached: bool
+    subscription_count: int
+
+    def may_read(self, key: str) -> bool:
+        """Return True if the connection's user may read this key."""
+
+
 class OtherSession(Protocol):
     """The operations of a session that other clients can trigger."""
 
     @property
-    def connection(self) -> "Connection":
+    def connection(self) -> Recipient:
         """The state of the connection."""
 
     def client_fields(self) -> Mapping[str, object]:

@@ -140,7 +140,7 @@ def test_node_that_can_receive_but_not_send_tells_a_failover_client_to_move(node
 def test_python_examples_in_the_clients_manual_run_as_printed(nodes, tmp_path, monkeypatch, capsys) -> None:
     """The lock is released, the file names its writer, and changes are delivered."""
     page = (Path(__file__).parents[2] / "docs" / "clients.md").read_text(encoding="utf-8")
-    connecting, locking, working, following = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+    connecting, locking, working, caching, following = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     names: dict[str, object] = {}
     monkeypatch.chdir(tmp_path)
     exec(connecting.replace("7001", str(nodes.all[0].endpoint.port)) + locking, names)  # our own page
@@ -153,6 +153,9 @@ def test_python_examples_in_the_clients_manual_run_as_printed(nodes, tmp_path, m
         exec('guarded("report.txt", 0, "too late")', names)  # likewise
     exec(working, names)  # likewise
     assert capsys.readouterr().out.endswith("{'mail': 'ann'}\n")
+    exec(caching.replace("7001", str(nodes.all[0].endpoint.port)), names)  # likewise
+    with names["cached"] as cached:
+        assert cached.get("greeting") == "hello"
     exec(following, names)  # likewise
     assert capsys.readouterr().out.endswith("{'user:1': ('string', -1, 'Ann')}\n")
 

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from kvstore.resp import invalidations
+from kvstore.session.clients import Recipient
 from kvstore.session.connection import Connection
 
 
@@ -12,7 +13,8 @@ def invalidate(connection: Connection, keys: Sequence[str] | None) -> None:
     A message never names a key that its recipient may not read: the client drops all keys instead. An attached client
     always gets a RESP3 push on its own connection, because the proxy resolves REDIRECT itself.
     """
-    tracking, clients, target = connection.tracking, connection.clients, connection
+    tracking, clients = connection.tracking, connection.clients
+    target: Recipient = connection
     assert tracking is not None
     if tracking.redirect and not connection.is_attached:
         if not clients.may_redirect_to(tracking.redirect):
