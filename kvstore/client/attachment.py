@@ -59,6 +59,8 @@ class Attachment:
         self.state: Final = ConnectionState()
         link.is_resp3 = self.state.is_resp3
         self.is_authenticated = False
+        self.prefers_leader = False
+        """True if the leader's node is tried first, instead of the one that the other connections use."""
         self.gives_up_at = math.inf
         """The end of the time for the current outage; infinite if there is none."""
         self.silence_s = SILENCE_S
@@ -70,6 +72,11 @@ class Attachment:
         self._needs_info = False
         self._replacements: int | None = None
         """The number of replacements of the cluster when this connection first had a node."""
+
+    @property
+    def is_at_preferred_node(self) -> bool:
+        """False if the connection should move: another has seen its node fail, or has found the leader."""
+        return self.link.address == ((self.prefers_leader and self.nodes.leader) or self.nodes.current)
 
     # --- requests ----------------------------------------------------------------------------------------------
 
@@ -191,7 +198,7 @@ class Attachment:
         link, silence_s = self.link, SILENCE_S
         while True:
             gap, causes = None, list[Cause]()
-            for address in self.nodes.candidates(link.now):
+            for address in self.nodes.candidates(link.now, prefers_leader=self.prefers_leader):
                 self.begin_outage()
                 try:
                     return (yield from self._attach_to(address, silence_s))
@@ -304,6 +311,12 @@ class Attachment:
     def _on_message(self, message: bytes) -> None:
         if self.state.subscriptions.is_new(message):
             self._deliver(message)
+
+    def adopt_position(self, position: str, now: float) -> None:
+        """Take a position that exactly the bytes received so far precede, if all their messages have been counted."""
+        if self.link.on_message == self._on_message and not self.link.has_unread:
+            self.state.subscriptions.advance(position)
+            self.position_due = now + POSITION_INTERVAL_S
 
     def update_position(self) -> Steps[None]:
         """Ask for the position of a subscriber, because nodes keep only the latest entries."""

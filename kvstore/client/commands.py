@@ -39,6 +39,13 @@ KINDS: Final[dict[str, Kind]] = {
     spelling: kind for kind, names in _NAMES.items() for name in names.split() for spelling in (name, name.upper())
 }
 
+_NOT_SHARED: Final = """
+    acl asking changes client command config echo info memory ping pubsub raft replconf role slowlog wait waitaof
+"""
+NOT_SHARED: Final = frozenset(_NOT_SHARED.split())
+"""The reads and writes that concern the connection or its node, and so never go on a shared connection."""
+SCRIPTS: Final = frozenset({"eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro", "function", "script"})
+
 BLOCKING_READS: Final = frozenset({"changes", "wait", "waitaof", "xread"})
 NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "watch"})
 """The commands that run at once inside MULTI."""

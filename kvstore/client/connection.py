@@ -305,7 +305,7 @@ class ResumableConnection:
             ping_due = math.inf if link.address is None else self._tracking.ping_due
             if link.now >= ping_due:
                 return (yield from self._ping())
-            link.deadline = min(writer.release_at, node.position_due, ping_due)
+            link.deadline = min(writer.release_at, self._position_due, ping_due)
             if link.now >= link.deadline:
                 return (yield from writer.release_reply() if link.now >= writer.release_at else node.update_position())
             yield
@@ -331,22 +331,30 @@ class ResumableConnection:
             return self._dispatcher.handle_locally(request)
         self._node.check_not_replaced()
         self._check_link()
-        if link.address != self._nodes.current and not state.is_bound_to_node:
-            self._node.detach()  # another connection has seen this node fail
+        if not (self._node.is_at_preferred_node or state.is_bound_to_node):
+            self._node.detach()
         if link.address is None:
             return (yield from self._attach_for_request())
         if queue.in_doubt:
             yield from self._recover()
         elif self._frees_sessions:
             yield from self._free_sessions()
-        elif state.subscriptions and link.now >= self._node.position_due and not state.is_monitoring:
+        elif state.subscriptions and link.now >= self._position_due and not state.is_monitoring:
             yield from self._node.update_position()  # a subscriber may never be idle
         elif kind == "blocking" and writer.release_at < math.inf and ascii_lower(request[0]) in BLOCKING_READS:
             yield from writer.release_reply()
         else:
-            yield from self._dispatcher.dispatch(request, kind)
+            yield from self._dispatch(request, kind)
         if link.now >= writer.release_at:
             yield from writer.release_reply()
+
+    def _dispatch(self, request: Request, kind: Kind) -> Steps[None]:
+        return self._dispatcher.dispatch(request, kind)
+
+    @property
+    def _position_due(self) -> float:
+        """The time at which a subscriber asks for its log position."""
+        return self._node.position_due
 
     def _is_local(self, request: Request, kind: Kind) -> bool:
         if kind == "local":

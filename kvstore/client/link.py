@@ -83,6 +83,10 @@ class Link:
         self.has_notices = False
         """False if the node has rejected `SESSION ATTACH`, as releases before 0.3.0 do."""
         self.was_killed = self.is_paused = False
+        self.heeds_kill = True
+        """False if the connection is resumed after `CLIENT KILL` too, because it belongs to no single client."""
+        self.is_waiting = False
+        """True while a reply is awaited."""
         self.on_message: Callable[[bytes], None] | None = None
         self.on_invalidation: Callable[[bytes], None] | None = None
         self.on_replay: Callable[[], None] = lambda: None
@@ -99,6 +103,11 @@ class Link:
         """The size of an incomplete reply."""
         return len(self._splitter.buffer)
 
+    @property
+    def has_unread(self) -> bool:
+        """True if bytes have arrived that `poll` has not handled."""
+        return bool(self._frames or self._splitter.buffer)
+
     def open(self, address: SocketAddress) -> None:
         """Connect to a node."""
         self.close()
@@ -110,6 +119,7 @@ class Link:
         if self.address is not None:
             self.address, self._failure, self._splitter = None, None, ReplySplitter()
             self._frames.clear()
+            self.is_waiting = False
             self._transport.disconnect()
 
     def feed(self, data: bytes) -> None:
@@ -156,7 +166,7 @@ class Link:
         if notice == notices.MOVE:
             raise NodeLostError("moved", "it is stopping, or has lost its majority")
         if notice == notices.KILLED:
-            self.was_killed = True
+            self.was_killed = self.heeds_kill
         elif notice == notices.REPLAY:
             self.on_replay()
         elif notice.startswith(notices.NODES):
@@ -172,6 +182,7 @@ class Link:
         """
         began_at = asked_at = self.now
         while (frame := self.poll()) is None:
+            self.is_waiting = True
             self.fails_at = math.inf if self.is_paused else min(self.heard_at + silence_s + self._sending_s, until)
             self.deadline = self.fails_at
             if self.now >= self.deadline:
@@ -180,6 +191,7 @@ class Link:
             if self._may_leave_early:
                 asked_at = self._consult_witness(began_at, asked_at, may_block=may_block)
             yield
+        self.is_waiting = False
         return frame
 
     @property

@@ -39,6 +39,8 @@ class NodeList:
         self.given: Final = tuple(dict.fromkeys(given))
         self.addresses = self.given
         self.current = self.given[0]
+        self.leader: SocketAddress | None = None
+        """The given address at which the leader was last found, unless it has failed since."""
         self._failed_at: Final[dict[SocketAddress, float]] = {}
         self._failed_since_contact: Final[set[SocketAddress]] = set()
         self.cluster: Final = KnownCluster()
@@ -93,7 +95,7 @@ class NodeList:
         if cluster.id not in {"", identity.id}:
             if not {address, *self._failed_since_contact}.issuperset(self.addresses):
                 return f"it belongs to cluster {identity.id[:8]}, a restored or recovered copy of {cluster.id[:8]}"
-            self.current = address
+            self.current, self.leader = address, None
         self._failed_since_contact.clear()
         cluster.adopt(identity)
         return ""
@@ -102,6 +104,8 @@ class NodeList:
         """Note the failure of a node, and move on if it is the current one."""
         self._failed_at[address] = now
         self._failed_since_contact.add(address)
+        if address == self.leader:
+            self.leader = None
         if address == self.current:
             self.current = self._ranked(now)[0]
 
@@ -109,9 +113,18 @@ class NodeList:
         """Note that a node seems to be frozen. Call `leave` next."""
         self._silent_at[address] = now
 
-    def candidates(self, now: float) -> list[SocketAddress]:
+    def candidates(self, now: float, *, prefers_leader: bool = False) -> list[SocketAddress]:
         """Return the addresses in the order in which to try them."""
-        return list(dict.fromkeys((self.current, *self._ranked(now))))
+        first = (prefers_leader and self.leader) or self.current
+        return list(dict.fromkeys((first, self.current, *self._ranked(now))))
+
+    def successor(self, now: float) -> SocketAddress | None:
+        """Return the address that shared connections would try if their node failed."""
+        return next(iter(self.candidates(now, prefers_leader=True)[1:]), None)
+
+    def has_failed_recently(self, address: SocketAddress, now: float) -> bool:
+        """Return True while a node is tried last."""
+        return now < self._failed_at.get(address, -math.inf) + AVOID_S
 
     def _ranked(self, now: float) -> list[SocketAddress]:
         def rank(address: SocketAddress) -> tuple[int, float]:

@@ -54,7 +54,7 @@ class SessionWriter:
         self._node: Final = node
         self._link: Final = node.link
         self._queue: Final = queue
-        self._spare: Final = spare
+        self.spare = spare
         self._large_reply_min: Final = large_reply_min
         self.session: ClientSession | None = None
         self.waits_while_full = True
@@ -67,8 +67,8 @@ class SessionWriter:
     def write(self, run: list[Request], kind: Kind, blocks_s: float = 0.0) -> Steps[tuple[bytes, int] | None]:
         """Send requests that may write. Return the replies to the first ones and their number; None to try again."""
         link, queue = self._link, self._queue
-        if self.session is None and self._spare and link.has_notices:
-            self.session = _take_spare(self._spare, self._node.state.user)
+        if self.session is None and self.spare and link.has_notices:
+            self.session = _take_spare(self.spare, self._node.state.user)
         session = self.session
         if session is None:
             if not link.has_notices or link.now < self._node.nodes.has_no_sessions_until:
@@ -208,19 +208,19 @@ class SessionWriter:
     def set_aside(self) -> None:
         """Make the session a spare one, or leave it to expire."""
         session, self.session = self.session, None
-        if session is not None and self._spare is not None:
+        if session is not None and self.spare is not None:
             session.must_close |= self._queue.in_doubt > 0 and any(
                 kind_of(request) == "blocking" for request in islice(self._queue.waiting, 1)
             )
-            self._spare.append(session)
+            self.spare.append(session)
 
     def start_closing_all(self) -> int:
         """Send the requests that close this session and all spare ones, and return their number."""
         self.set_aside()
         closing: list[Request] = []
         with suppress(IndexError):
-            while self._spare:
-                closing.append(["SESSION", "CLOSE", self._spare.pop().id])
+            while self.spare:
+                closing.append(["SESSION", "CLOSE", self.spare.pop().id])
         self._link.send(closing)
         return len(closing)
 

@@ -1,7 +1,7 @@
 """The state of an application's connection, which is set up again on each node that it moves to."""
 
 from collections import Counter
-from typing import Final, Literal
+from typing import Final, Literal, NamedTuple
 
 from kvstore.client.frames import ReplySplitter, split_array
 from kvstore.client.tracking import Tracking
@@ -20,11 +20,26 @@ _REJECTED: Final = ["REJECTED"]
 """An unknown command. It aborts a restored transaction, as a rejected command has aborted the original."""
 
 
+class Profile(NamedTuple):
+    """The settings on which the meaning of a simple command depends. `login` has the arguments of AUTH, if any."""
+
+    login: tuple[str, ...] = ()
+    db: str = "0"
+    protocol: str = "2"
+
+    def requests(self, name: str) -> list[Request]:
+        """Return the requests that give a connection these settings, and a name."""
+        login = [["AUTH", *self.login]] if self.login else []
+        select = [["SELECT", self.db]] if self.db != "0" else []
+        return [*login, *select, ["HELLO", self.protocol, "SETNAME", name]]
+
+
 class ConnectionState:
     """The effects of the commands that a node has confirmed."""
 
     def __init__(self) -> None:
         self._settings: Final[dict[str, Request]] = {}
+        self.profile = Profile()
         self.transaction: list[Request] | None = None
         """The commands queued since MULTI; None outside a transaction."""
         self.transaction_bytes = 0
@@ -91,6 +106,8 @@ class ConnectionState:
             self._reset()
         elif name in {"discard", "unwatch"}:
             self.end_transaction()
+        login, select, hello = (self._settings.get(each, ()) for each in ("auth", "select", "hello"))
+        self.profile = Profile(tuple(login[1:]), select[1] if select else "0", hello[1] if hello else "2")
 
     def _record_hello(self, request: Request) -> None:
         if len(request) > 1:

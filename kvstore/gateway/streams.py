@@ -141,6 +141,7 @@ class Streams:
                 yield Received(connection=stream.id, data=payload)
             elif kind == frames.RETURN:
                 self._release_socket(stream)
+                stream.sent_bytes = 0
                 yield Received(connection=stream.id, data=b"")
             else:  # CLOSE, or a breach of the protocol
                 self.close(stream.id)

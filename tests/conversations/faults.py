@@ -5,7 +5,8 @@ from collections.abc import Sequence
 from random import Random
 from typing import Final
 
-from tests.conversations.stage import ConversationStage, ProxyClient
+from tests.conversations.proxy import ProxyClient, StageSocket
+from tests.conversations.stage import AsyncClient, ConversationStage
 
 _DOWN_AFTER_S: Final = 1.0
 """Seconds without a majority after which a node tells its clients to move."""
@@ -29,12 +30,14 @@ class Faults:
     def has_any(self) -> bool:
         return self.until > 0
 
-    def inject(self, clients: Sequence[ProxyClient]) -> None:
+    def inject(self, clients: Sequence[ProxyClient | AsyncClient]) -> None:
         """Begin a random fault now, which is likely to hit one of these clients."""
         rng, client = self._rng, self._rng.choice(clients)
         if self._cluster.now <= self._nodes_until or rng.random() < 0.35:
-            fault, target = rng.choice((self._reset, self._reset, self._lose_replies, self._stall)), client
-            seconds, name = rng.choice((0.01, 0.05)), f"the connection {client.connection}"
+            if (target := client.link_for_fault(rng)) is None:
+                return
+            fault = rng.choice((self._reset, self._reset, self._lose_replies, self._stall))
+            seconds, name = rng.choice((0.01, 0.05)), f"the connection {target.connection}"
         else:
             kinds = {
                 self._kill: 4,
@@ -55,14 +58,14 @@ class Faults:
         self.until = max(self.until, self._cluster.now + seconds)
         fault(target, self._cluster.now + seconds)
 
-    def _reset(self, client: ProxyClient, _until: float) -> None:
+    def _reset(self, client: AsyncClient | StageSocket, _until: float) -> None:
         client.break_connection()
 
-    def _lose_replies(self, client: ProxyClient, until: float) -> None:
+    def _lose_replies(self, client: AsyncClient | StageSocket, until: float) -> None:
         client.drops_replies = True
         self._cluster.at(until, client.break_connection)
 
-    def _stall(self, client: ProxyClient, until: float) -> None:
+    def _stall(self, client: AsyncClient | StageSocket, until: float) -> None:
         """Hold the client's next requests, reset its connection, and let the node get the requests afterwards."""
 
         def end() -> None:
@@ -104,7 +107,7 @@ class Faults:
         clients = [each for each in self._stage.clients.values() if each.node.name == name]
         self._stage.start_another_cluster(name)
         for client in clients:
-            if isinstance(client, ProxyClient):
+            if isinstance(client, AsyncClient | StageSocket):
                 client.break_connection()
 
         def end() -> None:

@@ -17,8 +17,9 @@ from kvstore.client.tracking import PUSH
 from kvstore.keyspace.session_table import SessionRecord
 from tests.conversations.exceptions import ENDING, EXCEPTIONS, Difference, masked
 from tests.conversations.faults import Faults
-from tests.conversations.programs import CURSOR, JOB_BYTES, USERS, Program, Turn
-from tests.conversations.stage import ConversationStage, PlainClient, PoolClient, ProxyClient
+from tests.conversations.programs import CURSOR, JOB_BYTES, USERS, Neighbor, Program, Turn
+from tests.conversations.proxy import ProxyClient, StageProxy
+from tests.conversations.stage import TIMEOUT_S, AsyncClient, ConversationStage, PlainClient, PoolClient
 
 STEPS: Final = 12
 RECOVERY_S: Final = 12.0
@@ -29,6 +30,9 @@ _SESSIONS_MAX: Final = 40
 _FEED_BYTES: Final = 500_000
 SCALED_LIMITS: Final = {
     "kvstore.client.session.SESSION_USE_S": 3.0,
+    "kvstore.client.sharing.hub.IDLE_S": 2.0,
+    "kvstore.client.sharing.proxied.ALONE_S": 0.1,
+    "kvstore.client.sharing.proxied.SOCKET_IDLE_S": 0.1,
     "kvstore.commands.sessions.lifecycle.SESSIONS_MAX": _SESSIONS_MAX,
     "kvstore.commands.sessions.lifecycle.REPLIES_BYTES_MAX": JOB_BYTES - 1000,
     "kvstore.store.change_buffer.CHANGED_CHARACTERS_MAX": _FEED_BYTES,
@@ -62,10 +66,10 @@ class _Speaker:
 
     name: str
     reference: PlainClient
-    tested: ProxyClient
+    tested: ProxyClient | AsyncClient
     cursors: dict[bool, str] = field(default_factory=dict)
     """The last cursors, by `is_tested`."""
-    watched_at: tuple[int, int] = (0, 0)
+    watched_at: tuple[object, int] = (0, 0)
     """The tested client's `_place` when it sent WATCH."""
     requests: Sequence[list[str]] = ()
     is_blocked: bool = False
@@ -115,13 +119,25 @@ class _Conversation:
         )
         self._spare_sessions: Final[list] = []
         self._programs: Final = [Program(Random(f"{seed}/{db}"), db) for db in range(1, self._rng.randint(3, 5))]
-        self._speakers: Final = {each: self._connect(f"client {each.db}") for each in self._programs}
+        self._proxy: Final = StageProxy(
+            self._stage, self._proxy_nodes, TIMEOUT_S, nodes_multiplex=self._rng.random() < 0.9
+        )
+        self._proxy.follows_leader = self._rng.random() < 0.5
+        if self._rng.random() < 0.6:
+            user = self._rng.choice(("ann", "bob"))
+            self._programs.extend(Neighbor(Random(f"{seed}/{name}"), name, user) for name in "xyz")
+        self._speakers: Final = {each: self._connect_for(each) for each in self._programs}
         self._peer: Final = self._connect("peer")
         self._has_crowd = False
 
-    def _connect(self, name: str) -> _Speaker:
-        if self._rng.random() < 0.5:
-            tested, name = ProxyClient(self._stage, self._proxy_nodes), f"{name} (proxy)"
+    def _connect_for(self, program: Program) -> _Speaker:
+        return self._connect(f"client {program.name}", is_proxied=isinstance(program, Neighbor))
+
+    def _connect(self, name: str, *, is_proxied: bool = False) -> _Speaker:
+        if (chance := self._rng.random()) < 0.55 or is_proxied:
+            tested, name = ProxyClient(self._proxy), f"{name} (proxy)"
+        elif chance < 0.65:
+            tested, name = AsyncClient(self._stage, self._pool_nodes), f"{name} (asyncio)"
         else:
             tested, name = PoolClient(self._stage, self._pool_nodes, self._spare_sessions), f"{name} (connect)"
         return _Speaker(name, PlainClient(self._healthy, self._healthy.leader().name), tested)
@@ -131,7 +147,7 @@ class _Conversation:
 
     def play(self) -> None:
         for nodes in (self._proxy_nodes, self._pool_nodes):  # both have seen the cluster before its first fault
-            first = ProxyClient(self._stage, nodes)
+            first = AsyncClient(self._stage, nodes)
             first.submit(["PING"])
             self._wait(lambda: first.frames, lambda: "the first PING")  # noqa: B023 - called at once
             first.leave()
@@ -140,6 +156,7 @@ class _Conversation:
         for _ in range(STEPS):
             self._step({program: next(program.turns) for program in self._programs})
         self._check_sessions()
+        self._result.counts["replies recovered by the proxy"] += self._proxy.hub.counts.recovered
 
     # --- a step ------------------------------------------------------------------------------------------------
 
@@ -170,7 +187,7 @@ class _Conversation:
             if turn.reconnects:
                 speaker.reference.leave()
                 speaker.tested.leave()
-                speakers[program] = self._connect(f"client {program.db}")
+                speakers[program] = self._connect_for(program)
             elif turn.blocks and any("$" in request for request in turn.requests):
                 self._wait_until_blocked(speaker)  # `$` is the time of its arrival, which must precede the write
         for speaker in (*speakers.values(), self._peer):
@@ -217,8 +234,8 @@ class _Conversation:
             speaker.watched_at = self._place(speaker)
         speaker.send(is_tested=True)
 
-    def _place(self, speaker: _Speaker) -> tuple[int, int]:
-        """Return the number of a client's connection, and the latest term that a leader has won."""
+    def _place(self, speaker: _Speaker) -> tuple[object, int]:
+        """Return a client's connection, and the latest term that a leader has won."""
         return speaker.tested.connections, self._stage.leading_term
 
     def _run_healthy(self, speakers: list[_Speaker]) -> None:

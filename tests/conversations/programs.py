@@ -1,7 +1,8 @@
 """The requests of a conversation. Each client has a program, which yields one turn for each step.
 
 The clients of a step run concurrently, so each has its own database and channels; the replies then do not depend on
-their order. A program's turn may instead be sent by the peer, a client that all programs share.
+their order. A program's turn may instead be sent by the peer, a client that all programs share. Neighbors have
+one database and login, so that the proxy sends their commands together, and each has its own keys.
 """
 
 import shlex
@@ -86,6 +87,7 @@ class Program:
     def __init__(self, rng: Random, db: int) -> None:
         self._rng: Final = rng
         self.db: Final = db
+        self.name = str(db)
         self._strings: Final = RandomCommands(rng, registers=2, size=8)
         self._workloads: Final = (
             self._strings,
@@ -245,3 +247,30 @@ class Program:
             else:
                 yield self._turn(rng.choice(("PING", "PING {text}", "GET r0", "SET r0 {text}")))
         yield self._turn(f"{kind}UNSUBSCRIBE")
+
+
+_NEIGHBORLY: Final = (
+    *("INCR {me}:n", "INCRBY {me}:n {n}", "GET {me}:n", "APPEND {me}:s {text}", "GET {me}:s", "INCR {me}:s"),
+    *("RPUSH {me}:l {text}", "LPOP {me}:l", "LRANGE {me}:l 0 -1", "SET {me}:job {job}", "GET {me}:job"),
+    *("HSET {me}:h f {text}", "NOSUCH {me}", "SET {me}", "CLIENT GETNAME"),
+    "EVAL \"return redis.call('INCRBY', KEYS[1], 2)\" 1 {me}:n",
+)
+
+
+class Neighbor(Program):
+    """A client of the proxy that shares its connections with the other neighbors."""
+
+    def __init__(self, rng: Random, name: str, user: str) -> None:
+        super().__init__(rng, db=15)
+        self.name, self._user = name, user
+
+    def _all_turns(self) -> Turns:
+        rng = self._rng
+        while True:
+            yield self._turn(f"AUTH {self._user} secret", "SELECT {db}", f"CLIENT SETNAME {self.name}")
+            while rng.random() < 0.9:
+                yield Turn([self._words(rng.choice(_NEIGHBORLY), me=self.name) for _ in range(rng.choice((1, 1, 4)))])
+            if rng.random() < 0.5:
+                yield self._turn("CLIENT KILL ID <id>", sender="operator", reconnects=True)
+            else:
+                yield Turn([self._words("INCRBY {me}:n 1", me=self.name)], reconnects=True)

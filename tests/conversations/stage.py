@@ -1,4 +1,4 @@
-"""The cluster of a conversation, and its three kinds of clients: plain, through the proxy, and through `connect`."""
+"""The cluster of a conversation, and its clients: plain, and through `connect`. `proxy` has those of the proxy."""
 
 import math
 from dataclasses import replace
@@ -7,13 +7,14 @@ from typing import Final
 from actors.settings import CLUSTER
 from actors.storage import MemoryStorage
 from kvstore.client.frames import ReplySplitter, encode
-from kvstore.client.tracking import PUSH, keys_in
 from kvstore.session.backpressure import UNREAD_MAX
 from messages.consensus import Restored
 from messages.gateway import Disconnected, Received
 from messages.store import Identified
 from messages.topology import NodeAddress, Topology, TopologyChanged
 from tests.actors.cluster import Node
+from tests.conversations.cache import Cache
+from tests.conversations.proxy import gateway_of
 from tests.kvstore.client.application import Application, SessionStage
 
 SETTINGS: Final = replace(
@@ -56,7 +57,7 @@ class ConversationStage(SessionStage):
     @property
     def leading_term(self) -> int:
         """The latest term in which a gateway has had a leader."""
-        return max(_gateway_of(node)._forwarder.term for node in self.cluster.nodes.values())
+        return max(gateway_of(node)._forwarder.term for node in self.cluster.nodes.values())
 
     def announce(self, name: str, *, is_up: bool = True, dismissal: str = "none") -> None:
         """Tell a node whether it has a majority, as `server.failover` does."""
@@ -101,39 +102,7 @@ class ConversationStage(SessionStage):
 
     def session_of(self, client):
         """Return the node's session of a client's connection; None if it has none."""
-        return None if client.node.is_dead else _gateway_of(client.node)._sessions.get(client.connection)
-
-
-def _gateway_of(node):
-    return node._mailboxes["gateway"]._handle.__self__
-
-
-class Cache:
-    """The keys that a client has been told to drop since it last had the reply to a read of one.
-
-    Invalidations are not compared with those of the healthy node, because a failure causes further ones.
-    """
-
-    def __init__(self) -> None:
-        self._dropped: set[bytes | None] = set()
-        self._replies_left = 0
-
-    def expect_read(self, replies: int) -> None:
-        """Note that the last of the next `replies` replies is the one that the client caches."""
-        self._replies_left = replies
-
-    def take(self, frames: list[bytes]) -> list[bytes]:
-        """Apply the invalidations among received frames, and return the others."""
-        for frame in frames:
-            if frame.startswith(PUSH):
-                self._dropped.update(keys_in(frame) or [None])
-            elif self._replies_left:
-                self._replies_left -= 1
-                self._dropped.clear()
-        return [frame for frame in frames if not frame.startswith(PUSH)]
-
-    def has_dropped(self, key: str) -> bool:
-        return not self._dropped.isdisjoint({None, key.encode()})
+        return None if client.node.is_dead else gateway_of(client.node)._sessions.get(client.connection)
 
 
 class PlainClient:
@@ -165,8 +134,8 @@ class PlainClient:
         self._stage.disconnect(self.connection)
 
 
-class ProxyClient(Application):
-    """A connection of the proxy: its core gets every event at once."""
+class AsyncClient(Application):
+    """A connection of `connect` with asyncio: its core gets every event at once."""
 
     def __init__(self, stage: ConversationStage, nodes, **options) -> None:
         self.frames: list[bytes] = []
@@ -195,11 +164,14 @@ class ProxyClient(Application):
     def use_cache(self) -> None:
         """Do what the client does before it uses a cached reply."""
 
+    def link_for_fault(self, _rng) -> "AsyncClient":
+        return self
+
     def leave(self) -> None:
         self.end()
 
 
-class PoolClient(ProxyClient):
+class PoolClient(AsyncClient):
     """A connection of `connect` with threads: its core runs only while it has requests, or is a subscriber's."""
 
     def __init__(self, stage: ConversationStage, nodes, spare_sessions) -> None:

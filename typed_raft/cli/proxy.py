@@ -90,6 +90,14 @@ def parser() -> argparse.ArgumentParser:
         default=256_000_000,
         help="memory for unanswered requests and unread replies; then the largest client is closed (default: 256)",
     )
+    add(
+        "--wait-for-clients",
+        metavar="TIME",
+        type=milliseconds,
+        default=0,
+        help="after SIGTERM, serve on until the clients have left, at most this long; for a sidecar that is stopped "
+        "together with its application (default: 0)",
+    )
     add("--metrics", metavar="HOST:PORT", help="serve /livez, /readyz and /metrics over HTTP")
     add_metrics_hosts(options)
     add("--log-format", choices=("text", "json"), default="text", help="format of the log on stderr (default: text)")
@@ -134,8 +142,7 @@ def main(arguments: list[str]) -> int:
 async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitStack) -> None:
     loop, stop = asyncio.get_running_loop(), asyncio.Event()
     use_small_tls_buffers()
-    for number in (signal.SIGINT, *(each for each in TERMINATING if signal.getsignal(each) != signal.SIG_IGN)):
-        loop.add_signal_handler(number, stop.set)
+    signals = _catch_signals(stop)
     given, access = addresses(parsed.nodes), access_from(parsed)
     address = HostPort.parse(parsed.listen or DEFAULT_LISTEN) if parsed.listen or not parsed.socket else None
     if address in given:
@@ -151,6 +158,7 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
         timeout_s=parsed.timeout / 1000, clients_max=_clients_max(), buffers_bytes_max=parsed.buffers, node_tls=node_tls
     )
     clients = Clients(nodes, limits, log.say, lambda: _denial(watcher) if is_exposed else "")
+    watcher.has_clients = lambda: bool(clients.open)
     loop.set_exception_handler(lambda _, context: _on_error(context, clients))
 
     tcp = None if address is None else listen(address, address, option="--listen")
@@ -171,6 +179,9 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
     log.say(LogMessage("info", "proxy.listening", f"typed-raft {VERSION} proxy serves clients at {places}."))
 
     await stop.wait()
+    if parsed.wait_for_clients and signals[0] == signal.SIGTERM:
+        stop.clear()
+        await _wait_for_clients(clients, parsed.wait_for_clients / 1000, stop, log)
     log.say(LogMessage("info", "proxy.stopping", f"Stopping: finishing the requests of {_counted(clients)}."))
     if unix is not None:
         unix.remove_file()
@@ -181,6 +192,29 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
     except TimeoutError:
         text = f"{_counted(clients)} did not finish within {DRAIN_S:g} s."
         log.say(LogMessage("warning", "proxy.drain_failed", text))
+
+
+def _catch_signals(stop: asyncio.Event) -> list[int]:
+    """Make the terminating signals set `stop`, and return the list to which each is appended."""
+    signals: list[int] = []
+
+    def on_signal(number: int) -> None:
+        signals.append(number)
+        stop.set()
+
+    for number in (signal.SIGINT, *(each for each in TERMINATING if signal.getsignal(each) != signal.SIG_IGN)):
+        asyncio.get_running_loop().add_signal_handler(number, on_signal, number)
+    return signals
+
+
+async def _wait_for_clients(clients: Clients, seconds: float, stop: asyncio.Event, log: Log) -> None:
+    """Serve until the clients have left, the time is over, or another signal sets `stop`."""
+    text = f"Stopping once the clients have left, or in {seconds:g} s; serving {_counted(clients)}."
+    log.say(LogMessage("info", "proxy.waiting", text))
+    waits = [asyncio.create_task(clients.wait_until_unused()), asyncio.create_task(stop.wait())]
+    await asyncio.wait(waits, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
+    for task in waits:
+        task.cancel()
 
 
 def _counted(clients: Clients) -> str:
@@ -223,7 +257,7 @@ def _denial(watcher: Watcher) -> str:
 
 
 def _clients_max() -> int:
-    """Return the number of clients that fit the limit on open files; each needs two."""
+    """Return the number of clients that fit the limit on open files; each may need two."""
     import resource  # noqa: PLC0415  # not on Windows
 
     raise_file_limit()

@@ -10,12 +10,13 @@ from typing import Any, Final, cast
 
 import redis.asyncio
 
-from kvstore.client.connection import REPLY_TIMEOUT_S
+from kvstore.client.connection import REPLY_TIMEOUT_S, ResumableConnection
+from kvstore.client.driver import Driver
 from kvstore.resp.parser import Request
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, Stream, time_limit
 from typed_raft.client.options import check_connection
-from typed_raft.driver.connection import Driver
+from typed_raft.driver.sockets import Dialer, NodeSocket
 
 # ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
 # mypy: allow-untyped-calls
@@ -34,15 +35,20 @@ class _AsyncStream(Stream):
         self.reader: Final = asyncio.StreamReader()
         self.reader.set_transport(cast("asyncio.Transport", self))
         self.has_no_requests: Final = asyncio.Event()
-        self._driver: Final = Driver(
-            _Replies(self),
-            cluster,
-            tls,
-            cluster.failover_timeout_s,
-            reply_timeout_s=cluster.timeout_s,
-            spare_sessions=cluster.spare_sessions,
-            keepalive=keepalive,
-        )
+        loop = asyncio.get_running_loop()
+
+        def create(driver: Driver[ResumableConnection]) -> ResumableConnection:
+            return ResumableConnection(
+                driver,
+                cluster,
+                loop.time(),
+                timeout_s=cluster.failover_timeout_s,
+                reply_timeout_s=cluster.timeout_s,
+                spare_sessions=cluster.spare_sessions,
+                ask=driver.ask,
+            )
+
+        self._driver: Final = Driver(_Replies(self), loop, Dialer(cluster, tls, keepalive), cluster, create)
         self.core = self._driver.core
 
     def _submit(self, requests: list[Request], limit_s: float) -> None:
@@ -74,7 +80,8 @@ class _AsyncStream(Stream):
             _inherited.append(self)
             # Both processes share one epoll instance, from which closing the stream would remove the socket.
             with suppress(OSError), open(os.devnull, "rb") as null:  # noqa: PTH123  # not a path of ours
-                os.dup2(null.fileno(), self._driver.descriptor, inheritable=False)
+                if isinstance(node := self._driver.socket, NodeSocket):
+                    os.dup2(null.fileno(), node.descriptor, inheritable=False)
 
     async def wait_closed(self) -> None:
         await asyncio.sleep(0)  # the loop closes the socket in its next iteration

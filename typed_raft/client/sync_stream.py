@@ -20,7 +20,7 @@ from kvstore.client.nodes import SocketAddress
 from kvstore.client.witnesses import Question
 from kvstore.resp.parser import Request
 from typed_raft.client.failover import Cluster, Stream
-from typed_raft.driver.connection import describe
+from typed_raft.driver.sockets import describe
 
 _READ_BYTES: Final = 65_536
 _WAIT_S_MAX: Final = 1.0

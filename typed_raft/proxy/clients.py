@@ -1,6 +1,7 @@
 """The proxy's client connections: passes on their requests, and bounds their number and their buffers."""
 
 import asyncio
+import secrets
 import ssl
 import traceback
 from collections.abc import Callable
@@ -11,10 +12,11 @@ from typing import Final, Never
 
 from kvstore.client.commands import kind_of
 from kvstore.client.nodes import NodeList, SocketAddress
-from kvstore.client.turns import Turns
+from kvstore.client.sharing.hub import Hub
+from kvstore.client.sharing.streams import Surroundings
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Request
 from server.net.hello import IS_PROXY, MAGIC, Refusal, encode_hello
-from typed_raft.driver.connection import READ_BYTES, Driver, with_small_reads
+from typed_raft.driver.sockets import READ_BYTES, Dialer, with_small_reads
 from typed_raft.proxy.client_input import ClientInput
 from util.log_message import LogMessage
 
@@ -38,10 +40,13 @@ TIMED_OUT_TICKS: Final = 4
 """Ticks without progress after which a client that disconnects counts as timed out. Ticks are counted instead of
 seconds, so that a proxy that was short of processor time does not mistake a client that sends and leaves for one.
 """
+UNUSED_TICKS: Final = 10
+"""Ticks without a client after which the application counts as gone. It may make a connection for each request."""
 WARNINGS_MAX: Final = 10
 WARNINGS_TICKS: Final = 100
 """Maximum number of warnings about single clients, per that number of ticks. An outage hits all clients at once."""
 
+_CLOSING_POLL_S: Final = 0.01
 _LONG_PIPELINE: Final = "it sends requests without reading replies; use shorter pipelines, or raise --buffers"
 
 
@@ -61,8 +66,6 @@ class Counters:
 
     connections: int = 0
     requests: int = 0
-    failovers: int = 0
-    recovered: int = 0
     failed: int = 0
     rejected: int = 0
     evicted: int = 0
@@ -84,9 +87,11 @@ class Clients:
         self.denial: Final = denial
         self.open: Final[set[Client]] = set()
         self.counters: Final = Counters()
-        self.turns: Final = Turns()
+        loop, dial = asyncio.get_running_loop(), Dialer(nodes, settings.node_tls)
+        self.hub: Final = Hub(Surroundings(loop, dial, secrets.token_urlsafe, self.report), nodes, settings.timeout_s)
         self.buffered_bytes = self.ticks = self._warnings = 0
-        self.is_draining = False
+        self.is_stopping = self.is_draining = False
+        """True after the signal to stop; and once connections are closed after their last replies."""
         self._drained: Final = asyncio.Event()
 
     async def run(self) -> Never:
@@ -104,6 +109,7 @@ class Clients:
                 address = self.nodes.current
             if not self.ticks % CHECK_TICKS:
                 self.check()
+                self.hub.maintain()
 
     def check(self) -> None:
         """Check each client. The largest goes first, because its eviction may let the others continue."""
@@ -153,15 +159,29 @@ class Clients:
         if self.is_draining and not self.open:
             self._drained.set()
 
+    async def wait_until_unused(self) -> None:
+        """Go on serving, and return once there has been no client for `UNUSED_TICKS`."""
+        self.is_stopping, since, connections = True, self.ticks, self.counters.connections
+        while self.ticks < since + UNUSED_TICKS:
+            await asyncio.sleep(TICK_S)
+            if self.open or self.counters.connections != connections:
+                since, connections = self.ticks, self.counters.connections
+
     async def drain(self) -> None:
         """Close each connection after its last reply, and return when all have freed or left their sessions."""
-        self.is_draining = True
+        self.is_stopping = self.is_draining = self.hub.is_closing = True
         for client in tuple(self.open):
             client.on_progress()
         while self.open:
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._drained.wait(), FREEING_S)
             self._for_each(Client.leave_session)
+        for _ in range(round(FREEING_S / _CLOSING_POLL_S)):
+            self.hub.close_shared()
+            if not self.hub.shared_connections:
+                break
+            await asyncio.sleep(_CLOSING_POLL_S)
+        self.hub.abandon()
 
 
 class Client(asyncio.Protocol):
@@ -170,15 +190,12 @@ class Client(asyncio.Protocol):
     def __init__(self, clients: Clients) -> None:
         self._clients: Final = clients
         self._counters: Final = clients.counters
-        self._driver: Final = Driver(self, clients.nodes, clients.settings.node_tls, clients.settings.timeout_s)
+        self._driver: Final = clients.hub.connect(self)
         self._core: Final = self._driver.core
-        self._core.turns = clients.turns, self._driver.wake
-        self._core.hides_nodes = True
         self._input: Final = ClientInput()
         self._transport: asyncio.Transport
         self.peer = ""
         self.buffered_bytes = 0
-        self._failovers = self._recovered = 0
         self._is_reading = self._is_connected = True
         self._is_ended = self._lingers = self._has_input = self._will_parse = False
         self._has_left = False
@@ -383,33 +400,36 @@ class Client(asyncio.Protocol):
             self._transport.close()
 
     def on_progress(self) -> None:
-        """Update the buffer sizes and the counters, and apply backpressure. An error here ends only this client."""
+        """Bring the client in line with its connection, after any event. An error here ends only this client."""
         try:
-            self._update()
+            self._release_answered()
+            if self._input.backlog_bytes or not (self._is_reading and self._core.is_authenticated):
+                self._limit_input()
+            if self._is_finished():
+                self._end()
+            if self._core.is_done and not self._is_connected:
+                self._clients.remove(self)
+            else:
+                self._count_buffers()
         except Exception as error:  # noqa: BLE001  # the caller may be working for another client
             self.fail(error)
 
-    def _update(self) -> None:
-        core, held = self._core, self._input
-        waiting = len(core.requests)
-        if (answered := core.submitted - waiting) != self._answered:
+    def _release_answered(self) -> None:
+        if (answered := self._core.submitted - len(self._core.requests)) != self._answered:
             self._answered, self._active_at = answered, self._clients.ticks
-            held.release(answered)
-        if core.counts.failovers != self._failovers or core.counts.recovered != self._recovered:
-            self._counters.failovers += core.counts.failovers - self._failovers
-            self._counters.recovered += core.counts.recovered - self._recovered
-            self._failovers, self._recovered = core.counts.failovers, core.counts.recovered
-        if held.backlog_bytes or not (self._is_reading and core.is_authenticated):
-            self._limit_input()
-        if self._has_left and (core.is_blocked or not held.backlog_bytes):
-            self._end()
-        is_busy = (waiting or held.backlog_bytes) and not core.is_blocked
-        if self._clients.is_draining and not (is_busy or core.is_in_transaction):
-            self._end()
-        if core.is_done and not self._is_connected:
-            self._clients.remove(self)
-            return
-        size = held.backlog_bytes + held.parsed_bytes + core.buffered_bytes + self._unsent_bytes()
+            self._input.release(answered)
+
+    def _is_finished(self) -> bool:
+        """Return True if no further request will be taken, because the client has left or the proxy is stopping."""
+        core, has_backlog = self._core, self._input.backlog_bytes > 0
+        if self._has_left and (core.is_blocked or not has_backlog):
+            return True
+        if not self._clients.is_draining or core.is_in_transaction:
+            return False
+        return core.is_blocked or not (core.requests or has_backlog)
+
+    def _count_buffers(self) -> None:
+        size = self._input.backlog_bytes + self._input.parsed_bytes + self._core.buffered_bytes + self._unsent_bytes()
         change, self.buffered_bytes = size - self.buffered_bytes, size
         if change:
             self._clients.resize(change)

@@ -36,7 +36,7 @@ def serve_metrics(listener: socket.socket, clients: Clients, watcher: Watcher, h
 
 
 def _trouble(clients: Clients, watcher: Watcher) -> str:
-    return "the proxy is stopping" if clients.is_draining else watcher.trouble or clients.denial()
+    return "the proxy is stopping" if clients.is_stopping else watcher.trouble or clients.denial()
 
 
 def _probe(trouble: str) -> Response:
@@ -50,13 +50,18 @@ def _metrics(clients: Clients, watcher: Watcher) -> list[NodeMetric]:
         ("ready", "1 if a node with a majority is reachable", not _trouble(clients, watcher)),
         ("sessions_enabled", "1 if the cluster has client sessions", watcher.has_sessions),
         ("clients", "Client connections", len(clients.open)),
+        ("shared_connections", "Connections to nodes that clients share", clients.hub.shared_connections),
         ("buffered_bytes", "Unanswered requests and unread replies of all clients", clients.buffered_bytes),
     )
     totals = (
         ("connections", "Client connections accepted", counters.connections),
         ("requests", "Requests received", counters.requests),
-        ("failovers", "Connections to nodes that were lost", counters.failovers),
-        ("recovered_replies", "Replies that were fetched from a session after a failover", counters.recovered),
+        ("failovers", "Connections to nodes that were lost", clients.hub.counts.failovers),
+        (
+            "recovered_replies",
+            "Replies that were fetched from a session after a failover",
+            clients.hub.counts.recovered,
+        ),
         ("failed_clients", "Clients disconnected by an outage, or by a gap in their messages", counters.failed),
         ("rejected_clients", "Clients that were not accepted", counters.rejected),
         ("timed_out_clients", "Clients that disconnected while their write waited", counters.timed_out),

@@ -12,14 +12,15 @@ from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, Sig
 from kvstore.client.nodes import SURVEY_S, NodeList, SocketAddress, address_text
 from kvstore.resp import notices
 from server.net.tls_handshake import ONLY_TLS
-from typed_raft.driver.connection import describe
 from typed_raft.driver.resolver import RESOLVER, connect_by_name
+from typed_raft.driver.sockets import describe
 from util.log_message import Level, LogMessage
 
 CHECK_INTERVAL_S: Final = 1.0
 CHECK_TIMEOUT_S: Final = 4.0
 RETRY_PAUSE_S: Final = 0.1
 SURVEY_INTERVAL_S: Final = 10.0
+LEADER_SEARCH_INTERVAL_S: Final = 5.0
 
 _NO_SESSIONS: Final = (
     "The cluster has no client sessions: some node runs a release before 0.3.0. Until all are upgraded, a write that "
@@ -48,6 +49,8 @@ class Watcher:
         self.follows_password = False
         """Set to check `needs_password` every second, instead of once for each node."""
         self.has_sessions = True
+        self.has_clients: Callable[[], bool] = lambda: True
+        """While this returns False, `nodes.current` follows the leader, because that moves no client."""
         self.has_checked: Final = asyncio.Event()
         """Set once a node was reached, or all have failed."""
         self._said: Final[dict[str, str]] = {}
@@ -55,7 +58,7 @@ class Watcher:
 
     async def run(self) -> Never:
         """Check the nodes, for as long as the proxy runs."""
-        await asyncio.gather(self._check_current(), self._survey())
+        await asyncio.gather(self._check_current(), self._survey(), self._track_leader())
         raise AssertionError("the checks have ended")
 
     async def _check_current(self) -> Never:
@@ -88,6 +91,32 @@ class Watcher:
                     self._say(name, "warning", "node.wrong_cluster", text)
                 elif found is not None:
                     self._said.pop(name, None)
+
+    async def _track_leader(self) -> Never:
+        """Keep `nodes.leader` at the given address that leads. Reported addresses may be unreachable from here."""
+        nodes, loop = self._nodes, asyncio.get_running_loop()
+        await self.has_checked.wait()
+        while True:
+            usable = [each for each in nodes.given if not nodes.has_failed_recently(each, loop.time())]
+            answers = await asyncio.gather(*map(self._while_leading, usable if len(nodes.given) > 1 else ()))
+            await asyncio.sleep(CHECK_INTERVAL_S if any(answers) else LEADER_SEARCH_INTERVAL_S)
+
+    async def _while_leading(self, address: SocketAddress) -> bool:
+        """Prefer a node for as long as it is the leader. Return False at once if it is not."""
+        nodes, loop, has_led = self._nodes, asyncio.get_running_loop(), False
+        with suppress(OSError, ValueError, _UnfitError):
+            async with asyncio.timeout(CHECK_INTERVAL_S):
+                node = await self._connect(address)
+            with closing(node):
+                identity = identity_in(await node.call(*ASK_IDENTITY))
+                while identity and await node.call("SESSION", "LEADER") == b":1\r\n":
+                    if identity.id != nodes.cluster.id or nodes.has_failed_recently(address, loop.time()):
+                        break
+                    nodes.leader, has_led = address, True
+                    if not self.has_clients():
+                        nodes.current = address
+                    await asyncio.sleep(CHECK_INTERVAL_S)
+        return has_led
 
     async def _identities(self, addresses: list[SocketAddress], timeout_s: float) -> list[Sighting | None]:
         """Return the cluster of the node at each address; None if no node tells it in time."""

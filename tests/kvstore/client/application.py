@@ -50,7 +50,7 @@ class SessionStage(Stage):
     def kill(self, name: str) -> None:
         self.cluster.nodes[name].is_dead = True
         for client in list(self.clients.values()):
-            if client.node.name == name and isinstance(client, Application):
+            if client.node.name == name and hasattr(client, "break_connection"):
                 client.break_connection()
 
 

@@ -8,8 +8,8 @@ import pytest
 
 from tests.typed_raft.client.scripted import ONE, ScriptedNode
 from typed_raft.client import sync_connection
-from typed_raft.driver import connection as driver
 from typed_raft.driver import resolver
+from typed_raft.driver import sockets as driver
 from typed_raft.driver.resolver import FRESH_S, Resolver
 
 HANG_S = 60

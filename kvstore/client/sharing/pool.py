@@ -1,0 +1,149 @@
+"""The shared connections of the clients with one login, database and protocol, for their reads or for their writes."""
+
+import math
+from collections import deque
+from collections.abc import Callable
+from typing import Final, TypeAlias
+
+from kvstore.client.driver import Application, Driver
+from kvstore.client.requests import RUN_CHARACTERS_MAX, RUN_COMMANDS_MAX
+from kvstore.client.sharing.shared import Handback, Share, SharedConnection
+from kvstore.client.sharing.streams import Surroundings
+
+IN_FLIGHT: Final = 2
+"""Number of runs that are normally in flight. With more, each would be shorter, and so cost more per command."""
+CONNECTIONS_MAX: Final = 6
+SLOW_S: Final = 0.03
+"""Seconds after which a run no longer counts towards `IN_FLIGHT`, so that a slow one holds up no later requests."""
+REFUSED_S: Final = 10.0
+"""Seconds for which clients use their own connections after a shared one was refused, as with an old password."""
+
+Connect: TypeAlias = Callable[[Application], Driver[SharedConnection]]
+
+
+class Pool:
+    """The queue of the shares that wait for a connection. Those that arrive while runs are in flight form the next."""
+
+    def __init__(self, surroundings: Surroundings, connect: Connect) -> None:
+        self._surroundings: Final = surroundings
+        self._loop: Final = surroundings.loop
+        self._connect: Final = connect
+        self._waiting: Final[deque[Share]] = deque()
+        self._members: Final[list[_Member]] = []
+        self._will_send = self._has_timer = False
+        self.refused_until = -math.inf
+
+    @property
+    def connections(self) -> int:
+        """The number of shared connections, including those that are closing their sessions."""
+        return len(self._members)
+
+    @property
+    def is_unused(self) -> bool:
+        """True if nothing would be lost with this object."""
+        return not (self._members or self._waiting) and self._loop.time() >= self.refused_until
+
+    def add(self, share: Share) -> None:
+        """Queue a share. It is sent with those that arrive in the same iteration of the loop."""
+        self._waiting.append(share)
+        self._send_soon()
+
+    def close_idle(self, idle_s: float) -> None:
+        """Close the connections that have had no request for some seconds."""
+        for member in tuple(self._members):
+            if member.core.is_done:  # after an unexpected error, which skips the usual report
+                self._on_progress(member)
+            elif member.is_free and self._loop.time() >= member.started_at + idle_s:
+                member.is_closing = True
+                member.driver.end()
+
+    def abandon_closing(self) -> None:
+        """Stop looking for a node only to close sessions. They expire anyway."""
+        for member in tuple(self._members):
+            if member.is_closing:
+                member.driver.abandon()
+
+    def _send_soon(self) -> None:
+        if self._waiting and not self._will_send:
+            self._will_send = True
+            self._loop.call_soon(self._send)
+
+    def _send(self) -> None:
+        self._will_send, now = False, self._loop.time()
+        while self._waiting and (member := self._next_member(now)) is not None:
+            member.started_at = now
+            member.driver.submit(member.driver.core.interleave(self._take_run()))
+
+    def _next_member(self, now: float) -> "_Member | None":
+        """Return the connection for the next run; None if that has to wait."""
+        recent = [each.started_at for each in self._members if each.core.requests and now < each.started_at + SLOW_S]
+        if len(recent) >= IN_FLIGHT:
+            if not self._has_timer:
+                self._has_timer = True
+                self._loop.call_at(min(recent) + SLOW_S, self._on_timer)
+            return None
+        member = next((each for each in self._members if each.is_free), None)
+        if member is None and len(self._members) < CONNECTIONS_MAX:
+            self._members.append(member := _Member(self._connect, self._on_progress))
+        return member
+
+    def _on_timer(self) -> None:
+        self._has_timer = False
+        self._send_soon()
+
+    def _take_run(self) -> list[Share]:
+        waiting = self._waiting
+        shares = [waiting.popleft()]
+        commands, characters = len(shares[0].requests), shares[0].characters
+        while waiting:
+            commands, characters = commands + len(waiting[0].requests), characters + waiting[0].characters
+            if commands > RUN_COMMANDS_MAX or characters > RUN_CHARACTERS_MAX:
+                break
+            shares.append(waiting.popleft())
+        return shares
+
+    def _on_progress(self, member: "_Member") -> None:
+        core = member.core
+        finished, core.finished = core.finished, []
+        if core.is_done and member in self._members:
+            self._members.remove(member)
+            if core.failure is not None and core.failure.unanswered:
+                finished += self._on_failure(core)
+        for share in finished:
+            self._surroundings.isolated(share.wake)
+        if not core.requests:
+            self._send_soon()
+
+    def _on_failure(self, core: SharedConnection) -> list[Share]:
+        """Hand back the waiting shares too, because the next connection would probably fail in the same way."""
+        if core.was_refused:
+            self.refused_until = self._loop.time() + REFUSED_S
+        shares = list(self._waiting)
+        self._waiting.clear()
+        for share in shares:
+            share.is_done, share.handback = True, Handback()
+        return shares
+
+
+class _Member:
+    """A shared connection of a pool, and its driver's `Application`. The replies go to the shares instead."""
+
+    def __init__(self, connect: Connect, on_progress: Callable[["_Member"], None]) -> None:
+        self._on_progress: Final = on_progress
+        self.driver: Final = connect(self)
+        self.core: Final = self.driver.core
+        self.started_at = -math.inf
+        self.is_closing = False
+
+    @property
+    def is_free(self) -> bool:
+        return not (self.core.requests or self.is_closing)
+
+    def deliver(self, data: bytes, /) -> None:
+        pass
+
+    def close(self, reason: str, /) -> None:
+        pass
+
+    def on_progress(self) -> None:
+        self._on_progress(self)

@@ -1,0 +1,256 @@
+"""The connection of one client of a proxy, which uses shared connections and a stream as far as it can."""
+
+import math
+from contextlib import suppress
+from typing import Final, Protocol
+
+from kvstore.client.attachment import RETRY_PAUSE_S, GiveUpError
+from kvstore.client.commands import NOT_SHARED, Kind, kind_of
+from kvstore.client.connection import ResumableConnection
+from kvstore.client.driver import Application, Driver
+from kvstore.client.link import NodeLostError, Steps
+from kvstore.client.network import Socket
+from kvstore.client.nodes import NodeList, SocketAddress
+from kvstore.client.session import ClientSession
+from kvstore.client.sharing.pool import Pool
+from kvstore.client.sharing.shared import Handback, Share
+from kvstore.client.sharing.streams import Carriers, Stream, Surroundings
+from kvstore.client.state import Profile
+from kvstore.resp.parser import Request
+from kvstore.resp.streams import DATA_BYTES_MAX
+from kvstore.resp.text import ascii_lower
+
+SHARED_COMMANDS_MAX: Final = 32
+"""Maximum length of a pipeline that is shared. A longer one is cheap by itself, and would hold up the other clients."""
+LARGE_REPLIES_BYTES: Final = 64 * 1024
+ALONE_S: Final = 5.0
+"""Seconds for which a client shares nothing after large replies, or after a command that its node has rejected. A node
+ends a run at either, which costs the other clients a round trip.
+"""
+SOCKET_IDLE_S: Final = 10.0
+"""Seconds after which a client gives up a socket that it has not needed."""
+SPARE_SESSIONS_MAX: Final = 64
+
+_REJECTED: Final = (b"-NOPERM", b"-ERR unknown", b"-ERR wrong number")
+_NEED_SOCKET: Final = frozenset({"blocking", "subscribe", "feed"})
+
+
+class Shared(Protocol):
+    """The parts of a `Hub` that its clients use."""
+
+    surroundings: Surroundings
+    nodes: NodeList
+    timeout_s: float
+    carriers: Carriers
+    spare_sessions: list[ClientSession]
+    with_sockets: "dict[ProxiedConnection, None]"
+    is_closing: bool
+
+    def pool(self, profile: Profile, *, may_write: bool) -> Pool | None:
+        """Return the pool for a client's next requests; None if it must send them itself."""
+
+    def note_monitor(self, connection: "ProxiedConnection") -> None:
+        """Note that a client has sent MONITOR."""
+
+
+class ProxiedDriver(Driver["ProxiedConnection"]):
+    """The driver of a `ProxiedConnection`, whose socket is a stream."""
+
+    def __init__(self, application: Application, hub: Shared) -> None:
+        self._carriers: Final = hub.carriers
+        self.stream: Stream | None = None
+        """The latest stream."""
+        loop, dial = hub.surroundings.loop, hub.surroundings.dial
+        super().__init__(application, loop, dial, hub.nodes, lambda _: ProxiedConnection(self, hub))
+
+    def _open(self, address: SocketAddress) -> Socket:
+        self.stream = self._carriers.open(address, self)
+        self.core.prepare(self.stream)
+        return self.stream
+
+    def on_position(self, position: str, /) -> None:
+        """Take the log position that precedes the next bytes."""
+        self.core.adopt_position(position)
+
+
+class ProxiedConnection(ResumableConnection):
+    """A connection whose every step takes the cheapest path that has the same effect.
+
+    It is attached to a node before it shares anything, so that the node has checked its login and can end it.
+    """
+
+    hides_nodes = True
+
+    def __init__(self, driver: ProxiedDriver, hub: Shared) -> None:
+        now = hub.surroundings.loop.time()
+        super().__init__(driver, hub.nodes, now, timeout_s=hub.timeout_s, ask=driver.ask)
+        self._driver: Final = driver
+        self._hub: Final = hub
+        self._writer.spare = hub.spare_sessions
+        self._share: Share | None = None
+        self._alone_until = self._large_until = self._socket_needed_at = -math.inf
+        self._is_moving = False
+
+    @property
+    def is_monitoring(self) -> bool:
+        """True after MONITOR."""
+        return self._state.is_monitoring and not self.is_done
+
+    def withdraw(self) -> None:
+        """Note that the application has stopped waiting for its replies: its requests are not sent any more."""
+        super().withdraw()
+        if self._share is not None:
+            self._share.is_withdrawn = self._is_withdrawn
+
+    def _flush(self) -> None:
+        if self._output:
+            data = b"".join(self._output)
+            self._output.clear()
+            if len(data) >= LARGE_REPLIES_BYTES:
+                self._alone_until = self._large_until = self._link.now + ALONE_S
+            self._transport.deliver(data)
+
+    # --- the choice of a path ----------------------------------------------------------------------------------
+
+    def _dispatch(self, request: Request, kind: Kind) -> Steps[None]:
+        if self._link.is_paused:
+            return self._wait_while_paused()
+        if kind in {"read", "write"} and self._may_share():
+            run, characters, may_write = self._shareable()
+            if run and (pool := self._hub.pool(self._state.profile, may_write=may_write)) is not None:
+                return self._send_shared(pool, Share(run, characters, self._driver.tick))
+        return self._send_alone(request, kind)
+
+    def _wait_while_paused(self) -> Steps[None]:
+        """Start nothing while the client reads no replies, because only a socket of its own can be paused."""
+        self._link.deadline = math.inf
+        yield
+
+    def _may_share(self) -> bool:
+        state, link = self._state, self._link
+        is_plain = state.transaction is None and state.reply_mode != "skip" and not state.needs_own_connection
+        is_short = len(self.requests) <= SHARED_COMMANDS_MAX and link.now >= self._alone_until
+        return is_plain and is_short and link.has_notices and self._queue.attempts is None and self.is_authenticated
+
+    def _shareable(self) -> tuple[list[Request], int, bool]:
+        """Return the leading requests that can be shared, their size, and True if any of them may write."""
+        run, characters, may_write = [], 0, False
+        for request in self.requests:
+            kind, size = kind_of(request), sum(map(len, request)) + len(request)
+            is_simple = kind in {"read", "write"} and ascii_lower(request[0]) not in NOT_SHARED
+            if not is_simple or characters + size > DATA_BYTES_MAX:
+                break
+            run.append(request)
+            characters, may_write = characters + size, may_write or kind == "write"
+        return run, characters, may_write
+
+    def _send_shared(self, pool: Pool, share: Share) -> Steps[None]:
+        link, queue = self._link, self._queue
+        started_at, link.deadline, self._share = link.now, math.inf, share
+        pool.add(share)
+        try:
+            while not share.is_done:
+                yield
+        finally:
+            share.is_withdrawn, self._share = True, None
+        if share.replies:
+            queue.complete(b"".join(share.replies), len(share.replies))
+            if any(reply.startswith(_REJECTED) for reply in share.replies):
+                self._alone_until = link.now + ALONE_S
+        if share.handback is not None:
+            self._take_back(share.handback, started_at)
+
+    def _take_back(self, handback: Handback, started_at: float) -> None:
+        """Continue alone with the requests that a shared connection has handed back, if that is still safe."""
+        self._queue.attempts, self._queue.in_doubt = handback.attempts, handback.in_doubt
+        self._queue.history()  # requests with a history are not shared again
+        if handback.in_doubt or handback.is_outage:
+            with suppress(NodeLostError):
+                self._check_link()  # the client may have been killed
+            raise GiveUpError(handback.reason)
+        self._node.gives_up_at = min(self._node.gives_up_at, started_at + self._hub.timeout_s)
+
+    def _send_alone(self, request: Request, kind: Kind) -> Steps[None]:
+        stream = self._driver.stream
+        assert stream is not None
+        self.adopt_position(stream.position)
+        needs_socket = self._needs_socket(request, kind)
+        if needs_socket and not stream.has_socket:
+            return (yield from self._move_to_socket(stream))
+        try:
+            yield from super()._dispatch(request, kind)
+        finally:
+            if needs_socket:
+                self._socket_needed_at = self._link.now
+            if stream.has_socket:
+                self._hub.with_sockets[self] = None
+        if self._state.is_monitoring:
+            self._hub.note_monitor(self)
+        return None
+
+    def _needs_socket(self, request: Request, kind: Kind) -> bool:
+        """Return True for a step that may wait for long, or whose replies may need backpressure."""
+        state, attempts = self._state, self._queue.attempts
+        if state.transaction is None and (kind in _NEED_SOCKET or ascii_lower(request[0]) in {"watch", "monitor"}):
+            return True
+        is_large = len(self.requests) > SHARED_COMMANDS_MAX or self._link.now < self._large_until
+        return is_large or state.needs_own_connection or (attempts is not None and attempts.breaks > 1)
+
+    # --- the client's own socket -------------------------------------------------------------------------------
+
+    def prepare(self, stream: Stream) -> None:
+        """Make a new stream move to a socket before the subscriptions are restored, if there are any."""
+        stream.needs_socket = self._state.needs_own_connection
+
+    def _move_to_socket(self, stream: Stream) -> Steps[None]:
+        """Get a socket in turn, as for a new connection, and with no request of the client in flight."""
+
+        def move() -> Steps[None]:
+            yield from self._node.call(["SESSION", "ATTACH"])
+
+        if self._is_moving:  # the last attempt has failed
+            self._is_moving = False
+            return (yield from self._link.sleep(RETRY_PAUSE_S))
+        self._is_moving = stream.needs_socket = True
+        self._hub.with_sockets[self] = None
+        yield from self._in_turn(move())
+        self._is_moving = False
+        return None
+
+    def release_socket(self, now: float) -> bool:
+        """Return the socket if it has not been needed of late. Return True unless the client may still have one."""
+        stream, link = self._driver.stream, self._link
+        if stream is None or self.is_done or not (stream.has_socket or self._is_moving):
+            return True
+        is_in_use = link.is_waiting or link.buffered_bytes or self._is_moving or self._state.needs_own_connection
+        if is_in_use or now < self._socket_needed_at + SOCKET_IDLE_S:
+            return False
+        stream.return_socket()
+        return True
+
+    # --- the shared log position -------------------------------------------------------------------------------
+
+    def adopt_position(self, position: str) -> None:
+        """Take a log position that exactly the bytes received so far precede, unless it is empty."""
+        if position:
+            self._node.adopt_position(position, self._hub.surroundings.loop.time())
+
+    @property
+    def _position_due(self) -> float:
+        stream = self._driver.stream
+        return math.inf if stream is not None and stream.has_position else self._node.position_due
+
+    def _on_loss(self, lost: NodeLostError) -> None:
+        if self._driver.stream is not None:
+            self.adopt_position(self._driver.stream.position)
+        super()._on_loss(lost)
+
+    def _end_session(self) -> Steps[None]:
+        """Leave the session to the next client, if it holds nothing."""
+        session, hub = self._writer.session, self._hub
+        assert session is not None
+        is_clean = session.release_at == math.inf and not session.must_close
+        if is_clean and len(hub.spare_sessions) < SPARE_SESSIONS_MAX and not hub.is_closing:
+            self._writer.set_aside()
+        else:
+            yield from super()._end_session()
