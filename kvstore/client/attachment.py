@@ -133,11 +133,15 @@ class Attachment:
             raise NodeLostError("refused", objection)
         self.check_not_replaced()
 
+    @property
+    def is_replaced(self) -> bool:
+        """True if the cluster was replaced since this connection first had a node."""
+        return self._replacements is not None and self._replacements != self.nodes.cluster.replacements
+
     def check_not_replaced(self) -> None:
         """Raise `GiveUpError` if the cluster was replaced: the application must not rely on its earlier replies."""
-        cluster = self.nodes.cluster
-        if self._replacements is not None and self._replacements != cluster.replacements:
-            raise GiveUpError(cluster.change)
+        if self.is_replaced:
+            raise GiveUpError(self.nodes.cluster.change)
 
     # --- outages -----------------------------------------------------------------------------------------------
 

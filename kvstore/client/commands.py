@@ -5,6 +5,7 @@ command counts as a write.
 """
 
 import math
+from functools import lru_cache
 from typing import Final, Literal, NamedTuple, TypeAlias
 
 from kvstore.resp.parser import Request
@@ -40,11 +41,12 @@ KINDS: Final[dict[str, Kind]] = {
 }
 
 _NOT_SHARED: Final = """
-    acl asking changes client command config echo info memory ping pubsub raft replconf role slowlog wait waitaof
+    acl asking command config echo function info memory ping pubsub raft replconf role script slowlog
 """
 NOT_SHARED: Final = frozenset(_NOT_SHARED.split())
 """The reads and writes that concern the connection or its node, and so never go on a shared connection."""
-SCRIPTS: Final = frozenset({"eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro", "function", "script"})
+_NAME_MAX: Final = 32
+SCRIPTS: Final = frozenset({"eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"})
 
 BLOCKING_READS: Final = frozenset({"changes", "wait", "waitaof", "xread"})
 NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "watch"})
@@ -79,6 +81,18 @@ def kind_of(request: Request) -> Kind:
     if kind == "write" and len(request) > 1 and (ascii_lower(request[0]), ascii_lower(request[1])) in _READ_SUBCOMMANDS:
         return "read"
     return kind
+
+
+def shared_kind(request: Request) -> Kind | None:
+    """Return `read` or `write` for a request that may go on a connection that clients share; otherwise None."""
+    return _shared_kind_of_name(request[0]) if len(request[0]) <= _NAME_MAX else None
+
+
+@lru_cache(maxsize=512)
+def _shared_kind_of_name(spelling: str) -> Kind | None:
+    name = ascii_lower(spelling)
+    kind = KINDS.get(name, "write")
+    return kind if kind in {"read", "write"} and name not in NOT_SHARED else None
 
 
 _READ_SUBCOMMANDS: Final = frozenset(

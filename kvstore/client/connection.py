@@ -93,6 +93,8 @@ class ResumableConnection:
         """Set when the connection gives up, before the resulting error replies are delivered."""
         self._is_closed = self._is_withdrawn = self._needs_node = self._frees_sessions = False
         self._is_pinging = False
+        self._is_resting = False
+        """True while the main loop only waits for a request."""
         self.is_done = False
         """True once both connections are closed, and nothing remains to be done."""
         self.counts = FailoverCounts()
@@ -308,7 +310,9 @@ class ResumableConnection:
             link.deadline = min(writer.release_at, self._position_due, ping_due)
             if link.now >= link.deadline:
                 return (yield from writer.release_reply() if link.now >= writer.release_at else node.update_position())
+            self._is_resting = True
             yield
+            self._is_resting = False
 
     def _ping(self) -> Steps[None]:
         """Confirm that the node of a tracking connection is running. A driver may read the reply much later."""

@@ -5,7 +5,7 @@ rejected as a whole, its commands are sent again one by one, because each may st
 commands turn out to be expensive, the leader executes only the first ones, and the others are sent again.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from itertools import islice
 from typing import Final
 
@@ -75,7 +75,7 @@ def single_call(connection: Connection, request: Request) -> Call | None:
     return Call(db=connection.db, protocol=connection.protocol, arguments=tuple(request))
 
 
-def build_batch(connection: Connection, requests: Collection[Request], most: int) -> Transaction | None:
+def build_batch(connection: Connection, requests: Collection[Sequence[str]], most: int) -> Transaction | None:
     """Combine the first requests, at most `most`, into a transaction; None if one is not simple or there is
     only one.
     """

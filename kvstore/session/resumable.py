@@ -12,7 +12,7 @@ from kvstore.resp.text import ascii_lower, integer
 from kvstore.session.batch_reply import split_reply
 from kvstore.session.connection import SETS_MODE, Connection
 from kvstore.session.local_commands import local_handler
-from kvstore.session.pipeline import BATCH_COMMANDS_MAX, CHARACTERS_MAX, batch_call
+from kvstore.session.pipeline import BATCH_COMMANDS_MAX, CHARACTERS_MAX, batch_call, build_batch
 from messages.call import Call, Transaction
 
 _NOT_ALLOWED: Final = SETS_MODE | {"watch", "unwatch", "discard", "changes", "sync"}
@@ -57,6 +57,8 @@ def pipeline_call(connection: Connection, commands: list[tuple[str, ...]]) -> Ca
     """Return one call for the leading commands that the leader executes at once; None if there are fewer than two."""
     if connection.queue is not None or (connection.subscription_count and connection.protocol == 2):
         return None
+    if (simple := build_batch(connection, commands, BATCH_COMMANDS_MAX)) is not None:
+        return batch_call(connection, simple)
     calls: list[Call] = []
     characters = 0
     for arguments in commands[:BATCH_COMMANDS_MAX]:

@@ -63,8 +63,8 @@ EXACTLY_ONCE: Final = (
     _Mutant(
         name="session-stores-only-short-replies",
         file=_RUN,
-        right="        stored = reply if _fits(characters, overlay) else",
-        wrong="        stored = reply if characters <= 4096 else",
+        right="    stored = reply if _fits(characters, overlay) else",
+        wrong="    stored = reply if characters <= 4096 else",
         bug="A session stores only as much of a reply as an entry logs for the gateways.",
         shows="A large element is popped, the connection breaks, and the client gets UNKNOWN in its place.",
     ),

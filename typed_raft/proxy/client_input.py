@@ -39,11 +39,16 @@ class ClientInput:
 
     def parse(self, bytes_max: int) -> tuple[list[Request], str]:
         """Parse the start of the backlog. Return the complete requests, and the protocol error after them, if any."""
-        data, error = self._backlog.popleft(), ""
+        data = self._backlog.popleft()
         if len(data) > bytes_max:
             self._backlog.appendleft(data[bytes_max:])
             data = data[:bytes_max]
         self.backlog_bytes -= len(data)
+        return self.parse_piece(data)
+
+    def parse_piece(self, data: bytes) -> tuple[list[Request], str]:
+        """Parse bytes that precede the backlog, and return the same as `parse`."""
+        error = ""
         try:
             requests = self._parser.receive(data, _LIMITS)
         except ProtocolError as failure:

@@ -240,15 +240,21 @@ class Client(asyncio.Protocol):
             self._refuse_hello()
             return
         self._has_input, self._active_at = True, self._clients.ticks
-        self._input.add(data)
-        self._parse()
+        held = self._input
+        if self._core.is_authenticated and not (held.backlog_bytes or held.parsed_bytes or self._driver.is_paused):
+            self._submit(*held.parse_piece(data))  # the usual case: nothing precedes it
+        else:
+            held.add(data)
+            self._parse()
 
     def _parse(self) -> None:
         """Pass the next piece of the backlog to the session, if the session can take it."""
         if not self._may_parse():
             self.on_progress()
             return
-        requests, error = self._input.parse(READ_BYTES if self._core.is_authenticated else LOGIN_SLICE_BYTES)
+        self._submit(*self._input.parse(READ_BYTES if self._core.is_authenticated else LOGIN_SLICE_BYTES))
+
+    def _submit(self, requests: list[Request], error: str) -> None:
         self._counters.requests += len(requests)
         if error:
             self._reject(requests, error)
@@ -405,7 +411,7 @@ class Client(asyncio.Protocol):
             self._release_answered()
             if self._input.backlog_bytes or not (self._is_reading and self._core.is_authenticated):
                 self._limit_input()
-            if self._is_finished():
+            if (self._has_left or self._clients.is_draining) and self._is_finished():
                 self._end()
             if self._core.is_done and not self._is_connected:
                 self._clients.remove(self)

@@ -52,13 +52,12 @@ class Hub:
         driver.core.turns, driver.core.counts = (self._turns, driver.wake), self.counts
         return driver
 
-    def pool(self, profile: Profile, *, may_write: bool) -> Pool | None:
+    def pool(self, profile: Profile, may_write: bool, now: float) -> Pool | None:
         """Return the pool for a client's next requests; None if it must send them itself.
 
         Reads have pools of their own, so that they do not wait for the disk. Nothing is shared while a client monitors:
         it must see the commands at its own node, with their clients' addresses.
         """
-        now = self.surroundings.loop.time()
         if self._monitors or (may_write and now < self.nodes.has_no_sessions_until):
             return None
         pool = self._pools.get((profile, may_write))
@@ -104,8 +103,8 @@ class Hub:
             pool.close_idle(0.0)
 
     def abandon(self) -> None:
-        """Drop the connections that remain after `close_shared`."""
+        """Drop all connections that clients share. Their sessions expire."""
         for pool in tuple(self._pools.values()):
-            pool.abandon_closing()
+            pool.abandon()
         self.carriers.close("the proxy is stopping")
         self._spares.keep_ready(None)

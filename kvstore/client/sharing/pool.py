@@ -30,7 +30,7 @@ class Pool:
         self._connect: Final = connect
         self._waiting: Final[deque[Share]] = deque()
         self._members: Final[list[_Member]] = []
-        self._will_send = self._has_timer = False
+        self._will_send = self._has_timer = self._has_one_client = False
         self.refused_until = -math.inf
 
     @property
@@ -43,10 +43,17 @@ class Pool:
         """True if nothing would be lost with this object."""
         return not (self._members or self._waiting) and self._loop.time() >= self.refused_until
 
-    def add(self, share: Share) -> None:
-        """Queue a share. It is sent with those that arrive in the same iteration of the loop."""
+    def add(self, share: Share, *, may_send: bool) -> None:
+        """Queue a share, to be sent with those that arrive in the same iteration of the loop.
+
+        With `may_send`, a client that seems to be the only one does not wait for that, and may be woken at once.
+        """
         self._waiting.append(share)
-        self._send_soon()
+        if not self._will_send:
+            if may_send and self._has_one_client and not (self._members and self._members[0].core.requests):
+                self._send()
+            else:
+                self._send_soon()
 
     def close_idle(self, idle_s: float) -> None:
         """Close the connections that have had no request for some seconds."""
@@ -57,11 +64,11 @@ class Pool:
                 member.is_closing = True
                 member.driver.end()
 
-    def abandon_closing(self) -> None:
-        """Stop looking for a node only to close sessions. They expire anyway."""
+    def abandon(self) -> None:
+        """Drop all connections and requests at once."""
+        self._waiting.clear()
         for member in tuple(self._members):
-            if member.is_closing:
-                member.driver.abandon()
+            member.driver.abandon()
 
     def _send_soon(self) -> None:
         if self._waiting and not self._will_send:
@@ -76,6 +83,8 @@ class Pool:
 
     def _next_member(self, now: float) -> "_Member | None":
         """Return the connection for the next run; None if that has to wait."""
+        if len(self._members) == 1 and self._members[0].is_free:
+            return self._members[0]
         recent = [each.started_at for each in self._members if each.core.requests and now < each.started_at + SLOW_S]
         if len(recent) >= IN_FLIGHT:
             if not self._has_timer:
@@ -100,6 +109,7 @@ class Pool:
             if commands > RUN_COMMANDS_MAX or characters > RUN_CHARACTERS_MAX:
                 break
             shares.append(waiting.popleft())
+        self._has_one_client = len(shares) == 1
         return shares
 
     def _on_progress(self, member: "_Member") -> None:

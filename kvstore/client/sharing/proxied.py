@@ -5,7 +5,7 @@ from contextlib import suppress
 from typing import Final, Protocol
 
 from kvstore.client.attachment import RETRY_PAUSE_S, GiveUpError
-from kvstore.client.commands import NOT_SHARED, Kind, kind_of
+from kvstore.client.commands import Kind, shared_kind
 from kvstore.client.connection import ResumableConnection
 from kvstore.client.driver import Application, Driver
 from kvstore.client.link import NodeLostError, Steps
@@ -31,7 +31,6 @@ SOCKET_IDLE_S: Final = 10.0
 """Seconds after which a client gives up a socket that it has not needed."""
 SPARE_SESSIONS_MAX: Final = 64
 
-_REJECTED: Final = (b"-NOPERM", b"-ERR unknown", b"-ERR wrong number")
 _NEED_SOCKET: Final = frozenset({"blocking", "subscribe", "feed"})
 
 
@@ -46,7 +45,7 @@ class Shared(Protocol):
     with_sockets: "dict[ProxiedConnection, None]"
     is_closing: bool
 
-    def pool(self, profile: Profile, *, may_write: bool) -> Pool | None:
+    def pool(self, profile: Profile, may_write: bool, now: float) -> Pool | None:
         """Return the pool for a client's next requests; None if it must send them itself."""
 
     def note_monitor(self, connection: "ProxiedConnection") -> None:
@@ -88,6 +87,10 @@ class ProxiedConnection(ResumableConnection):
         self._hub: Final = hub
         self._writer.spare = hub.spare_sessions
         self._share: Share | None = None
+        """The requests that a pool has. The main loop is suspended until they are done."""
+        self._shared_at = now
+        self._handback: Handback | None = None
+        self._has_missed_tick = False
         self._alone_until = self._large_until = self._socket_needed_at = -math.inf
         self._is_moving = False
 
@@ -95,6 +98,40 @@ class ProxiedConnection(ResumableConnection):
     def is_monitoring(self) -> bool:
         """True after MONITOR."""
         return self._state.is_monitoring and not self.is_done
+
+    def submit(self, requests: list[Request], now: float, limit_s: float = math.inf) -> None:
+        """Take the client's next requests. Usually they go to a pool at once, without a pass of the main loop."""
+        link, node = self._link, self._node
+        is_idle = self._is_resting and link.deadline == math.inf and not (self.requests or self._queue.is_ended)
+        if is_idle and link.address == self._nodes.current and not (link.is_paused or node.is_replaced):
+            link.now = now
+            self.submitted += len(requests)
+            self.requests.extend(requests)
+            if not self._start_share(may_send=True):
+                self.tick(now)
+        else:
+            super().submit(requests, now, limit_s)
+
+    def tick(self, now: float) -> None:
+        """Continue at time `now`."""
+        if (share := self._share) is not None:
+            if not share.is_done:
+                self._has_missed_tick = True
+                return
+            self._link.now = now
+            self._finish_share(share)
+            if self._is_resting and not (self.requests or self._has_missed_tick):
+                self._flush()
+                return
+        self._has_missed_tick = False
+        super().tick(now)
+
+    def abandon(self) -> None:
+        """Drop the connection and all requests at once."""
+        if self._share is not None:
+            self._share.is_withdrawn, self._share = True, None
+        self._is_resting = False
+        super().abandon()
 
     def withdraw(self) -> None:
         """Note that the application has stopped waiting for its replies: its requests are not sent any more."""
@@ -113,54 +150,50 @@ class ProxiedConnection(ResumableConnection):
     # --- the choice of a path ----------------------------------------------------------------------------------
 
     def _dispatch(self, request: Request, kind: Kind) -> Steps[None]:
-        if self._link.is_paused:
-            return self._wait_while_paused()
-        if kind in {"read", "write"} and self._may_share():
-            run, characters, may_write = self._shareable()
-            if run and (pool := self._hub.pool(self._state.profile, may_write=may_write)) is not None:
-                return self._send_shared(pool, Share(run, characters, self._driver.tick))
-        return self._send_alone(request, kind)
+        if self._link.is_paused:  # start nothing, because only a socket of its own could hold the replies back
+            return self._suspend()
+        return self._suspend() if self._start_share(may_send=False) else self._send_alone(request, kind)
 
-    def _wait_while_paused(self) -> Steps[None]:
-        """Start nothing while the client reads no replies, because only a socket of its own can be paused."""
+    def _suspend(self) -> Steps[None]:
         self._link.deadline = math.inf
         yield
 
-    def _may_share(self) -> bool:
+    def _start_share(self, *, may_send: bool) -> bool:
+        """Give the leading requests to a pool, and return True, if they can be shared."""
         state, link = self._state, self._link
-        is_plain = state.transaction is None and state.reply_mode != "skip" and not state.needs_own_connection
-        is_short = len(self.requests) <= SHARED_COMMANDS_MAX and link.now >= self._alone_until
-        return is_plain and is_short and link.has_notices and self._queue.attempts is None and self.is_authenticated
-
-    def _shareable(self) -> tuple[list[Request], int, bool]:
-        """Return the leading requests that can be shared, their size, and True if any of them may write."""
+        if state.transaction is not None or state.reply_mode == "skip" or state.needs_own_connection:
+            return False
+        if len(self.requests) > SHARED_COMMANDS_MAX or link.now < self._alone_until or self._queue.attempts is not None:
+            return False
         run, characters, may_write = [], 0, False
         for request in self.requests:
-            kind, size = kind_of(request), sum(map(len, request)) + len(request)
-            is_simple = kind in {"read", "write"} and ascii_lower(request[0]) not in NOT_SHARED
-            if not is_simple or characters + size > DATA_BYTES_MAX:
+            kind, size = shared_kind(request), sum(map(len, request)) + len(request)
+            if kind is None or characters + size > DATA_BYTES_MAX:
                 break
             run.append(request)
             characters, may_write = characters + size, may_write or kind == "write"
-        return run, characters, may_write
+        if not (run and link.has_notices and self._node.is_authenticated):
+            return False
+        if (pool := self._hub.pool(state.profile, may_write, link.now)) is None:
+            return False
+        self._share, self._shared_at = Share(run, characters, self._driver.tick), link.now
+        pool.add(self._share, may_send=may_send)
+        return True
 
-    def _send_shared(self, pool: Pool, share: Share) -> Steps[None]:
-        link, queue = self._link, self._queue
-        started_at, link.deadline, self._share = link.now, math.inf, share
-        pool.add(share)
-        try:
-            while not share.is_done:
-                yield
-        finally:
-            share.is_withdrawn, self._share = True, None
+    def _finish_share(self, share: Share) -> None:
+        self._share, self._handback = None, share.handback
         if share.replies:
-            queue.complete(b"".join(share.replies), len(share.replies))
-            if any(reply.startswith(_REJECTED) for reply in share.replies):
-                self._alone_until = link.now + ALONE_S
-        if share.handback is not None:
-            self._take_back(share.handback, started_at)
+            self._queue.complete(b"".join(share.replies), len(share.replies))
+        if share.was_rejected:
+            self._alone_until = self._link.now + ALONE_S
 
-    def _take_back(self, handback: Handback, started_at: float) -> None:
+    def _serve(self) -> Steps[None]:
+        if self._handback is not None:
+            handback, self._handback = self._handback, None
+            self._take_back(handback)
+        return super()._serve()
+
+    def _take_back(self, handback: Handback) -> None:
         """Continue alone with the requests that a shared connection has handed back, if that is still safe."""
         self._queue.attempts, self._queue.in_doubt = handback.attempts, handback.in_doubt
         self._queue.history()  # requests with a history are not shared again
@@ -168,7 +201,7 @@ class ProxiedConnection(ResumableConnection):
             with suppress(NodeLostError):
                 self._check_link()  # the client may have been killed
             raise GiveUpError(handback.reason)
-        self._node.gives_up_at = min(self._node.gives_up_at, started_at + self._hub.timeout_s)
+        self._node.gives_up_at = min(self._node.gives_up_at, self._shared_at + self._hub.timeout_s)
 
     def _send_alone(self, request: Request, kind: Kind) -> Steps[None]:
         stream = self._driver.stream
@@ -182,7 +215,8 @@ class ProxiedConnection(ResumableConnection):
         finally:
             if needs_socket:
                 self._socket_needed_at = self._link.now
-            if stream.has_socket:
+            if stream.has_socket or self._state.needs_own_connection:
+                stream.needs_socket = True
                 self._hub.with_sockets[self] = None
         if self._state.is_monitoring:
             self._hub.note_monitor(self)

@@ -23,6 +23,7 @@ NAME: Final = "typed-raft-shared"
 
 REPLIES_TOO_LONG: Final = b"-ERR the answers before this one are too long"
 """The start of a node's error for a read that follows 64 MiB of replies, which here may be those of other clients."""
+_REJECTED: Final = (b"-NOPERM", b"-ERR unknown", b"-ERR wrong number")
 
 
 class Handback(NamedTuple):
@@ -46,6 +47,8 @@ class Share:
     wake: Callable[[], None]
     replies: list[bytes] = field(default_factory=list)
     is_done: bool = False
+    was_rejected: bool = False
+    """True if a reply is an error that the node gives without the leader."""
     is_withdrawn: bool = False
     """Set by the client if its requests must not be sent any more."""
     handback: Handback | None = None
@@ -78,6 +81,9 @@ class SharedConnection(ResumableConnection):
 
         Each client's first request comes before any client's second, because a node may stop after a slow command.
         """
+        if len(shares) == 1:
+            self._owners = deque(shares * len(shares[0].requests))
+            return shares[0].requests
         if all(len(share.requests) == 1 for share in shares):
             self._owners = deque(shares)
             return [share.requests[0] for share in shares]
@@ -93,11 +99,13 @@ class SharedConnection(ResumableConnection):
         self._flush()
         attempts = self._queue.attempts
         is_suspected = attempts is not None and bool(attempts.suspected)
+        is_whole = True
         for share in self._owners:
             if not share.is_done and (share.is_withdrawn or (is_suspected and _has_script(share))):
                 self._hand_back(share, Handback(attempts=attempts))
-        if not any(share.is_done for share in self._owners):
-            return super()._dispatch(request, kind)
+            is_whole = is_whole and not share.is_done
+        if is_whole:
+            return self._dispatcher.dispatch(request, kind)
         kept = [pair for pair in zip(self._owners, self.requests, strict=True) if not pair[0].is_done]
         self._owners = deque(share for share, _ in kept)
         self.requests.clear()
@@ -116,9 +124,11 @@ class SharedConnection(ResumableConnection):
             share = self._owners.popleft()
             if share.is_done:
                 continue
-            if reply.startswith(REPLIES_TOO_LONG) and self._writer.session is None:
-                self._hand_back(share, Handback())
-                continue
+            if reply[:1] == b"-":
+                if reply.startswith(REPLIES_TOO_LONG) and self._writer.session is None:
+                    self._hand_back(share, Handback())
+                    continue
+                share.was_rejected |= reply.startswith(_REJECTED)
             share.replies.append(reply)
             if len(share.replies) == len(share.requests):
                 share.is_done = True

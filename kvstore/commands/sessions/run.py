@@ -21,6 +21,11 @@ WORK_UNITS: Final = 20_000
 REFRESH_AFTER_MS: Final = TTL_MS // 4
 """Age of a session's record from which even a request that changes nothing renews it."""
 
+_PLAIN_WRITES: Final = frozenset(
+    spelling
+    for name in ("decr", "decrby", "expire", "hincrby", "hset", "incr", "incrby", "pexpire", "psetex", "sadd", "setex")
+    for spelling in (name, name.upper())
+)
 _DROPPED: Final = replies.error(lifecycle.REPLY_DROPPED)
 
 
@@ -59,6 +64,9 @@ def execute_in_session(
     table = overlay.keyspace.sessions
     held = table.of(session.user).bytes
     is_full = lifecycle.is_at_limit(held, table.bytes, lifecycle.REPLIES_BYTES_MAX)
+    if not is_full and (reply := _execute_batched(executor, call, commands)):
+        _record(context, name, session, number, reply if overlay.has_changes else "")
+        return reply
     done: list[str] = []
     characters, has_changed = 0, False
     for command in commands:
@@ -82,18 +90,32 @@ def execute_in_session(
         lifecycle.evict_replies(context, session.user)
     if overlay.changed.get(name, "") is None:  # the request has deleted its own user
         return reply
-    if has_changed:
-        stored = reply if _fits(characters, overlay) else replies.array([*done[:-1], _DROPPED])
-        overlay.put_session(name, SessionRecord(context.now_ms, number, session.user, stored).encode())
-    else:
-        _renew(context, name, session, number if done else None)
+    stored = reply if _fits(characters, overlay) else replies.array([*done[:-1], _DROPPED])
+    _record(context, name, session, number if done else None, stored if has_changed else "")
     return reply
 
 
-def _renew(context: ExecutionContext, name: str, session: SessionRecord, number: int | None) -> None:
-    """Update a session's record if that is due after a request that changed nothing; None if it was refused."""
-    if number is not None and context.now_ms > session.used_at_ms + REFRESH_AFTER_MS:
-        context.overlay.put_session(name, SessionRecord(context.now_ms, number, session.user).encode())
+def _execute_batched(executor: Executor, call: Call, commands: tuple[Call, ...]) -> str:
+    """Execute plain writes as a batched pipeline, which is cheaper. Return an empty reply if nothing was executed."""
+    if len(commands) < 2 or not all(map(_is_plain_write, commands)):
+        return ""
+    reply = executor.execute_command(call, call.is_retry is True)
+    return reply if reply.startswith("*") else ""  # at the memory limit, each command may succeed on its own
+
+
+def _is_plain_write(call: Call) -> bool:
+    """Return True if a command has a short reply and serves no blocked client, so it can run in a batched pipeline."""
+    name = call.arguments[0]
+    return len(call.arguments) == 3 if name in {"SET", "set"} else name in _PLAIN_WRITES
+
+
+def _record(context: ExecutionContext, name: str, session: SessionRecord, number: int | None, reply: str) -> None:
+    """Store the reply to a request, or renew the record if that is due.
+
+    `reply` is empty if the request has changed nothing, and `number` is None if it was refused.
+    """
+    if number is not None and (reply or context.now_ms > session.used_at_ms + REFRESH_AFTER_MS):
+        context.overlay.put_session(name, SessionRecord(context.now_ms, number, session.user, reply).encode())
     else:
         lifecycle.free_reply(context, name, session)
 

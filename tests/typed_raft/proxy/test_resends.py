@@ -51,6 +51,7 @@ class Setup(AsyncExitStack):
     async def finish(self) -> None:
         for client in tuple(self.clients.open):
             client.abort()
+        self.clients.hub.abandon()
         if not self.node.result.done():
             self.node.result.set_result(EXECUTED)
         await until(lambda: len(asyncio.all_tasks()) == 1)
