@@ -282,3 +282,30 @@ def test_proxy_refuses_a_toml_octal_socket_mode_instead_of_misreading_it(tmp_pat
     (tmp_path / "proxy.toml").write_text('nodes = ["127.0.0.1:7001"]\nsocket = "/missing/s"\nsocket-mode = 0o660\n')
     code = proxy_command.main(["--config", str(tmp_path / "proxy.toml")])
     assert (code, "write it as 660" in capfd.readouterr().err) == (2, True)
+
+
+def test_proxy_that_waits_for_clients_serves_old_and_new_ones_after_sigterm_until_they_have_left(single) -> None:
+    with LocalProxy(single.addresses, ("--wait-for-clients", "600s")) as proxy, ThreadPoolExecutor() as pool:
+        with client_of(proxy) as early:
+            early.set("waited", 0)
+            stopping = pool.submit(proxy.stop)
+            wait_until(lambda: "Stopping once the clients have left" in proxy.log)
+            assert (exchange(proxy, b"INCR waited\r\n"), early.incr("waited")) == (b":1\r\n", 2)
+        assert stopping.result() == 0
+
+
+@pytest.mark.parametrize(("limit", "signals"), [("1s", 1), ("600s", 2)])
+def test_proxy_stops_waiting_for_clients_at_its_limit_or_a_second_signal(single, limit, signals) -> None:
+    with LocalProxy(single.addresses, ("--wait-for-clients", limit)) as proxy, client_of(proxy) as client:
+        client.ping()
+        for line in ("Stopping once", "Stopping: finishing")[:signals]:
+            os.kill(proxy.pid, signal.SIGTERM)
+            wait_until(lambda line=line: line in proxy.log)
+        wait_until(lambda: "Stopping: finishing the requests of 1 client" in proxy.log)
+
+
+def test_proxy_without_clients_chooses_the_node_of_the_leader() -> None:
+    with LocalCluster(3) as cluster:
+        leader = cluster.leader().address
+        with LocalProxy(sorted(cluster.addresses, key=leader.__eq__)) as proxy:
+            wait_until(lambda: f"Clients use the node at {cluster.leader().address}" in proxy.log)
