@@ -1,4 +1,4 @@
-"""Cost of exactly-once: the rate of SET without a session, with one, and through the proxy.
+"""Cost of exactly-once: the rates of SET and GET without a session, with one, and through the proxy.
 
 Three nodes run on loopback, and their leader gets one request at a time on each connection. Keys and values have 32
 bytes. One small Python client generates all loads, because `redis-benchmark` cannot number its requests. The runs are
@@ -24,11 +24,12 @@ KEYS: Final = 1000
 KEYS_APART: Final = 15
 """The distance between the first keys of two connections."""
 _SETS: Final = [encode(["SET", f"{number:032}", "v" * 32]) for number in range(KEYS)]
+_GETS: Final = [encode(["GET", f"{number:032}"]) for number in range(KEYS)]
 
 
-def plain_requests(_stream: socket.socket, connection: int) -> Iterator[bytes]:
-    """Yield SET requests for one key after another."""
-    return (_SETS[number % KEYS] for number in count(connection * KEYS_APART))
+def plain_requests(requests: list[bytes], _stream: socket.socket, connection: int) -> Iterator[bytes]:
+    """Yield the requests for one key after another."""
+    return (requests[number % KEYS] for number in count(connection * KEYS_APART))
 
 
 def session_requests(stream: socket.socket, connection: int) -> Iterator[bytes]:
@@ -49,14 +50,14 @@ def add_options(parser: Parser) -> None:
 def run(options: Namespace, directory: Path) -> Iterable[str]:
     load = partial(send_requests, connections=options.connections)
     with Nodes(directory) as nodes, LocalProxy([nodes.leader().name]) as proxy, ExitStack() as stack:
-        port = nodes.leader().endpoint.port
-        loads = {
-            "without a session": partial(load, port, nodes.all, plain_requests),
-            "with a session": partial(load, port, nodes.all, session_requests),
-            "through the proxy": partial(load, proxy.port, nodes.all, plain_requests),
-        }
+        direct = partial(load, nodes.leader().endpoint.port, nodes.all)
+        targets = {"without a session": direct, "through the proxy": partial(load, proxy.port, nodes.all)}
         if options.against is not None:
             other = stack.enter_context(Nodes(directory / "other", checkout=options.against))
-            loads[str(options.against)] = partial(load, other.leader().endpoint.port, other.all, plain_requests)
-        compare(f"SET, {options.connections} connections", loads, options.rounds)
+            targets[str(options.against)] = partial(load, other.leader().endpoint.port, other.all)
+        for command, requests in (("SET", _SETS), ("GET", _GETS)):
+            loads = {name: partial(target, partial(plain_requests, requests)) for name, target in targets.items()}
+            if command == "SET":
+                loads["with a session"] = partial(direct, session_requests)
+            compare(f"{command}, {options.connections} connections", loads, options.rounds)
     return ()
