@@ -204,8 +204,8 @@ class Node(NodeProcess):
 class Nodes:
     """A cluster on `endpoints`, or of `size` nodes on loopback, which serves for the duration of a `with` block.
 
-    `options` go to every node. If the first endpoint has the option `--secure`, its `access` must be a dictionary,
-    which gets the password and the CA that the node creates. With `checkout`, the nodes run the code in that directory.
+    `options` go to every node. If the first endpoint has the option `--secure` and no password, its `access` gets
+    the password and the CA that the node creates. With `checkout`, the nodes run the code in that directory.
 
     The exit kills all nodes, and raises UnexpectedElectionError if there was an election before the first fault. A
     signal to a node, `transfer` and `remove` end that check; call `elections.end()` before any other fault.
@@ -237,7 +237,7 @@ class Nodes:
             self._directory.mkdir(parents=True, exist_ok=True)
             for node in self.all:
                 node.start()
-            if "--secure" in self.all[0].endpoint.options:
+            if "--secure" in (first := self.all[0].endpoint).options and "password" not in first.access:
                 self._read_credentials()
             for node in self.all:
                 node.wait_until_serving()
@@ -361,7 +361,9 @@ def run_command(*arguments: object) -> str:
     return done.stdout
 
 
-def until(holds: Callable[[], T | None], otherwise: str, timeout_s: float = READY_TIMEOUT_S) -> T:
+def until(
+    holds: Callable[[], T | None], otherwise: str = "the condition is still false", timeout_s: float = READY_TIMEOUT_S
+) -> T:
     """Poll `holds` and return its first true value; on timeout, raise TimeoutError with the text `otherwise`."""
     end = time.monotonic() + timeout_s
     while not (found := holds()):
