@@ -1,6 +1,7 @@
 """The Raft log in SQLite: the stored entries, and the changes buffered for the next sync."""
 
 import sqlite3
+from bisect import bisect_right
 from collections.abc import Iterable
 from typing import Final
 
@@ -9,7 +10,6 @@ from messages.ids import LogIndex, Term
 from storage.row_reader import PART_BYTES_MAX, RowReader
 from storage.rows import State, entry_row
 from storage.schema import PAGE_BYTES
-from storage.term_index import TermIndex
 from storage.vacuum import pages_in_use
 
 DROPPED_BYTES: Final = 1_000_000
@@ -20,6 +20,52 @@ entries from before the start of the log.
 """
 _DROPPED_PAGES: Final = DROPPED_BYTES // PAGE_BYTES
 _DROPPED_AT_ONCE: Final = 8
+
+
+class TermIndex:
+    """Looks up the term of any log entry without reading the database, and tracks the last index."""
+
+    def __init__(self, runs: Iterable[tuple[int, int]], last: LogIndex) -> None:
+        """`runs` are the (first index, term) pairs of the log, in order. `last` is its last index."""
+        self._starts: list[int] = []
+        self._terms: list[int] = []
+        for start, term in runs:
+            self._begin(start, term)
+        self.last = last
+
+    def append(self, terms: Iterable[Term]) -> None:
+        """Append one entry for each of `terms`."""
+        for term in terms:
+            if not self._terms or term != self._terms[-1]:
+                self._begin(self.last + 1, term)
+            self.last = LogIndex(self.last + 1)
+
+    def truncate(self, after: LogIndex) -> None:
+        """Delete the entries after index `after`."""
+        if after >= self.last:
+            return
+        kept = bisect_right(self._starts, after)
+        del self._starts[kept:]
+        del self._terms[kept:]
+        self.last = after
+
+    def drop(self, first: LogIndex) -> None:
+        """Forget the runs that end before index `first`, after log compaction."""
+        dropped = max(bisect_right(self._starts, first) - 1, 0)
+        del self._starts[:dropped]
+        del self._terms[:dropped]
+
+    def at(self, index: LogIndex) -> Term:
+        """Return the term of the entry at `index`."""
+        if index > self.last:
+            raise AssertionError("the term of an index beyond the log was requested")
+        return Term(self._terms[bisect_right(self._starts, index) - 1])
+
+    def _begin(self, start: int, term: int) -> None:
+        if self._terms and term <= self._terms[-1]:
+            raise AssertionError("terms are out of order in the log")
+        self._starts.append(start)
+        self._terms.append(term)
 
 
 class Log:

@@ -7,7 +7,6 @@ from textwrap import TextWrapper
 from typing import Final
 
 from kvstore.commands.admin.acl_users import USERS_MAX
-from kvstore.commands.admin.omitted import OMITTED
 from kvstore.commands.bitmaps import BITOP_BYTES_MAX
 from kvstore.commands.changes import (
     CHANGED_CHARACTERS_MAX,
@@ -19,7 +18,7 @@ from kvstore.commands.keys import REWRITTEN_MAX
 from kvstore.commands.scripting.libraries import FUNCTION_NAME_BYTES_MAX, FUNCTIONS_MAX, LIBRARIES_BYTES_MAX
 from kvstore.commands.scripting.script_cache import SCRIPTS_BYTES_MAX, SCRIPTS_MAX
 from kvstore.commands.sort import SORT_LOOKUPS_MAX
-from kvstore.commands.table import GROUPS
+from kvstore.commands.table import GROUPS, OMITTED
 from kvstore.execution.field_expiry import FIELDS_MAX
 from kvstore.execution.subsequence import LCS_BYTES_MAX, LCS_CELLS_MAX
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX

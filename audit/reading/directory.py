@@ -5,19 +5,23 @@
 `merge.merged(trails)` puts the records of all replicas into causal order.
 """
 
-from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from __future__ import annotations
+
+import gc
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from itertools import groupby
 from pathlib import Path
 from typing import Final
 
 from audit.reading.consistency import consistency_problems
 from audit.reading.files import ReadError, TrailFile, holds_a_trail, listing
-from audit.reading.gc_pause import collection_paused
 from audit.reading.incarnation import IncarnationReader
-from audit.reading.network.replicas import replicas_of
-from audit.reading.network.trail import network_in
+from audit.reading.network.carried import NETWORK
+from audit.reading.network.replica_records import ReplicaRecords
+from audit.reading.network.trail import NetworkTrail, network_in
 from audit.reading.problems import Problem, Severity, note
+from audit.reading.records import Located
 from audit.reading.trails import NodeTrail, Trails
 from storage.schema import replicas_in
 from trail.network.events import FILE
@@ -96,3 +100,47 @@ def _ignored(directory: Path, names: Sequence[str]) -> list[Problem]:
     listed = ", ".join(names[:_OTHERS_SHOWN])
     more = f" and {len(names) - _OTHERS_SHOWN} more" if len(names) > _OTHERS_SHOWN else ""
     return [note(str(directory), f"ignored files that are not trails: {listed}{more}.")]
+
+
+@contextmanager
+def collection_paused() -> Iterator[None]:
+    """Disable garbage collection in the block: each collection would scan all records read so far and free none."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
+
+
+def replicas_of(network: NetworkTrail, *, keeps: bool) -> tuple[NodeTrail, ...]:
+    """Return a trail for each replica that appears in the network's trail. With `keeps`, records stay in memory."""
+    found: dict[str, list[Located] | ReplicaRecords] = {}
+    kept = list[Located]()
+    for located in network.records():
+        node = located.record.node
+        if keeps:
+            kept.append(located)
+        if node != NETWORK:
+            if node not in found:
+                found[node] = [] if keeps else ReplicaRecords(network, node)
+            found[node].append(located)
+    if keeps:
+        network.kept = kept
+    return tuple(_trail(node, records) for node, records in sorted(found.items()))
+
+
+def _trail(node: str, records: Sequence[Located]) -> NodeTrail:
+    """Wrap records derived from the network as a trail. It has no `opened` record, so it cannot be replayed."""
+    return NodeTrail(
+        node=node,
+        incarnation=1,
+        opened=None,
+        records=records,
+        damaged=frozenset(),
+        shed=0,
+        is_complete_from_start=False,
+        has_gaps=False,
+        cut_off=False,
+    )

@@ -6,6 +6,8 @@ has those. Datagrams received well after the end of the sender's trail also reve
 
 import math
 import re
+from array import array
+from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
@@ -20,7 +22,6 @@ from audit.reading.times import Times
 from audit.reading.trails import NodeTrail
 from audit.rules.invariants import Rule, Violation
 from audit.rules.invariants.violations import Violations
-from audit.rules.sent_index import SentIndex
 from messages.codec import Rejection, decode, stamp_of
 
 UNFLUSHED_MAX_S: Final = 1.0
@@ -36,6 +37,36 @@ _BEGINNING: Final = re.compile(r'\{"clock":(\d{1,16}),"crc":"[0-9a-f]{8}",(?="sr
 _NEVER: Final = (-math.inf, -math.inf)
 _CLOCK_MAX: Final = 2**63 - 1
 _SEAL_FIELDS: Final = frozenset({"clock", "crc"})
+
+
+class SentIndex:
+    """One replica's sends by logical clock: each record's location and a hash of its content, about 30 bytes each."""
+
+    def __init__(self) -> None:
+        self._clocks: Final = array("q")
+        self._hashes: Final = array("q")
+        self._trails: Final = array("l")
+        self._positions: Final = array("q")
+
+    def add(self, clock: int, said: int, trail: int, position: int) -> None:
+        """Insert a send in clock order. This usually appends, but a replica without storage restarts its clock."""
+        is_latest = not self._clocks or clock >= self._clocks[-1]
+        place = len(self._clocks) if is_latest else bisect_right(self._clocks, clock)
+        self._clocks.insert(place, clock)
+        self._hashes.insert(place, said)
+        self._trails.insert(place, trail)
+        self._positions.insert(place, position)
+
+    def has(self, clock: int, said: int) -> bool:
+        """Return True if a datagram with the content hash `said` was sent at `clock`."""
+        return any(self._hashes[place] == said for place in self._at(clock))
+
+    def places(self, clock: int) -> list[tuple[int, int]]:
+        """Return the trail number and record position of each send at `clock`."""
+        return [(self._trails[place], self._positions[place]) for place in self._at(clock)]
+
+    def _at(self, clock: int) -> range:
+        return range(bisect_left(self._clocks, clock), bisect_right(self._clocks, clock))
 
 
 class _Datagrams(msgspec.Struct, gc=False):

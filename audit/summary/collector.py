@@ -1,5 +1,7 @@
 """The data of a run's summary, collected in one pass over its records."""
 
+from array import array
+from bisect import bisect_right
 from collections import Counter, defaultdict
 from dataclasses import dataclass
 from pathlib import Path
@@ -11,9 +13,7 @@ from audit.reading.records import Event, Took
 from audit.reading.times import times_of
 from audit.reading.trails import NodeTrail, Trails
 from audit.reading.whole_run import whole_run
-from audit.summary.losses import Loss, Losses
 from audit.summary.membership import Membership, Memberships
-from audit.summary.progress import Commits, Progress
 from audit.summary.requests import Latency, RequestCounts, Requests, latency_of
 from audit.summary.roles import Campaign, Leadership, RoleChange, Roles
 from audit.summary.snapshots import SnapshotCounts, Snapshots
@@ -31,6 +31,8 @@ _FRESH_MAX_S: Final = 5.0
 
 Only a replica without traffic writes less often.
 """
+
+POINTS: Final = 10
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -51,6 +53,87 @@ class IncarnationSummary:
     size_bytes: int
     by_actor: dict[str, int]
     shed: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Loss:
+    """A report by `leader`, `at` seconds after the run began, that `node` lacks entries that it had acknowledged."""
+
+    node: str
+    leader: str
+    at: float
+    match_index: int
+    """The highest log index that the follower had acknowledged."""
+
+
+class Losses:
+    """Collector of the `follower.lost_entries` events, by which leaders report followers that lost entries."""
+
+    def __init__(self) -> None:
+        self.found: Final[list[Loss]] = []
+
+    def observe(self, name: str, event: Event, at: float) -> None:
+        """Record a loss if `event`, from the trail `name`, is `follower.lost_entries`."""
+        if event.event == "follower.lost_entries":
+            node, match_index = str(event.fields.get("peer")), event.fields.get("match_index")
+            self.found.append(
+                Loss(node=node, leader=name, at=at, match_index=match_index if isinstance(match_index, int) else 0)
+            )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Progress:
+    """The commit index of each replica, by name, at each of `times` (seconds since the run began)."""
+
+    times: tuple[float, ...]
+    applied: dict[str, tuple[int, ...]]
+
+
+class _Steps:
+    """One replica's commit index over time, in arrays of 16 bytes per sample because there may be millions."""
+
+    def __init__(self) -> None:
+        self.times: Final = array("d")
+        self.lasts: Final = array("q")
+
+    def add(self, at: float, last: int) -> None:
+        """Record that the commit index reached `last` at time `at`."""
+        self.times.append(at)
+        self.lasts.append(last)
+
+
+class Commits:
+    """Collector of each replica's applied log index over time."""
+
+    def __init__(self) -> None:
+        self._steps: Final[defaultdict[str, _Steps]] = defaultdict(_Steps)
+
+    def observe(self, name: str, event: Event, at: float) -> None:
+        """Record the index that replica `name` reached by applying committed entries or by loading a snapshot."""
+        last = event.fields.get("last")
+        if event.event in {"entry.committed", "state.replaced"} and isinstance(last, int):
+            self._steps[name].add(at, last)
+
+    @property
+    def highest(self) -> int:
+        """The highest log index that any replica applied."""
+        return max((steps.lasts[-1] for steps in self._steps.values()), default=0)
+
+    def rate(self) -> float | None:
+        """Return entries per second between the first and last commit of the run, or None if no time passed."""
+        begin, first = min(((steps.times[0], steps.lasts[0]) for steps in self._steps.values()), default=(0.0, 0))
+        end = max((steps.times[-1] for steps in self._steps.values()), default=0.0)
+        return (self.highest - first) / (end - begin) if end > begin else None
+
+    def progress(self, names: tuple[str, ...], begin: float, end: float) -> Progress:
+        """Sample each replica's applied index at `POINTS` evenly spaced times between `begin` and `end`."""
+        times = tuple(begin + (end - begin) * point / POINTS for point in range(1, POINTS + 1))
+        return Progress(times=times, applied={name: self._at(name, times) for name in names})
+
+    def _at(self, name: str, times: tuple[float, ...]) -> tuple[int, ...]:
+        steps = self._steps.get(name, _Steps())
+        places = [bisect_right(steps.times, at) for at in times]
+        return tuple(steps.lasts[place - 1] if place else 0 for place in places)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

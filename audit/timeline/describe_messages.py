@@ -5,14 +5,33 @@ from typing import Final
 
 from msgspec import UNSET
 
-from audit.timeline.describe_snapshots import describe_chunk, describe_chunk_reply, describe_snapshot_message
-from messages.consensus import AnswerOverdue, Appended, ElectionTimeout, HardStateSaved, HeartbeatDue, Restored
+from audit.decoding.contents import InstalledSnapshot, SavedSnapshot
+from messages.consensus import (
+    AnswerOverdue,
+    Appended,
+    ElectionTimeout,
+    HardStateSaved,
+    HeartbeatDue,
+    Restored,
+    RestoredChunk,
+)
 from messages.election_timer import Reset, ResetShort
 from messages.entry import Entry
 from messages.ids import NOBODY
-from messages.log_store import Acknowledge, Append, ReadEntries, SaveDisk, SaveHardState, Truncate
-from messages.replicator import Acknowledged, EntriesRead, Heartbeat, Lead, Rejected, Replicate
-from messages.state_machine import Apply
+from messages.log_store import (
+    Acknowledge,
+    Append,
+    ReadChunk,
+    ReadEntries,
+    SaveDisk,
+    SaveHardState,
+    SaveSnapshot,
+    StoreChunk,
+    Truncate,
+)
+from messages.replicator import Acknowledged, ChunkRead, ChunkTaken, EntriesRead, Heartbeat, Lead, Rejected, Replicate
+from messages.snapshot import Chunk
+from messages.state_machine import Apply, TakeChunk
 from messages.timer import Rang
 from messages.wire import (
     Answers,
@@ -247,3 +266,43 @@ def _replicator_words(message: object) -> str:
 
 def _hard_state(term: int, voted_for: str | None) -> str:
     return f"t{term} vote {'for nobody' if voted_for is None else f'for {voted_for}'}"
+
+
+def describe_snapshot_message(message: object) -> str | None:  # noqa: PLR0911  # a case for each message
+    """Describe a snapshot-related actor message or storage call. Returns None for any other message."""
+    match message:
+        case SaveSnapshot():
+            return f"up to {message.last_included_index}, {_counted(len(message.changes), 'change')}"
+        case StoreChunk() | TakeChunk() | RestoredChunk():
+            return describe_chunk(message.chunk)
+        case ReadChunk():
+            offset = _counted(message.offset, "record")
+            return f"for {message.peer} up to {message.last_included_index}, after {offset}"
+        case ChunkRead():
+            return f"t{message.term} {describe_chunk(message.chunk)}"
+        case ChunkTaken():
+            return describe_chunk_reply(message)
+        case SavedSnapshot():
+            changes = _counted(len(message.changes), "change")
+            return f"up to {message.last_included}, {changes}, log kept from {message.first} on"
+        case InstalledSnapshot():
+            return f"up to {message.last_included}/t{message.term}, {_counted(len(message.records), 'record')}"
+        case _:
+            return None
+
+
+def describe_chunk(part: InstallSnapshot | Chunk) -> str:
+    """Describe a snapshot chunk: the last included index and term, and the range of records in the chunk."""
+    first, last = part.offset + 1, part.offset + len(part.records)
+    which = {0: "no records", 1: f"record {first}"}.get(len(part.records), f"records {first} to {last}")
+    end = ", the last" if part.done else ""
+    return f"up to {part.last_included_index}/t{part.last_included_term}, {which}{end}"
+
+
+def describe_chunk_reply(taken: SnapshotReply | ChunkTaken) -> str:
+    """Describe a reply to a snapshot chunk: the last included index, and how many records the follower has."""
+    return f"up to {taken.last_included_index}, has {_counted(taken.offset, 'record')}"
+
+
+def _counted(count: int, what: str) -> str:
+    return f"{count or 'no'} {what}{'' if count == 1 else 's'}"

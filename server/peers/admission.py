@@ -7,15 +7,17 @@ joined.
 """
 
 import threading
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Final, Literal, TypeAlias
 
+from messages.gateway import PeerFeatures
 from messages.ids import NodeId
 from messages.members import outdated, version_of
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import (
     MEMBERS,
+    SUBSCRIBER_COUNTS,
     BackupRequest,
     BootstrapRequest,
     ClusterInfo,
@@ -30,7 +32,6 @@ from server.net.hello import (
     Welcome,
     protocol_mismatch,
 )
-from server.peers.features import FeatureTracker
 from server.peers.identity import Identity, member_infos
 from server.peers.member_registry import MemberRegistry
 
@@ -38,6 +39,34 @@ Membership: TypeAlias = Literal["member", "stranger", "unclear"]
 """The result of a membership check; `unclear` means that the other members are still being asked."""
 
 NON_MEMBERS_MAX: Final = 100
+
+
+class FeatureTracker:
+    """Tracks the members whose latest handshake lacks the feature `SUBSCRIBER_COUNTS`; thread-safe.
+
+    `tell_gateway` is called whenever the feature becomes, or ceases to be, supported by all members.
+    """
+
+    def __init__(self) -> None:
+        self.tell_gateway: Callable[[PeerFeatures], None] = lambda _: None
+        self._lacking: set[str] = set()
+        self._lock: Final = threading.Lock()
+
+    def met(self, peer: PeerInfo) -> None:
+        """Record whether a member listed the feature in the handshake that it has just completed."""
+        with self._lock:
+            others = self._lacking - {peer.node}
+            self._update(others if SUBSCRIBER_COUNTS in peer.features else others | {peer.node})
+
+    def retain(self, members: Collection[str]) -> None:
+        """Forget the nodes that are no longer members."""
+        with self._lock:
+            self._update(self._lacking.intersection(members))
+
+    def _update(self, lacking: set[str]) -> None:
+        if bool(lacking) != bool(self._lacking):
+            self.tell_gateway(PeerFeatures(count_subscribers=not lacking))
+        self._lacking = lacking
 
 
 class MembershipVerifier:

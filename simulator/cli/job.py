@@ -115,7 +115,7 @@ def _data_directory(job: Job, environment: dict[str, str]) -> Iterator[None]:
 
 def _run_in_virtual_time(job: Job) -> Report:
     """Execute a run in virtual time, and verify or render its trails if the job requests that."""
-    from simulator.virtual.session import simulate_with_trails  # noqa: PLC0415 (imports the replica's code)
+    from simulator.virtual.runner import simulate_with_trails  # noqa: PLC0415 (imports the replica's code)
 
     made: list[Path] = []
 

@@ -10,14 +10,15 @@ from simulator.cli.arguments import Options, parse_arguments
 from simulator.cli.batch import run_in_parallel, run_sequentially
 from simulator.cli.display import LiveDisplay
 from simulator.cli.job import Job, NullDisplay, WorkerError
-from simulator.cli.plain import PlainDisplay
 from simulator.real.hub import Display
 from simulator.real.interruption import InterruptedRunError
 from simulator.real.processes import ProgramError
 from simulator.report.output_paths import text_beside, write_file
 from simulator.report.report import Report, encode_reports
 from simulator.report.text import full_text, summary_line, summary_table
+from simulator.run.run import Run
 from simulator.scenarios.built_in import SCENARIOS
+from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError
 from util.exit_codes import exit_code_of
 from util.systems import NEEDS_POSIX, is_posix
@@ -28,6 +29,45 @@ TOO_BUSY: Final = 3
 """Exit code for an inconclusive result: no fault was found, but the machine was too overloaded to evaluate
 every run.
 """
+
+_LINE_EVERY_S: Final = 5.0
+
+
+class PlainDisplay:
+    """Progress display that prints each event on its own line, and a status line every five seconds."""
+
+    def __init__(self, scenario: str, config: Config) -> None:
+        self._scenario = scenario
+        self._config = config
+        self._shown = 0
+        self._next_line = 0.0
+
+    def refresh(self, run: Run, now: float, *, idle: bool) -> None:  # noqa: ARG002 (printing is cheap)
+        """Print new journal entries, and the status line if it is due."""
+        entries = run.journal.entries
+        while self._shown < len(entries):
+            entry = entries[self._shown]
+            self._shown += 1
+            self._print(entry.at, entry.text)
+        if now >= self._next_line:
+            self._next_line = now + _LINE_EVERY_S
+            self._print(now - self._config.start_wait, _status_line(run))
+
+    def close(self) -> None:
+        """Do nothing: printed lines need no cleanup."""
+
+    def _print(self, at: float, text: str) -> None:
+        sys.stdout.write(f"{self._scenario} {at:8.2f} s  {as_text(text)}\n")
+        sys.stdout.flush()
+
+
+def _status_line(run: Run) -> str:
+    answered = run.clients.answers.by_type["ok"]
+    return (
+        f"{len(run.cluster.living())} replicas up, leader {run.cluster.leader or 'unknown'}, "
+        f"{run.clients.sent} requests sent, {answered} answered, {run.clients.in_flight} in flight, "
+        f"{run.router.traffic.total} messages"
+    )
 
 
 def main(arguments: list[str]) -> int:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import signal
 import subprocess
 import sys
 import time
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Final
@@ -17,7 +18,6 @@ from typing import IO, TYPE_CHECKING, Final
 from simulator.network.actions import Exit
 from simulator.real.orphans import BEFORE_EXEC
 from simulator.real.programs import ProgramError, command_of
-from simulator.real.startup_diagnosis import diagnose_missing_hello
 from simulator.scenarios.ids import NodeId
 from util.crash_reports import PYTHON, last_crash_report
 
@@ -33,6 +33,13 @@ _KEPT_CHUNKS: Final = 16
 _CHUNK_BYTES: Final = 4096
 _LAST_LINES: Final = 12
 _MEMORY_UNIT_PER_KB: Final = 1024 if sys.platform == "darwin" else 1
+
+_PROCESSES: Final = Path("/proc")
+_TABLES: Final = ("udp", "udp6")
+_ADDRESS: Final = 1
+_INODE: Final = 9
+"""Column indexes in /proc/self/net/udp and udp6."""
+_SOCKET: Final = re.compile(r"socket:\[(\d+)\]")
 
 
 @dataclass(slots=True)
@@ -214,3 +221,52 @@ class Process:
 
 def _memory_kb(used: resource.struct_rusage) -> int:
     return used.ru_maxrss // _MEMORY_UNIT_PER_KB
+
+
+def diagnose_missing_hello(group: int, port: int) -> str:
+    """Describe the UDP sockets of a process group that should have sent hello to `port`; empty if /proc is
+    unavailable.
+    """
+    ports = _udp_ports()
+    if ports is None:
+        return ""
+    inodes = {inode for process in _processes_of(group) for inode in _sockets_of(process)}
+    own = sorted(ports[inode] for inode in inodes if inode in ports)
+    if not own:
+        return "it has opened no UDP socket"
+    return f"it has a UDP socket, on port {own[0]}, and has sent nothing to port {port}"
+
+
+def _udp_ports() -> dict[str, int] | None:
+    """Return the port of every UDP socket on this machine, keyed by inode; None if /proc has no socket table."""
+    found: dict[str, int] | None = None
+    for table in _TABLES:
+        try:
+            rows = (_PROCESSES / "self" / "net" / table).read_text("ascii").splitlines()[1:]
+        except OSError:
+            continue
+        found = {} if found is None else found
+        for row in rows:
+            columns = row.split()
+            found[columns[_INODE]] = int(columns[_ADDRESS].rpartition(":")[2], 16)
+    return found
+
+
+def _processes_of(group: int) -> Iterator[Path]:
+    """Yield the /proc directories of a process group; a replica may be a script that starts another program."""
+    for process in _PROCESSES.iterdir():
+        if process.name.isdigit():
+            try:
+                if os.getpgid(int(process.name)) == group:
+                    yield process
+            except OSError:
+                continue
+
+
+def _sockets_of(process: Path) -> Iterator[str]:
+    try:
+        for opened in (process / "fd").iterdir():
+            if (match := _SOCKET.fullmatch(os.readlink(opened))) is not None:  # noqa: PTH115 (the target is not a path)
+                yield match[1]
+    except OSError:
+        return

@@ -7,11 +7,11 @@ from __future__ import annotations
 import contextlib
 import errno
 import socket
+import sys
 import time
 from collections import deque
+from pathlib import Path
 from typing import Final, TypeAlias
-
-from simulator.real.receive_queue import waiting_bytes
 
 SocketAddress: TypeAlias = tuple[str, int]
 
@@ -29,6 +29,11 @@ _SHARE_ANSWERED: Final = 1 / 4
 _LOOPBACK: Final = "127.0.0.1"
 _BUFFER_FULL: Final = frozenset({errno.EAGAIN, errno.EWOULDBLOCK, errno.ENOBUFS, errno.EMSGSIZE})
 """Error numbers with which operating systems reject a datagram that does not fit their buffers."""
+
+_UDP_SOCKETS: Final = Path("/proc/self/net/udp")
+_LOCAL_ADDRESS: Final = 1
+_QUEUES: Final = 4
+"""Column indexes in /proc/self/net/udp: 'ADDRESS:PORT', and 'TX:RX' queue bytes, all in hexadecimal."""
 
 
 def open_socket() -> socket.socket:
@@ -196,3 +201,20 @@ def _local_address() -> str:
         return socket.gethostbyname("localhost")
     except OSError:
         return _LOOPBACK
+
+
+def waiting_bytes(host: str, port: int) -> int | None:
+    """Return the bytes used in a UDP socket's receive buffer, as the kernel counts them.
+
+    Returns 0 if there is no such socket, and None if the OS does not report it.
+    """
+    try:
+        rows = _UDP_SOCKETS.read_text("ascii").splitlines()[1:]
+    except OSError:
+        return None
+    wanted = f"{int.from_bytes(socket.inet_aton(host), sys.byteorder):08X}:{port:04X}"
+    for row in rows:
+        columns = row.split()
+        if columns[_LOCAL_ADDRESS] == wanted:
+            return int(columns[_QUEUES].partition(":")[2], 16)
+    return 0

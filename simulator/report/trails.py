@@ -17,8 +17,7 @@ def check(directory: Path) -> Check:
     """
     from audit.reading.directory import read  # noqa: PLC0415 # imports the replica's code
     from audit.reading.files import ReadError  # noqa: PLC0415 # as above
-    from audit.rules.finding import first_finding  # noqa: PLC0415 # as above
-    from audit.rules.verify import HELD, verify  # noqa: PLC0415 # as above
+    from audit.rules.verify import HELD, first_finding, verify  # noqa: PLC0415 # as above
 
     try:
         verdict = verify(read(directory))

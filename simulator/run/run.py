@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import random
 from collections import Counter
+from dataclasses import dataclass, field
+from typing import Final
 
 from simulator.clients.client import AnswerError
 from simulator.clients.clients import Clients
@@ -29,11 +31,35 @@ from simulator.run.failover import Failovers
 from simulator.run.journal import Entry, Journal
 from simulator.run.scheduling_delay import SchedulingDelay
 from simulator.run.script import Script
-from simulator.run.violations import ProtocolViolations
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import AnyEvent
 from simulator.scenarios.ids import BROADCAST, NOBODY, NodeId, client_ids, outsider_ids
 from util.crash_reports import error_in
+
+_KEPT_MAX: Final = 20
+
+
+@dataclass(slots=True)
+class ProtocolViolations:
+    """Protocol violations that fail a run regardless of its metrics; times are seconds from the first request."""
+
+    incorrect: int = 0
+    incorrect_shown: list[Entry] = field(default_factory=list)
+    """The first incorrect responses, up to `_KEPT_MAX`."""
+    early: list[Entry] = field(default_factory=list)
+    """Messages addressed to replicas that had not yet sent their hello."""
+    deaths: list[Entry] = field(default_factory=list)
+    """Unexpected exits of replicas."""
+    aborted: str = ""
+    """The reason why the run was aborted; empty if it was not."""
+
+    def note_incorrect(self, entry: Entry) -> bool:
+        """Count an incorrect response, and return True if it is among the first ones, which are kept for the report."""
+        self.incorrect += 1
+        kept = self.incorrect <= _KEPT_MAX
+        if kept:
+            self.incorrect_shown.append(entry)
+        return kept
 
 
 class Run:

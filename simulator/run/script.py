@@ -16,7 +16,6 @@ from simulator.network.cluster import Cluster, State
 from simulator.network.network import Fault, Network
 from simulator.network.scheduler import Scheduler
 from simulator.network.selection import ReplicaSelector
-from simulator.run.event_descriptions import describe_disk_fault, describe_disturbance
 from simulator.run.failover import Failovers
 from simulator.run.journal import Journal
 from simulator.run.links import Change, Links
@@ -341,3 +340,30 @@ class Script:
                 self._journal.add(now, f"resumed {name}")
                 self._act(Resume(replica=name))
         self._failovers.give_back("paused")
+
+
+def describe_disturbance(event: Slow | LateTimers | Buffers) -> str:
+    """Return the journal line for an event that slows actors, delays timers or limits socket buffers."""
+    match event:
+        case Slow():
+            who = "actors wait" if event.actor == "any" else f"each {event.actor} waits"
+            return f"before {event.rate:.0%} of all messages, {who} up to {event.max_ms:g} ms from now on"
+        case LateTimers():
+            return f"timers fire up to {event.max_ms:g} ms late from now on"
+        case Buffers():
+            return f"a socket holds {event.datagrams or 'any number of'} datagrams of replicas from now on"
+
+
+def describe_disk_fault(name: NodeId, event: DiskFault) -> str:
+    """Return the journal line for a fault on the disk of replica `name`."""
+    disk = f"the disk of {name}"
+    match event:
+        case DiskFull():
+            return f"{disk} is full from now on"
+        case DiskError():
+            return f"{disk} reports an error from now on"
+        case DiskHang():
+            return f"{disk} hangs from now on"
+        case _:
+            what = "a bit is flipped" if isinstance(event, DiskFlip) else "data is written to the wrong place"
+            return f"on {disk}, {what}"

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from simulator.scenarios.config import Config, LateStart, Thresholds
+from simulator.scenarios.config import Config, LateStart, Redis, Tests, Thresholds
 from simulator.scenarios.events import (
+    Caption,
     Corrupt,
     Delay,
+    Drops,
     Duplicate,
     Heal,
     Hostile,
@@ -16,15 +18,16 @@ from simulator.scenarios.events import (
     PartEasy,
     PartEnd,
     PartHard,
+    PartLeader,
     PartOneway,
     Pause,
     Reorder,
+    Restart,
+    RestartAll,
     Resume,
+    Wipe,
 )
-from simulator.scenarios.exactly_once import EXACTLY_ONCE
 from simulator.scenarios.scenario import Scenario, short, typical
-from simulator.scenarios.storage_scenarios import DISKS, SNAPSHOTS
-from simulator.scenarios.story import STORY
 
 _REPLICAS_MANY: Final = 21
 _PACKETS_MANY: Final = 60_000
@@ -33,6 +36,123 @@ _START_WAIT_MANY_S: Final = 10.0
 """Start-up seconds for 21 replicas: that many Python processes on two busy cores need more than the default 5 s."""
 _PACKETS_BURST: Final = 100_000
 """Message limit for the burst: without batching, each put takes 8 messages, or 16 with retransmissions."""
+
+EXACTLY_ONCE: Final = Scenario(
+    description="virtual time only: Redis clients with sessions, through a kill, a freeze, a partition and a power cut",
+    config=Config(
+        lifetime=16,
+        replicas=3,
+        requests=120,
+        mix=0.3,
+        shared_keys=4,
+        durable=True,
+        extra_events=(
+            Restart(time=1, after_s=1.0),
+            Pause(time=4),
+            Resume(time=7),
+            PartLeader(time=9),
+            PartEnd(time=12),
+            RestartAll(time=13, after_s=1.0),
+        ),
+        environment={"RAFT_SNAPSHOT_ENTRIES": "20", "RAFT_SNAPSHOT_MARGIN": "20", "RAFT_THRIFTY": "0"},
+        tests=Tests(
+            maximum_put_fail_fraction=1.0,
+            maximum_get_generation_fail_fraction=1.0,
+            maximum_appends_batched_fraction=0.0,
+        ),
+        redis=Redis(scripts=30, ranked=20, waiting=15, streams=15, rewrites=20, logins=2, breaks=3, resumable=100),
+    ),
+)
+"""The scenario in which Redis clients with sessions must not notice any fault."""
+
+STORY: Final = Scenario(
+    description="the demo: constant load, a leader killed, another cut off, message loss",
+    config=Config(
+        lifetime=30,
+        replicas=5,
+        requests=900,
+        mix=0.5,
+        events=(KillLeader(time=6), PartEnd(time=18)),
+        extra_events=(
+            Caption(time=0, text="Five replicas have elected a leader; eight clients read and write."),
+            Caption(time=5.5, text="The leader is about to be killed: the others must elect a new one."),
+            Caption(time=9, text="Service goes on with four replicas; what was acknowledged is still there."),
+            Caption(time=12.5, text="The leader is about to be cut off: the majority must elect another."),
+            PartLeader(time=13),
+            Caption(time=18, text="The partition heals: the old leader gives way and catches up."),
+            Caption(time=21, text="One message in five is lost for a while."),
+            Drops(time=21, rate=0.2),
+            Caption(time=27, text="The network is whole again."),
+            Heal(time=27),
+            Caption(time=30, text="The last request has been sent. The closing report follows."),
+        ),
+    ),
+)
+
+_LITTLE_KEPT: Final = {"RAFT_SNAPSHOT_ENTRIES": "10", "RAFT_SNAPSHOT_MARGIN": "10"}
+"""Settings that compact the log so early that a follower needs a snapshot after missing only a few entries."""
+_A_LITTLE_MORE: Final = {"RAFT_SNAPSHOT_ENTRIES": "20", "RAFT_SNAPSHOT_MARGIN": "50", "RAFT_THRIFTY": "0"}
+"""Settings that retain enough of the log that only a partitioned follower needs a snapshot."""
+_IN_PARTS: Final = {"RAFT_BATCH_BYTES": "2000"}
+"""Settings that split a snapshot into many chunks."""
+
+DISKS: Final[dict[str, Scenario]] = {
+    "restarts": short(
+        "durable replicas: the leader, a follower and the leader again are killed, and come back",
+        own=(
+            Restart(time=2, replica="leader", after_s=0.5),
+            Restart(time=5, replica="follower", after_s=1.0),
+            Restart(time=8, replica="leader", after_s=0.2),
+        ),
+        lifetime=14,
+        shared_keys=5,
+        durable=True,
+    ),
+    "lost-disk": short(
+        "durable replicas: a follower comes back with an empty disk, and the leader is killed for good",
+        KillLeader(time=7),
+        own=(Wipe(time=3, replica="follower", after_s=0.5),),
+        lifetime=14,
+        shared_keys=5,
+        durable=True,
+    ),
+    "power-cut": short(
+        "durable replicas: all of them are killed at once, twice, and come back",
+        own=(RestartAll(time=3, after_s=0.5), RestartAll(time=9, after_s=1.0)),
+        lifetime=16,
+        shared_keys=5,
+        durable=True,
+    ),
+}
+
+SNAPSHOTS: Final[dict[str, Scenario]] = {
+    "snapshots": short(
+        "a snapshot every ten entries, 10 % loss, followers that lag behind, and two leaders killed",
+        PartEasy(time=2),
+        PartEnd(time=4),
+        KillLeader(time=4.05),
+        PartEasy(time=7),
+        PartEnd(time=9),
+        KillLeader(time=9.05),
+        lifetime=14,
+        requests=400,
+        mix=0.3,
+        drops=0.1,
+        shared_keys=100,
+        repeats=10,
+        environment=_LITTLE_KEPT | _IN_PARTS,
+    ),
+    "catch-up": short(
+        "a follower is cut off for 5 s, and catches up from a snapshot while clients keep writing",
+        PartEasy(time=2),
+        PartEnd(time=7),
+        lifetime=10,
+        replicas=3,
+        requests=800,
+        mix=0.2,
+        environment=_A_LITTLE_MORE | _IN_PARTS,
+    ),
+}
 
 
 def _steady(description: str, mix: float, total_msgs: Thresholds) -> Scenario:

@@ -5,7 +5,9 @@ Variations that editors and other programs introduce are accepted: a byte-order 
 
 from __future__ import annotations
 
+import json
 import re
+from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, get_args
@@ -14,9 +16,8 @@ import msgspec
 
 from simulator.scenarios.config import Clocks, Config
 from simulator.scenarios.events import CORRUPTIONS, EVENT_TYPES, DiskRow, SlowActor, UnseatWay
-from simulator.scenarios.fields import RepeatedKeyError, ignored_fields
-from simulator.scenarios.json_errors import cause_of
 from simulator.scenarios.limits import problems
+from util.arguments import closest
 from util.text_files import text_of
 
 FILE_BYTES_MAX: Final = 1_000_000
@@ -46,6 +47,56 @@ _WORDS: Final[dict[str, tuple[str, ...]]] = {
     "row": get_args(DiskRow),
 }
 """The allowed values of each enumerated field, for error messages."""
+
+_SHOWN_FIELDS: Final = 10
+_KEY_CHARACTERS: Final = 40
+
+_BYTE: Final = re.compile(r" \(byte (?P<offset>\d+)\)$")
+_CONTEXT_CHARACTERS: Final = 20
+_CAUSES: Final = (
+    (re.compile(r"//|/\*|#"), "has a comment, which JSON does not allow"),
+    (re.compile(r"```|~~~"), "is Markdown around the configuration"),
+    (re.compile("['\u2018-\u201f\u00ab\u00bb]"), 'has quotation marks other than "'),
+    (re.compile(r"(?i:nan|infinity|none|null|true|false|undefined)\b"), "has `{}`, which is not a JSON value"),
+)
+
+
+class RepeatedKeyError(Exception):
+    """A key occurs twice in one JSON object; `key` is shortened and escaped for display."""
+
+    def __init__(self, key: str) -> None:
+        super().__init__(key)
+        self.key = _shown(key)
+
+
+def ignored_fields(text: str) -> tuple[str, ...]:
+    """Return the unknown top-level fields for display, each with a spelling suggestion if there is one.
+
+    `text` is a JSON object. Raises `RepeatedKeyError` if any object in it has a duplicate key, and `RecursionError` if
+    it is nested too deeply.
+    """
+    fields = json.loads(text, object_pairs_hook=_once, parse_int=str, parse_float=str)
+    unknown = [field for field in fields if field not in Config.__struct_fields__]
+    shown = tuple(_remark(field) for field in unknown[:_SHOWN_FIELDS])
+    return (*shown, f"{len(unknown) - _SHOWN_FIELDS} more fields") if len(unknown) > _SHOWN_FIELDS else shown
+
+
+def _once(pairs: list[tuple[str, object]]) -> dict[str, object]:
+    """Build a dict from the pairs of a JSON object; raises `RepeatedKeyError` on a duplicate key."""
+    for key, count in Counter(key for key, _ in pairs).items():
+        if count > 1:
+            raise RepeatedKeyError(key)
+    return dict(pairs)
+
+
+def _remark(field: str) -> str:
+    near = closest(field, Config.__struct_fields__)
+    return f"`{_shown(field)}`" + (f"; did you mean `{near}`?" if near else "")
+
+
+def _shown(key: str) -> str:
+    """Escape and shorten an arbitrary key, so that it fits on one line."""
+    return repr(key[:_KEY_CHARACTERS])[1:-1] + ("..." if len(key) > _KEY_CHARACTERS else "")
 
 
 class ConfigError(Exception):
@@ -157,3 +208,27 @@ def _joined(path: str, field: str) -> str:
 
 def _lowered(text: str) -> str:
     return text[:1].lower() + text[1:]
+
+
+def cause_of(text: str, error: str) -> str:
+    """Return the explanation that follows 'the file is not JSON', given a decoder error with a byte offset."""
+    if not text.strip():
+        return "it is empty"
+    reason = error.removeprefix("JSON is malformed: ")
+    if (place := _BYTE.search(reason)) is None:  # the input is truncated
+        return reason[:1].lower() + reason[1:]
+    content = text.encode()
+    before = content[: int(place["offset"])].decode(errors="ignore")
+    behind = text[len(before) :]
+    if reason.startswith("trailing comma"):
+        return f"line {_line(before.rstrip())} has a trailing comma"
+    for pattern, cause in _CAUSES:
+        if found := pattern.match(behind):
+            return f"line {_line(before)} {cause.format(found[0])}"
+    at = f", at `{shown}`" if (shown := behind[:_CONTEXT_CHARACTERS].partition("\n")[0].strip()) else ""
+    return f"{_BYTE.sub('', reason)} in line {_line(before)}{at}"
+
+
+def _line(before: str) -> int:
+    """Return the number of the line in which the text `before` ends."""
+    return before.count("\n") + 1

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 from random import Random
@@ -20,8 +20,8 @@ from simulator.report.verdict import Check
 from simulator.run.run import Run
 from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError
-from simulator.virtual.checks.cluster_checks import ClusterChecks
-from simulator.virtual.checks.convergence import longest_s
+from simulator.virtual.checks.convergence import ConvergenceCheck, longest_s
+from simulator.virtual.checks.log_size import LogSizeCheck
 from simulator.virtual.checks.quiescence import longest_delay_s
 from simulator.virtual.factory import RecordedFactory, WiredFactory
 from simulator.virtual.redis.clients import RedisClients
@@ -38,6 +38,24 @@ LINEARIZABLE: Final = "history linearizable"
 WHOLE: Final = "run went to its end"
 _TELLING: Final = frozenset({"no incorrect response", LINEARIZABLE, "no duplicate answers"})
 """Checks of the simulator protocol whose failure is meaningful even if the run was stopped early."""
+
+
+class ClusterChecks:
+    """Attaches all cluster-wide checks to `world`; `redis` holds the clients if nodes serve the Redis protocol."""
+
+    def __init__(self, world: World, redis: RedisClients | None = None) -> None:
+        self.convergence: Final = ConvergenceCheck(world, redis)
+        self._log_size: Final = LogSizeCheck(world)
+        world.attach_check(self, self.convergence.events_until)
+
+    @property
+    def needs_more_time(self) -> bool:
+        """True if the run should continue until it is decided whether the cluster converges and stays idle."""
+        return self.convergence.needs_more_time
+
+    def conclude(self) -> None:
+        """Run the end-of-run check of log sizes."""
+        self._log_size.conclude()
 
 
 def simulate(
@@ -186,3 +204,18 @@ def _stopped(report: Report, world: World) -> Report:
         if check.held or check.name in _TELLING
     )
     return replace(report, checks=checks, passed=False)
+
+
+def simulate_with_trails(
+    config: Config, seed: int, *, scenario: str, always: bool, new_trails: Callable[[], Path]
+) -> tuple[Report, Path | None]:
+    """Run a configuration, and return its report and trail directory (None unless `always` or the run failed).
+
+    A failed run is repeated to record the trails; the repeat is identical, because runs are deterministic.
+    """
+    trails = new_trails() if always else None
+    report = simulate(config, seed, scenario=scenario, trails=trails).report
+    if trails is None and not report.passed:
+        trails = new_trails()
+        report = simulate(config, seed, scenario=scenario, trails=trails).report
+    return report, trails

@@ -8,9 +8,9 @@ import pytest
 
 from audit.__main__ import main
 from audit.decoding.matching import Fate
-from audit.page import selection
+from audit.page import command as page_command
+from audit.page.command import select_records
 from audit.page.picture import picture
-from audit.page.selection import select_records
 from audit.reading import directory as reading
 from audit.reading import file_records, memory
 from audit.reading.directory import read
@@ -140,13 +140,13 @@ def test_html_report_can_show_a_part_of_the_run(run, tmp_path, capsys) -> None:
 
 def test_html_report_of_a_huge_run_shows_only_events_and_no_messages(run, tmp_path, capsys, monkeypatch) -> None:
     size = sum(path.stat().st_size for path in run.iterdir())
-    monkeypatch.setattr(selection, "RECORDS_BYTES_MAX", size // 2)
+    monkeypatch.setattr(page_command, "RECORDS_BYTES_MAX", size // 2)
     out = tmp_path / "run.html"
     assert main(["page", str(run), "-o", str(out)]) == 0
     assert capsys.readouterr().err.startswith(
         "The page has only named events, because browsers cannot open a page with more"
     )
-    monkeypatch.setattr(selection, "RECORDS_BYTES_MAX", 100)
+    monkeypatch.setattr(page_command, "RECORDS_BYTES_MAX", 100)
     out.unlink()
     assert main(["page", str(run), "-o", str(out)]) == 2
     assert capsys.readouterr().err.endswith("select a time range with --from and --to.\n")

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from audit.__main__ import main
+from audit.page.command import select_records
 from audit.page.picture import picture
-from audit.page.selection import select_records
 from audit.reading.directory import read
 from tests.audit.trails import Replica, encoded
 

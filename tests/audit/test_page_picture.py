@@ -9,9 +9,8 @@ from hypothesis import strategies as st
 from audit.decoding.matching import Fate, Message
 from audit.page.bands import Band, bands_and_endings
 from audit.page.content import content_of
-from audit.page.messages import causes
-from audit.page.messages import messages as messages_of
-from audit.page.picture import Picture, picture
+from audit.page.picture import Picture, causes, picture
+from audit.page.picture import messages as messages_of
 from audit.page.requests import Request, requests
 from audit.page.timing import Timing, timing
 from audit.reading.records import Located

@@ -9,7 +9,7 @@ import pytest
 from rich.console import Console
 
 from simulator.cli.display import LiveDisplay
-from simulator.cli.plain import PlainDisplay
+from simulator.cli.program import PlainDisplay
 from simulator.report.report import encode_reports
 from simulator.report.text import full_text, summary_line, summary_table
 from simulator.run.journal import Entry

@@ -7,8 +7,7 @@ import random
 
 import pytest
 
-from simulator.network.corruption import corrupted
-from simulator.network.network import Faults, Network
+from simulator.network.network import Faults, Network, corrupted
 from simulator.network.partition import Partition
 from simulator.scenarios.events import CORRUPTIONS, Corrupt, Corruption, Delay, Drops, Duplicate, Reorder
 from simulator.scenarios.ids import NodeId, replica_ids

@@ -8,8 +8,7 @@ from contextlib import contextmanager, suppress
 import pytest
 
 from simulator.real import sockets
-from simulator.real.receive_queue import waiting_bytes
-from simulator.real.sockets import HubSocket
+from simulator.real.sockets import HubSocket, waiting_bytes
 from tests.other_systems import (
     give_small_buffers,
     know_no_names,

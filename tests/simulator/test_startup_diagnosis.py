@@ -5,8 +5,7 @@ import sys
 
 import pytest
 
-from simulator.real.processes import Process
-from simulator.real.startup_diagnosis import diagnose_missing_hello
+from simulator.real.processes import Process, diagnose_missing_hello
 from simulator.report.request_stats import count_requests
 from simulator.report.verdict import run_checks
 from simulator.scenarios.ids import NodeId

@@ -4,20 +4,102 @@ from typing import Final
 
 from audit.rules.invariants.commits import Commits
 from audit.rules.invariants.completeness import Completeness
-from audit.rules.invariants.durability import Durability
 from audit.rules.invariants.ledger import Ledger, PlaceTable
 from audit.rules.invariants.logs import Logs
 from audit.rules.invariants.members import Members
-from audit.rules.invariants.monotonicity import Monotonicity
 from audit.rules.invariants.replica import Replica
 from audit.rules.invariants.restarts import Restarts
 from audit.rules.invariants.snapshots import Snapshots
-from audit.rules.invariants.violations import Violations
+from audit.rules.invariants.violations import Rule, Violations
 from audit.rules.invariants.votes import Votes
 from audit.rules.model.facts import Batch, HardState, LogEntry, LoggedConfiguration, Sent
 from audit.rules.model.membership import to_membership
 from audit.rules.model.place import Place
 from audit.rules.model.processes import ObservedProcesses
+
+
+class Monotonicity:
+    """Checker of the terms that a replica saves and enters, and of the terms and commit indexes that its actors send.
+
+    Each actor is tracked separately, because a replicator, or an acknowledgement that waits for storage, may lag behind
+    Consensus. A gap cannot cause a false decrease, so incomplete trails are checked too.
+
+    Terms and commit indexes never decrease (Raft §5.1, Figure 2).
+    """
+
+    def __init__(self, violations: Violations) -> None:
+        self._violations: Final = violations
+
+    def saved(self, replica: Replica, state: HardState, here: Place) -> None:
+        """Check that a saved term is never replaced by a lower one."""
+        term = replica.hard_state[0]
+        if state.term < term:
+            self._violations.report(Rule.TERM_MONOTONIC, f"{replica.node} saves term {state.term} after {term}", here)
+
+    def entered(self, replica: Replica, term: int, here: Place) -> None:
+        """Check that a replica enters only higher terms."""
+        if term <= replica.term:
+            self._violations.report(
+                Rule.TERM_MONOTONIC, f"{replica.node} enters term {term} after {replica.term}", here
+            )
+
+    def sent(self, replica: Replica, actor: str, message: Sent, here: Place) -> None:
+        """Check that the terms and commit indexes in one actor's outgoing messages never decrease."""
+        term, commit_index, before = replica.said.get(actor, (0, 0, None))
+        if 0 <= message.term < term:
+            sentence = f"{actor} of {replica.node} sends {message.type} of term {message.term} after term {term}"
+            self._violations.report(Rule.TERM_MONOTONIC, sentence, before, here)
+        if 0 <= message.commit_index < commit_index:
+            sentence = (
+                f"{actor} of {replica.node} sends {message.type} with commit index {message.commit_index} "
+                f"after {commit_index}"
+            )
+            self._violations.report(Rule.COMMIT_INDEX_MONOTONIC, sentence, before, here)
+        replica.said[actor] = (max(term, message.term), max(commit_index, message.commit_index), here)
+
+
+class Durability:
+    """Checker that compares a replica's outgoing messages with its stored state, or its synced state if storage syncs.
+
+    A reply from a term older than the stored term is not checked. It is equivalent to a message delayed by the network,
+    and the newer term may have replaced the entries that it refers to.
+
+    State is 'updated on stable storage before responding' (Raft Figure 2).
+    """
+
+    def __init__(self, violations: Violations) -> None:
+        self._violations: Final = violations
+
+    def vote(self, replica: Replica, vote: Sent, here: Place) -> None:
+        """Check that a vote is durable before it is granted (Raft §5.2)."""
+        term, voted_for = replica.durable_state
+        if replica.gap_reason is not None or term > vote.term:
+            return
+        if (term, voted_for) != (vote.term, vote.dst):
+            self._report(replica, f"gives {vote.dst} its vote of term {vote.term}", term, voted_for, here)
+
+    def candidacy(self, replica: Replica, request: Sent, here: Place) -> None:
+        """Check that a candidate's vote for itself is durable before it requests votes (Raft §5.2)."""
+        term, voted_for = replica.durable_state
+        if replica.gap_reason is None and (term, voted_for) != (request.term, replica.node):
+            self._report(replica, f"asks {request.dst} for its vote of term {request.term}", term, voted_for, here)
+
+    def acknowledgement(self, replica: Replica, accepted: Sent, here: Place) -> None:
+        """Check that entries and the current term are durable before the entries are acknowledged (Raft §5.3)."""
+        term, voted_for = replica.durable_state
+        if replica.gap_reason is not None or term > accepted.term:
+            return
+        action = f"acknowledges entries up to {accepted.match_index} in term {accepted.term}"
+        if term < accepted.term:
+            self._report(replica, action, term, voted_for, here)
+        elif accepted.match_index > replica.durable_index:
+            sentence = f"{replica.node} {action}, but its storage holds them only up to {replica.durable_index}"
+            self._violations.report(Rule.DURABLE_BEFORE_REPLY, sentence, here)
+
+    def _report(self, replica: Replica, action: str, term: int, voted_for: str | None, here: Place) -> None:
+        vote = "no vote" if voted_for is None else f"a vote for {voted_for}"
+        sentence = f"{replica.node} {action}, but its storage holds term {term} and {vote}"
+        self._violations.report(Rule.DURABLE_BEFORE_REPLY, sentence, here)
 
 
 class Rules:

@@ -14,7 +14,7 @@ from typing import Final, Protocol
 
 from msgspec.structs import replace
 
-from simulator.explore.generation.batching import with_batching
+from actors.settings import settings_from
 from simulator.explore.generation.context import FaultContext
 from simulator.explore.generation.faults import faults
 from simulator.explore.generation.leader_churn import unreplicated_writes
@@ -44,7 +44,6 @@ from simulator.explore.generation.situations.small_clusters import is_small_clus
 from simulator.explore.generation.situations.split_votes import split_votes
 from simulator.explore.generation.situations.streams import has_streams, with_streams
 from simulator.explore.generation.situations.wrong_clocks import has_wrong_clocks, wrong_clocks
-from simulator.explore.generation.tie_break import with_tie_break
 from simulator.explore.generation.transfers import with_transfers
 from simulator.scenarios.config import Config, LateStart, Tests
 from simulator.scenarios.ids import replica_ids
@@ -72,6 +71,12 @@ CORRECTNESS_ONLY: Final = Tests(
     maximum_appends_batched_fraction=0.0,
 )
 """Test thresholds that always pass: under this many faults only correctness is checked, not performance."""
+
+_BATCHING_SHARE: Final = 0.4
+"""Share of the eligible scenarios that get the settings: those with Redis clients, or without thrifty replication."""
+
+_TIE_BREAK_SHARE: Final = 0.2
+"""Share of scenarios with the tie-break. It is small, because many bugs show only after a split vote."""
 
 
 class SituationGenerator(Protocol):
@@ -284,3 +289,28 @@ def _late_start(rng: Random, context: FaultContext, hardware: Machines) -> LateS
     safe_s = hardware.silence_s(len(context.names)) - _STARTS_WITHIN_S
     delay = milliseconds(rng.uniform(0.1, min(_LATE_S_MAX, safe_s)))
     return LateStart(replica=rng.choice(context.names), delay=delay)
+
+
+def with_batching(seed: int, config: Config) -> Config:
+    """Return `config` unchanged, or with hedged replication, a wait before batches, and other snapshot steps.
+
+    The intervals are often longer than the server's, because simulated requests are further apart. The choice has its
+    own random generator, so it changes nothing else that the seed generates.
+    """
+    rng = Random(f"{seed}/batching")
+    if rng.random() >= _BATCHING_SHARE or (config.redis is None and settings_from(config.environment).thrifty):
+        return config
+    settings = {
+        "RAFT_THRIFTY": 0,
+        "RAFT_HEDGE_MS": rng.choice((10, 40, 150)),
+        "RAFT_BATCH_WAIT_MS": rng.choice((0, 1, 5, 20)),
+        "RAFT_SNAPSHOT_RECORDS": rng.choice((5, 50, 2000)),
+    }
+    return replace(config, environment={**config.environment, **{name: str(each) for name, each in settings.items()}})
+
+
+def with_tie_break(seed: int, config: Config) -> Config:
+    """Return `config` unchanged, or with the tie-break. The choice changes nothing else that the seed generates."""
+    if Random(f"{seed}/tie_break").random() >= _TIE_BREAK_SHARE:
+        return config
+    return replace(config, environment={**config.environment, "RAFT_TIE_BREAK": "1"})

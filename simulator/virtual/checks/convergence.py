@@ -14,11 +14,10 @@ from messages.ids import NodeId
 from simulator.network.cluster import GONE
 from simulator.scenarios.config import Config
 from simulator.scenarios.ids import NodeId as RunId
-from simulator.virtual.checks.active_configuration import ActiveConfigurationCheck
 from simulator.virtual.checks.elections import ElectionCheck
 from simulator.virtual.checks.fast_failover import FastFailoverCheck
 from simulator.virtual.checks.heartbeats import HeartbeatCheck
-from simulator.virtual.checks.membership import CommittedMembership
+from simulator.virtual.checks.membership import ActiveConfigurationCheck, CommittedMembership
 from simulator.virtual.checks.quiescence import Quiescence, end_of_events
 from simulator.virtual.checks.reachability import reachable_peers
 from simulator.virtual.checks.stalled_disks import StalledDiskCheck

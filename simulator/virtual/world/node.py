@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from typing import Final, ParamSpec, TypeVar
 
 from actors.ports import Timer
+from actors.runtime.intake import DATAGRAMS_AT_ONCE
 from actors.runtime.threads import Receives
 from actors.state_machine import StateMachine
 from kvstore.store.actor import Store
 from messages.address import Address
-from messages.codec import encode, stamped
+from messages.codec import encode, stamp_of, stamped
 from messages.consensus import ConnectionClosed, ConsensusMessage, LinkEvent
-from messages.ids import NodeId
+from messages.ids import Instant, NodeId
 from messages.socket_reader import Datagrams
 from messages.timer import Rang
 from messages.wire import Outbound
@@ -21,11 +23,104 @@ from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.mailbox import Mailbox, MonitoredMailbox
 from simulator.virtual.world.process import Process
 from simulator.virtual.world.schedule import AnyMailbox
-from simulator.virtual.world.socket import Socket
-from simulator.virtual.world.timer import VirtualTimer
 
 P = ParamSpec("P")
 M = TypeVar("M")
+
+
+class Socket:
+    """The receive buffer of a replica; a `buffers` event can limit it for datagrams from peers.
+
+    Client requests are never dropped, as the simulator protocol guarantees.
+    """
+
+    def __init__(self, node: Process, name: str, reader: Receives[Datagrams]) -> None:
+        self.node = node
+        self.name = name
+        self.needs_disk = False
+        self.wakes_at = 0.0
+        self.is_rested = False
+        self._handle: Final = reader.on_receive
+        self._waiting: Final[deque[bytes]] = deque()
+        self._when_drained: Final[deque[Callable[[], None]]] = deque()
+        self._is_ready = False
+
+    def put(self, payload: bytes) -> None:
+        """Queue a datagram, or drop it if the buffer is full."""
+        world = self.node.world
+        if world.disturbances.has_capacity(len(self._waiting), payload):
+            self._waiting.append(payload)
+            self._schedule()
+
+    def when_drained(self, task: Callable[[], None]) -> None:
+        """Run `task` once the reader has taken all queued datagrams."""
+        self._when_drained.append(task)
+        self._schedule()
+
+    def _schedule(self) -> None:
+        if not self._is_ready:
+            self._is_ready = True
+            self.node.world.ready.append(self)
+
+    @property
+    def told(self) -> int:
+        """The number of queued actor messages: always 0, because everything comes from the network."""
+        return 0
+
+    def holds(self, kind: type[object]) -> bool:
+        """Return True only for `bytes`: a socket holds datagrams and no actor messages."""
+        return kind is bytes
+
+    def begins_with(self, kind: type[object]) -> bool:
+        """Return True only for `bytes`: the oldest item is a datagram, never an actor message."""
+        return kind is bytes
+
+    def take(self) -> None:
+        """Pass the queued datagrams to the reader, up to the same batch limit as on a real node."""
+        waiting, node = self._waiting, self.node
+        payloads = tuple([waiting.popleft() for _ in range(min(len(waiting), DATAGRAMS_AT_ONCE))])
+        self._is_ready = bool(waiting)
+        if waiting:
+            node.world.ready.append(self)
+        stamps = tuple(map(stamp_of, payloads))
+        node.clock.heard(stamps)
+        if payloads:
+            self._handle(Datagrams(payloads=payloads, at=node.now(), stamps=stamps))
+        while self._when_drained and not waiting:
+            self._when_drained.popleft()()
+
+
+class VirtualTimer:
+    """An actor's timer on its node's clock; it always fires slightly late, and much later under `late_timers`."""
+
+    def __init__(self, node: Process, owner: Address[Rang]) -> None:
+        self._node: Final = node
+        self._owner: Final = owner
+        self._serial = 0
+        self._alarm: tuple[Instant, int] | None = None
+
+    def set_again(self) -> None:
+        """Reschedule the pending expiry after the node's clock rate has changed."""
+        if self._alarm is not None:
+            self.set(*self._alarm)
+
+    def set(self, due: Instant, epoch: int) -> None:
+        """Set the timer to fire when the node's clock reads `due`, replacing any pending expiry."""
+        self._serial += 1
+        self._alarm = due, epoch
+        node = self._node
+        node.world.at(node.time_of(due) + node.world.disturbances.lateness_s(), self._fire, (self._serial, due, epoch))
+
+    def _fire(self, alarm: tuple[int, Instant, int]) -> None:
+        """Notify the owner, unless the timer was set again meanwhile; on a paused node, wait until it resumes."""
+        serial, due, epoch = alarm
+        if serial != self._serial or self._node.is_dead:
+            return
+        if self._node.is_paused:
+            self._node.when_resumed(lambda: self._fire(alarm))
+        else:
+            self._alarm = None
+            self._owner.tell(Rang(epoch=epoch, at=max(self._node.now(), due)))
 
 
 class Node(Process):

@@ -3,9 +3,8 @@
 import pytest
 
 from kvstore.commands.admin.introspection import with_subcommands
-from kvstore.commands.admin.omitted import REASONS
 from kvstore.commands.admin.redis_names import REDIS_COMMANDS
-from kvstore.commands.table import COMMANDS
+from kvstore.commands.table import COMMANDS, REASONS
 from tests.kvstore.commands.reference import Ours, Real, replies, request
 
 IMPLEMENTED = {command.name for command in with_subcommands(COMMANDS.values())}

@@ -10,7 +10,7 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.edits import EDITED_BYTES_MIN, apply_edit
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.store import revisions
+from kvstore.store import change_buffer
 from kvstore.store.change_buffer import ChangeBuffer, expand
 from kvstore.store.state import AppliedState
 from messages.batch import Batch
@@ -87,7 +87,7 @@ def random_command(rng: Random) -> tuple[str, ...]:
 def test_all_log_readers_get_the_same_state_from_string_edits_as_from_whole_records(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(revisions, "CHAIN_EDITS_MAX", 5)
+    monkeypatch.setattr(change_buffer, "CHAIN_EDITS_MAX", 5)
     rng, state, whole, snapshot = Random(1), AppliedState(), Keyspace(), {}
     simulated, audited, feed, whole_feed = Records(), RecordModel(), ChangeBuffer(), ChangeBuffer()
     edits = 0

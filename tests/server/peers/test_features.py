@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 from server.net.hello import SUBSCRIBER_COUNTS
-from server.peers.features import FeatureTracker
+from server.peers.admission import FeatureTracker
 
 
 def test_subscriber_counts_are_off_until_old_members_are_upgraded_or_removed() -> None:

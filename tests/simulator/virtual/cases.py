@@ -22,8 +22,8 @@ from simulator.run.run import Run
 from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import Duplicate, Heal, LateTimers, PartHard, PartStar, Reorder, Restart, Slow
 from simulator.virtual import simulate
-from simulator.virtual.checks.cluster_checks import ClusterChecks
 from simulator.virtual.factory import RecordedFactory
+from simulator.virtual.runner import ClusterChecks
 from simulator.virtual.world.monitored_storage import MonitoredStorage
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World

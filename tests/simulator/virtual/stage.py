@@ -16,7 +16,7 @@ from simulator.run.run import Run
 from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import AnyEvent
 from simulator.scenarios.ids import NodeId as RunId
-from simulator.virtual.checks.cluster_checks import ClusterChecks
+from simulator.virtual.runner import ClusterChecks
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
 

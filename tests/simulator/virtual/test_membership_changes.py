@@ -22,8 +22,8 @@ from simulator.explore.generation.generator import CORRECTNESS_ONLY
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.events import AnyEvent, ChangeMembers, Flood, PartEnd, PartLeader, Restart, RestartAll
 from simulator.virtual import simulate
-from simulator.virtual.checks.active_configuration import COUNTS_BY_ITS_LOG
 from simulator.virtual.checks.convergence import SETTLES
+from simulator.virtual.checks.membership import COUNTS_BY_ITS_LOG
 from simulator.virtual.redis.transcript import SERVED
 from simulator.virtual.world.operator import Operator
 from tests.sizes import sized

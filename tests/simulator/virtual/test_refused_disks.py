@@ -13,8 +13,8 @@ from simulator.run.run import Run
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import DiskFlip, DiskMisdirect, RestartAll
 from simulator.virtual import simulate
-from simulator.virtual.checks.cluster_checks import ClusterChecks
 from simulator.virtual.factory import WiredFactory
+from simulator.virtual.runner import ClusterChecks
 from simulator.virtual.world.disk_rows import STATE
 from simulator.virtual.world.world import World
 from tests.simulator.stage import broken
