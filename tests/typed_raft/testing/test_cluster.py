@@ -12,7 +12,8 @@ import pytest
 import redis
 
 from tests.harness.nodes import ROOT, until
-from typed_raft.testing import LocalCluster, LocalClusterError, LocalNode, ports
+from typed_raft.launcher import ports
+from typed_raft.testing import LocalCluster, LocalClusterError, LocalNode
 
 PASSWORD = "correct horse"
 
