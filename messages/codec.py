@@ -11,7 +11,6 @@ import msgspec
 from messages import attachments, sizes
 from messages.entry import Entry as Entry  # noqa: PLC0414  # re-exported for compatibility
 from messages.entry import version_in
-from messages.framing import ENVELOPE_BYTES as _ENVELOPE_BYTES
 from messages.framing import UDP, Framing
 from messages.ids import HEXADECIMAL, LogIndex, Term
 from messages.message import Message
@@ -41,16 +40,12 @@ from messages.wire import (
     VoteReply,
 )
 
-ENVELOPE_BYTES: Final = _ENVELOPE_BYTES
-"""Upper bound, in bytes, on an AppendEntries or a reply, not counting entries and values."""
-
 DATAGRAM_BYTES_MAX: Final = UDP.frame_bytes_max
 """Maximum payload of a UDP datagram over IPv4, in bytes."""
 
 ENTRY_BYTES_MAX: Final = UDP.entry_bytes_max
 """Maximum size of a log entry in bytes: a larger one could not be replicated over UDP."""
 
-ENTRY_FRAME_BYTES: Final = sizes.ENTRY_FRAME_BYTES
 entry_bytes: Final = sizes.entry_bytes
 entry_bytes_bound: Final = sizes.entry_bytes_bound
 record_bytes: Final = sizes.record_bytes

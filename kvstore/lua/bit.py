@@ -4,9 +4,7 @@ import struct
 from collections.abc import Callable, Mapping
 from functools import reduce
 from operator import and_, or_, xor
-from typing import Final, TypeAlias
-
-Numbers: TypeAlias = tuple[float, ...]
+from typing import Final
 
 _ALL: Final = 0xFFFFFFFF
 _BITS: Final = 32

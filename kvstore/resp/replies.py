@@ -95,13 +95,6 @@ def mapping(pairs: Collection[tuple[str, str]], protocol: Protocol) -> str:
     return f"{head}\r\n{''.join(name + value for name, value in pairs)}"
 
 
-def boolean(value: bool, protocol: Protocol) -> str:
-    """Encode a boolean; in RESP2, the integer 1 or 0."""
-    if protocol == 2:
-        return integer(int(value))
-    return "#t\r\n" if value else "#f\r\n"
-
-
 def double(number: float, protocol: Protocol) -> str:
     """Encode a double; in RESP2, a bulk string."""
     text = double_text(number)
@@ -121,11 +114,6 @@ def double_text(number: float) -> str:
     if not power and (decimals < 7 or 1e-3 <= abs(number) < 1e4):
         return mantissa
     return format(Decimal(repr(number)), "f" if -8 < decimals < 7 else "e")
-
-
-def big_number(number: int, protocol: Protocol) -> str:
-    """Encode an integer of any size; in RESP2, a bulk string."""
-    return bulk(str(number)) if protocol == 2 else f"({number}\r\n"
 
 
 def verbatim(text: str, protocol: Protocol) -> str:

@@ -15,15 +15,6 @@ def witnesses(count: int = 3) -> ObservedProcesses[Replica]:
     return ObservedProcesses(Replica, [f"{number:04X}" for number in range(count)])
 
 
-@pytest.mark.parametrize(("members", "majority"), [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (21, 11)])
-def test_audit_computes_the_majority_from_all_members_whether_they_have_a_trail_or_not(
-    members: int, majority: int
-) -> None:
-    known = witnesses(members)
-    known.enter("0000", 1)
-    assert known.majority == majority
-
-
 def test_audit_lists_a_registered_replica_process_with_its_name() -> None:
     known = witnesses()
     replica = known.enter("0001", 1)

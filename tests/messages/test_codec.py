@@ -10,7 +10,6 @@ from hypothesis import strategies as st
 from messages.codec import (
     DATAGRAM_BYTES_MAX,
     ENTRY_BYTES_MAX,
-    ENVELOPE_BYTES,
     MID_BYTES_MAX,
     Rejection,
     decode,
@@ -19,6 +18,7 @@ from messages.codec import (
     stamped,
 )
 from messages.entry import Entry, Write
+from messages.framing import ENVELOPE_BYTES
 from messages.ids import (
     LARGEST_INTEGER,
     NOBODY,

@@ -18,7 +18,6 @@ from messages.attachments import LONG
 from messages.codec import (
     DATAGRAM_BYTES_MAX,
     ENTRY_BYTES_MAX,
-    ENVELOPE_BYTES,
     Rejection,
     decode,
     encode,
@@ -28,6 +27,7 @@ from messages.codec import (
     stamped,
 )
 from messages.entry import Entry, Write
+from messages.framing import ENVELOPE_BYTES
 from messages.ids import LARGEST_INTEGER, ClientId, Instant, LogIndex, NodeId, RequestId, Term
 from messages.snapshot import Record
 from messages.wire import Get, GetOk, InstallSnapshot, Put, PutOk

@@ -7,16 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from messages.codec import (
-    DATAGRAM_BYTES_MAX,
-    ENTRY_BYTES_MAX,
-    ENVELOPE_BYTES,
-    Rejection,
-    decode,
-    encode,
-    stamp_of,
-    stamped,
-)
+from messages.codec import DATAGRAM_BYTES_MAX, ENTRY_BYTES_MAX, Rejection, decode, encode, stamp_of, stamped
+from messages.framing import ENVELOPE_BYTES
 from messages.ids import NOBODY, ClientId, LogIndex, RequestId
 from messages.wire import Inbound, Outbound, Put
 from tests.messages.strategies import INBOUND_TYPES, POSSIBLE

@@ -135,11 +135,6 @@ class ObservedProcesses(Generic[W]):
         return max(earlier, key=lambda each: each.incarnation, default=None)
 
     @property
-    def majority(self) -> int:
-        """The size of the smallest majority, computed here because the actors' value may be wrong."""
-        return len(self.cluster) // 2 + 1
-
-    @property
     def silent(self) -> list[str]:
         """The names of the cluster members and earlier incarnations that left no trail."""
         missing = {ObservedProcess(node, number).name for node, number in self._missing}

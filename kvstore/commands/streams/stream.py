@@ -10,7 +10,6 @@ from kvstore.execution import collections, notifications
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError
 from kvstore.keyspace import stream_records
-from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import STREAM
 from kvstore.keyspace.sorted_index import MAX_SUFFIX
 from kvstore.keyspace.stream_records import ENTRY, GROUP, HEADER, ID_MAX, NAME_BYTES_MAX, id_in, name_with
@@ -44,15 +43,10 @@ class Stream:
     command's writes. Iterations and counts show the state before the command.
     """
 
-    def __init__(self, context: ExecutionContext, key: str, *, replaces: bool = False) -> None:
-        """Look up the stream. With `replaces`, start a new one that overwrites the key, whatever its type."""
+    def __init__(self, context: ExecutionContext, key: str) -> None:
         self.context: Final = context
         self.key: Final = key
-        self._handle: Final = (
-            collections.CollectionHandle(context, key, STREAM, None, CollectionView())
-            if replaces
-            else collections.for_update(context, key, STREAM)
-        )
+        self._handle: Final = collections.for_update(context, key, STREAM)
         self._writes: Final[dict[str, str | None]] = {}
         self._events: Final[list[str]] = []
         self._is_modified = False

@@ -5,8 +5,6 @@ from random import Random
 
 import pytest
 
-from kvstore.commands.streams.state import read_stream, write_stream
-from kvstore.execution.context import ExecutionContext
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.sorted_index import SortedIndex
@@ -178,16 +176,15 @@ def test_a_consumer_named_streams_does_not_hide_keys_from_permission_checks() ->
     assert store.run(line.format("other"), user="ann").startswith("NOPERM")
 
 
-def test_stream_state_can_be_copied_completely_and_all_its_memory_is_released() -> None:
+def test_stream_is_copied_completely_and_all_its_memory_is_released() -> None:
     store = Store()
     for line in ("XADD s 1 a b c d", "XADD s 2 f v", "XADD s 3 f v", "XGROUP CREATE s g 0", "XGROUP CREATE s h $"):
         store.run(line)
     for line in ("XREADGROUP GROUP g ann COUNT 2 STREAMS s >", "XCLAIM s g bob 0 1", "XDEL s 2", "SET t text"):
         store.run(line)
-    context = ExecutionContext(store.keyspace, index=99, now_ms=NOW_MS)
-    store.keyspace.apply(write_stream(context, "t", read_stream(context, "s"), NOW_MS + 70))
+    store.run("COPY s t REPLACE")
     assert store.run("XINFO STREAM t FULL") == store.run("XINFO STREAM s FULL")
-    assert (store.run("PTTL t"), store.run("DEL s t"), store.keyspace.bytes) == (70, 2, 0)
+    assert (store.run("DEL s t"), store.keyspace.bytes) == (2, 0)
 
 
 def test_sorted_index_returns_ranges_that_span_several_chunks() -> None:
