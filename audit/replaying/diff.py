@@ -18,6 +18,7 @@ from audit.replaying.inspection import Plain
 from audit.replaying.points import HELP, cut_at, find_trail
 from audit.replaying.state import format_value
 from audit.replaying.time_travel import ReplicaState, check_states, replay_to
+from util.wording import counted
 
 _DESCRIPTION: Final = "Compare actor states between two points in a run, or between two replicas."
 _EPILOG: Final = """\
@@ -129,17 +130,13 @@ def differences(before: Plain, after: Plain, path: str = "") -> Iterator[tuple[s
             else:
                 yield there, _shown(before, name), _shown(after, name)
     elif isinstance(before, list) and isinstance(after, list) and not (_is_short(before) and _is_short(after)):
-        yield path, _counted(before), f"{_counted(after)}: {_changes(before, after)}"
+        yield path, counted(len(before), "item"), f"{counted(len(after), 'item')}: {_changes(before, after)}"
     else:
         yield path, format_value(before), format_value(after)
 
 
 def _shown(state: dict[str, Plain], name: str) -> str:
     return format_value(state[name]) if name in state else _ABSENT
-
-
-def _counted(items: Sequence[Plain]) -> str:
-    return f"{len(items):,} item{'' if len(items) == 1 else 's'}"
 
 
 def _is_short(value: list[Plain]) -> bool:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import itertools
 import multiprocessing
 import os
 import shutil
@@ -21,11 +20,10 @@ from simulator.real.interruption import Interruption
 from simulator.real.processes import GRACE_S
 from simulator.recording.network_trail import NetworkTrail
 from simulator.report import trails
-from simulator.report.output_paths import reason_of
+from simulator.report.output_paths import new_trail_directory
 from simulator.report.report import Report, make_report, with_check
 from simulator.run.run import Run
 from simulator.scenarios.config import Config
-from simulator.scenarios.loading import ConfigError
 
 TRAIL_VARIABLE: Final = "RAFT_TRAIL"
 """Environment variable that gives replicas the directory for their audit trails."""
@@ -168,21 +166,7 @@ def trail_directory(job: Job) -> Path:
     """Create the trail directory for one run."""
     if job.trails is None:
         return Path(tempfile.mkdtemp(prefix=f"simulator-{job.scenario}-"))
-    try:
-        job.trails.mkdir(exist_ok=True)
-        return _new_directory(job.trails.resolve(), f"{job.scenario}-{job.seed}")
-    except OSError as error:
-        raise ConfigError(f"{job.trails}: cannot write trails: {reason_of(error)}.") from None
-
-
-def _new_directory(parent: Path, name: str) -> Path:
-    """Create a new directory in `parent`, appending a number to `name` if that is taken."""
-    for number in itertools.count(1):
-        directory = parent / (name if number == 1 else f"{name}-{number}")
-        with contextlib.suppress(FileExistsError):
-            directory.mkdir()
-            return directory
-    raise AssertionError("unreachable: the search for an unused name ended")
+    return new_trail_directory(job.trails, f"{job.scenario}-{job.seed}").resolve()
 
 
 def _discard(job: Job, trail: Path | None) -> None:

@@ -6,8 +6,9 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
-from simulator.explain.formatting import Diagnosis, Step, counted, in_order, listed, quoted, shortened
+from simulator.explain.formatting import Diagnosis, Step, in_order, listed, quoted, shortened
 from simulator.explain.trace import Answer, Attempt, Received, Trace
+from util.wording import counted
 
 DUPLICATE: Final = "duplicate"
 _BETWEEN_SHOWN: Final = 4

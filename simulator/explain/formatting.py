@@ -84,8 +84,3 @@ def listed(names: Iterable[str]) -> str:
     if len(several) < 2:
         return "".join(several) or "no replica"
     return f"{', '.join(several[:-1])} and {several[-1]}"
-
-
-def counted(count: int, what: str) -> str:
-    """Format a count with a singular or plural noun: `1 message`, `2,000 messages`."""
-    return f"{count:,} {what}" if count == 1 else f"{count:,} {what}s"

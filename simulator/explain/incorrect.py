@@ -7,11 +7,12 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from simulator.explain.duplicates import DUPLICATE, answered_again
-from simulator.explain.formatting import Diagnosis, Step, counted, listed, truncated
+from simulator.explain.formatting import Diagnosis, Step, listed, truncated
 from simulator.explain.leadership import LeaderHistory
 from simulator.explain.trace import WRONG_VALUE, Answer, Attempt, Received, Trace
 from simulator.explain.wrong_values import wrong_value
 from trail.network import events
+from util.wording import counted
 
 _MESSAGE_SHOWN: Final = 200
 

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from simulator.explain.formatting import Diagnosis, Step, counted, truncated
+from simulator.explain.formatting import Diagnosis, Step, truncated
 from simulator.explain.replica_output import last_error, last_printed, summarize_error
 from simulator.explain.trace import Received, Trace
 from trail.network import events
 from util.crash_reports import error_in
+from util.wording import counted
 
 _KILLED: Final = -9
 

@@ -7,9 +7,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from simulator.explain.formatting import Diagnosis, Step, counted, listed
+from simulator.explain.formatting import Diagnosis, Step, listed
 from simulator.explain.trace import Received, Trace
 from trail.network import events
+from util.wording import counted
 
 _TYPES_SHOWN: Final = 4
 _AT_ONCE_S: Final = 0.02

@@ -8,7 +8,7 @@ from typing import Final, Literal, NamedTuple, TypeAlias
 
 from simulator.explain.elections import no_leader
 from simulator.explain.fields import fields_of, term_in
-from simulator.explain.formatting import Diagnosis, Step, counted, in_order, listed, quoted, shortened, truncated
+from simulator.explain.formatting import Diagnosis, Step, in_order, listed, quoted, shortened, truncated
 from simulator.explain.leadership import NOBODY, LeaderHistory
 from simulator.explain.replica_output import last_printed
 from simulator.explain.replication import (
@@ -20,6 +20,7 @@ from simulator.explain.replication import (
 )
 from simulator.explain.trace import Answer, Attempt, Trace, Transmission
 from trail.network import events
+from util.wording import counted
 
 _STORM: Final = 20
 """Number of redirects or failures of one request that is too high to be explained by an election."""

@@ -13,11 +13,11 @@ from xml.etree import ElementTree
 
 import msgspec
 
-from simulator.explain.formatting import counted
 from simulator.grading.outcomes import Evidence, Verdict
 from simulator.grading.rules import RULES, Rule
 from trail.network.display import unicode
 from util.terminal import as_text
+from util.wording import counted
 
 _VERSION: Final = 1
 _COLUMNS: Final = 118

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import itertools
 import sys
 import tempfile
-from contextlib import AbstractContextManager, nullcontext, redirect_stdout
+from contextlib import AbstractContextManager, nullcontext, redirect_stdout, suppress
 from pathlib import Path
 
 from simulator.scenarios.loading import ConfigError
 from util.text_files import STANDARD_STREAM
+from util.wording import reason_of
 
 
 def check_file(path: Path, what: str) -> None:
@@ -52,9 +54,18 @@ def write_file(path: Path, content: bytes, what: str) -> None:
         raise _refused(path, what, error) from None
 
 
-def reason_of(error: OSError) -> str:
-    """Return the OS error text in lower case, for use inside a sentence."""
-    return (error.strerror or str(error)).lower()
+def new_trail_directory(parent: Path, name: str) -> Path:
+    """Create a new directory in `parent`, appending a number to `name` if that is taken. Raises `ConfigError`."""
+    try:
+        parent.mkdir(exist_ok=True)
+        for number in itertools.count(1):
+            directory = parent / (name if number == 1 else f"{name}-{number}")
+            with suppress(FileExistsError):
+                directory.mkdir()
+                return directory
+    except OSError as error:
+        raise ConfigError(f"{parent}: cannot write trails: {reason_of(error)}.") from None
+    raise AssertionError("unreachable: the search for an unused name ended")
 
 
 def _try_file(path: Path) -> None:

@@ -105,17 +105,17 @@ def _full_lines(report: Report) -> Iterator[str]:
     yield f"{_INDENT}program {report.program}, seed {report.seed}, {report.duration_s:.1f} s"
     for field in report.ignored:
         yield f"{_INDENT}ignored: {field}"
-    yield from _section("What happened (seconds from the first request)", _journal(report))
-    yield from _section("Checks", _checks(report))
-    yield from _section("Requests", _requests(report))
-    yield from _section("Latency", _latencies(report))
-    yield from _section("Messages between replicas", _messages(report))
-    yield from _section("Tiers", (_benchmark(each) for each in report.benchmarks))
-    yield from _section("Leaders, in order", _leaders(report))
-    yield from _section("Failovers", _failovers(report))
-    yield from _section("Replicas", _replicas(report))
+    yield from section("What happened (seconds from the first request)", _journal(report))
+    yield from section("Checks", _checks(report))
+    yield from section("Requests", _requests(report))
+    yield from section("Latency", _latencies(report))
+    yield from section("Messages between replicas", _messages(report))
+    yield from section("Tiers", (_benchmark(each) for each in report.benchmarks))
+    yield from section("Leaders, in order", _leaders(report))
+    yield from section("Failovers", _failovers(report))
+    yield from section("Replicas", _replicas(report))
     if report.trail:
-        yield from _section("Trail", _trail(report))
+        yield from section("Trail", _trail(report))
     yield f"Verdict: {_verdict(report)}"
 
 
@@ -126,7 +126,8 @@ def _trail(report: Report) -> Iterator[str]:
         yield f"{command()} audit summary {quoted(report.trail)}    # overview; see also audit timeline and audit page"
 
 
-def _section(title: str, lines: Iterable[str]) -> Iterator[str]:
+def section(title: str, lines: Iterable[str]) -> Iterator[str]:
+    """Yield a title and its indented lines; nothing if there are no lines."""
     shown = list(lines)
     if shown:
         yield f"{title}:"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import sys
 import time
 from collections.abc import Callable
@@ -20,7 +19,7 @@ from simulator.explore.campaign.summary_text import closing_text
 from simulator.explore.campaign.workers import Processes, Workers, WorkersError
 from simulator.explore.campaign.workers_dask import Dask
 from simulator.real.interruption import InterruptedRunError, Interruption
-from simulator.report.output_paths import reason_of, text_beside, write_file
+from simulator.report.output_paths import new_trail_directory, text_beside, write_file
 from simulator.scenarios.loading import ConfigError
 from util.exit_codes import exit_code_of
 
@@ -123,7 +122,7 @@ def _end(options: Options, summary: Summary, interrupted: InterruptedRunError | 
 def _keep_trails(directory: Path, explored: CampaignReport, *, amnesia: bool) -> None:
     """Rerun the first failing seed and write its audit trails. Runs are deterministic, so it fails again."""
     failure = explored.failed[0]
-    trails = _new_directory(directory, f"{explored.scenario}-{failure.seed}")
+    trails = new_trail_directory(directory, f"{explored.scenario}-{failure.seed}")
     print(f"Trails of seed {failure.seed}: {trails}{_rerun(failure, trails, amnesia=amnesia)}")
 
 
@@ -134,16 +133,3 @@ def _rerun(failure: Failure, trails: Path, *, amnesia: bool) -> str:
     except Exception as error:  # noqa: BLE001 (the failure may be a simulator crash; the trails end there)
         return f"; they end at the crash with {type(error).__name__}: {error}"
     return "" if played.findings else "; the rerun with trails passed, so the failure is not deterministic"
-
-
-def _new_directory(parent: Path, name: str) -> Path:
-    try:
-        parent.mkdir(exist_ok=True)
-        for number in itertools.count(1):
-            directory = parent / (name if number == 1 else f"{name}-{number}")
-            if not directory.exists():
-                directory.mkdir()
-                return directory
-    except OSError as error:
-        raise ConfigError(f"{parent}: cannot write trails: {reason_of(error)}.") from None
-    raise AssertionError("unreachable: the search for an unused directory name ended")

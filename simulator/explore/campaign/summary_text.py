@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import Final
 
 from simulator.explore.campaign.coverage import Coverage
 from simulator.explore.campaign.summary import CampaignReport, Failure
+from simulator.report.text import section
 from util.tables import aligned
+from util.wording import counted
 
 FAILURES_SHOWN: Final = 10
 _INDENT: Final = "  "
@@ -25,18 +27,13 @@ def status_line(*, seeds: int, wall_s: float, virtual_s: float, failures: int) -
     return f"{rate:.1f} seeds/s, {virtual_s / _HOUR_S:.2f} virtual hours, {counted(failures, 'failure')}"
 
 
-def counted(count: int, noun: str) -> str:
-    """Format a count with its noun in singular or plural: "1 seed", "2 seeds"."""
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"
-
-
 def _lines(report: CampaignReport) -> Iterator[str]:
     yield f"{_seeds(report)}: {_verdict(report)}"
-    yield from _section("Statistics", _statistics(report))
-    yield from _section("Faults injected", _counts(report.faults))
-    yield from _section("Scenarios by cluster size", _counts(report.replicas))
+    yield from section("Statistics", _statistics(report))
+    yield from section("Faults injected", _counts(report.faults))
+    yield from section("Scenarios by cluster size", _counts(report.replicas))
     yield from _coverage(report.coverage)
-    yield from _section("Failures", _failures(report))
+    yield from section("Failures", _failures(report))
     yield f"Verdict: {_verdict(report)}"
 
 
@@ -74,11 +71,11 @@ def _counts(counts: dict[str, int]) -> Iterator[str]:
 def _coverage(found: Coverage) -> Iterator[str]:
     total = len(found.exercised) + len(found.never)
     title = f"Branches of the actors: {len(found.exercised)} of {total} exercised, {len(found.never)} never"
-    yield from _section(title, _counts({each.event: each.count for each in found.exercised}))
+    yield from section(title, _counts({each.event: each.count for each in found.exercised}))
     never = aligned([(each.event, each.remark or each.place) for each in found.never])
-    yield from _section("Never exercised", never)
+    yield from section("Never exercised", never)
     unknown = _counts({each.event: each.count for each in found.unknown})
-    yield from _section("Logged, but not found in the source", unknown)
+    yield from section("Logged, but not found in the source", unknown)
 
 
 def _failures(report: CampaignReport) -> Iterator[str]:
@@ -96,11 +93,3 @@ def _failure(failure: Failure) -> Iterator[str]:
     yield f"{_INDENT}{failure.at:.3f} s after the first request, at step {failure.step:,}{more}"
     yield f"{_INDENT}reproduce: {failure.reproduce}    (add --trails runs to inspect it in the debugger)"
     yield f"{_INDENT}shrink:    {failure.shrink}"
-
-
-def _section(title: str, lines: Iterable[str]) -> Iterator[str]:
-    shown = list(lines)
-    if shown:
-        yield f"{title}:"
-        for line in shown:
-            yield from (_INDENT + part for part in line.splitlines())

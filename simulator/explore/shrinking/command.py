@@ -17,13 +17,14 @@ from simulator.explore.shrinking.shrinking import ShrinkResult, shrink
 from simulator.explore.shrinking.size import without_defaults
 from simulator.explore.shrinking.text import text_of
 from simulator.real.interruption import InterruptedRunError, Interruption
-from simulator.report.output_paths import reason_of, write_file
+from simulator.report.output_paths import write_file
 from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError
 from simulator.scenarios.scenario import Scenario
 from simulator.virtual import RunResult, simulate
 from util.exit_codes import exit_code_of
 from util.text_files import STANDARD_STREAM
+from util.wording import reason_of
 
 
 class Play(Protocol):
