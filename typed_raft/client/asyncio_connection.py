@@ -15,8 +15,8 @@ from kvstore.client.driver import Driver
 from kvstore.resp.parser import Request
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, Stream, time_limit
-from typed_raft.client.options import check_connection
 from typed_raft.driver.sockets import Dialer, NodeSocket
+from typed_raft.client.options import check_connection, uses_cache
 
 # ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
 # mypy: allow-untyped-calls
@@ -297,6 +297,8 @@ def connect(
     **options: Any,
 ) -> redis.asyncio.Redis:
     """Return an asyncio client of redis-py that behaves like the one from `typed_raft.connect`."""
+    if uses_cache(options):
+        raise TypeError("connect() does not take cache or cache_config with asyncio: redis-py has no cache for it.")
     options = Cluster(addresses, timeout_s, failover_timeout_s).pool_options(options, is_tls=ssl)
     kind = _TlsConnection if ssl else _Connection
     pool = _Pool(kind, username=username, password=password, **options)

@@ -80,6 +80,7 @@ class Cluster(NodeList):
             raise ValueError("timeout_s and failover_timeout_s must be positive.")
         super().__init__(given)
         self.cluster.on_replaced = log.warning
+        self.client_ids = None
         self.timeout_s: Final = timeout_s
         self.failover_timeout_s: Final = failover_timeout_s
         self._spare_sessions: Final[dict[int, list[ClientSession]]] = {}

@@ -18,7 +18,7 @@ from kvstore.client.connection import REPLY_TIMEOUT_S
 from kvstore.client.nodes import SocketAddress
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, time_limit
-from typed_raft.client.options import check_connection
+from typed_raft.client.options import check_connection, uses_cache
 from typed_raft.client.sync_stream import SyncStream
 from typed_raft.driver.resolver import RESOLVER
 
@@ -58,6 +58,8 @@ class _Resolving(redis.Connection):
 
 class _Connection(redis.Connection):
     _sock: Any
+    on_invalidation: Callable[[list[object]], None] | None = None
+    """With client-side caching, the function by which redis-py applies an invalidation to its cache."""
 
     def __init__(self, *, nodes: Cluster, **options: Any) -> None:
         super().__init__(**options)
@@ -80,11 +82,17 @@ class _Connection(redis.Connection):
         self.read_response()
 
     def connect(self) -> None:
+        if self.on_invalidation and (stream := self._sock) is not None and stream.is_closed:
+            self.disconnect()  # `can_read` does not report it
         self.connect_check_health(check_health=False)  # a PING would read a reply of the pipelined handshake
 
     def _connect(self) -> Any:
         self.pid = os.getpid()
-        return SyncStream(self._cluster, self._open_socket)
+        return SyncStream(self._cluster, self._open_socket, self.on_invalidation and self._invalidate)
+
+    def _invalidate(self, keys: list[bytes] | None) -> None:
+        assert self.on_invalidation is not None
+        self.on_invalidation([b"invalidate", keys])
 
     def _open_socket(self, address: SocketAddress, timeout_s: float) -> socket.socket:
         """Connect to a node with redis-py's options for TCP and TLS."""
@@ -122,7 +130,17 @@ class _Connection(redis.Connection):
             raise
 
     def can_read(self, timeout: float | None = 0) -> bool:
-        return self._stream().can_read(timeout)
+        """Return True if a reply or message is unread.
+
+        Before redis-py uses a cached reply, it reads all that the reply's connection has received, although another
+        thread may be waiting for it. So a connection with a cache applies invalidations itself, and reports nothing.
+        """
+        stream = self._sock
+        if self.on_invalidation is None or (stream is not None and stream.is_subscriber):
+            return self._stream().can_read(timeout)
+        if stream is not None:
+            stream.update_cache()
+        return False
 
     def read_response(self, *arguments: Any, **options: Any) -> Any:
         if (stream := self._sock) is None:
@@ -145,6 +163,11 @@ class _TlsConnection(_Connection, redis.SSLConnection, _Resolving):
     pass
 
 
+def _unwrapped(connection: Any) -> Any:
+    """Return the `_Connection` inside the wrapper that redis-py adds for client-side caching."""
+    return getattr(connection, "_conn", connection)
+
+
 class _Pool(redis.ConnectionPool):
     def reset(self) -> None:
         # redis-py calls this at first and after a fork. Some of its versions use a lock that is not reentrant, on which
@@ -157,11 +180,15 @@ class _Pool(redis.ConnectionPool):
         _free_sessions_on_exit_of_worker(os.getpid())
 
     def make_connection(self) -> Any:
-        self._made.append(connection := super().make_connection())
+        connection: Any = super().make_connection()
+        self._made.append(connection)
+        if (inner := _unwrapped(connection)) is not connection:
+            inner.on_invalidation = connection._on_invalidation_callback
+            connection.health_check_interval = 0  # a subscriber reads this, but redis-py's wrapper lacks it
         return connection
 
     def release(self, connection: Any) -> None:
-        connection.disconnect_if_unusable()
+        _unwrapped(connection).disconnect_if_unusable()
         super().release(connection)
 
     def disconnect(self, inuse_connections: bool = True) -> None:
@@ -174,7 +201,7 @@ class _Pool(redis.ConnectionPool):
         """Disconnect the connections except one, which then closes the sessions of all."""
         spare = self.connection_kwargs["nodes"].spare_sessions
         connections = self._made.copy()
-        if self.pid != os.getpid() or not (spare or any(each.has_session for each in connections)):
+        if self.pid != os.getpid() or not (spare or any(_unwrapped(each).has_session for each in connections)):
             return
         with suppress(redis.RedisError), time_limit(FREEING_TIMEOUT_S):
             last: Any = self.get_connection()
@@ -183,7 +210,7 @@ class _Pool(redis.ConnectionPool):
                 for connection in connections if includes_used else ():
                     if connection is not last:
                         connection.disconnect()
-                last.free_sessions()
+                _unwrapped(last).free_sessions()
             finally:
                 self.release(last)
         spare.clear()
@@ -206,6 +233,11 @@ def _free_sessions_on_exit_of_worker(_pid: int) -> None:
 
 
 class _Pipeline(redis.client.Pipeline):
+    def immediate_execute_command(self, *arguments: Any, **options: Any) -> Any:
+        """Send a command between WATCH and MULTI. It bypasses the cache, because the transaction relies on it."""
+        options.pop("keys", None)
+        return super().immediate_execute_command(*arguments, **options)
+
     def raise_first_error(self, commands: Any, response: Any) -> None:
         raise_for_pipeline(response)
         super().raise_first_error(commands, response)
@@ -236,7 +268,7 @@ class Client(redis.Redis):
 
     def execute_command(self, *arguments: Any, **options: Any) -> Any:
         """Send a command, and return its reply."""
-        connection: Any = self.connection
+        connection = _unwrapped(self.connection)
         if connection is None:
             return super().execute_command(*arguments, **options)
         with connection.mutex:  # the connection of `client()` does not pass through the pool
@@ -265,8 +297,11 @@ def connect(
     A request waits for as long as its node is working on it, and up to `failover_timeout_s` for a node with a majority.
     Then it raises UnavailableError if it was not executed, and UnknownOutcomeError if it may have been. `timeout_s`
     limits the wait for a reply from a node before 0.3.0, which does not show that it is working. `options` are those of
-    redis-py, such as `decode_responses`, `db` and `ssl_ca_certs`.
+    redis-py, such as `decode_responses`, `db` and `ssl_ca_certs`. With `cache_config`, repeated reads are served from
+    a cache in this process, and may be stale.
     """
+    if uses_cache(options):
+        options["protocol"] = 3
     options = Cluster(addresses, timeout_s, failover_timeout_s).pool_options(options, is_tls=ssl)
     kind = _TlsConnection if ssl else _PlainConnection
     pool = _Pool(kind, username=username, password=password, **options)

@@ -9,7 +9,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from typing import Final, TypeAlias
 
 import redis
@@ -17,6 +17,7 @@ import redis
 from kvstore.client.connection import ResumableConnection
 from kvstore.client.frames import ReplySplitter
 from kvstore.client.nodes import SocketAddress
+from kvstore.client.tracking import TRUSTED_S, keys_in
 from kvstore.client.witnesses import Question
 from kvstore.resp.parser import Request
 from typed_raft.client.failover import Cluster, Stream
@@ -25,6 +26,7 @@ from typed_raft.driver.sockets import describe
 _READ_BYTES: Final = 65_536
 _WAIT_S_MAX: Final = 1.0
 """Maximum seconds of one wait. A stream without a socket notices only then that another thread has closed it."""
+_POLL_S: Final = 0.001
 _WITNESS_TIMEOUT_S: Final = 0.1
 """Maximum seconds of each step of a question to a witness. It is short, because the node's reply waits meanwhile."""
 _WOULD_BLOCK: Final = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
@@ -32,6 +34,8 @@ _Selector: Final = getattr(selectors, "PollSelector", selectors.SelectSelector) 
 
 Opener: TypeAlias = Callable[[SocketAddress, float], socket.socket]
 """A function that connects to a node within a number of seconds."""
+Invalidate: TypeAlias = Callable[[list[bytes] | None], None]
+"""A function that drops keys from the client's cache, or all keys for None."""
 
 
 class _Sockets:
@@ -72,7 +76,7 @@ class SyncStream(Stream):
     work to the waiting thread, and wakes it.
     """
 
-    def __init__(self, cluster: Cluster, opener: Opener) -> None:
+    def __init__(self, cluster: Cluster, opener: Opener, invalidate: Invalidate | None = None) -> None:
         super().__init__(cluster)
         self._opener: Final = opener
         self._sockets: Final = _Sockets(self._on_output, self._on_end)
@@ -94,6 +98,9 @@ class SyncStream(Stream):
         self._is_intact = True
         """False if an exception from a signal handler may have lost bytes, or has ended the core."""
         self._wakeup: tuple[socket.socket, socket.socket] | None = None
+        self._invalidate: Final = invalidate
+        if invalidate is not None:
+            self.core.divert_invalidations(lambda push: invalidate(keys_in(push)))
 
     # --- redis-py's side ---------------------------------------------------------------------------------------
 
@@ -102,9 +109,34 @@ class SyncStream(Stream):
         if self.is_subscriber and self._wakeup is None and not self.is_closed:
             self._wakeup = socket.socketpair()
             self._wakeup[1].setblocking(False)
-        self._input.append((requests, limit_s))
-        if not self._drive(lambda: not (self.is_subscriber and self.core.requests), math.inf, may_wait=False):
-            self._wake()
+            self._drop_cache()  # a thread that checks a cached reply would take this connection's messages
+        # Otherwise a thread in `update_cache` could take over the requests, and wait for their replies.
+        with self._mutex if self._invalidate and not self.is_subscriber else nullcontext():
+            self._input.append((requests, limit_s))
+            if not self._drive(lambda: not (self.is_subscriber and self.core.requests), math.inf, may_wait=False):
+                self._wake()
+
+    def update_cache(self) -> None:
+        """Apply the invalidations that have arrived. After a pause, also wait for a sign of life from the node.
+
+        Any thread may call this, also while another one has a request in flight.
+        """
+
+        def is_trusted() -> bool:
+            return self.is_closed or time.monotonic() < self.core.cache_trusted_until
+
+        self._drive(lambda: False, 0, may_wait=False)
+        gives_up_at = time.monotonic() + TRUSTED_S
+        while not is_trusted():
+            if time.monotonic() >= gives_up_at:
+                return self._drop_cache()
+            if not self._drive(is_trusted, gives_up_at, may_wait=False):
+                time.sleep(_POLL_S)
+        return None
+
+    def _drop_cache(self) -> None:
+        if self._invalidate is not None:
+            self._invalidate(None)
 
     def can_read(self, timeout_s: float | None) -> bool:
         """Return True as soon as a reply or message is unread, or False after `timeout_s`."""
@@ -279,7 +311,7 @@ class SyncStream(Stream):
         """Wait for the socket at most `until` that time, and tell the core. Return True if anything has arrived."""
         core, node = self.core, self._sockets.node
         # An idle connection's timer would close a session that the next request needs.
-        deadline = core.deadline if core.requests or self.is_subscriber else math.inf
+        deadline = core.deadline if core.requests or self.is_subscriber or self._invalidate else math.inf
         if (seconds := min(min(until, deadline) - time.monotonic(), _WAIT_S_MAX)) > 0:
             selector = _Selector()
             if node is not None:
@@ -328,6 +360,7 @@ class SyncStream(Stream):
         self._close_sockets()
 
     def _close_sockets(self) -> None:
+        self._drop_cache()
         self._sockets.disconnect()
         wakeup, self._wakeup = self._wakeup, None
         for end in wakeup or ():
