@@ -72,6 +72,14 @@ def test_node_that_served_redis_clients_replays_from_its_audit_trail(tmp_path, c
 
 
 @pytest.mark.processes
+def test_client_side_caching_replays_from_the_audit_trail(tmp_path, capsys) -> None:
+    with recorded_node(tmp_path) as address, contextlib.closing(asking(address)) as client:
+        assert client.ask("CLIENT", "TRACKING", "ON", "NOLOOP") == "OK"
+        assert client.ask_all([("MGET", "k", "j"), ("SET", "k", "v"), ("FLUSHALL",)]) == [[None, None], "OK", "OK"]
+    check_replay(tmp_path, capsys)
+
+
+@pytest.mark.processes
 def test_logins_with_the_node_password_replay_from_the_audit_trail(tmp_path, capsys) -> None:
     node, password_file, password = tmp_path / "node", tmp_path / "password", "a-long-secret-word"
     password_file.touch(0o600)
