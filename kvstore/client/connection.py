@@ -76,7 +76,8 @@ class ResumableConnection:
         self._node: Final = Attachment(self._link, nodes, self._output.append, timeout_s, reply_timeout_s)
         self._state: Final = self._node.state
         self._tracking: Final = self._state.tracking
-        self._tracking.deliver, self._tracking.client_ids = self._push, nodes.client_ids
+        self._tracking.deliver, self._tracking.client_ids = self._output.append, nodes.client_ids
+        self._tracking.on_redirected = self._on_redirected
         self._queue: Final = RequestQueue(self._node, self._output)
         self._is_pooled: Final = spare_sessions is not None
         large_reply_min = POOL_LARGE_REPLY_MIN if self._is_pooled else LARGE_REPLY_MIN
@@ -261,9 +262,8 @@ class ResumableConnection:
         elif notice in {notices.UNBLOCKED, notices.UNBLOCKED_WITH_ERROR}:
             self._queue.history().unblocked = notice
 
-    def _push(self, data: bytes) -> None:
-        """Deliver an invalidation at once: that of a connection which redirects to this one arrives between ticks."""
-        self._output.append(data)
+    def _on_redirected(self) -> None:
+        """Deliver the invalidation of a connection that redirects to this one. It arrives between two ticks."""
         self._flush()
 
     def _flush(self) -> None:

@@ -50,6 +50,8 @@ class Tracking:
         self._receiver: Final = receiver
         self.deliver: Callable[[bytes], None] = lambda _: None
         """The function that sends data to the application, after the replies so far."""
+        self.on_redirected: Callable[[], None] = lambda: None
+        """The function to call after another connection has given `deliver` an invalidation."""
         self.client_ids: ClientIds | None = None
         """The possible targets of a `REDIRECT`; None if connections cannot reach each other."""
         self._id: int | None = None
@@ -142,6 +144,8 @@ class Tracking:
         elif self._redirect is not None and target._receiver.is_subscribed:
             in_resp2 = invalidations.MESSAGE.encode() + push.removeprefix(PUSH)
             target.deliver(invalidations.encode(None, 2).encode() if push == _DROP_ALL else in_resp2)
+        if target is not self:
+            target.on_redirected()
 
     def drop_cache(self, now: float) -> None:
         """Tell the application to drop its whole cache, if it is tracking."""

@@ -15,8 +15,8 @@ from kvstore.client.driver import Driver
 from kvstore.resp.parser import Request
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, Stream, time_limit
-from typed_raft.driver.sockets import Dialer, NodeSocket
 from typed_raft.client.options import check_connection, uses_cache
+from typed_raft.driver.sockets import Dialer, NodeSocket
 
 # ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
 # mypy: allow-untyped-calls

@@ -147,6 +147,10 @@ class ProxiedConnection(ResumableConnection):
                 self._alone_until = self._large_until = self._link.now + ALONE_S
             self._transport.deliver(data)
 
+    def _on_redirected(self) -> None:
+        super()._on_redirected()
+        self._hub.surroundings.loop.call_soon(self._driver.tick)  # the proxy counts a client's unread bytes at a tick
+
     # --- the choice of a path ----------------------------------------------------------------------------------
 
     def _dispatch(self, request: Request, kind: Kind) -> Steps[None]:
