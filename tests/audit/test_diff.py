@@ -27,7 +27,7 @@ def test_actor_state_diff_of_a_point_in_time_with_itself_shows_no_difference(run
 def test_actor_state_diff_of_a_replica_with_itself_shows_no_difference(
     run: NotedRun, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert diff(run, "--at", "end", "--node", "0001", "--with", "0001") == 0
+    assert diff(run, "--at", "end", "--node", "1", "--with", "0001") == 0
     head, clock, *rest = capsys.readouterr().out.splitlines()
     assert (head, rest) == ("0001 and 0001, at end:", ["  no difference"])
     assert clock.startswith("  0001: its clock was ")
