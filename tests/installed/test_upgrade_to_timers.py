@@ -1,0 +1,99 @@
+"""A rolling upgrade from release 0.3.0 to a class with timers."""
+
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
+from threading import Event
+
+import pytest
+from redis import ResponseError
+
+import typed_raft
+from tests.harness.faults import Faults
+from tests.harness.nodes import Nodes, until
+from tests.installed.test_upgrade import release_of
+from tests.sizes import SOAK
+from typed_raft import Replicated, command
+
+pytestmark = [pytest.mark.processes, pytest.mark.skipif(not SOAK, reason="only in a soak run")]
+
+BEFORE_TIMERS = "5ef8c623a170f66235ee9b31a6cea070d6306b80"
+"""Release 0.3.0."""
+
+SOURCE = """
+from typed_raft import Replicated, command
+
+class Counter(Replicated):
+    count: int = 0
+    rung: int = 0
+
+    @command
+    def add(self) -> int:
+        self.count += 1
+        return self.count
+
+    @command
+    def ring_later(self, seconds: int) -> None:
+        self.count += 1000
+        self.call_later(seconds, self.ring)
+
+    @command
+    def ring(self) -> None:
+        self.count -= 1000
+        self.rung += 1
+"""
+
+
+class Counter(Replicated):
+    """The callers' side of the class in `SOURCE`."""
+
+    count: int = 0
+    rung: int = 0
+
+    @command
+    def add(self) -> int: ...
+
+    @command
+    def ring_later(self, seconds: int) -> None: ...
+
+
+def test_timers_are_refused_until_every_node_is_upgraded_and_then_run(
+    tmp_path: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    older, stop, counts = release_of(BEFORE_TIMERS, tmp_path_factory.getbasetemp()), Event(), []
+    (source := tmp_path / "counter.py").write_text(SOURCE)
+    nodes = Nodes(tmp_path, options=("--objects", str(source)))
+    newer = nodes.all[0].program
+    for node in nodes.all:
+        node.program = (str(older.folder / "bin" / "typed-raft"),)
+
+    def add() -> None:
+        while not stop.wait(0.02):
+            counts.append(counter.add())
+
+    def sets_timer() -> bool:
+        with suppress(ResponseError):
+            counter.ring_later(1)
+            return True
+        return False
+
+    with nodes, typed_raft.connect(nodes.addresses, failover_timeout_s=90) as store, ThreadPoolExecutor() as pool:
+        counter, faults = Counter.open(store, "main"), Faults(nodes)
+        load = pool.submit(add)
+        try:
+            for node in nodes.all:
+                with faults.applied("stop", node):
+                    node.program = newer
+                if node is not nodes.all[-1]:
+                    nodes.transfer(node)
+                    with pytest.raises(ResponseError, match="too new"):
+                        counter.ring_later(0)
+                    nodes.transfer(nodes.all[-1])
+                    assert counter.rung == 0
+        finally:
+            stop.set()
+        load.result()
+        until(sets_timer, "timers are still refused")
+        with faults.applied("kill", nodes.leader()):
+            until(lambda: counter.rung, "the timer has not run")
+        assert (counts, counter.rung) == (list(range(1, counter.count + 1)), 1)
