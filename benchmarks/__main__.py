@@ -27,6 +27,7 @@ BENCHMARKS: Final = {
     "sessions": Entry("1 min", "rate of SET with a session and through the proxy, relative to plain SET"),
     "slow-follower": Entry("1 min", "write latency while one follower is slowed by 20 ms"),
     "sorted-maps": Entry("1 min", "the first ten entries of a SortedMap of 200,000, relative to one of 100"),
+    "timers": Entry("1 min", "delay of the timers of replicated objects, and idle CPU use with 100,000 pending"),
     "trail": Entry("1 min", "rate of SET with each level of the audit trail"),
     "transfers": Entry("1 min", "write interruption during leadership transfers"),
 }
