@@ -8,7 +8,7 @@ from kvstore.client.connection import FailoverCounts
 from kvstore.client.driver import Application, Driver
 from kvstore.client.nodes import NodeList
 from kvstore.client.session import SESSION_USE_S, ClientSession
-from kvstore.client.sharing.pool import Pool
+from kvstore.client.sharing.pool import READS, WRITES, Pool
 from kvstore.client.sharing.proxied import ProxiedConnection, ProxiedDriver
 from kvstore.client.sharing.shared import SharedConnection
 from kvstore.client.sharing.spares import SpareSockets
@@ -62,7 +62,8 @@ class Hub:
             return None
         pool = self._pools.get((profile, may_write))
         if pool is None and len(self._pools) < POOLS_MAX:
-            pool = self._pools[profile, may_write] = Pool(self.surroundings, partial(self._connect_shared, profile))
+            connect = partial(self._connect_shared, profile)
+            pool = self._pools[profile, may_write] = Pool(self.surroundings, connect, WRITES if may_write else READS)
         return pool if pool is not None and now >= pool.refused_until else None
 
     def _connect_shared(self, profile: Profile, application: Application) -> Driver[SharedConnection]:

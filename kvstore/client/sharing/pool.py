@@ -3,18 +3,29 @@
 import math
 from collections import deque
 from collections.abc import Callable
-from typing import Final, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 from kvstore.client.driver import Application, Driver
 from kvstore.client.requests import RUN_CHARACTERS_MAX, RUN_COMMANDS_MAX
 from kvstore.client.sharing.shared import Handback, Share, SharedConnection
 from kvstore.client.sharing.streams import Surroundings
+from kvstore.store.batch_wait import BatchWait
+from messages.ids import Instant
 
-IN_FLIGHT: Final = 2
-"""Number of runs that are normally in flight. With more, each would be shorter, and so cost more per command."""
+
+class Pace(NamedTuple):
+    """The number of runs that are normally in flight, and the base time of a `BatchWait` before each."""
+
+    in_flight: int
+    wait_s: float
+
+
+WRITES: Final = Pace(1, 0.001)
+"""A log entry costs as much as dozens of commands, so all clients that keep writing should share each."""
+READS: Final = Pace(2, 0.0)
 CONNECTIONS_MAX: Final = 6
 SLOW_S: Final = 0.03
-"""Seconds after which a run no longer counts towards `IN_FLIGHT`, so that a slow one holds up no later requests."""
+"""Seconds after which a run no longer counts as in flight, so that a slow one holds up no later requests."""
 REFUSED_S: Final = 10.0
 """Seconds for which clients use their own connections after a shared one was refused, as with an old password."""
 
@@ -24,13 +35,16 @@ Connect: TypeAlias = Callable[[Application], Driver[SharedConnection]]
 class Pool:
     """The queue of the shares that wait for a connection. Those that arrive while runs are in flight form the next."""
 
-    def __init__(self, surroundings: Surroundings, connect: Connect) -> None:
+    def __init__(self, surroundings: Surroundings, connect: Connect, pace: Pace) -> None:
+        self._in_flight_max: Final = pace.in_flight
+        self._batch_wait: Final = BatchWait(pace.wait_s)
         self._surroundings: Final = surroundings
         self._loop: Final = surroundings.loop
         self._connect: Final = connect
         self._waiting: Final[deque[Share]] = deque()
         self._members: Final[list[_Member]] = []
-        self._will_send = self._has_timer = self._has_one_client = False
+        self._will_send = self._has_one_client = False
+        self._timer_at = math.inf
         self.refused_until = -math.inf
 
     @property
@@ -49,6 +63,8 @@ class Pool:
         With `may_send`, a client that seems to be the only one does not wait for that, and may be woken at once.
         """
         self._waiting.append(share)
+        if self._batch_wait.is_on:
+            self._batch_wait.update(Instant(self._loop.time()), arrived=1)
         if not self._will_send:
             if may_send and self._has_one_client and not (self._members and self._members[0].core.requests):
                 self._send()
@@ -76,28 +92,36 @@ class Pool:
             self._loop.call_soon(self._send)
 
     def _send(self) -> None:
-        self._will_send, now = False, self._loop.time()
+        self._will_send, now = False, Instant(self._loop.time())
+        self._batch_wait.update(now)
+        if self._batch_wait.is_on:
+            self._send_by(self._batch_wait.next_update_at(now))
+            return
         while self._waiting and (member := self._next_member(now)) is not None:
-            member.started_at = now
-            member.driver.submit(member.driver.core.interleave(self._take_run()))
+            shares = self._take_run()
+            member.started_at, member.clients = now, len(shares)
+            member.driver.submit(member.core.interleave(shares))
 
     def _next_member(self, now: float) -> "_Member | None":
         """Return the connection for the next run; None if that has to wait."""
         if len(self._members) == 1 and self._members[0].is_free:
             return self._members[0]
         recent = [each.started_at for each in self._members if each.core.requests and now < each.started_at + SLOW_S]
-        if len(recent) >= IN_FLIGHT:
-            if not self._has_timer:
-                self._has_timer = True
-                self._loop.call_at(min(recent) + SLOW_S, self._on_timer)
+        if len(recent) >= self._in_flight_max:
+            self._send_by(min(recent) + SLOW_S)
             return None
         member = next((each for each in self._members if each.is_free), None)
         if member is None and len(self._members) < CONNECTIONS_MAX:
             self._members.append(member := _Member(self._connect, self._on_progress))
         return member
 
+    def _send_by(self, when: float) -> None:
+        if when < self._timer_at:
+            self._timer_at = when
+            self._loop.call_at(when, self._on_timer)
+
     def _on_timer(self) -> None:
-        self._has_timer = False
+        self._timer_at = math.inf
         self._send_soon()
 
     def _take_run(self) -> list[Share]:
@@ -119,6 +143,8 @@ class Pool:
             self._members.remove(member)
             if core.failure is not None and core.failure.unanswered:
                 finished += self._on_failure(core)
+        if finished and not core.requests:
+            self._batch_wait.begin(answered=member.clients, waiting=len(self._waiting))
         for share in finished:
             self._surroundings.isolated(share.wake)
         if not core.requests:
@@ -143,6 +169,8 @@ class _Member:
         self.driver: Final = connect(self)
         self.core: Final = self.driver.core
         self.started_at = -math.inf
+        self.clients = 0
+        """The number of shares in its latest run."""
         self.is_closing = False
 
     @property
