@@ -114,11 +114,24 @@ def test_client_whose_request_ends_a_shared_run_sends_its_next_ones_alone(setup,
     assert (client.call("INCR n"), [len(each.sent) for each in setup.shared_sockets]) == (b":1\r\n", before)
 
 
+def test_clients_that_keep_writing_come_to_share_each_log_entry(setup) -> None:
+    clients = setup.clients(8, "INCR n")
+    for number, client in enumerate(clients):
+        client.driver.deliver = lambda _, client=client: setup.stage.cluster.at(
+            setup.stage.cluster.now + 0.0001, client.submit, "INCR n"
+        )
+        setup.stage.cluster.at(setup.stage.cluster.now + number / 500, client.submit, "INCR n")
+    setup.run(0.2)
+    runs, commands = setup.sent(b"\r\nRUN\r\n"), setup.sent(b"INCR")
+    setup.run(0.2)
+    assert setup.sent(b"INCR") - commands == 8 * (setup.sent(b"\r\nRUN\r\n") - runs) > 0
+
+
 def test_run_that_is_slow_does_not_hold_up_later_requests(setup) -> None:
     slow, other = setup.clients(2, "INCR n{0}")
     setup.shared_sockets[0].holds_requests = True
     slow.submit("INCR n0")
-    setup.run(0.001)
+    setup.run(0.01)
     assert (other.call("INCR n1"), slow.frames) == (b":2\r\n", [])
 
 
@@ -199,9 +212,11 @@ def test_failover_uses_the_connections_that_were_kept_ready(setup) -> None:
 
 def test_outage_fails_shared_requests_after_the_timeout_and_says_which_may_have_executed(setup) -> None:
     writer, reader = setup.clients(2, "INCR n", "GET n")
+    for socket in setup.shared_sockets:
+        socket.drops_replies = True
     writer.submit("INCR n")
     reader.submit("GET n")
-    setup.run(1e-6)
+    setup.run(0.01)
     for name in setup.stage.cluster.nodes:
         setup.stage.kill(name)
     setup.run(5.5)
