@@ -1,8 +1,11 @@
 """A model of the state machine's snapshots, built directly from their rules, on a log that is never compacted."""
 
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from random import Random
 from typing import Final, TypeAlias
+
+import pytest
 
 from actors.key_values import KeyValues
 from actors.snapshots.records import AppliedWrite, remembered_mid, terms_in, values_in, writes_in
@@ -10,6 +13,9 @@ from actors.snapshots.records import Image as SnapshotImage
 from messages.entry import Entry
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change, Record
+
+SHORT: Final = 5
+"""The deduplication window in log indexes, unless a test sets another."""
 
 Image: TypeAlias = dict[str, str]
 """A snapshot, as a storage keeps it."""
@@ -74,3 +80,18 @@ def restored(image: Image, last: int, random: Random | None = None) -> KeyValues
     if random is not None:
         random.shuffle(records)
     return KeyValues(LogIndex(last), SnapshotImage(records))
+
+
+@pytest.fixture(autouse=True, scope="module")
+def short_deduplication_window() -> Iterator[None]:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("actors.key_values.REMEMBERED", SHORT)
+        patch.setattr("actors.key_values.WRITES_TOGETHER", 3)
+        yield
+
+
+def applied(*entries: Entry) -> KeyValues:
+    state = KeyValues()
+    for entry in entries:
+        state.apply(entry)
+    return state

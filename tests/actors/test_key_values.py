@@ -2,35 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import Final
-
 import pytest
 
-from actors.key_values import WRITES_TOGETHER, KeyValues
+from actors.key_values import WRITES_TOGETHER
 from actors.snapshots.records import REMEMBERED, writes_in
 from messages.entry import Entry, Write, no_op
 from messages.ids import ClientId, RequestId, Term
 from messages.snapshot import Change
+from tests.actors.key_values_model import SHORT, applied
+from tests.actors.key_values_model import short_deduplication_window as short_deduplication_window  # noqa: PLC0414
 from tests.actors.samples import put, puts
-
-SHORT: Final = 5
-"""The deduplication window in log indexes, unless a test sets another."""
-
-
-@pytest.fixture(autouse=True, scope="module")
-def _short_deduplication_window() -> Iterator[None]:
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("actors.key_values.REMEMBERED", SHORT)
-        patch.setattr("actors.key_values.WRITES_TOGETHER", 3)
-        yield
-
-
-def applied(*entries: Entry) -> KeyValues:
-    state = KeyValues()
-    for entry in entries:
-        state.apply(entry)
-    return state
 
 
 def said(changes: tuple[Change, ...], kind: str) -> list[Change]:

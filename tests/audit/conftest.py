@@ -1,11 +1,17 @@
-"""The recorded run that the time travel tests share, because noting every state in it is slow."""
+"""Shared fixtures. The time travel tests share one recorded run, because noting every state in it is slow."""
 
 import pytest
 
 from tests.audit.noted_run import NotedRun
+from tests.audit.trails import Replica, replicas
 
 
 @pytest.fixture(scope="session")
 def run(tmp_path_factory: pytest.TempPathFactory) -> NotedRun:
     """Return the shared run, which must not be changed."""
     return NotedRun(tmp_path_factory.mktemp("run"))
+
+
+@pytest.fixture
+def cluster() -> tuple[Replica, ...]:
+    return replicas()

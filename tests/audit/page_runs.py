@@ -8,6 +8,7 @@ from typing import Final
 import msgspec
 
 from audit.reading.records import Did, Event, Located, Opened, Record, Took
+from tests.audit.facts import raw
 
 NODES: Final = ("0001", "0002", "0003", "0004", "0005")
 CLIENT: Final = "0019"
@@ -98,11 +99,6 @@ class Recorder:
         self.records.append(Located(record=record, file=file, line=line, position=line - 1))
         self.now += STEP_S
         return len(self.records) - 1
-
-
-def raw(value: object) -> msgspec.Raw:
-    """Encode `value` as it appears in a trail line."""
-    return msgspec.Raw(msgspec.json.encode(value))
 
 
 class Run:

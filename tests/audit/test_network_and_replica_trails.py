@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 
-from audit.__main__ import main
 from audit.reading.directory import read
 from audit.reading.whole_run import whole_run
 from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import KillLeader, PartEnd, PartHard
 from simulator.virtual import simulate
+from tests.audit.test_timeline import shown
 from trail.network.events import FILE, RequestSent
 from trail.network.reader import lines_of
 
@@ -31,11 +31,6 @@ def run(tmp_path_factory: pytest.TempPathFactory) -> Path:
     directory = tmp_path_factory.mktemp("own")
     simulate(LOSSY, 1, trails=directory)
     return directory
-
-
-def shown(capsys: pytest.CaptureFixture[str], directory: Path, *arguments: str) -> list[str]:
-    assert main(["timeline", str(directory), *arguments]) == 0
-    return capsys.readouterr().out.splitlines()
 
 
 def test_audit_timeline_counts_from_the_first_request_and_matches_scenario_times(

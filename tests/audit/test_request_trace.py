@@ -3,31 +3,27 @@
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from audit.decoding.contents import content_of
 from audit.reading.directory import read
 from audit.reading.merge import merged
 from audit.timeline.request_trace import RequestTrace
 from tests.audit.small_run import ENTRY
-from tests.audit.trails import Replica, replicas
+from tests.audit.trails import Replica
 
 OTHER: Final = {"term": 2, "write": {"client": "0011", "MID": "M7", "key": "colour", "value": "red"}}
 APPEND: Final = {"term": 1, "prev_log_index": 0, "prev_log_term": 0, "commit_index": 0, "at": 1.0, "quiet": False}
 HEARTBEAT: Final = {"term": 1, "prev_log_index": 1, "prev_log_term": 1, "entries": [], "at": 2.0, "quiet": False}
 
 
-@pytest.fixture
-def cluster() -> tuple[Replica, ...]:
-    return replicas()
-
-
 def told(directory: Path, *cluster: Replica, mid: str = "M1") -> list[str]:
     """Return the places of the records in a request's trace."""
+    return places_in(RequestTrace([mid]), directory, cluster)
+
+
+def places_in(story: RequestTrace, directory: Path, cluster: tuple[Replica, ...]) -> list[str]:
     for replica in cluster:
         replica.write(directory)
     order = [(located, content_of(located.record)) for located in merged(read(directory))]
-    story = RequestTrace([mid])
     for located, content in order:
         story.has(located, content)
     story = story.again()

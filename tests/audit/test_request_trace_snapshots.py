@@ -3,39 +3,20 @@
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from audit.decoding.contents import content_of
 from audit.reading.directory import read
 from audit.reading.merge import merged
 from audit.timeline.request_trace import RequestTrace
 from tests.audit.facts import Json, chunk
 from tests.audit.small_run import ENTRY
-from tests.audit.test_request_trace import last_place
-from tests.audit.trails import Replica, replicas
+from tests.audit.test_request_trace import last_place, places_in
+from tests.audit.trails import Replica
 
 TERM: Final = ("t/0000000000000001", "1")
 VALUE: Final = ("v/colour", "green")
 PART: Final = chunk(4, TERM, done=False)
 LAST: Final = chunk(4, VALUE, offset=1)
 INSTALL: Final = {"term": 1, "checksum": 0, "at": 1.0}
-
-
-@pytest.fixture
-def cluster() -> tuple[Replica, ...]:
-    return replicas()
-
-
-def told(directory: Path, *cluster: Replica, index: int = 1) -> list[str]:
-    """Return the places of the records in an entry's trace."""
-    for replica in cluster:
-        replica.write(directory)
-    order = [(located, content_of(located.record)) for located in merged(read(directory))]
-    story = RequestTrace(indexes=[index])
-    for located, content in order:
-        story.has(located, content)
-    story = story.again()
-    return [located.place for located, content in order if story.has(located, content)]
 
 
 def saves(replica: Replica, at: float, last_included: int, first: int) -> str:
@@ -48,6 +29,11 @@ def saves(replica: Replica, at: float, last_included: int, first: int) -> str:
 def takes(replica: Replica, at: float, actor: str, kind: str, part: Json) -> str:
     replica.takes(at, actor, kind, chunk=part)
     return last_place(replica)
+
+
+def told(directory: Path, *cluster: Replica, index: int = 1) -> list[str]:
+    """Return the places of the records in an entry's trace."""
+    return places_in(RequestTrace(indexes=[index]), directory, cluster)
 
 
 def test_log_entry_trace_has_the_snapshots_that_include_and_compact_it(

@@ -2,8 +2,6 @@
 
 from pathlib import Path
 
-import pytest
-
 from audit.reading.directory import read
 from audit.summary.anomalies import anomalies_of
 from audit.summary.collector import Summary, summary_of
@@ -12,12 +10,7 @@ from audit.summary.text import text_of
 from audit.timeline.text import Painter
 from tests.audit.small_run import small_run
 from tests.audit.test_summary import NOW_S, sentences, written
-from tests.audit.trails import Replica, replicas
-
-
-@pytest.fixture
-def cluster() -> tuple[Replica, ...]:
-    return replicas()
+from tests.audit.trails import Replica
 
 
 def section(summary: Summary) -> list[str]:

@@ -29,5 +29,3 @@ class Cache:
 
     def has_dropped(self, key: str) -> bool:
         return not self._dropped.isdisjoint({None, key.encode()})
-
-

@@ -10,7 +10,7 @@ import pytest
 
 from simulator.explore.campaign.batches import code_digest
 from tests import layout
-from tests.harness.nodes import Endpoint, Nodes, free_ports
+from tests.harness.nodes import Nodes
 from tests.installed.environment import GENEROUS_S, ROOT, Environment, first_datagram
 from typed_raft import VERSION
 from typed_raft.command import SUBCOMMANDS
@@ -158,7 +158,7 @@ def test_installed_demo_runs(installed: Environment) -> None:
 
 
 def test_installed_node_starts_and_its_child_process_writes_a_backup(installed: Environment, tmp_path: Path) -> None:
-    nodes = Nodes(tmp_path, [Endpoint(port=port) for port in free_ports(1)])
+    nodes = Nodes(tmp_path, size=1)
     (node,) = nodes.all
     node.program = (str(installed.folder / "bin" / "typed-raft"),)
     with nodes:

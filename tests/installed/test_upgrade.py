@@ -102,8 +102,7 @@ def change(nodes: Nodes, some: Iterable[Node], release: Environment, clients: Ch
         before_s = sum(other.waited_s for other in others)
         clients.gaps.during = f"{node.name} becomes {release.folder}"
         clients.gaps.suspend([node])
-        node.signal(signal.SIGTERM)
-        assert node.wait() == 0
+        assert node.stop() == 0
         begin(node, release)
         node.wait_until_serving()
         clients.gaps.resume([node])

@@ -14,6 +14,7 @@ from linearizability import Operation
 from messages.framing import Framing
 from messages.gateway import Connected, Disconnected, Received, Traffic
 from messages.store import TimeOfDay
+from server.net.resp_connection import encode_commands
 from tests.actors.cluster import Cluster
 
 PAUSE_S: Final = 0.05
@@ -136,7 +137,7 @@ class Client:
         kind = random.choice(("set", "get", "get", "incr"))
         words = {"set": ("SET", key, mid), "get": ("GET", key), "incr": ("INCR", "count")}[kind]
         self._asked = (number, kind, mid, key, cluster.now)
-        data = b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word.encode()) for word in words)
+        data = encode_commands([words], "utf-8")
         cut = random.randrange(len(data) + 1)
         for piece in (data[:cut], data[cut:]):
             self._stage.tell(self.node.name, Received(connection=self._connection, data=piece))

@@ -2,7 +2,6 @@
 
 from dataclasses import replace
 
-import hiredis
 import pytest
 
 from kvstore.commands import table
@@ -10,6 +9,8 @@ from kvstore.execution.spec import Command
 from messages.gateway import Received
 from messages.members import Configuration, Founded, Known, Member, version_of
 from messages.versions import FIRST, NEWEST
+from server.net.resp_connection import encode_commands
+from tests.kvstore.resp.decoding import decode_all
 from tests.kvstore.stage import Stage
 from tests.kvstore.test_clusters import check_history, run_clients
 from tests.sizes import sized
@@ -58,13 +59,11 @@ class SequentialClient:
     def ask(self, *words: str) -> None:
         name = self._stage.random.choice(sorted(self._stage.cluster.nodes))
         connection = self._stage.connect(self, name)
-        data = b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word.encode()) for word in words)
+        data = encode_commands([words], "utf-8")
         self._stage.tell(name, Received(connection=connection, data=data))
 
     def hears(self, _connection: int, data: bytes) -> None:
-        reader = hiredis.Reader(encoding="latin-1")
-        reader.feed(data)
-        self.heard.append(str(reader.gets()))
+        self.heard.append(str(decode_all(data)[0]))
 
 
 @pytest.mark.parametrize("seed", range(sized(4)))

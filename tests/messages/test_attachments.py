@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from random import Random
 
 import pytest
@@ -17,6 +18,7 @@ from messages.forwarding import Asked
 from messages.framing import Framing
 from messages.ids import ClientId, Instant, LogIndex, NodeId, RequestId, Term
 from messages.wire import Answers, AppendEntries, Forward, InstallSnapshot, LeaderCheck, Outbound
+from tests.actors.consensus import builders
 
 A, B = NodeId("0001"), NodeId("0002")
 STREAM = Framing(frame_bytes_max=64_000_000)
@@ -27,18 +29,7 @@ repeated = texts.map(lambda each: each[0] * (each[1] // len(each[0]) + 1))
 
 
 def append(*entries: Entry) -> AppendEntries:
-    return AppendEntries(
-        src=A,
-        dst=B,
-        leader=A,
-        term=Term(1),
-        prev_log_index=LogIndex(0),
-        prev_log_term=Term(0),
-        entries=entries,
-        commit_index=LogIndex(0),
-        at=Instant(0),
-        quiet=False,
-    )
+    return replace(builders.append(A, term=1, entries=entries, at=0), dst=B)
 
 
 def batch(*contents: str | None) -> Entry:

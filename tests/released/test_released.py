@@ -8,7 +8,6 @@ from contextlib import closing
 from datetime import timedelta
 from pathlib import Path
 
-import hiredis
 import pytest
 from msgspec import UNSET
 
@@ -32,6 +31,7 @@ from server.peers.identity import IdentityFile
 from server.security.ca import owner_of
 from server.security.credentials import Credentials
 from storage import SqliteStorage
+from tests.kvstore.resp.decoding import decode_all
 from typed_raft.cli.catalog import verify
 from typed_raft.cli.recover import main as recover
 from typed_raft.cli.restore import main as restore
@@ -100,9 +100,7 @@ LOOKS = {
 
 def reply_to(batch: BatchExecutor, db: int, arguments: Iterable[str]) -> object:
     """Execute a command, and return its decoded RESP3 reply."""
-    reader = hiredis.Reader(encoding="latin-1")
-    reader.feed(batch.execute(Call(db=db, protocol=3, arguments=tuple(arguments))).encode("latin-1"))
-    return reader.gets()
+    return decode_all(batch.execute(Call(db=db, protocol=3, arguments=tuple(arguments))))[0]
 
 
 def held(batch: BatchExecutor, db: int, key: str, kind: str) -> object:

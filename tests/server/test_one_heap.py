@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.harness.nodes import ROOT, Endpoint, Nodes, free_ports
+from tests.harness.nodes import ROOT, Nodes
 
 pytestmark = [
     pytest.mark.processes,
@@ -52,7 +52,7 @@ def test_four_threads_that_hold_20_mb_one_after_another_reuse_the_same_memory() 
 
 
 def test_no_thread_of_a_node_has_its_own_heap(tmp_path: Path) -> None:
-    with Nodes(tmp_path, [Endpoint(port=free_ports(1)[0])]) as nodes:
+    with Nodes(tmp_path, size=1) as nodes:
         mappings = [line.split() for line in Path(f"/proc/{nodes.all[0].pid}/maps").read_text().splitlines()]
     reserved = [[int(address, 16) for address in each[0].split("-")] for each in mappings if each[1] == "---p"]
     assert not [end for start, end in reserved if end % THREAD_HEAP_BYTES == 0 and end - start > THREAD_HEAP_BYTES // 2]

@@ -3,17 +3,16 @@
 import json
 import re
 import shutil
-import signal
 import socket
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
 
 from tests.harness.checked_clients import CheckedClients
 from tests.harness.elections import STALL_S, Stalls
+from tests.harness.faults import Faults
 from tests.harness.links import relayed
 from tests.harness.nodes import READY_TIMEOUT_S, Nodes
 
@@ -48,11 +47,8 @@ def unexcused(nodes):
 def test_leader_kill_and_restart_under_load_loses_no_write(nodes) -> None:
     with CheckedClients(nodes.all, each=2, seed=1) as clients:
         clients.wait_for_replies(100)
-        leader = nodes.leader()
-        leader.kill()
-        clients.wait_for_replies(100)
-        leader.start()
-        leader.wait_until_serving()
+        with Faults(nodes).applied("kill", nodes.leader()):
+            clients.wait_for_replies(100)
         clients.wait_for_replies(100)
     assert list(clients.violations()) == []
     assert nodes.failed == ()
@@ -60,14 +56,9 @@ def test_leader_kill_and_restart_under_load_loses_no_write(nodes) -> None:
 
 def test_node_resumes_serving_after_a_long_sigstop(nodes) -> None:
     node = nodes.all[0]
-    node.signal(signal.SIGSTOP)
-    time.sleep(1.2)  # longer than the process ever waits for anything
-    node.signal(signal.SIGCONT)
-    node.wait_until_serving()
-    node.signal(signal.SIGTERM)
-    assert node.wait() == 0, "the node exits only because of SIGTERM"
-    node.start()
-    node.wait_until_serving()
+    Faults(nodes).inject("freeze", node, seconds=1.2)  # longer than the process ever waits for anything
+    assert node.stop() == 0, "the node exits only because of SIGTERM"
+    node.restart()
 
 
 def test_graceful_leader_shutdown_causes_no_errors_at_other_nodes(nodes, unexcused) -> None:
@@ -75,13 +66,11 @@ def test_graceful_leader_shutdown_causes_no_errors_at_other_nodes(nodes, unexcus
     others = [node for node in nodes.all if node is not leader]
     with CheckedClients(others, each=2, seed=2) as clients:
         clients.wait_for_replies(100)
-        leader.signal(signal.SIGTERM)
-        assert leader.wait() == 0
+        assert leader.stop() == 0
         clients.wait_for_replies(100)
     assert unexcused(clients.errors) == set()
     assert list(clients.violations()) == []
-    leader.start()
-    leader.wait_until_serving()
+    leader.restart()
 
 
 @pytest.mark.skipif(shutil.which("redis-benchmark") is None, reason="needs redis-benchmark")
@@ -98,8 +87,7 @@ def test_redis_benchmark_completes_although_the_leader_is_killed(nodes) -> None:
         said, _ = benchmark.communicate(timeout=300)
     assert benchmark.returncode == 0
     assert said.count("\n") == 3
-    leader.start()
-    leader.wait_until_serving()
+    leader.restart()
 
 
 @pytest.mark.parametrize("how", ["closed", "stalled"])
@@ -109,11 +97,8 @@ def test_follower_cut_off_from_the_leader_serves_through_a_relay(nodes, ways, ho
     between = [(leader, follower), (follower, leader)]
     with CheckedClients([nodes.all[follower]], each=2, seed=f"3/{how}") as clients:
         clients.wait_for_replies(50)
-        nodes.elections.end()
-        for way in between:
-            ways.set_state(way, how)
-        clients.wait_for_replies(100)
-        ways.open()
+        with Faults(nodes, ways).cut(between, how):
+            clients.wait_for_replies(100)
         clients.wait_for_replies(50)
     assert unexcused(clients.errors) == set()
     assert list(clients.violations()) == []

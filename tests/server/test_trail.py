@@ -2,9 +2,6 @@
 
 import contextlib
 import runpy
-import subprocess
-import sys
-import time
 
 import pytest
 
@@ -13,35 +10,17 @@ from kvstore.session.auth import hash_of
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from tests.audit.test_page import block
-from tests.typed_raft.cli.test_demo import free_port
+from tests.harness.nodes import Endpoint, Nodes, free_ports
 from typed_raft.admin.node_client import Access, NodeClient
-
-PATIENCE_S = 30
-
-
-def asking(address, password=None):
-    """Connect as soon as the node listens."""
-    access, deadline = Access(password=password), time.monotonic() + PATIENCE_S
-    while True:
-        with contextlib.suppress(ClusterError), contextlib.closing(NodeClient(address, access)) as client:
-            if client.ask("PING") == "PONG":
-                return NodeClient(address, access)
-        assert time.monotonic() < deadline
 
 
 @contextlib.contextmanager
-def recorded_node(directory, *options):
-    """Run a node with a full trail and yield its address; then stop it."""
-    address = HostPort(host="127.0.0.1", port=free_port())
-    start = [sys.executable, "-m", "typed_raft", "start", str(directory), "--trail", "full", *options]
-    process = subprocess.Popen([*start, "--address", str(address)], stderr=subprocess.DEVNULL)
-    try:
-        yield address
-        process.terminate()
-        assert process.wait(PATIENCE_S) == 0
-    finally:
-        process.kill()
-        process.wait()
+def recorded_node(directory, *options, password=None):
+    """Run a node with a full trail in `directory/node1` and yield its address; then stop it."""
+    endpoint = Endpoint(port=free_ports(1)[0], options=("--trail", "full", *options), access={"password": password})
+    with Nodes(directory, [endpoint]) as nodes:
+        yield HostPort.parse(endpoint.advertised)
+        assert nodes.all[0].stop() == 0
 
 
 def check_replay(directory, capsys) -> None:
@@ -52,7 +31,10 @@ def check_replay(directory, capsys) -> None:
 
 @pytest.mark.processes
 def test_node_that_served_redis_clients_replays_from_its_audit_trail(tmp_path, capsys) -> None:
-    with recorded_node(tmp_path, "--memory", "1") as address, contextlib.closing(asking(address)) as client:
+    with (
+        recorded_node(tmp_path, "--memory", "1") as address,
+        contextlib.closing(NodeClient(address, Access())) as client,
+    ):
         assert [client.ask("INCR", "n") for _ in range(20)] == list(range(1, 21))
         assert client.ask("SET", "brief", "x", "PX", "1") == "OK"
         assert client.ask("GET", "brief") is None or client.ask("GET", "brief") is None
@@ -63,8 +45,8 @@ def test_node_that_served_redis_clients_replays_from_its_audit_trail(tmp_path, c
         assert [client.ask("GET", "n") for _ in range(10)] == ["20"] * 10
         assert client.ask("SETRANGE", "large", "1100000", "x") == 1_100_001
         assert str(client.ask("SET", "more", "x")).startswith("OOM ")
-    check_replay(tmp_path, capsys)
-    assert main(["extract", str(tmp_path / "trail"), "--node", "0001", "--actor", "gateway", "-o", "-"]) == 0
+    check_replay(tmp_path / "node1", capsys)
+    assert main(["extract", str(tmp_path / "node1/trail"), "--node", "0001", "--actor", "gateway", "-o", "-"]) == 0
     generated = tmp_path / "generated.py"
     generated.write_text(capsys.readouterr().out)
     (test,) = (value for name, value in runpy.run_path(str(generated)).items() if name.startswith("test_"))
@@ -81,11 +63,11 @@ def test_client_side_caching_replays_from_the_audit_trail(tmp_path, capsys) -> N
 
 @pytest.mark.processes
 def test_logins_with_the_node_password_replay_from_the_audit_trail(tmp_path, capsys) -> None:
-    node, password_file, password = tmp_path / "node", tmp_path / "password", "a-long-secret-word"
+    node, password_file, password = tmp_path / "node1", tmp_path / "password", "a-long-secret-word"
     password_file.touch(0o600)
     password_file.write_text(password)
-    with recorded_node(node, "--password-file", str(password_file)) as address:
-        with contextlib.closing(asking(address, password)) as client:
+    with recorded_node(tmp_path, "--password-file", str(password_file), password=password) as address:
+        with contextlib.closing(NodeClient(address, Access(password=password))) as client:
             assert client.ask("SET", "a", "1") == "OK"
         with contextlib.closing(NodeClient(address, Access())) as client, pytest.raises(ClusterError):
             client.ask("SET", "a", "2")

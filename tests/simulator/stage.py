@@ -219,3 +219,20 @@ def play(config: Config, model: Callable[[NodeId, tuple[NodeId, ...]], Model] = 
 def broken(report: Report) -> set[str]:
     """The names of the checks that did not hold."""
     return {check.name for check in report.checks if not check.held}
+
+
+def staged(*events: AnyEvent, leader: str | None = LEADER, seed: int = 1) -> Stage:
+    """Five replicas that have sent hello, with at most one leader."""
+    stage = Stage(config(*events, replicas=5, requests=1), seed)
+    if leader is not None:
+        stage.say(leader, "FFFF", "append", leader)
+    return stage
+
+
+def reached(stage: Stage, src: str) -> list[str]:
+    """Return the replicas that a broadcast of `src` reaches."""
+    return delivered_to(stage.say(src, "FFFF", "probe"))
+
+
+def texts(stage: Stage) -> list[str]:
+    return [entry.text for entry in stage.run.journal.entries]

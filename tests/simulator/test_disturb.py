@@ -23,14 +23,7 @@ from simulator.scenarios.events import (
     Resume,
     Slow,
 )
-from tests.simulator.stage import LEADER, Stage, config, play
-
-
-def staged(*events: AnyEvent, leader: str | None = LEADER) -> Stage:
-    stage = Stage(config(*events, replicas=5, requests=1))
-    if leader is not None:
-        stage.say(leader, "FFFF", "append", leader)
-    return stage
+from tests.simulator.stage import LEADER, Stage, config, play, staged
 
 
 def disturbances(actions: list[Action]) -> list[AnyEvent | None]:

@@ -5,26 +5,13 @@ from __future__ import annotations
 import pytest
 
 from simulator.scenarios.events import AnyEvent, CutLink, Heal, KillLeader, PartEnd, PartHard, PartOneway, PartStar
-from tests.simulator.stage import LEADER, Stage, config, delivered_to
+from tests.simulator.stage import LEADER, Stage, reached, staged
 
 FOLLOWERS = ["0001", "0002", "0003", "0004"]
 
 
-def staged(*events: AnyEvent, leader: str | None = LEADER, seed: int = 1) -> Stage:
-    """Five replicas that have sent hello, with at most one leader."""
-    stage = Stage(config(*events, replicas=5, requests=1), seed)
-    if leader is not None:
-        stage.say(leader, "FFFF", "append", leader)
-    return stage
-
-
 def last_text(stage: Stage) -> str:
     return stage.run.journal.entries[-1].text
-
-
-def reached(stage: Stage, src: str) -> list[str]:
-    """Return the replicas that a broadcast of `src` reaches."""
-    return delivered_to(stage.say(src, "FFFF", "probe"))
 
 
 def cut_ways(stage: Stage) -> set[tuple[str, str]]:

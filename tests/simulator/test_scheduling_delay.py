@@ -16,8 +16,6 @@ from simulator.run.scheduling_delay import SchedulingDelay
 from tests.simulator.stage import LEADER, START_WAIT_S, Obedient, Stage, config, play
 from tests.simulator.test_verdict import AnswersTwice, Silent
 
-FOLLOWERS = ("0001", "0002")
-
 
 class ManualClock:
     """A clock that a test sets."""

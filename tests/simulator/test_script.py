@@ -30,7 +30,7 @@ from simulator.scenarios.events import (
 from simulator.scenarios.events import Pause as PauseEvent
 from simulator.scenarios.events import Resume as ResumeEvent
 from simulator.scenarios.ids import NodeId
-from tests.simulator.stage import LEADER, Stage, config, delivered_to
+from tests.simulator.stage import LEADER, Stage, config, reached, texts
 
 FOLLOWERS = ("0001", "0002", "0003", "0004")
 
@@ -43,17 +43,8 @@ def staged(*events: AnyEvent, leader: str | None = LEADER, seed: int = 1) -> Sta
     return stage
 
 
-def texts(stage: Stage) -> list[str]:
-    return [entry.text for entry in stage.run.journal.entries]
-
-
 def killed(actions: list[Action]) -> list[NodeId]:
     return [action.replica for action in actions if isinstance(action, Terminate)]
-
-
-def reached(stage: Stage, src: str) -> list[str]:
-    """Return the replicas that a broadcast of `src` reaches."""
-    return delivered_to(stage.say(src, "FFFF", "probe"))
 
 
 def test_scenario_event_happens_at_its_time_counted_from_the_first_request() -> None:

@@ -7,7 +7,7 @@ import pytest
 from simulator.network.actions import Pause, Resume
 from simulator.scenarios.events import AnyEvent, Heal, Unseat
 from simulator.scenarios.ids import NodeId
-from tests.simulator.stage import Stage, config, requests_in
+from tests.simulator.stage import Stage, config, requests_in, texts
 
 NAMES = ("0000", "0001", "0002", "0003", "0004")
 
@@ -24,10 +24,6 @@ def leads(stage: Stage, name: str, term: int) -> None:
 def is_away(stage: Stage, name: str) -> bool:
     """Whether a replica is cut off."""
     return stage.run.network.partition.is_cut(NodeId(name))
-
-
-def texts(stage: Stage) -> list[str]:
-    return [entry.text for entry in stage.run.journal.entries]
 
 
 def test_repeated_leader_isolation_fault_is_logged_and_starts_with_the_current_leader() -> None:

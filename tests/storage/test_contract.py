@@ -90,7 +90,15 @@ def test_every_kind_of_storage_write_needs_one_sync(storage: Storage, write: Cal
 
 @pytest.mark.parametrize(
     ("first", "count_max", "expected"),
-    [(1, 2, (1, 2)), (5, 3, (5, 6, 7)), (6, 1, (6,)), (7, 9, (7, 8)), (1, 9, (1, 2, 3, 4, 5, 6, 7, 8)), (9, 1, ())],
+    [
+        (1, 2, (1, 2)),
+        (5, 3, (5, 6, 7)),
+        (6, 1, (6,)),
+        (7, 9, (7, 8)),
+        (1, 9, (1, 2, 3, 4, 5, 6, 7, 8)),
+        (9, 1, ()),
+        (2, 0, ()),
+    ],
 )
 def test_storage_read_sees_both_synced_and_unsynced_entries(
     storage: Storage, first: int, count_max: int, expected: tuple[int, ...]

@@ -34,7 +34,7 @@ from messages.members import Founded
 from messages.replicator import ChunkRead, EntriesRead
 from messages.state_machine import Apply, ForgetChunks, Read, TakeChunk
 from messages.wire import ClientRequest, PeerMessage, PutOk, Redirect
-from tests.actors.consensus.builders import EVERYBODY, A, append, entries, pre_vote_reply, vote_reply
+from tests.actors.consensus.builders import EVERYBODY, A, B, accepted, append, entries, pre_vote_reply, vote_reply
 from tests.actors.probes import AuditProbe, Probe, SyncedStorage, Wire
 
 K = TypeVar("K")
@@ -270,6 +270,22 @@ def leader(
     campaigns(replica)
     is_elected(replica)
     assert replica.role() is Role.LEADER
+    return replica
+
+
+def settled_leader(size: int = 3) -> Replica:
+    """Return A as the leader of term 1, whose no-op all followers have just acknowledged."""
+    replica = leader(size)
+    replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in replica.peers))
+    forget(replica)
+    return replica
+
+
+def follower(*terms: int, term: int = 0, commit: int = 0) -> Replica:
+    """Return A with an entry of each of `terms` from B, the leader of `term` (default: that of the last entry)."""
+    replica = Replica(3)
+    replica.hears(append(B, term=term or max(terms, default=1), entries=entries(*terms), commit=commit))
+    replica.wire.take()
     return replica
 
 

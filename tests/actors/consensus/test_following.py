@@ -8,15 +8,7 @@ from actors.consensus.role import Role
 from messages.log_store import Acknowledge, Append, Truncate
 from messages.wire import AppendAccepted, AppendEntries, AppendRejected
 from tests.actors.consensus.builders import NOWHERE, B, C, Place, accepted, append, entries, entry
-from tests.actors.consensus.driver import Replica, leader
-
-
-def follower(*terms: int, commit: int = 0) -> Replica:
-    """A has taken an entry of each of `terms` from B, of which `commit` are committed."""
-    replica = Replica(3)
-    replica.hears(append(B, term=max(terms, default=1), entries=entries(*terms), commit=commit))
-    replica.wire.take()
-    return replica
+from tests.actors.consensus.driver import Replica, follower, leader
 
 
 def rejection(replica: Replica) -> AppendRejected:

@@ -95,26 +95,15 @@ class Forger:
         return Instant(self._random.choice([0.0, now, now - 0.001, now - self._random.random(), now + 5]))
 
     def _pre_vote(self) -> PreVote:
-        last = self._index()
-        return PreVote(
-            src=self._peer(),
-            dst=self._victim.name,
-            leader=self._peer(),
-            term=self._term(),
-            last_log_index=last,
-            last_log_term=self._term_at(last),
-        )
+        return self._candidacy(PreVote)
 
     def _request_vote(self) -> RequestVote:
+        return self._candidacy(RequestVote)
+
+    def _candidacy(self, kind):
         last = self._index()
-        return RequestVote(
-            src=self._peer(),
-            dst=self._victim.name,
-            leader=self._peer(),
-            term=self._term(),
-            last_log_index=last,
-            last_log_term=self._term_at(last),
-        )
+        header = {"src": self._peer(), "dst": self._victim.name, "leader": self._peer(), "term": self._term()}
+        return kind(**header, last_log_index=last, last_log_term=self._term_at(last))
 
     def _pre_vote_reply(self) -> PreVoteReply:
         return PreVoteReply(

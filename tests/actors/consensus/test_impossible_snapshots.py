@@ -9,19 +9,11 @@ from messages.ids import Instant
 from messages.snapshot import Record
 from messages.state_machine import TakeChunk
 from messages.wire import AppendAccepted, InstallSnapshot, Redirect, SnapshotReply, VoteReply
-from tests.actors.consensus.builders import A, B, C, append, entries, put, request_vote
-from tests.actors.consensus.driver import Replica, campaigns, candidate, leader
+from tests.actors.consensus.builders import A, B, C, append, put, request_vote
+from tests.actors.consensus.driver import Replica, campaigns, candidate, follower, leader
 from tests.actors.consensus.snapshot_builders import snapshot, state
 
 TERMS = (1, 1, 2, 2, 2)
-
-
-def follower() -> Replica:
-    """A follows B in term 3, and its log has one entry, which is committed."""
-    replica = Replica(3)
-    replica.hears(append(B, term=3, entries=entries(1), commit=1))
-    replica.wire.take()
-    return replica
 
 
 def impossible(replica: Replica) -> list[object]:
@@ -76,7 +68,7 @@ def impossible(replica: Replica) -> list[object]:
 @pytest.mark.parametrize("each", [1, 100])
 def test_snapshot_with_invalid_records_is_not_installed(wrong: tuple[Record, ...], each: int) -> None:
     """No message from a peer may trigger an assertion, here or in the state machine."""
-    replica = follower()
+    replica = follower(1, term=3, commit=1)
     records = (*wrong, ("v/key", "value"))
     replica.hears(*snapshot(B, *TERMS, term=3, records=records, each=each))
     assert impossible(replica) == ["its records say nothing that could be"]
@@ -88,7 +80,7 @@ def test_snapshot_with_invalid_records_is_not_installed(wrong: tuple[Record, ...
 
 def test_snapshot_that_conflicts_with_committed_entries_is_dropped() -> None:
     """State machine safety (Raft Figure 3)."""
-    replica = follower()
+    replica = follower(1, term=3, commit=1)
     replica.hears(*snapshot(B, 2, term=3))
     assert impossible(replica) == ["it replaces what is committed"]
     assert replica.log_terms == [1]
@@ -97,7 +89,7 @@ def test_snapshot_that_conflicts_with_committed_entries_is_dropped() -> None:
 
 def test_term_records_of_a_snapshot_may_come_in_any_order_and_chunk() -> None:
     """The storage decides the order of the records."""
-    replica = follower()
+    replica = follower(1, term=3, commit=1)
     first, second, *others = state(*TERMS)
     replica.hears(*snapshot(B, *TERMS, term=3, records=(*others, second, first), each=1))
     assert replica.log_terms == list(TERMS)
@@ -108,7 +100,7 @@ def test_term_records_of_a_snapshot_may_come_in_any_order_and_chunk() -> None:
 
 def test_snapshot_from_a_deposed_leader_is_rejected_with_the_newer_term() -> None:
     """Raft §5.1: it steps down."""
-    replica = follower()
+    replica = follower(1, term=3, commit=1)
     replica.hears(append(C, term=4, prev=(1, 1)))
     replica.wire.take()
     replica.hears(*snapshot(B, *TERMS, term=3))
@@ -118,7 +110,7 @@ def test_snapshot_from_a_deposed_leader_is_rejected_with_the_newer_term() -> Non
 
 
 def test_follower_adopts_the_newer_term_of_a_snapshot_and_follows_its_sender() -> None:
-    replica = follower()
+    replica = follower(1, term=3, commit=1)
     replica.hears(*snapshot(C, *TERMS, term=5))
     assert (replica.core.term, replica.core.leader, replica.log_terms) == (5, C, list(TERMS))
 
@@ -139,14 +131,14 @@ def test_leader_drops_a_snapshot_from_another_leader_of_its_term() -> None:
 
 
 def test_follower_drops_a_snapshot_from_a_second_leader_of_the_same_term() -> None:
-    replica = follower()
+    replica = follower(1, term=3, commit=1)
     replica.hears(*snapshot(C, *TERMS, term=3))
     assert impossible(replica) == ["another one leads"]
     assert replica.log_terms == [1]
 
 
 def test_snapshot_with_an_implausibly_large_term_is_ignored() -> None:
-    replica = follower()
+    replica = follower(1, term=3, commit=1)
     replica.hears(*snapshot(B, *TERMS, term=2**53 - 1))
     assert replica.core.term == 3
     assert replica.log_terms == [1]
@@ -161,7 +153,7 @@ def part(at: float) -> InstallSnapshot:
 
 def test_snapshot_chunk_counts_as_contact_with_the_leader() -> None:
     """No vote is granted during a transfer, and held requests are redirected to its sender."""
-    replica = follower()
+    replica = follower(1, term=3, commit=1)
     replica.passes(700)
     replica.asked(put("1"))
     replica.hears(part(at=1.0))
@@ -173,7 +165,7 @@ def test_snapshot_chunk_counts_as_contact_with_the_leader() -> None:
 
 
 def test_snapshot_chunk_resets_the_election_timer() -> None:
-    replica = follower()
+    replica = follower(1, term=3, commit=1)
     replica.passes(3000)
     replica.hears(part(at=1.0))
     replica.times_out(after_ms=100)
@@ -184,7 +176,7 @@ def test_snapshot_chunk_resets_the_election_timer() -> None:
 
 def test_rejected_snapshot_chunk_counts_as_leader_contact_and_its_send_time_is_echoed() -> None:
     """The leader's lease may depend on this reply."""
-    replica = follower()
+    replica = follower(1, term=3, commit=1)
     replica.hears(snapshot(B, *TERMS, term=3, each=1, at=7.0)[2])
     (reply,) = replica.says(SnapshotReply)
     assert (reply.at, reply.src, reply.offset) == (Instant(9.0), A, 0)

@@ -8,24 +8,16 @@ from actors.consensus.role import Role
 from messages.state_machine import Apply, TakeChunk
 from messages.wire import AppendAccepted, AppendEntries, AppendRejected, VoteReply
 from tests.actors.consensus.builders import B, C, Place, accepted, append, entries, request_vote
-from tests.actors.consensus.driver import Replica, campaigns, is_elected
+from tests.actors.consensus.driver import Replica, campaigns, follower, is_elected
 from tests.actors.consensus.snapshot_builders import snapshot
 
 TERMS = (1, 1, 2, 2, 2)
 """The terms of the entries that the snapshot covers."""
 
 
-def follower(*terms: int, commit: int = 0) -> Replica:
-    """A follows B in term 3, and has an entry of each of `terms`."""
-    replica = Replica(3)
-    replica.hears(append(B, term=3, entries=entries(*terms), commit=commit))
-    replica.wire.take()
-    return replica
-
-
 def installed(*terms: int, commit: int = 0) -> Replica:
     """The same, after A has installed B's snapshot."""
-    replica = follower(*terms, commit=commit)
+    replica = follower(*terms, commit=commit, term=3)
     replica.hears(*snapshot(B, *TERMS, term=3))
     replica.wire.take()
     return replica
@@ -46,7 +38,7 @@ def matches(replica: Replica) -> list[int]:
 def test_snapshot_at_or_below_the_commit_index_is_acknowledged_but_not_installed() -> None:
     """Raft §7: the follower already has all its entries."""
     for commit in (5, 6):
-        replica = follower(*TERMS, 3, commit=commit)
+        replica = follower(*TERMS, 3, commit=commit, term=3)
         replica.hears(snapshot(B, *TERMS, term=3, each=1)[0])
         assert matches(replica) == [5]
         assert (replica.commit_index, replica.log_terms, replaced(replica)) == (commit, [*TERMS, 3], False)
@@ -55,7 +47,7 @@ def test_snapshot_at_or_below_the_commit_index_is_acknowledged_but_not_installed
 
 def test_a_snapshot_whose_last_entry_is_in_the_log_only_commits_and_the_suffix_is_kept() -> None:
     """Raft §7: 'entries following the snapshot are still valid and must be retained'."""
-    replica = follower(*TERMS, 3, 3, commit=2)
+    replica = follower(*TERMS, 3, 3, commit=2, term=3)
     replica.hears(snapshot(B, *TERMS, term=3, each=1)[0])
     assert matches(replica) == [5]
     assert (replica.commit_index, replica.log_terms, replaced(replica)) == (5, [*TERMS, 3, 3], False)
@@ -76,7 +68,7 @@ def test_unneeded_snapshot_is_acknowledged_only_after_pending_writes_are_durable
 
 
 def test_snapshot_transfer_ends_when_its_entries_arrive_by_append() -> None:
-    replica = follower(1)
+    replica = follower(1, term=3)
     first, second, *_ = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(first)
     replica.hears(append(B, term=3, prev=(1, 1), entries=entries(*TERMS[1:])))
@@ -100,7 +92,7 @@ def test_snapshot_replaces_a_log_that_is_shorter_or_conflicts(terms: tuple[int, 
 
 def test_installing_a_snapshot_keeps_the_entries_that_were_already_applied() -> None:
     """What this replica had applied is a prefix of what the snapshot includes."""
-    replica = follower(1, 1, 1, 1, commit=2)
+    replica = follower(1, 1, 1, 1, commit=2, term=3)
     replica.hears(*snapshot(B, *TERMS, term=3))
     assert [message.first for message in replica.state_machine.only(Apply)] == [1]
     assert replica.commit_index == 5

@@ -9,20 +9,12 @@ from messages.log_store import StoreChunk
 from messages.snapshot import Chunk
 from messages.state_machine import TakeChunk
 from messages.wire import AppendAccepted, SnapshotReply
-from tests.actors.consensus.builders import A, B, C, append, entries
-from tests.actors.consensus.driver import Replica
+from tests.actors.consensus.builders import A, B, C
+from tests.actors.consensus.driver import Replica, follower
 from tests.actors.consensus.snapshot_builders import sent_again, snapshot, wants
 
 TERMS = (1, 1, 2, 2, 2)
 """The terms of the entries that the snapshot covers. It has two records of terms and two of values."""
-
-
-def follower() -> Replica:
-    """A follows B in term 3, and has one entry, which is of term 1."""
-    replica = Replica(3)
-    replica.hears(append(B, term=3, entries=entries(1)))
-    replica.wire.take()
-    return replica
 
 
 def offsets(replica: Replica) -> list[int]:
@@ -47,7 +39,7 @@ def is_installed(replica: Replica) -> bool:
 
 
 def test_reply_to_each_snapshot_chunk_requests_the_next_offset() -> None:
-    replica = follower()
+    replica = follower(1, term=3)
     first, second, *_ = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(first)
     (reply,) = replica.says(SnapshotReply)
@@ -58,7 +50,7 @@ def test_reply_to_each_snapshot_chunk_requests_the_next_offset() -> None:
 
 
 def test_snapshot_chunks_go_to_the_log_store_and_the_state_machine_as_they_arrive() -> None:
-    replica = follower()
+    replica = follower(1, term=3)
     replica.prompt_disk = False
     for part in snapshot(B, *TERMS, term=3, each=2):
         replica.hears(part)
@@ -76,7 +68,7 @@ def test_snapshot_chunks_go_to_the_log_store_and_the_state_machine_as_they_arriv
 
 
 def test_last_snapshot_chunk_is_acknowledged_once_the_snapshot_has_replaced_the_log() -> None:
-    replica = follower()
+    replica = follower(1, term=3)
     *others, last = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(*others)
     assert not is_installed(replica)
@@ -89,7 +81,7 @@ def test_last_snapshot_chunk_is_acknowledged_once_the_snapshot_has_replaced_the_
 
 
 def test_snapshot_of_one_chunk_is_installed_at_once() -> None:
-    replica = follower()
+    replica = follower(1, term=3)
     replica.hears(*snapshot(B, *TERMS, term=3))
     assert is_installed(replica)
     assert replica.log_terms == list(TERMS)
@@ -97,7 +89,7 @@ def test_snapshot_of_one_chunk_is_installed_at_once() -> None:
 
 def test_installed_snapshot_is_acknowledged_only_when_it_is_durable() -> None:
     """Raft Figure 2: the leader would count what a crash of this replica loses."""
-    replica = follower()
+    replica = follower(1, term=3)
     replica.prompt_disk = False
     replica.hears(*snapshot(B, *TERMS, term=3))
     replica.disk_hears()
@@ -111,7 +103,7 @@ def test_installed_snapshot_is_acknowledged_only_when_it_is_durable() -> None:
 
 def test_duplicate_snapshot_chunk_gets_a_second_reply_but_is_stored_once() -> None:
     """The first reply may have been lost."""
-    replica = follower()
+    replica = follower(1, term=3)
     first, *_ = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(first, first, sent_again(first, at=5.0))
     assert offsets(replica) == [1, 1, 1]
@@ -119,7 +111,7 @@ def test_duplicate_snapshot_chunk_gets_a_second_reply_but_is_stored_once() -> No
 
 
 def test_duplicate_last_snapshot_chunk_is_acknowledged_again() -> None:
-    replica = follower()
+    replica = follower(1, term=3)
     parts = snapshot(B, *TERMS, term=3, each=2)
     replica.hears(*parts, sent_again(parts[-1], at=9.0), parts[0])
     assert [(answer.match_index, answer.at) for answer in replica.says(AppendAccepted)] == [
@@ -132,7 +124,7 @@ def test_duplicate_last_snapshot_chunk_is_acknowledged_again() -> None:
 
 def test_stale_copy_of_an_earlier_snapshot_chunk_is_dropped() -> None:
     """The leader already knows that it arrived, so a reply would be outdated."""
-    replica = follower()
+    replica = follower(1, term=3)
     first, second, third, _ = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(sent_again(first, at=10.0), sent_again(second, at=11.0), sent_again(third, at=12.0))
     replica.wire.take()
@@ -143,7 +135,7 @@ def test_stale_copy_of_an_earlier_snapshot_chunk_is_dropped() -> None:
 
 
 def test_delayed_first_snapshot_chunk_does_not_restart_the_transfer() -> None:
-    replica = follower()
+    replica = follower(1, term=3)
     parts = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(*parts[:3], sent_again(parts[0], at=2.5), parts[3])
     assert is_installed(replica)
@@ -151,7 +143,7 @@ def test_delayed_first_snapshot_chunk_does_not_restart_the_transfer() -> None:
 
 def test_out_of_order_snapshot_chunk_makes_the_leader_restart_the_transfer() -> None:
     """For example, this replica has restarted and lost the earlier chunks."""
-    replica = follower()
+    replica = follower(1, term=3)
     parts = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(parts[1])
     assert [wants(reply) for reply in replica.says(SnapshotReply)] == [(B, 5, 0)]
@@ -161,7 +153,7 @@ def test_out_of_order_snapshot_chunk_makes_the_leader_restart_the_transfer() -> 
 
 @pytest.mark.parametrize("gap", [2, 3])
 def test_only_the_first_snapshot_chunk_is_accepted_after_a_gap(gap: int) -> None:
-    replica = follower()
+    replica = follower(1, term=3)
     parts = snapshot(B, *TERMS, term=3, each=1)
     replica.hears(parts[0], sent_again(parts[gap], at=8.0), sent_again(parts[1], at=9.0))
     assert offsets(replica) == [1, 0, 0]
@@ -170,7 +162,7 @@ def test_only_the_first_snapshot_chunk_is_accepted_after_a_gap(gap: int) -> None
 
 
 def test_follower_accepts_a_snapshot_transfer_that_the_leader_restarts() -> None:
-    replica = follower()
+    replica = follower(1, term=3)
     first, second, _, _ = snapshot(B, *TERMS, term=3, each=1)
     again = snapshot(B, *TERMS, term=3, each=3, at=10.0)
     replica.hears(first, second, *again)
@@ -183,7 +175,7 @@ def test_follower_accepts_a_snapshot_transfer_that_the_leader_restarts() -> None
 
 def test_snapshot_chunks_of_two_leaders_never_mix() -> None:
     """The contents may be equal, but C may split or order its snapshot differently."""
-    replica = follower()
+    replica = follower(1, term=3)
     replica.hears(snapshot(B, *TERMS, term=3, each=1)[0])
     replica.wire.take()
     theirs = snapshot(C, *TERMS, term=4, each=1, at=50.0)
@@ -196,13 +188,13 @@ def test_snapshot_chunks_of_two_leaders_never_mix() -> None:
 @pytest.mark.parametrize("src", [B, C])
 def test_snapshot_chunk_from_a_newer_term_is_not_stale_whatever_its_send_time(src: NodeId) -> None:
     """Clocks start at arbitrary values, and a restarted leader has a new one."""
-    replica = follower()
+    replica = follower(1, term=3)
     replica.hears(snapshot(B, *TERMS, term=3, each=1, at=100.0)[0], *snapshot(src, *TERMS, term=4, each=1, at=1.0))
     assert is_installed(replica)
 
 
 def test_snapshot_chunks_from_two_terms_of_the_same_leader_never_mix() -> None:
-    replica = follower()
+    replica = follower(1, term=3)
     replica.hears(snapshot(B, *TERMS, term=3, each=1)[0])
     replica.hears(snapshot(B, *TERMS, term=5, each=1)[1])
     assert offsets(replica) == [1, 0]
@@ -210,7 +202,7 @@ def test_snapshot_chunks_from_two_terms_of_the_same_leader_never_mix() -> None:
 
 def test_chunks_of_two_snapshots_of_one_leader_never_mix() -> None:
     """The leader has taken a newer snapshot, after it stopped waiting for this follower."""
-    replica = follower()
+    replica = follower(1, term=3)
     replica.hears(snapshot(B, *TERMS, term=3, each=1)[0])
     later = snapshot(B, *TERMS, 3, term=3, each=1, at=20.0)
     replica.hears(later[1])
@@ -220,7 +212,7 @@ def test_chunks_of_two_snapshots_of_one_leader_never_mix() -> None:
 
 
 def test_first_chunk_of_a_later_snapshot_replaces_the_partial_earlier_one() -> None:
-    replica = follower()
+    replica = follower(1, term=3)
     replica.hears(snapshot(B, *TERMS, term=3, each=1)[0], *snapshot(B, *TERMS, 3, term=3, each=2, at=20.0))
     assert replica.log_terms == [*TERMS, 3]
     assert delivered_chunks(replica) == [(0, False), (0, False), (2, False), (4, True)]
@@ -229,7 +221,7 @@ def test_first_chunk_of_a_later_snapshot_replaces_the_partial_earlier_one() -> N
 @pytest.mark.parametrize("late", [0, 1])
 def test_late_chunk_of_an_earlier_snapshot_is_dropped(late: int) -> None:
     """Otherwise a single delayed datagram would discard the chunks of the later snapshot."""
-    replica = follower()
+    replica = follower(1, term=3)
     old = snapshot(B, *TERMS, term=3, each=1)
     new = snapshot(B, *TERMS, 3, term=3, each=1, at=20.0)
     replica.hears(old[0], new[0], new[1], old[late], *new[2:])

@@ -13,15 +13,7 @@ from messages.members import ReplaceMembers
 from messages.replicator import Heartbeat
 from messages.wire import PreVote, RequestVote, TimeoutNow
 from tests.actors.consensus.builders import A, B, C, D, accepted, append, get, put, request_vote, timeout_now
-from tests.actors.consensus.driver import Replica, client_replies, forget, leader
-
-
-def settled_leader(size: int = 3) -> Replica:
-    """A leads term 1, and all have its no-op."""
-    replica = leader(size)
-    replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in replica.peers))
-    forget(replica)
-    return replica
+from tests.actors.consensus.driver import Replica, client_replies, forget, settled_leader
 
 
 def transferring_leader(size: int = 3) -> Replica:

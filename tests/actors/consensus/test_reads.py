@@ -2,19 +2,10 @@
 
 from messages.replicator import Heartbeat
 from tests.actors.consensus.builders import B, C, D, accepted, append, entries, get, put, rejected
-from tests.actors.consensus.driver import Replica, campaigns, forget, is_elected, leader
+from tests.actors.consensus.driver import Replica, campaigns, forget, is_elected, leader, settled_leader
 
 LEASE_MS = 720
 """750 ms, less what two clocks may err by 2 %: 720.6."""
-
-
-def serving(size: int = 3) -> Replica:
-    """A leads, an entry of its term is committed, and its lease has just been confirmed."""
-    replica = leader(size)
-    for peer in replica.peers:
-        replica.hears(accepted(peer, term=1, match=1, at=replica.now))
-    forget(replica)
-    return replica
 
 
 def rounds(replica: Replica) -> list[float]:
@@ -29,7 +20,7 @@ def rounds(replica: Replica) -> list[float]:
 
 def test_a_read_is_served_at_once_under_the_lease() -> None:
     """Thesis §6.4.1: no message to a peer is needed."""
-    replica = serving()
+    replica = settled_leader()
     replica.passes(LEASE_MS - 10)
     replica.asked(get("1"))
     assert replica.read() == ["1"]
@@ -38,7 +29,7 @@ def test_a_read_is_served_at_once_under_the_lease() -> None:
 
 def test_read_is_not_served_when_the_lease_has_expired() -> None:
     """Scenario 15, thesis §6.4.1: a leader that was paused cannot know whether another one leads."""
-    replica = serving()
+    replica = settled_leader()
     replica.passes(LEASE_MS + 10)
     replica.asked(get("1"))
     assert replica.read() == []
@@ -47,7 +38,7 @@ def test_read_is_not_served_when_the_lease_has_expired() -> None:
 
 def test_lease_is_shorter_than_the_election_timeout_by_the_allowed_clock_error() -> None:
     """Scenario 40: near the end of the minimum election timeout, a faster clock may already have passed it."""
-    replica = serving()
+    replica = settled_leader()
     replica.passes(740)
     replica.asked(get("1"))
     assert replica.read() == []
@@ -55,7 +46,7 @@ def test_lease_is_shorter_than_the_election_timeout_by_the_allowed_clock_error()
 
 def test_leader_lease_counts_from_when_the_acknowledged_append_was_sent() -> None:
     """Thesis §6.4.1: a delayed reply confirms the past, not the present."""
-    replica = serving()
+    replica = settled_leader()
     sent_at = replica.now
     replica.passes(600)
     replica.hears(accepted(B, term=1, match=1, at=sent_at))
@@ -66,7 +57,7 @@ def test_leader_lease_counts_from_when_the_acknowledged_append_was_sent() -> Non
 
 def test_one_follower_of_four_does_not_renew_the_lease() -> None:
     """A majority of five is three, the leader included."""
-    replica = serving(5)
+    replica = settled_leader(5)
     replica.passes(LEASE_MS + 10)
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
     replica.asked(get("1"))
@@ -77,7 +68,7 @@ def test_one_follower_of_four_does_not_renew_the_lease() -> None:
 
 def test_append_rejection_in_the_leaders_term_renews_the_lease_too() -> None:
     """A follower that rejects mismatching entries still follows, and refuses its vote to others."""
-    replica = serving()
+    replica = settled_leader()
     replica.passes(LEASE_MS + 10)
     replica.hears(rejected(B, term=1, prev=1, conflict=(1, 0), at=replica.now))
     replica.asked(get("1"))
@@ -110,7 +101,7 @@ def test_a_read_waits_for_an_entry_of_the_leaders_term() -> None:
 
 def test_read_is_served_once_a_majority_acknowledges_a_heartbeat_sent_after_it_arrived() -> None:
     """Raft §8, thesis §6.4."""
-    replica = serving()
+    replica = settled_leader()
     replica.passes(LEASE_MS + 10)
     replica.asked(get("1"))
     (asked_at,) = rounds(replica)
@@ -120,7 +111,7 @@ def test_read_is_served_once_a_majority_acknowledges_a_heartbeat_sent_after_it_a
 
 def test_acknowledgement_of_a_heartbeat_sent_before_a_read_does_not_confirm_it() -> None:
     """Thesis §6.4: between the two, another leader may have been elected and have committed a write."""
-    replica = serving()
+    replica = settled_leader()
     sent_at = replica.now
     replica.passes(LEASE_MS + 10)
     replica.asked(get("1"))
@@ -130,7 +121,7 @@ def test_acknowledgement_of_a_heartbeat_sent_before_a_read_does_not_confirm_it()
 
 def test_reads_that_arrive_during_a_confirmation_round_wait_for_the_next_one() -> None:
     """Thesis §6.4: one round at a time, each for all that came before it."""
-    replica = serving()
+    replica = settled_leader()
     replica.passes(LEASE_MS + 10)
     replica.asked(get("1"))
     (first,) = rounds(replica)
@@ -147,7 +138,7 @@ def test_reads_that_arrive_during_a_confirmation_round_wait_for_the_next_one() -
 
 def test_next_heartbeat_confirms_a_read_whose_round_was_lost() -> None:
     """Any confirmation after the read came will do."""
-    replica = serving()
+    replica = settled_leader()
     replica.passes(LEASE_MS + 10)
     replica.asked(get("1"))
     forget(replica)
@@ -159,7 +150,7 @@ def test_next_heartbeat_confirms_a_read_whose_round_was_lost() -> None:
 
 def test_read_confirmation_round_is_not_reused_after_a_change_of_leader() -> None:
     """Scenario 17: A leads term 1, B term 2, and A term 3; the reply of term 1 confirms nothing."""
-    replica = serving()
+    replica = settled_leader()
     replica.passes(LEASE_MS + 10)
     replica.asked(get("1"))
     (asked_at,) = rounds(replica)
@@ -176,7 +167,7 @@ def test_read_confirmation_round_is_not_reused_after_a_change_of_leader() -> Non
 
 def test_reelected_leader_inherits_no_read_confirmation_from_its_earlier_term() -> None:
     """Scenario 17: the recent confirmation is of term 1; that of term 3 is for a much earlier instant."""
-    replica = serving()
+    replica = settled_leader()
     replica.hears(append(B, term=2, prev=(1, 1)))
     campaigns(replica)
     is_elected(replica)
@@ -188,7 +179,7 @@ def test_reelected_leader_inherits_no_read_confirmation_from_its_earlier_term() 
 
 def test_read_sees_entries_committed_by_the_reply_that_confirms_it() -> None:
     """The state machine gets the commit first."""
-    replica = serving()
+    replica = settled_leader()
     replica.asked(put("1"))
     replica.receives([accepted(B, term=1, match=2, at=replica.now)], [get("2")])
     assert [type(told).__name__ for told in replica.state_machine.told[-2:]] == ["Apply", "Read"]
@@ -197,7 +188,7 @@ def test_read_sees_entries_committed_by_the_reply_that_confirms_it() -> None:
 
 def test_a_leader_that_steps_down_serves_no_read() -> None:
     """Raft §8: pending reads are held for the next leader, in order, before those that arrive later."""
-    replica = serving(5)
+    replica = settled_leader(5)
     replica.passes(LEASE_MS + 10)
     replica.asked(get("1"), get("2"))
     replica.hears(accepted(D, term=7, match=1, at=replica.now))

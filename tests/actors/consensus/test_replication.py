@@ -18,7 +18,7 @@ from tests.actors.consensus.builders import (
     pre_vote,
     put,
 )
-from tests.actors.consensus.driver import Replica, forget, leader
+from tests.actors.consensus.driver import Replica, forget, leader, settled_leader
 
 # --- replication ---------------------------------------------------------------------------------------------------
 
@@ -147,14 +147,6 @@ def test_entries_too_large_for_one_datagram_are_left_to_the_replicators() -> Non
 # --- thrift --------------------------------------------------------------------------------------------------------
 
 
-def thrifty(size: int = 5) -> Replica:
-    """Return A as a leader that has committed an entry of its term, and so knows which followers reply."""
-    replica = leader(size)
-    replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in replica.peers))
-    forget(replica)
-    return replica
-
-
 def sent_entries(replica: Replica) -> list[str]:
     """Return the followers that were sent entries directly since the last call."""
     return [message.dst for message in replica.says(AppendEntries)]
@@ -168,7 +160,7 @@ def overdue(replica: Replica, peer: NodeId, *, term: int = 1) -> None:
 
 def test_thrifty_leader_sends_entries_at_once_only_to_a_majority() -> None:
     """Two of four; the others get them with a heartbeat."""
-    replica = thrifty()
+    replica = settled_leader(5)
     replica.asked(put("1"))
     assert sent_entries(replica) == [B, C]
 
@@ -190,7 +182,7 @@ def test_without_thrifty_replication_every_follower_gets_entries_at_once() -> No
 
 def test_thrifty_leader_replaces_a_follower_whose_reply_is_overdue() -> None:
     """The replacement gets its missing entries at once, so no write waits for a crashed follower."""
-    replica = thrifty()
+    replica = settled_leader(5)
     replica.asked(put("1"))
     forget(replica)
     overdue(replica, B)
@@ -203,7 +195,7 @@ def test_thrifty_leader_replaces_a_follower_whose_reply_is_overdue() -> None:
 
 def test_thrifty_leader_ranks_a_returning_follower_after_those_that_always_replied() -> None:
     """Switching back to it would cost messages without any gain."""
-    replica = thrifty()
+    replica = settled_leader(5)
     overdue(replica, B)
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
     for peer in (C, D):
@@ -235,7 +227,7 @@ def test_thrifty_leader_retries_a_silent_follower_on_every_timeout_if_it_has_no_
 
 def test_thrifty_leader_contacts_all_followers_when_its_lease_is_about_to_expire() -> None:
     """Followers that were silent for long may be back, and the leader would otherwise step down first."""
-    replica = thrifty()
+    replica = settled_leader(5)
     for peer in (D, E, B):
         overdue(replica, peer)
     replica.passes(replica.settings.election_timeout_min_ms * 0.5)
@@ -259,7 +251,7 @@ def test_returning_follower_that_a_majority_needs_gets_its_missing_entries_at_on
 
 def test_leader_near_lease_expiry_contacts_all_silent_followers_when_one_returns() -> None:
     """Else the leader would wait for their next probe, and step down before it."""
-    replica = thrifty()
+    replica = settled_leader(5)
     for peer in (B, C, D, E):
         overdue(replica, peer)
     replica.passes(replica.settings.election_timeout_min_ms * 0.5)
@@ -269,13 +261,13 @@ def test_leader_near_lease_expiry_contacts_all_silent_followers_when_one_returns
 
 
 def test_follower_that_lacks_an_entry_needed_for_a_majority_must_reply_to_heartbeats() -> None:
-    replica = thrifty()
+    replica = settled_leader(5)
     replica.asked(put("1"))
     assert [heartbeat_is_quiet(replica, peer) for peer in (B, C, D)] == [False, False, True]
 
 
 def test_thrifty_leader_contacts_the_replacement_for_a_silent_follower_at_once_if_the_lease_needs_it() -> None:
-    replica = thrifty()
+    replica = settled_leader(5)
     replica.passes(replica.settings.election_timeout_min_ms * 0.6)
     forget(replica)
     overdue(replica, B)
@@ -284,7 +276,7 @@ def test_thrifty_leader_contacts_the_replacement_for_a_silent_follower_at_once_i
 
 def test_silent_follower_that_no_majority_needs_is_retried_with_its_next_heartbeat() -> None:
     """It may only have lost one datagram."""
-    replica = thrifty()
+    replica = settled_leader(5)
     replica.asked(put("1"))
     forget(replica)
     overdue(replica, B)
@@ -303,20 +295,20 @@ def heartbeat_is_quiet(replica: Replica, peer: NodeId) -> bool:
 
 
 def test_followers_outside_the_majority_get_heartbeats_that_need_no_reply() -> None:
-    replica = thrifty()
+    replica = settled_leader(5)
     replica.passes(replica.settings.election_timeout_min_ms * 0.6)
     assert [heartbeat_is_quiet(replica, peer) for peer in (B, C, D, E)] == [False, False, True, True]
 
 
 def test_followers_that_just_confirmed_the_leader_get_heartbeats_that_need_no_reply() -> None:
     """They replied within half the minimum election timeout, so the lease holds until their next reply."""
-    replica = thrifty()
+    replica = settled_leader(5)
     replica.passes(replica.settings.election_timeout_min_ms * 0.4)
     assert [heartbeat_is_quiet(replica, peer) for peer in (B, C)] == [True, True]
 
 
 def test_follower_that_a_thrifty_leader_picks_to_replace_a_silent_one_must_reply_to_heartbeats() -> None:
-    replica = thrifty()
+    replica = settled_leader(5)
     overdue(replica, B)
     replica.passes(replica.settings.election_timeout_min_ms * 0.6)
     assert not heartbeat_is_quiet(replica, D)
@@ -330,7 +322,7 @@ def test_without_thrifty_replication_every_heartbeat_needs_a_reply() -> None:
 
 
 def test_read_confirmation_round_needs_a_reply_from_every_follower() -> None:
-    replica = thrifty()
+    replica = settled_leader(5)
     replica.passes(replica.settings.election_timeout_min_ms)
     forget(replica)
     replica.asked(get("1"))
@@ -340,7 +332,7 @@ def test_read_confirmation_round_needs_a_reply_from_every_follower() -> None:
 
 def test_thrifty_leader_tries_every_follower_in_turn_when_none_replies() -> None:
     """Each overdue reply sends the entries to one more follower."""
-    replica = thrifty()
+    replica = settled_leader(5)
     replica.asked(put("1"))
     forget(replica)
     for peer in (B, C, D, E):
@@ -360,7 +352,7 @@ def test_overdue_reply_of_an_older_term_demotes_no_follower() -> None:
 
 def lossy(size: int = 5) -> Replica:
     """Return a leader whose followers reply to every second AppendEntries."""
-    replica = thrifty(size)
+    replica = settled_leader(size)
     for number in range(2, 62):
         replica.passes(60)
         replica.asked(put(str(number)))

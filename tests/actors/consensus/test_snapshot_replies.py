@@ -9,23 +9,16 @@ import pytest
 from actors.consensus.role import Role
 from messages.replicator import ChunkTaken, Heartbeat, Lead
 from messages.wire import SnapshotReply
-from tests.actors.consensus.builders import B, C, accepted, append, get
-from tests.actors.consensus.driver import Replica, forget, leader
+from tests.actors.consensus.builders import B, C, append, get
+from tests.actors.consensus.driver import leader, settled_leader
 from tests.actors.consensus.snapshot_builders import chunk_reply
 
 LAST = 1
 """The index of the leader's committed no-op, beyond which none of its snapshots can go."""
 
 
-def serving(size: int = 3) -> Replica:
-    replica = leader(size)
-    replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in replica.peers))
-    forget(replica)
-    return replica
-
-
 def test_snapshot_progress_of_a_follower_is_passed_to_its_replicator() -> None:
-    replica = serving()
+    replica = settled_leader()
     asked_at = replica.now
     replica.hears(chunk_reply(B, term=1, last=LAST, offset=7, at=asked_at))
     (taken,) = replica.told(B, ChunkTaken)
@@ -36,14 +29,14 @@ def test_snapshot_progress_of_a_follower_is_passed_to_its_replicator() -> None:
 @pytest.mark.parametrize(("last", "later_s"), [(LAST + 1, 0.0), (LAST, 1.0)])
 def test_snapshot_reply_to_a_chunk_that_was_never_sent_is_dropped(last: int, later_s: float) -> None:
     """No snapshot goes beyond the commit index, and no reply echoes a future time."""
-    replica = serving()
+    replica = settled_leader()
     replica.hears(chunk_reply(B, term=1, last=last, offset=7, at=replica.now + later_s))
     assert [event["type"] for event in replica.audit.events("message.impossible")] == ["snapshot_reply"]
     assert replica.told(B, ChunkTaken) == []
 
 
 def test_deposed_leader_ignores_snapshot_replies() -> None:
-    replica = serving()
+    replica = settled_leader()
     replica.hears(append(C, term=2, prev=(1, 1)))
     replica.hears(*(chunk_reply(B, term=term, last=LAST, offset=7, at=replica.now) for term in (1, 2)))
     assert [event["type"] for event in replica.audit.events("message.outdated")] == ["snapshot_reply"] * 2
@@ -52,14 +45,14 @@ def test_deposed_leader_ignores_snapshot_replies() -> None:
 
 def test_leader_steps_down_on_a_snapshot_reply_with_a_newer_term() -> None:
     """Raft §5.1."""
-    replica = serving()
+    replica = settled_leader()
     replica.hears(chunk_reply(B, term=2, last=LAST, offset=0, at=replica.now))
     assert (replica.role(), replica.core.term) == (Role.FOLLOWER, 2)
 
 
 def test_snapshot_reply_confirms_the_leadership() -> None:
     """Raft §8: the follower accepted the leader when the chunk arrived."""
-    replica = serving()
+    replica = settled_leader()
     replica.passes(5000)
     replica.asked(get("1"))
     assert replica.read() == []
@@ -68,7 +61,7 @@ def test_snapshot_reply_confirms_the_leadership() -> None:
 
 
 def test_snapshot_reply_of_a_follower_with_an_unregistered_disk_does_not_confirm_the_leadership() -> None:
-    replica = serving()
+    replica = settled_leader()
     replica.passes(5000)
     replica.asked(get("1"))
     replica.hears(replace(chunk_reply(B, term=1, last=LAST, offset=7, at=replica.now), introduced=False))
@@ -78,7 +71,7 @@ def test_snapshot_reply_of_a_follower_with_an_unregistered_disk_does_not_confirm
 
 def test_snapshot_replies_count_for_check_quorum() -> None:
     """Thesis §6.2."""
-    replica = serving()
+    replica = settled_leader()
     for _ in range(6):
         replica.passes(300)
         replica.hears(chunk_reply(B, term=1, last=LAST, offset=7, at=replica.now))
@@ -88,7 +81,7 @@ def test_snapshot_replies_count_for_check_quorum() -> None:
 
 def test_snapshot_reply_with_another_disk_id_restarts_replication_and_is_not_passed_on() -> None:
     """The transfer was for the previous disk."""
-    replica = serving()
+    replica = settled_leader()
     replica.hears(disk_of(chunk_reply(B, term=1, last=LAST, offset=7, at=replica.now), "old"))
     replica.replicators[B].take()
     replica.hears(disk_of(chunk_reply(B, term=1, last=LAST, offset=0, at=replica.now), "new"))

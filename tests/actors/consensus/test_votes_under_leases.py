@@ -20,12 +20,6 @@ LONG_MS = 800
 """Longer than the minimum election timeout, so that no lease depends on this replica any more."""
 
 
-def answer(replica: Replica) -> VoteReply:
-    """The one vote reply that A has sent."""
-    (reply,) = replica.says(VoteReply)
-    return reply
-
-
 def test_pre_vote_is_rejected_while_the_leader_is_alive() -> None:
     """Thesis §9.6, scenario 11: a replica that hears the leader keeps others from unseating it."""
     replica = voter()

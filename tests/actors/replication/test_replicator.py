@@ -12,12 +12,6 @@ from messages.wire import AppendEntries
 from tests.actors.replication.replicator_stage import SETTINGS, TERM, Stage, shape
 from tests.actors.samples import ME, PEER, at, index, puts
 
-
-@pytest.fixture
-def stage() -> Stage:
-    return Stage()
-
-
 # --- probing ---
 
 

@@ -9,11 +9,6 @@ from tests.actors.replication.replicator_stage import TERM, Stage, shape
 from tests.actors.samples import PEER, at
 
 
-@pytest.fixture
-def stage() -> Stage:
-    return Stage()
-
-
 def test_idle_replicator_requests_a_heartbeat_after_one_interval(stage: Stage) -> None:
     stage.catch_up()
     assert stage.wait() == []

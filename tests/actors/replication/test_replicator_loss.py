@@ -12,11 +12,6 @@ from tests.actors.replication.replicator_stage import TERM, Stage, shape
 from tests.actors.samples import PEER, at
 
 
-@pytest.fixture
-def stage() -> Stage:
-    return Stage()
-
-
 def retry_times(stage: Stage, count: int) -> list[float]:
     """Return the interval before each of the next retransmissions, in seconds."""
     waits = []

@@ -18,9 +18,6 @@ from messages.codec import stamped
 from messages.consensus import ElectionTimeout
 from messages.socket_reader import Datagrams
 
-GENEROUS_S = 60.0
-"""A timeout that only ends a hang."""
-
 
 class RecordingReader:
     """A reader that records its datagrams, and notifies the owner of each batch."""

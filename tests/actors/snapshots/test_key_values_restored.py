@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from random import Random
 from typing import Final
 
@@ -15,27 +14,10 @@ from actors.snapshots.records import Image as SnapshotImage
 from actors.snapshots.records import writes_in
 from messages.entry import Entry, Write
 from messages.ids import ClientId, LogIndex, RequestId, Term
-from tests.actors.key_values_model import Image, Model, changed, meaning, restored
+from tests.actors.key_values_model import SHORT, Image, Model, applied, changed, meaning, restored
+from tests.actors.key_values_model import short_deduplication_window as short_deduplication_window  # noqa: PLC0414
 from tests.actors.samples import put, puts
 from tests.sizes import sized
-
-SHORT: Final = 5
-"""The deduplication window in log indexes, unless a test sets another."""
-
-
-@pytest.fixture(autouse=True, scope="module")
-def _short_deduplication_window() -> Iterator[None]:
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("actors.key_values.REMEMBERED", SHORT)
-        patch.setattr("actors.key_values.WRITES_TOGETHER", 3)
-        yield
-
-
-def applied(*entries: Entry) -> KeyValues:
-    state = KeyValues()
-    for entry in entries:
-        state.apply(entry)
-    return state
 
 
 @pytest.mark.parametrize(("entries_between", "has_effect"), [(0, False), (1, True)])

@@ -11,11 +11,6 @@ from tests.actors.log_store_stage import RECORDS, Store, accepted, appended, fil
 from tests.actors.samples import index, puts
 
 
-@pytest.fixture
-def store() -> Store:
-    return filled_store()
-
-
 def part(*records: Record, last: int = 30, offset: int = 0, done: bool = True) -> Chunk:
     """Return a chunk of a leader's snapshot."""
     return Chunk(last_included_index=index(last), last_included_term=Term(2), offset=offset, records=records, done=done)

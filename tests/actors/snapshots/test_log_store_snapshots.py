@@ -13,12 +13,6 @@ from messages.replicator import ChunkRead, EntriesRead
 from tests.actors.log_store_stage import RECORDS, SETTINGS, Store, accepted, appended, filled_store
 from tests.actors.samples import OTHER, PEER, puts
 
-
-@pytest.fixture
-def store() -> Store:
-    return filled_store()
-
-
 # --- keeping it up to date ---------------------------------------------------------------------------------------
 
 

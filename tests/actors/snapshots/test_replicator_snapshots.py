@@ -2,19 +2,12 @@
 
 from __future__ import annotations
 
-import pytest
-
 from messages.codec import records_checksum
 from messages.log_store import ReadChunk
 from messages.wire import InstallSnapshot
 from tests.actors.replication.replicator_stage import SETTINGS, TERM, shape
 from tests.actors.samples import ME, PEER
 from tests.actors.snapshots.snapshot_stage import LAST, RECORDS, SnapshotStage, chunk
-
-
-@pytest.fixture
-def stage() -> SnapshotStage:
-    return SnapshotStage()
 
 
 def test_peer_that_lacks_compacted_entries_gets_the_first_snapshot_chunk(stage: SnapshotStage) -> None:

@@ -15,11 +15,6 @@ from tests.actors.samples import PEER
 from tests.actors.snapshots.snapshot_stage import LAST, SnapshotStage, chunk
 
 
-@pytest.fixture
-def stage() -> SnapshotStage:
-    return SnapshotStage()
-
-
 def resent(stage: SnapshotStage) -> tuple[InstallSnapshot, float]:
     """Advance the time until a chunk is resent, sending due heartbeats. Return the chunk and the seconds passed."""
     began = stage.now

@@ -2,15 +2,8 @@
 
 from __future__ import annotations
 
-import pytest
-
 from tests.actors.replication.replicator_stage import TERM, shape
 from tests.actors.snapshots.snapshot_stage import LAST, SnapshotStage, chunk
-
-
-@pytest.fixture
-def stage() -> SnapshotStage:
-    return SnapshotStage()
 
 
 def test_stepping_down_ends_a_snapshot_transfer(stage: SnapshotStage) -> None:

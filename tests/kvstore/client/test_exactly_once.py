@@ -11,11 +11,6 @@ from tests.kvstore.stage import UNIX_MS
 
 
 @pytest.fixture
-def stage():
-    return SessionStage()
-
-
-@pytest.fixture
 def app(stage):
     """An application that has a session."""
     app = stage.application()

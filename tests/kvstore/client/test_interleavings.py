@@ -8,12 +8,6 @@ from kvstore.client.link import SILENCE_S
 from kvstore.client.nodes import NodeList
 from kvstore.resp import notices
 from messages.gateway import Skipped
-from tests.kvstore.client.application import SessionStage
-
-
-@pytest.fixture
-def stage():
-    return SessionStage()
 
 
 def test_pipeline_of_another_user_than_default_executes_in_that_users_session(stage) -> None:

@@ -8,11 +8,6 @@ from tests.kvstore.client.application import SessionStage
 
 
 @pytest.fixture
-def stage():
-    return SessionStage()
-
-
-@pytest.fixture
 def spare():
     return []
 

@@ -7,11 +7,6 @@ from tests.kvstore.client.application import SessionStage
 
 
 @pytest.fixture
-def stage():
-    return SessionStage()
-
-
-@pytest.fixture
 def publisher(stage):
     return stage.application(stage.leader().name)
 

@@ -4,13 +4,7 @@ import pytest
 
 from kvstore.resp import errors, notices
 from kvstore.store import change_buffer
-from tests.kvstore.client.application import SessionStage
 from tests.kvstore.client.test_interleavings import ATTACHED, ScriptedTransport
-
-
-@pytest.fixture
-def stage():
-    return SessionStage()
 
 
 @pytest.fixture

@@ -6,7 +6,6 @@ from tests.kvstore.commands.strategies import FLOATS, KEYS, NUMBERS, PATTERNS, T
 
 MEMBERS = st.sampled_from(["a", "b", "c", "1", "2", "-7", "", "\xff\0", "a/b", "x" * 65])
 """Fields and members for which Redis uses different encodings."""
-FEW = st.lists(MEMBERS, min_size=1, max_size=4)
 COUNTS = st.sampled_from(["0", "1", "2", "-1", "-3", "1000", "x", "-9223372036854775808", "9223372036854775807"])
 WHOLE = st.just("COUNT"), st.just("1000")
 

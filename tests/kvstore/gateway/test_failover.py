@@ -2,7 +2,6 @@
 
 from dataclasses import replace
 
-import hiredis
 import pytest
 from redis._parsers.helpers import parse_cluster_nodes, parse_sentinel_state
 from redis.crc import key_slot
@@ -13,6 +12,7 @@ from messages.gateway import LeaderHeard
 from messages.topology import Topology, TopologyChanged
 from tests.kvstore.gateway.test_actor import LEADER
 from tests.kvstore.gateway.test_logins import Follower, user
+from tests.kvstore.resp.decoding import decode_all
 from tests.server.test_failover import node
 
 HEALTHY = Topology(
@@ -39,10 +39,8 @@ class Node(Follower):
         return self.read(client)[-1]
 
     def read(self, client: int = 1) -> list:
-        reader = hiredis.Reader(encoding="latin-1")
-        reader.feed(self.connections.sent[client])
-        self.connections.sent[client] = b""
-        return list(iter(reader.gets, False))
+        data, self.connections.sent[client] = self.connections.sent[client], b""
+        return decode_all(data)
 
 
 def subscribed(*lines: str) -> Node:

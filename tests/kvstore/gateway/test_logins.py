@@ -1,6 +1,5 @@
 """A login is checked against the current users, and no connection keeps rights that the log has taken away."""
 
-import hiredis
 import pytest
 
 from kvstore.commands.admin.acl_users import DIGEST_CALL, UNCONFIRMED, digest_reply, password_hash
@@ -29,6 +28,7 @@ from messages.timer import Rang
 from messages.wire import Answers, Forward
 from tests.actors.probes import FakeTimer, Probe, Wire
 from tests.kvstore.gateway.test_actor import LEADER, ME, ConnectionsProbe
+from tests.kvstore.resp.decoding import decode_all
 from tests.kvstore.single_leader import store_of
 
 
@@ -106,9 +106,7 @@ class Follower:
         """The first word of each new reply, and `closed` if the connection was."""
         data = self.connections.sent.get(client, b"")
         self.connections.sent[client] = b""
-        reader = hiredis.Reader(encoding="latin-1")
-        reader.feed(data.removesuffix(b"closed"))
-        said = [str(each).split()[0] for each in iter(reader.gets, False)]
+        said = [str(each).split()[0] for each in decode_all(data.removesuffix(b"closed"))]
         return [*said, "closed"] if data.endswith(b"closed") else said
 
 

@@ -1,13 +1,14 @@
 """CLIENT KILL, UNBLOCK and REPLY, MONITOR, SLOWLOG, ACL LOG and INFO, on a follower of a cluster in virtual time."""
 
-import hiredis
 import pytest
 
+from kvstore.client.identity import parse_info
 from kvstore.session.diagnostics.command_stats import ERROR_CODES_MAX, CommandStats, errors_in
 from kvstore.session.diagnostics.monitor import ARGUMENT_BYTES_MAX, monitor_line
 from kvstore.session.node_port import StubNode
 from kvstore.session.session import Session
 from tests.kvstore.gateway.test_stale_reads import followers
+from tests.kvstore.resp.decoding import decode_all
 from tests.kvstore.stage import Stage
 from tests.kvstore.test_order import Client
 
@@ -23,12 +24,10 @@ class Follower:
         self.ask("CONFIG RESETSTAT")
 
     def ask(self, line: str):
-        reader = hiredis.Reader(encoding="latin-1")
-        reader.feed(self.admin.ask(line))
-        return reader.gets()
+        return decode_all(self.admin.ask(line))[0]
 
     def info(self, section: str) -> dict[str, str]:
-        return dict(line.split(":") for line in self.ask(f"INFO {section}").splitlines()[1:])
+        return parse_info(self.ask(f"INFO {section}"))
 
     def counts(self, command: str) -> tuple[int, ...]:
         fields = dict(each.split("=") for each in self.info("commandstats")[f"cmdstat_{command}"].split(","))

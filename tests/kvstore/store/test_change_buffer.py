@@ -1,6 +1,5 @@
 """The change feed returns each change once and in log order, or an error if it is no longer buffered."""
 
-import hiredis
 import pytest
 
 from kvstore.store import change_buffer
@@ -12,6 +11,7 @@ from messages.snapshot import Chunk
 from messages.state_machine import Apply, TakeChunk
 from messages.store import Follow
 from tests.actors.probes import Probe
+from tests.kvstore.resp.decoding import decode_all
 from tests.kvstore.single_leader import store_of
 
 
@@ -21,9 +21,7 @@ def feed_request(**more) -> Follow:
 
 
 def read(answer: str) -> object:
-    reader = hiredis.Reader(encoding="latin-1")
-    reader.feed(answer.encode("latin-1"))
-    return reader.gets()
+    return decode_all(answer)[0]
 
 
 def store_with(*entries: dict[str, str | None]) -> tuple[Store, Probe]:

@@ -1,24 +1,15 @@
 """The metrics of real nodes, compared with what happened."""
 
 import re
-import time
-from collections.abc import Callable
 
 import pytest
 import redis
 
-from tests.harness.nodes import READY_TIMEOUT_S, ROOT, Node
+from tests.harness.nodes import ROOT, Node, until
 from tests.harness.scraping import Scrape, http_get
 from tests.server.monitoring.conftest import metrics_of, name_of
 
 pytestmark = pytest.mark.processes
-
-
-def until(holds: Callable[[], object]) -> None:
-    end = time.monotonic() + READY_TIMEOUT_S
-    while not holds():
-        assert time.monotonic() < end, "the condition never became true"
-        time.sleep(0.02)
 
 
 def seen(node: Node) -> Scrape:

@@ -3,7 +3,7 @@
 import resource
 import select
 import socket
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
@@ -17,12 +17,6 @@ from server.net.clients import LINGER_S, LOGIN_SLICE_BYTES, STALLED_S, TOO_MANY_
 from server.net.hello import MAGIC, BootstrapRequest, encode_hello
 from server.peers.inbound import PENDING_HELLOS_MAX
 from tests.server.stage import Node, Stage
-
-
-@pytest.fixture
-def stage() -> Iterator[Stage]:
-    with Stage() as stage:
-        yield stage
 
 
 def client(stage: Stage, node: Node, said: bytes = b"PING\r\n") -> socket.socket:

@@ -3,7 +3,6 @@
 import socket
 import ssl
 import struct
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from pathlib import Path
@@ -24,12 +23,6 @@ from tests.server.stage import Node, Stage, address_of, identity, listening, nam
 
 A, B = names(2)
 SMALL = LeaderCheck(src=A, dst=B, leader=NOBODY, term=Term(1))
-
-
-@pytest.fixture
-def stage() -> Iterator[Stage]:
-    with Stage() as stage:
-        yield stage
 
 
 @pytest.fixture

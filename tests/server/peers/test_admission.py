@@ -1,7 +1,6 @@
 """A peer that is not a member is refused, and both sides log the reason."""
 
 import socket
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
@@ -27,12 +26,6 @@ from tests.server.stage import Node, Stage, address_of, identity, listening, nam
 
 A, B, C = names(3)
 OTHER = PeerInfo(cluster="c1", node=B, disk="disk of 0002", process="p", address="db2:7001")
-
-
-@pytest.fixture
-def stage() -> Iterator[Stage]:
-    with Stage() as stage:
-        yield stage
 
 
 @pytest.fixture

@@ -2,18 +2,19 @@
 
 import socket
 import time
-from collections.abc import Iterator
+from dataclasses import replace
 
 import pytest
 
 from messages.codec import decode
 from messages.entry import Entry, Write
 from messages.framing import Framing
-from messages.ids import NOBODY, ClientId, Instant, LogIndex, NodeId, RequestId, Term
+from messages.ids import NOBODY, ClientId, NodeId, RequestId, Term
 from messages.wire import AppendEntries, LeaderCheck
 from server.net.streams import FrameReader, frame
 from server.peers import outbound
 from server.peers.outbound import OutboundLink
+from tests.actors.consensus import builders
 from tests.actors.probes import AuditProbe
 from tests.server.stage import Node, Stage, address_of, identity, listening, names
 
@@ -21,26 +22,9 @@ A, B, C = names(3)
 SMALL = LeaderCheck(src=A, dst=B, leader=NOBODY, term=Term(1))
 
 
-@pytest.fixture
-def stage() -> Iterator[Stage]:
-    with Stage() as stage:
-        yield stage
-
-
 def append(size: int) -> AppendEntries:
     write = Write(client=ClientId("0010"), MID=RequestId("1"), key="k", value="x" * size)
-    return AppendEntries(
-        src=A,
-        dst=B,
-        leader=A,
-        term=Term(1),
-        prev_log_index=LogIndex(0),
-        prev_log_term=Term(0),
-        entries=(Entry(term=Term(1), write=write),),
-        commit_index=LogIndex(0),
-        at=Instant(0),
-        quiet=False,
-    )
+    return replace(builders.append(A, term=1, entries=(Entry(term=Term(1), write=write),), at=0), dst=B)
 
 
 def test_large_peer_message_delays_no_small_one(stage: Stage) -> None:

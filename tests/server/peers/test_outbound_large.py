@@ -1,44 +1,28 @@
 """Large messages between nodes: written on the link's own thread, in order, and bounded."""
 
 import threading
-from collections.abc import Iterator
+from dataclasses import replace
 
 import pytest
 
 from messages.batch import Batch
 from messages.codec import decode
 from messages.entry import Entry
-from messages.ids import Instant, LogIndex, Term
+from messages.ids import Term
 from messages.wire import AppendEntries
 from server.net.hello import ATTACHMENTS
 from server.peers import transport
+from tests.actors.consensus import builders
 from tests.server.stage import Node, Stage, names
 
 A, B = names(2)
 BYTES = "".join(map(chr, range(256)))
 
 
-@pytest.fixture
-def stage() -> Iterator[Stage]:
-    with Stage() as stage:
-        yield stage
-
-
 def append(characters: int, number: int = 1) -> AppendEntries:
     content = BYTES * (characters // len(BYTES))
     entry = Entry(term=Term(1), batch=Batch(changes=(("k/large", content),), answers=()))
-    return AppendEntries(
-        src=A,
-        dst=B,
-        leader=A,
-        term=Term(1),
-        prev_log_index=LogIndex(number),
-        prev_log_term=Term(1),
-        entries=(entry,),
-        commit_index=LogIndex(0),
-        at=Instant(0),
-        quiet=False,
-    )
+    return replace(builders.append(A, term=1, prev=(number, 1), entries=(entry,), at=0), dst=B)
 
 
 def heard(node: Node) -> list[object]:

@@ -1,15 +1,18 @@
 """Large messages over real sockets: receipts, order, and needless copies. A node reads only when it takes a turn."""
 
+from dataclasses import replace
+
 import pytest
 
 from messages.call import Call
 from messages.codec import decode
 from messages.forwarding import Asked
-from messages.wire import Answers, AppendEntries, Forward
+from messages.wire import Answers, Forward
 from server.net.tls import tls_from
 from server.peers import transfers
 from server.peers.transfers import DELIVERED, PROGRESS, Transfers, transfer_of
 from server.peers.transport import TCP
+from tests.actors.consensus import builders
 from tests.actors.samples import put
 from tests.server.certificates import Authority
 from tests.server.net.test_tls import pair
@@ -20,18 +23,7 @@ LARGE = "x" * 3_000_000
 
 
 def entries(prev, value):
-    return AppendEntries(
-        src=A,
-        dst=B,
-        leader=A,
-        term=1,
-        prev_log_index=prev,
-        prev_log_term=1,
-        entries=(put(1, "key", value=value),),
-        commit_index=0,
-        at=1.0,
-        quiet=False,
-    )
+    return replace(builders.append(A, term=1, prev=(prev, 1), entries=(put(1, "key", value=value),)), dst=B)
 
 
 def forward(first, *values, term=1):

@@ -1,7 +1,7 @@
 """Messages between nodes, over real sockets."""
 
 import socket
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 import pytest
 
@@ -16,12 +16,6 @@ from server.peers.inbound import InboundConnections
 from tests.server.stage import Node, Stage, address_of, identity, listening, names
 
 A, B, C = names(3)
-
-
-@pytest.fixture
-def stage() -> Iterator[Stage]:
-    with Stage() as stage:
-        yield stage
 
 
 def pre_vote(dst: NodeId, term: int = 1) -> PreVote:

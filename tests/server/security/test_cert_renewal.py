@@ -3,7 +3,6 @@
 import os
 import socket
 import ssl
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -18,12 +17,6 @@ from tests.server.secured import Secured, credentials, meanwhile
 from tests.server.stage import Stage, names
 
 A, B = names(2)
-
-
-@pytest.fixture
-def stage() -> Iterator[Stage]:
-    with Stage() as stage:
-        yield stage
 
 
 def visit(stage: Stage, cluster: Secured) -> ssl.SSLSocket:

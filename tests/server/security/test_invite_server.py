@@ -4,7 +4,7 @@ import errno
 import json
 import socket
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -39,12 +39,6 @@ from tests.server.stage import Stage, names
 
 A, B, C = names(3)
 NEW = HostPort(host="127.0.0.1", port=7009)
-
-
-@pytest.fixture
-def stage() -> Iterator[Stage]:
-    with Stage() as stage:
-        yield stage
 
 
 class RequestRecorder(InviteServer):

@@ -1,6 +1,5 @@
 """With self-managed certificates a member is identified by its key, not by a valid certificate alone."""
 
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -16,12 +15,6 @@ from tests.server.secured import Secured, credentials, meanwhile
 from tests.server.stage import Stage, names
 
 A, B, C = names(3)
-
-
-@pytest.fixture
-def stage() -> Iterator[Stage]:
-    with Stage() as stage:
-        yield stage
 
 
 @pytest.fixture(autouse=True)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final, Literal
 
 from actors.settings import Settings
@@ -15,6 +16,7 @@ from simulator.network.cluster import State
 from simulator.scenarios.config import Virtual
 from simulator.virtual.world.monitor import Step
 from simulator.virtual.world.node import Node
+from tests.actors.consensus import builders
 from tests.actors.probes import AuditProbe, Probe, Wire
 from tests.actors.samples import at, index
 from tests.simulator.virtual.stage import FIRST, NAMES, as_the_run_sees, config, nothing, world
@@ -125,18 +127,7 @@ def granted(src: NodeId, dst: NodeId, term: int) -> VoteReply:
 
 
 def append(src: NodeId, dst: NodeId, term: int, commit_index: int = 0) -> AppendEntries:
-    return AppendEntries(
-        src=src,
-        dst=dst,
-        leader=src,
-        term=Term(term),
-        prev_log_index=index(0),
-        prev_log_term=Term(0),
-        entries=(),
-        commit_index=index(commit_index),
-        at=at(1.0),
-        quiet=False,
-    )
+    return replace(builders.append(src, term=term, commit=commit_index), dst=dst)
 
 
 def accepted(src: NodeId, dst: NodeId, term: int, match_index: int, commit_index: int = 0) -> AppendAccepted:

@@ -11,8 +11,7 @@ from server.backup import log_protocol
 from server.net.address import HostPort
 from tests.campaigns import point_in_time
 from tests.harness.archiver import ArchiverProcess
-from tests.harness.nodes import Endpoint, Nodes, free_ports, until
-from tests.server.certificates import Authority
+from tests.harness.nodes import until
 from tests.sizes import sized
 from typed_raft.admin.backup import request_backup
 from typed_raft.admin.node_client import Access
@@ -24,22 +23,6 @@ pytestmark = pytest.mark.processes
 
 def test_archive_restores_correctly_after_nodes_and_the_archiver_were_killed(tmp_path) -> None:
     assert point_in_time.check(tmp_path, node_kills=sized(10), archiver_kills=sized(5), restores=sized(20)) == []
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    """A cluster of one, with TLS and a password in the folder `tls` beside its directory."""
-    directory = tmp_path_factory.mktemp("protected")
-    tls = Authority().directory(directory / "tls", names=("localhost",))
-    (tls / "password").write_text("secret\n")
-    place = Endpoint(
-        port=free_ports(1)[0],
-        host="localhost",
-        options=("--tls", str(tls), "--password-file", str(tls / "password")),
-        access={"password": "secret", "ssl": True, "ssl_ca_certs": str(tls / "authority.pem")},
-    )
-    with Nodes(directory, [place]) as nodes:
-        yield nodes.all[0]
 
 
 def test_archiver_works_with_tls_an_acl_user_and_a_configuration_file(node, tmp_path, capfd) -> None:

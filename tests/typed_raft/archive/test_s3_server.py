@@ -93,7 +93,7 @@ def test_s3_errors_name_the_location_and_the_cause(url, monkeypatch, capsys) -> 
 
 def test_backup_in_s3_is_verified_restored_imported_and_never_replaced(url, tmp_path, capsys) -> None:
     backup = f"{url}/monday.backup"
-    with Nodes(tmp_path, [Endpoint(port=free_ports(1)[0])]) as nodes, nodes.all[0].endpoint.connect() as client:
+    with Nodes(tmp_path, size=1) as nodes, nodes.all[0].endpoint.connect() as client:
         client.set("key", "value")
         assert [main(["backup", nodes.all[0].name, backup]) for _ in range(2)] == [0, 2]
         assert main(["export", backup, f"{url}/keys.rdb"]) == 0
@@ -108,7 +108,7 @@ def test_backup_in_s3_is_verified_restored_imported_and_never_replaced(url, tmp_
 
 
 def test_second_archiver_of_a_bucket_makes_one_of_the_two_exit(url, tmp_path) -> None:
-    with Nodes(tmp_path, [Endpoint(port=free_ports(1)[0])]) as nodes, nodes.all[0].endpoint.connect() as client:
+    with Nodes(tmp_path, size=1) as nodes, nodes.all[0].endpoint.connect() as client:
         first, second = (ArchiverProcess(tmp_path / name, nodes.all[0].name, url=url) for name in ("first", "second"))
         with closing(first), closing(second):
             first.start()

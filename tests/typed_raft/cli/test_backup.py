@@ -13,30 +13,12 @@ from server.bootstrap.initial_cluster import _objection
 from server.net.hello import BootstrapRequest
 from tests.harness.nodes import ROOT, Endpoint, Node, Nodes, free_ports
 from tests.server.backup.reading import ask, records_in
-from tests.server.certificates import Authority
 
 
 def run(*words: object) -> tuple[int, str]:
     command = (sys.executable, "-m", "typed_raft", *map(str, words))
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     return done.returncode, done.stdout + done.stderr
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    """A cluster of one, with TLS and a password."""
-    directory = tmp_path_factory.mktemp("alone")
-    tls = Authority().directory(directory / "tls", names=("localhost",))
-    (directory / "password").write_text("secret\n")
-    (directory / "wrong").write_text("guess\n")
-    place = Endpoint(
-        port=free_ports(1)[0],
-        host="localhost",
-        options=("--tls", str(tls), "--password-file", str(directory / "password")),
-        access={"password": "secret", "ssl": True, "ssl_ca_certs": str(tls / "authority.pem")},
-    )
-    with Nodes(directory, [place]) as nodes:
-        yield nodes.all[0]
 
 
 @pytest.mark.processes
@@ -59,7 +41,7 @@ def test_backup_contains_every_acknowledged_write_and_only_whole_transactions(no
         while len(written) < 50 and writer.is_alive():
             is_over.wait(0.01)
         before = len(written)
-        code, said = run("backup", node.name, tmp_path / "backup", *files, node.directory.parent / "password")
+        code, said = run("backup", node.name, tmp_path / "backup", *files, node.directory.parent / "tls/password")
     finally:
         is_over.set()
         writer.join()
@@ -72,13 +54,14 @@ def test_backup_contains_every_acknowledged_write_and_only_whole_transactions(no
     assert ask(records, "GET", "binary") == f"$2048\r\n{bytes(range(256)).decode('latin-1') * 8}\r\n"
     assert (tmp_path / "backup").stat().st_mode & 0o777 == 0o600
 
-    code, said = run("backup", node.name, tmp_path / "other", *files, node.directory.parent / "wrong")
+    (wrong := node.directory.parent / "wrong").write_text("guess\n")
+    code, said = run("backup", node.name, tmp_path / "other", *files, wrong)
     assert (code, "rejected the login of user default: check --user and --password-file." in said) == (2, True)
     code, said = run("backup", node.name, tmp_path / "other", "--user", "ann", *files[:2])
     assert (code, "requires the password of user ann: use --password-file." in said) == (2, True)
-    code, said = run("backup", node.name, tmp_path / "no" / "backup", *files, node.directory.parent / "password")
+    code, said = run("backup", node.name, tmp_path / "no" / "backup", *files, node.directory.parent / "tls/password")
     assert (code, said.startswith("Cannot write ") and ": no such file or directory." in said) == (2, True)
-    assert run("backup", node.name, tmp_path / "backup", *files, node.directory.parent / "password") == (
+    assert run("backup", node.name, tmp_path / "backup", *files, node.directory.parent / "tls/password") == (
         2,
         f"{tmp_path / 'backup'} already exists; choose a new file name.\n",
     )
@@ -91,7 +74,7 @@ def test_three_node_cluster_starts_from_a_restored_backup(node: Node, tmp_path) 
         client.set("greeting", "hello")
         old, count = client.info("raft")["cluster"], client.dbsize()
     root = node.directory.parent
-    files = ("--tls", root / "tls" / "authority.pem", "--password-file", root / "password")
+    files = ("--tls", root / "tls" / "authority.pem", "--password-file", root / "tls/password")
     assert run("backup", node.name, tmp_path / "backup", *files)[0] == 0
     places = [Endpoint(port=port) for port in free_ports(3)]
     for number in (1, 2, 3):
@@ -111,7 +94,7 @@ def test_three_node_cluster_starts_from_a_restored_backup(node: Node, tmp_path) 
 
 @pytest.mark.processes
 def test_backup_of_a_node_without_tls_is_complete(tmp_path) -> None:
-    with Nodes(tmp_path, [Endpoint(port=free_ports(1)[0])]) as nodes:
+    with Nodes(tmp_path, size=1) as nodes:
         (node,) = nodes.all
         with node.endpoint.connect() as client:
             for number in range(40):

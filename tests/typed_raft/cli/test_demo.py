@@ -18,12 +18,6 @@ from typed_raft.admin.status import ClusterStatus, NodeStatus
 from typed_raft.cli import demo
 
 
-def free_port() -> int:
-    """Return an unused port."""
-    with socket.create_server(("127.0.0.1", 0)) as held:
-        return held.getsockname()[1]
-
-
 @pytest.mark.processes
 def test_demo_kills_the_leader_and_loses_no_increment(capfd) -> None:
     assert demo.main(["--once"]) == 0

@@ -6,7 +6,6 @@ import gc
 import subprocess
 import sys
 import threading
-import time
 import weakref
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -16,6 +15,7 @@ import pytest
 import typed_raft
 import typed_raft.asyncio
 from tests.layout import ROOT
+from tests.typed_raft.objects.waiting import wait_until
 from typed_raft import Lock, LockCancelledError, LockLostError, LockTimeoutError
 from typed_raft.client.lock import process_name
 from typed_raft.testing import LocalCluster
@@ -43,13 +43,6 @@ def store(address):
 @pytest.fixture
 def lock(store):
     return Lock(store, "job", ttl_s=TTL_S)
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + PATIENCE_S
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
 
 
 @contextmanager

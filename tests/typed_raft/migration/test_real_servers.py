@@ -12,7 +12,7 @@ from random import Random
 import pytest
 import redis
 
-from tests.harness.nodes import Endpoint, Node, Nodes, free_ports, until
+from tests.harness.nodes import Node, Nodes, free_ports, until
 from tests.kvstore.commands.reference import SERVER, VERSION, started
 from tests.kvstore.rdb.parsing import parsed
 from typed_raft import command
@@ -26,7 +26,7 @@ LIBRARY = "#!lua name=answers\nredis.register_function('answer', function() retu
 
 @pytest.fixture(scope="module")
 def shared_node(tmp_path_factory) -> Iterator[Node]:
-    with Nodes(tmp_path_factory.mktemp("node"), [Endpoint(port=free_ports(1)[0])]) as nodes:
+    with Nodes(tmp_path_factory.mktemp("node"), size=1) as nodes:
         yield nodes.all[0]
 
 
