@@ -13,7 +13,7 @@ from kvstore.client.network import Socket
 from kvstore.client.nodes import NodeList, SocketAddress
 from kvstore.client.session import ClientSession
 from kvstore.client.sharing.pool import Pool
-from kvstore.client.sharing.shared import Handback, Share
+from kvstore.client.sharing.shared import LARGE_REPLIES_BYTES, Handback, Share
 from kvstore.client.sharing.streams import Carriers, Stream, Surroundings
 from kvstore.client.state import Profile
 from kvstore.resp.parser import Request
@@ -22,7 +22,8 @@ from kvstore.resp.text import ascii_lower
 
 SHARED_COMMANDS_MAX: Final = 32
 """Maximum length of a pipeline that is shared. A longer one is cheap by itself, and would hold up the other clients."""
-LARGE_REPLIES_BYTES: Final = 64 * 1024
+STREAM_COMMANDS_MAX: Final = 4
+"""Maximum number of reads and writes that are sent on the carrier at once. Each may have a large reply."""
 ALONE_S: Final = 5.0
 """Seconds for which a client shares nothing after large replies, or after a command that its node has rejected. A node
 ends a run at either, which costs the other clients a round trip.
@@ -188,7 +189,9 @@ class ProxiedConnection(ResumableConnection):
         self._share, self._handback = None, share.handback
         if share.replies:
             self._queue.complete(b"".join(share.replies), len(share.replies))
-        if share.was_rejected:
+        if share.reply_bytes >= LARGE_REPLIES_BYTES:
+            self._alone_until = self._large_until = self._link.now + ALONE_S
+        elif share.was_rejected:
             self._alone_until = self._link.now + ALONE_S
 
     def _serve(self) -> Steps[None]:
@@ -231,7 +234,11 @@ class ProxiedConnection(ResumableConnection):
         state, attempts = self._state, self._queue.attempts
         if state.transaction is None and (kind in _NEED_SOCKET or ascii_lower(request[0]) in {"watch", "monitor"}):
             return True
-        is_large = len(self.requests) > SHARED_COMMANDS_MAX or self._link.now < self._large_until
+        is_run = state.transaction is None and kind in {"read", "write"}
+        is_large = (
+            len(self.requests) > (STREAM_COMMANDS_MAX if is_run else SHARED_COMMANDS_MAX)
+            or self._link.now < self._large_until
+        )
         return is_large or state.needs_own_connection or (attempts is not None and attempts.breaks > 1)
 
     # --- the client's own socket -------------------------------------------------------------------------------

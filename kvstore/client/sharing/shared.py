@@ -7,7 +7,7 @@ from itertools import zip_longest
 from typing import Final, NamedTuple
 
 from kvstore.client.attachment import GiveUpError
-from kvstore.client.commands import SCRIPTS, Kind
+from kvstore.client.commands import SCRIPTS, Kind, shared_kind
 from kvstore.client.connection import ResumableConnection
 from kvstore.client.driver import Driver
 from kvstore.client.frames import ReplySplitter
@@ -20,6 +20,9 @@ from kvstore.resp.text import ascii_lower
 
 NAME: Final = "typed-raft-shared"
 """The name of a shared connection in `CLIENT LIST`."""
+
+LARGE_REPLIES_BYTES: Final = 64 * 1024
+"""Size of a client's replies from which its further requests need a socket of its own, which can be paused."""
 
 REPLIES_TOO_LONG: Final = b"-ERR the answers before this one are too long"
 """The start of a node's error for a read that follows 64 MiB of replies, which here may be those of other clients."""
@@ -46,6 +49,7 @@ class Share:
     characters: int
     wake: Callable[[], None]
     replies: list[bytes] = field(default_factory=list)
+    reply_bytes: int = 0
     is_done: bool = False
     was_rejected: bool = False
     """True if a reply is an error that the node gives without the leader."""
@@ -101,7 +105,8 @@ class SharedConnection(ResumableConnection):
         is_suspected = attempts is not None and bool(attempts.suspected)
         is_whole = True
         for share in self._owners:
-            if not share.is_done and (share.is_withdrawn or (is_suspected and _has_script(share))):
+            must_leave = share.is_withdrawn or share.reply_bytes >= LARGE_REPLIES_BYTES
+            if not share.is_done and (must_leave or (is_suspected and _has_script(share))):
                 self._hand_back(share, Handback(attempts=attempts))
             is_whole = is_whole and not share.is_done
         if is_whole:
@@ -130,9 +135,12 @@ class SharedConnection(ResumableConnection):
                     continue
                 share.was_rejected |= reply.startswith(_REJECTED)
             share.replies.append(reply)
+            share.reply_bytes += len(reply)
             if len(share.replies) == len(share.requests):
                 share.is_done = True
                 self.finished.append(share)
+            elif share.reply_bytes >= LARGE_REPLIES_BYTES and _has_only_reads_left(share):
+                self._hand_back(share, Handback())  # the replies that are on their way are dropped
 
     def _give_up(self, reason: str) -> None:
         self._flush()
@@ -150,6 +158,10 @@ class SharedConnection(ResumableConnection):
             handback = handback._replace(attempts=replace(attempts, suspected=set(attempts.suspected)))
         share.is_done, share.handback = True, handback
         self.finished.append(share)
+
+
+def _has_only_reads_left(share: Share) -> bool:
+    return all(shared_kind(request) == "read" for request in share.requests[len(share.replies) :])
 
 
 def _has_script(share: Share) -> bool:

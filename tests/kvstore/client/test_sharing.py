@@ -114,6 +114,18 @@ def test_client_whose_request_ends_a_shared_run_sends_its_next_ones_alone(setup,
     assert (client.call("INCR n"), [len(each.sent) for each in setup.shared_sockets]) == (b":1\r\n", before)
 
 
+@pytest.mark.parametrize("second", ["GET large", "INCR n"])
+def test_pipeline_with_large_replies_is_delivered_in_parts_and_continues_on_a_socket_of_its_own(setup, second) -> None:
+    setup.operate("SET large " + "x" * 600_000)
+    (client,) = setup.clients(1)
+    client.submit(*["GET large", second] * 5)
+    setup.stage.run_until(lambda: client.frames)
+    assert len(client.frames) == 1
+    frames = client.take(10)
+    counts = [b":%d\r\n" % number for number in range(1, 6)]
+    assert (frames[1::2], client.driver.socket.has_socket) == (counts if second == "INCR n" else frames[::2], True)
+
+
 def test_clients_that_keep_writing_come_to_share_each_log_entry(setup) -> None:
     clients = setup.clients(8, "INCR n")
     for number, client in enumerate(clients):
