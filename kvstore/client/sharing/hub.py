@@ -34,6 +34,8 @@ class Hub:
         self.spare_sessions: list[ClientSession] = []
         """The sessions that closed connections have left for the writes that cannot be shared, such as EXEC."""
         self.with_sockets: dict[ProxiedConnection, None] = {}
+        self.last_client: ProxiedConnection | None = None
+        """The client that last had replies from a shared connection."""
         self.is_closing = False
         self.counts: Final = FailoverCounts()
         self._turns: Final = Turns()

@@ -28,6 +28,8 @@ ALONE_S: Final = 5.0
 """Seconds for which a client shares nothing after large replies, or after a command that its node has rejected. A node
 ends a run at either, which costs the other clients a round trip.
 """
+ONLY_READER_AFTER: Final = 100
+"""Number of reads in a row, with no other client between them, after which sharing is only a detour."""
 SOCKET_IDLE_S: Final = 10.0
 """Seconds after which a client gives up a socket that it has not needed."""
 SPARE_SESSIONS_MAX: Final = 64
@@ -44,6 +46,7 @@ class Shared(Protocol):
     carriers: Carriers
     spare_sessions: list[ClientSession]
     with_sockets: "dict[ProxiedConnection, None]"
+    last_client: "ProxiedConnection | None"
     is_closing: bool
 
     def pool(self, profile: Profile, may_write: bool, now: float) -> Pool | None:
@@ -91,8 +94,9 @@ class ProxiedConnection(ResumableConnection):
         """The requests that a pool has. The main loop is suspended until they are done."""
         self._shared_at = now
         self._handback: Handback | None = None
-        self._has_missed_tick = False
-        self._alone_until = self._large_until = self._socket_needed_at = -math.inf
+        self._has_missed_tick = self._has_shared_write = False
+        self._reads_in_a_row = 0
+        self._alone_until = self._socket_until = self._socket_needed_at = -math.inf
         self._is_moving = False
 
     @property
@@ -145,7 +149,7 @@ class ProxiedConnection(ResumableConnection):
             data = b"".join(self._output)
             self._output.clear()
             if len(data) >= LARGE_REPLIES_BYTES:
-                self._alone_until = self._large_until = self._link.now + ALONE_S
+                self._alone_until = self._socket_until = self._link.now + ALONE_S
             self._transport.deliver(data)
 
     def _on_redirected(self) -> None:
@@ -181,6 +185,7 @@ class ProxiedConnection(ResumableConnection):
             return False
         if (pool := self._hub.pool(state.profile, may_write, link.now)) is None:
             return False
+        self._has_shared_write = may_write
         self._share, self._shared_at = Share(run, characters, self._driver.tick), link.now
         pool.add(self._share, may_send=may_send)
         return True
@@ -189,10 +194,17 @@ class ProxiedConnection(ResumableConnection):
         self._share, self._handback = None, share.handback
         if share.replies:
             self._queue.complete(b"".join(share.replies), len(share.replies))
-        if share.reply_bytes >= LARGE_REPLIES_BYTES:
-            self._alone_until = self._large_until = self._link.now + ALONE_S
+        if share.reply_bytes >= LARGE_REPLIES_BYTES or self._is_only_reader():
+            self._alone_until = self._socket_until = self._link.now + ALONE_S
         elif share.was_rejected:
             self._alone_until = self._link.now + ALONE_S
+
+    def _is_only_reader(self) -> bool:
+        """Count a finished share, and return True if a socket of its own would now be faster for this client."""
+        hub = self._hub
+        is_same = hub.last_client is self and not self._has_shared_write
+        hub.last_client, self._reads_in_a_row = self, self._reads_in_a_row + 1 if is_same else 0
+        return self._reads_in_a_row >= ONLY_READER_AFTER and self._nodes.leader in {None, self._link.address}
 
     def _serve(self) -> Steps[None]:
         if self._handback is not None:
@@ -237,7 +249,7 @@ class ProxiedConnection(ResumableConnection):
         is_run = state.transaction is None and kind in {"read", "write"}
         is_large = (
             len(self.requests) > (STREAM_COMMANDS_MAX if is_run else SHARED_COMMANDS_MAX)
-            or self._link.now < self._large_until
+            or self._link.now < self._socket_until
         )
         return is_large or state.needs_own_connection or (attempts is not None and attempts.breaks > 1)
 

@@ -6,7 +6,7 @@ from kvstore.client.commands import SCRIPTS, shared_kind
 from kvstore.client.nodes import NodeList
 from kvstore.client.sharing import shared
 from kvstore.client.sharing.hub import IDLE_S
-from kvstore.client.sharing.proxied import SOCKET_IDLE_S
+from kvstore.client.sharing.proxied import ONLY_READER_AFTER, SOCKET_IDLE_S
 from kvstore.commands.table import COMMANDS, uses_lua
 from kvstore.resp import replies
 from kvstore.store.leader import REPLIES_TOO_LONG
@@ -124,6 +124,14 @@ def test_pipeline_with_large_replies_is_delivered_in_parts_and_continues_on_a_so
     frames = client.take(10)
     counts = [b":%d\r\n" % number for number in range(1, 6)]
     assert (frames[1::2], client.driver.socket.has_socket) == (counts if second == "INCR n" else frames[::2], True)
+
+
+@pytest.mark.parametrize(
+    ("count", "line", "has_socket"), [(1, "GET a", True), (2, "GET a", False), (1, "INCR a", False)]
+)
+def test_only_client_that_keeps_reading_gets_a_socket_of_its_own(setup, count, line, has_socket) -> None:
+    clients = setup.clients(count, *[line] * (ONLY_READER_AFTER + 2))
+    assert clients[0].driver.socket.has_socket == has_socket
 
 
 def test_clients_that_keep_writing_come_to_share_each_log_entry(setup) -> None:
