@@ -158,6 +158,11 @@ def _is_literal(of: JsonType) -> bool:
     return typing.get_origin(of.annotation) is typing.Literal
 
 
+def differs(value: object, other: object) -> bool:
+    """Return True if two decoded values differ, also in what `==` ignores, such as a field with `compare=False`."""
+    return value != other or any(_losses(value, other, None))
+
+
 def _losses(value: Any, copy: Any, root: JsonType | None, path: _Path = ()) -> Iterator[str]:  # noqa: ANN401  # any values
     """Describe the differences between a value and its decoded JSON. Without `root`, every type counts as declared."""
     kind = type(value)

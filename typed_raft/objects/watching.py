@@ -14,6 +14,7 @@ from typing import Any, Final, Generic, NamedTuple, Self, TypeVar, cast
 
 from kvstore.commands.changes import CURSOR_BLOCK_MS_MAX, FROM_NOW_ON
 from kvstore.objects import RAISED, object_of
+from typed_raft.objects.codec import differs
 from typed_raft.objects.exchanges import Connection, Exchange
 
 R_co = TypeVar("R_co", covariant=True)
@@ -51,7 +52,7 @@ class Watch(Generic[R_co]):
         self._is_closed = False
 
     def close(self) -> None:
-        """End the iteration. Another thread or task that is waiting for a result stops within 2 s."""
+        """End the iteration. Another thread or task that is waiting for a result stops with its next reply."""
         self._is_closed = True
 
     def __iter__(self) -> Self:
@@ -118,7 +119,10 @@ class Watch(Generic[R_co]):
         assert isinstance(progress, _Progress)
         old, new, self._progress = self._progress.reply, progress.reply, progress
         if isinstance(old, bytes) and isinstance(new, bytes):  # equal sets may differ in their JSON
-            return old != new and self._decode(old) != self._decode(new)
+            try:
+                return old != new and differs(self._decode(old), self._decode(new))
+            except TypeError:  # one of them does not fit the caller's annotation
+                return True
         return str(old) != str(new)
 
     def _result(self) -> R_co:

@@ -2,7 +2,10 @@
 
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from decimal import Decimal
 from itertools import pairwise
+from typing import Literal
 from unittest.mock import patch
 
 import pytest
@@ -14,7 +17,7 @@ import typed_raft
 import typed_raft.asyncio
 from tests.sizes import sized
 from tests.typed_raft.objects.classes import Bank, Lab
-from typed_raft import ObjectError, UnavailableError, query
+from typed_raft import ObjectError, Replicated, UnavailableError, command, query
 
 HANG_S = 60
 
@@ -138,6 +141,48 @@ def test_equal_results_with_different_json_are_one_result():
     source.deposit("ann")
     with pytest.raises(TimeoutError):
         latest.next(0)
+
+
+@dataclass(order=True)
+class Job:
+    priority: int
+    task: str = field(compare=False)
+
+
+class Board(Replicated):
+    job: Job | None = None
+    price: Decimal = Decimal("1.0")
+
+    @command
+    def change(self, job: Job, price: Decimal) -> None:
+        self.job, self.price = job, price
+
+    @query
+    def shown(self) -> tuple[Job | None, Decimal]:
+        return self.job, self.price
+
+
+def test_change_that_the_equality_of_the_result_ignores_is_a_new_result():
+    shown = (board := Board.local()).shown.watch()
+    for task, price in ("wash", "1.0"), ("dry", "1.0"), ("dry", "1.00"):
+        board.change(Job(1, task), Decimal(price))
+        job, seen = shown.next(0)
+        assert (job.task, str(seen)) == (task, price)
+
+
+def test_result_that_the_callers_class_cannot_read_does_not_hide_the_next_one():
+    class Older(Replicated):
+        @query
+        def balance(self, account: str) -> Literal[0, 2]: ...
+
+    bank = Bank.local()
+    balances = Older.open(Unreliable(bank, lambda: None), "local").balance.watch("ann")
+    assert next(balances) == 0
+    bank.deposit("ann", 1)
+    with pytest.raises(TypeError, match="does not match its annotation"):
+        balances.next(0)
+    bank.deposit("ann", 1)
+    assert balances.next(0) == 2
 
 
 def test_commands_wrong_arguments_and_watches_inside_a_method_are_refused_at_once():
