@@ -63,6 +63,11 @@ def lacks_class(reply: str) -> bool:
     return re.match(rf"{NO_METHOD} node \S+ has no class ", reply) is not None
 
 
+def lacks_worker(reply: str) -> bool:
+    """Return True if an error reply says that the node cannot start the process that runs methods."""
+    return re.match(rf"{ABORTED} \S+ on node \S+ changed nothing: it cannot run\. ", reply) is not None
+
+
 class MethodCall(msgspec.Struct, frozen=True, array_like=True):
     """A call of a method. `arguments` is a JSON array or object, and `name` is the object's."""
 

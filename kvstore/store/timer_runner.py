@@ -22,7 +22,7 @@ SLOW_MS: Final = 250
 """Duration of an attempt from which the next one waits equally long, so that clients keep half of the leader's time."""
 
 RELOAD_WAIT_S: Final = 0.1
-"""Seconds between attempts while the node imports its classes again."""
+"""Seconds between attempts while the node has no worker."""
 
 
 class TimerRunner:

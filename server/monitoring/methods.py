@@ -6,7 +6,17 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-from kvstore.objects import KEY_PREFIX, NO_METHOD, RELOADING, MethodCall, MethodHost, MethodResult, Reader, lacks_class
+from kvstore.objects import (
+    KEY_PREFIX,
+    NO_METHOD,
+    RELOADING,
+    MethodCall,
+    MethodHost,
+    MethodResult,
+    Reader,
+    lacks_class,
+    lacks_worker,
+)
 from kvstore.session.diagnostics.slow_log import SlowLog
 from kvstore.timers import describe_error, is_last
 from util.log_message import Level, LogMessage
@@ -65,14 +75,15 @@ class MonitoredHost:
         return result
 
     def _log_failure(self, call: MethodCall, label: str, reply: str) -> None:
-        is_final = is_last(call.attempt, reply)
+        waits = lacks_class(reply) or lacks_worker(reply)
+        is_final = not waits and is_last(call.attempt, reply)
         if time.monotonic() < self._logged_at.get((label, is_final), -math.inf) + LOG_INTERVAL_S:
             return
         self._logged_at[label, is_final] = time.monotonic()
         method, name = _text(f"{call.class_name}.{call.method}"), _text(call.name)
         subject, error = f"A timer for {method} of {name!r}", " ".join(describe_error(reply)[0].split()).rstrip(".")
-        if lacks_class(reply):
-            text = f"{subject} waits for a leader with its class: {error}."
+        if waits:
+            text = f"{subject} waits for a leader that can run it: {error}."
         elif is_final:
             text = (
                 f"{subject} has failed for good after {call.attempt} attempts: {error}. See list_timers(failed=True)."

@@ -23,6 +23,7 @@ from kvstore.objects import (
     MethodResult,
     Read,
     Reader,
+    lacks_worker,
 )
 from typed_raft.objects.channel import Entries, Finished, Loaded, Message, Reading, Receiver, Run, frame_of
 from typed_raft.objects.errors import ObjectError
@@ -262,8 +263,9 @@ class WorkerHost:
             raise
         method = f"{call.class_name}.{call.method}".encode("latin-1").decode("utf-8", "replace")
         text = f"{method} on node {self.node} changed nothing: it {problem}"
-        self._say(LogMessage("warning", "objects.aborted", f"{text}.", method=method))
         reply = f"{ABORTED} {text}".encode("utf-8", "replace").decode("latin-1")
+        if not (call.attempt and lacks_worker(reply)):  # a waiting timer is tried often, and has its own log event
+            self._say(LogMessage("warning", "objects.aborted", f"{text}.", method=method))
         return MethodResult(reply=reply, is_error=True, elapsed_us=int((time.monotonic() - began) * 1e6))
 
     def _run(self, call: MethodCall, read: Reader, left_s: float) -> MethodResult:

@@ -10,7 +10,7 @@ from kvstore.execution.errors import CommandError
 from kvstore.keyspace.records import SORTED_SET
 from kvstore.keyspace.sorted_index import SCORE_LENGTH, encode_score
 from kvstore.keyspace.timer_index import DUE_SUFFIX
-from kvstore.objects import RELOADING, TIMERS, MethodCall, Read, lacks_class
+from kvstore.objects import RELOADING, TIMERS, MethodCall, Read, lacks_class, lacks_worker
 from kvstore.resp.replies import TooLargeError
 
 
@@ -23,7 +23,7 @@ class Attempt(NamedTuple):
     missing_class: str = ""
     """The object's class, if this node lacks it. Nothing was changed."""
     is_deferred: bool = False
-    """True if the node is importing its classes again. Nothing was changed."""
+    """True if the node has no worker at the moment, which is not the timer's fault. Nothing was changed."""
 
 
 def run_timer(context: ExecutionContext, key: str) -> Attempt:
@@ -44,7 +44,7 @@ def run_timer(context: ExecutionContext, key: str) -> Attempt:
             error = str(failure)
     if lacks_class(error):
         return Attempt(missing_class=class_name)
-    if error.startswith(RELOADING):
+    if error.startswith(RELOADING) or lacks_worker(error):
         return Attempt(elapsed_us=context.methods_us, is_deferred=True)
     if error:
         is_full = context.headroom is not None

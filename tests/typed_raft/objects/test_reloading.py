@@ -1,13 +1,18 @@
 """The replacement of a worker process stops no other request, and runs the code that the node started with."""
 
 import asyncio
+import re
 import shutil
 import sys
+from unittest.mock import Mock
 
 import pytest
 import redis
 
 import typed_raft.asyncio
+from server.monitoring import methods
+from tests.typed_raft.objects.agenda import Agenda
+from tests.typed_raft.objects.in_process import ClockedStore
 from typed_raft import Replicated, query
 from typed_raft.objects import host
 from typed_raft.objects.errors import ObjectError
@@ -108,6 +113,26 @@ def test_node_ends_a_replaced_worker_whose_import_never_returns(tmp_path, monkey
             workers._loaded_worker()
     finally:
         workers._close()
+
+
+def test_timers_keep_their_attempts_while_no_worker_can_start(tmp_path, monkeypatch):
+    (tmp_path / "served.py").write_text("from tests.typed_raft.objects.agenda import Agenda")
+    store, lines = ClockedStore(Agenda), []
+    (agenda := Agenda.open(store, "main")).set(1, 1)
+    workers = host.WorkerHost(f"{tmp_path}/served.py", 1000, lines.append)
+    workers._close()
+    workers.node = "0001"
+    monitored = methods.MonitoredHost(workers, lines.append)
+    monkeypatch.setattr(host, "_Process", Mock(side_effect=OSError("Cannot allocate memory")))
+    monkeypatch.setattr(methods, "LOG_INTERVAL_S", 1e9)
+    store.host.intercept = lambda call: monitored.call(call, None, 0)
+    store.advance(60)
+    store.host.intercept = lambda _: None
+    assert [each.attempts for each in agenda.list_timers()] == [0]
+    (line,) = lines
+    assert re.search("Agenda.ring of 'main' waits .*Cannot allocate memory", line)
+    store.advance(1)
+    assert agenda.numbers() == [1]
 
 
 def test_import_hook_passes_over_a_finder_of_the_old_protocol(monkeypatch):
