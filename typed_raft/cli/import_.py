@@ -208,6 +208,7 @@ def _summary(importer: Importer, origin: str, *, is_dry_run: bool) -> str:
     notes = {
         "Of these, already in the cluster": importer.unchanged,
         f"{'To be deleted' if is_dry_run else 'Deleted'} from replaced objects": importer.surplus,
+        "Overdue timers, which run at once even if they have run before": importer.overdue_timers,
         "Left out as unsupported": importer.unsupported,
         "Left out as expired or empty": importer.expired,
         "Expired keys that exist in the cluster, and keep their current values": importer.kept,

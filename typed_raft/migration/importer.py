@@ -14,6 +14,7 @@ from kvstore.execution.glob import matcher
 from kvstore.keyspace.collection import COLLECTION_BYTES, MEMBER_BYTES
 from kvstore.keyspace.database import RECORD_BYTES
 from kvstore.keyspace.records import DATABASES
+from kvstore.keyspace.timer_index import DUE_SUFFIX
 from kvstore.rdb.model import Item, Key, Library, UnsupportedError, Value
 from typed_raft.migration import comparison, writing
 from typed_raft.migration.errors import RefusedError, describe_key, describe_object, quoted
@@ -23,6 +24,7 @@ from typed_raft.migration.object_writing import ObjectWriter
 from typed_raft.migration.parts import ITEMS_MAX, Batch, LargeKey, Part, Splitter, has_expired
 from typed_raft.migration.target import Target, check_replies
 from util.terminal import as_text
+from util.wording import counted
 
 CONFLICTS_NAMED_MAX: Final = 20
 
@@ -76,6 +78,8 @@ class Importer:
         """The number of those keys that the cluster had already, with the same values."""
         self.surplus = 0
         """The number of keys to be deleted, because they belong to a replaced object and the source lacks them."""
+        self.overdue_timers = 0
+        """The number of timers that run as soon as their objects are written. They may have run before."""
         self.unsupported = 0
         self.expired = 0
         self.lock_keys = 0
@@ -238,7 +242,16 @@ class Importer:
             self.surplus += len(surplus)
             for name in sorted(surplus) if self._on_change and self._replaces else ():
                 self._report_change(f"delete {describe_key(owner.db, name)}")
+        self._report_overdue_timers(owner)
         return True
+
+    def _report_overdue_timers(self, owner: ObjectName) -> None:
+        for key in self._spool.keys(owner):
+            if key.name == owner.key + DUE_SUFFIX and key.value.type == "zset" and not has_expired(key, self._now_ms):
+                count = sum(float(item[0]) <= self._now_ms for item in key.value.items)
+                self.overdue_timers += count
+                if count:
+                    self._report_change(f"run {counted(count, 'overdue timer')} of {describe_object(*owner)}")
 
     def _is_equal(self, owner: ObjectName) -> bool:
         """Return True if the cluster has all keys of an object of the source, with the same values."""

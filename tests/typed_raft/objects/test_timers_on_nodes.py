@@ -4,6 +4,7 @@ import re
 import shutil
 import time
 from contextlib import closing
+from datetime import UTC, datetime
 from urllib.request import urlopen
 
 import pytest
@@ -118,6 +119,21 @@ def test_import_replaces_the_timers_of_an_object(cluster, store, tmp_path, comma
     assert saved_with_an_overdue_timer(store, lambda: main([command, address, path])) == 0
     assert main(["import", path, address, "--replace"]) == 0
     check_saved_timers(store)
+
+
+def test_import_reports_the_timers_that_it_makes_run_again(cluster, store, tmp_path, capsys):
+    address, path, agenda = cluster.addresses[0], tmp_path / "saved.jsonl", Agenda.open(store, "main")
+    agenda.set_at(1, datetime(2100, 1, 1, tzinfo=UTC))
+    agenda.set(2, DAY_S)
+    assert main(["export", address, str(path)]) == 0
+    path.write_text(path.read_text().replace("4102444800000", "1000"))  # as if the export were old
+    for options in ["--dry-run", "--match", "*"], [], []:
+        capsys.readouterr()
+        assert main(["import", str(path), address, "--replace", *options]) == 0
+        printed = capsys.readouterr().out
+        assert "Overdue timers, which run at once even if they have run before: 1." in printed
+        assert ('run 1 overdue timer of object "object:Agenda:main"' in printed) == bool(options)
+        assert options or wait_until(agenda.numbers) == [1]
 
 
 def test_undo_from_an_archive_brings_back_its_timers_and_removes_newer_ones(cluster, store, tmp_path):
