@@ -55,10 +55,10 @@ def test_node_that_served_redis_clients_replays_from_its_audit_trail(tmp_path, c
 
 @pytest.mark.processes
 def test_client_side_caching_replays_from_the_audit_trail(tmp_path, capsys) -> None:
-    with recorded_node(tmp_path) as address, contextlib.closing(asking(address)) as client:
+    with recorded_node(tmp_path) as address, contextlib.closing(NodeClient(address, Access())) as client:
         assert client.ask("CLIENT", "TRACKING", "ON", "NOLOOP") == "OK"
         assert client.ask_all([("MGET", "k", "j"), ("SET", "k", "v"), ("FLUSHALL",)]) == [[None, None], "OK", "OK"]
-    check_replay(tmp_path, capsys)
+    check_replay(tmp_path / "node1", capsys)
 
 
 @pytest.mark.processes
