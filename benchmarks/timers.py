@@ -2,8 +2,8 @@
 
 A timer's delay is the leader's wall clock inside its command, less the timer's time. The target is 100 ms for 99%.
 
-CPU use is summed over the nodes, and measured at the same time for a cluster without timers and for one with
-`--pending` timers that are due in a day.
+CPU use is summed over the nodes of one cluster. It is measured alternately with `--pending` timers that are due in a
+day, and with their schedules renamed to ordinary keys, so that the cluster has the same data but no timer.
 """
 
 import statistics
@@ -15,6 +15,7 @@ from random import Random
 from typing import Final
 
 import typed_raft
+from kvstore.objects import DUE
 from tests.harness.ledger import Ledger
 from tests.harness.nodes import Nodes, until
 from tests.harness.runner import Parser, print_table
@@ -34,13 +35,13 @@ def add_options(parser: Parser) -> None:
     parser.number("--rate", 200, "timers that are due per second")
     parser.number("--pending", 100_000, "pending timers of the idle cluster")
     parser.number("--seconds", 5.0, "duration of each measurement of CPU use")
-    parser.number("--rounds", 3, "measurements of CPU use for each cluster")
+    parser.number("--rounds", 3, "measurements of CPU use with and without timers")
 
 
 def run(options: Namespace, directory: Path) -> Iterator[str]:
-    """Measure the delays, and then the CPU use of two idle clusters."""
+    """Measure the delays, and then the CPU use of the idle cluster."""
     served = "--objects", Ledger.__module__
-    with Nodes(directory / "timers", options=served) as nodes, typed_raft.connect(nodes.addresses) as store:
+    with Nodes(directory, options=served) as nodes, typed_raft.connect(nodes.addresses) as store:
         ledger, random = Ledger.open(store, "main"), Random(1)
         span_ms = 1000 * options.timers // options.rate
         delays_ms = [LEAD_MS + random.randrange(span_ms) for _ in range(options.timers)]
@@ -59,17 +60,22 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
         for number, first in enumerate(range(0, options.pending, TIMERS_PER_CALL)):
             count = min(TIMERS_PER_CALL, options.pending - first)
             Ledger.open(store, str(number % OBJECTS)).set(first, [DAY_MS] * count)
-        with Nodes(directory / "empty", options=served) as empty:
-            time.sleep(SETTLE_S)
-            rounds = [_cpu_shares((empty, nodes), options.seconds) for _ in range(options.rounds)]
+        due = [key.decode() for key in store.keys(f"*/{DUE}")]
+        rounds = []
+        for _ in range(options.rounds):
+            with_timers = _cpu_share(nodes, options.seconds)
+            for key in due:
+                store.rename(key, f"aside:{key}")
+            rounds.append((_cpu_share(nodes, options.seconds), with_timers))
+            for key in due:
+                store.rename(f"aside:{key}", key)
     labels = "no timer", f"{options.pending:,} timers"
     rows = ((label, *(f"{each[at]:.2%}" for each in rounds)) for at, label in enumerate(labels))
     print_table(("idle, share of a core", *(f"round {each + 1}" for each in range(options.rounds))), *rows)
 
 
-def _cpu_shares(clusters: tuple[Nodes, ...], seconds: float) -> list[float]:
-    before = [sum(node.cpu_s for node in each.all) for each in clusters]
+def _cpu_share(nodes: Nodes, seconds: float) -> float:
+    time.sleep(SETTLE_S)
+    before_s = sum(node.cpu_s for node in nodes.all)
     time.sleep(seconds)
-    return [
-        (sum(node.cpu_s for node in each.all) - cpu_s) / seconds for each, cpu_s in zip(clusters, before, strict=True)
-    ]
+    return (sum(node.cpu_s for node in nodes.all) - before_s) / seconds

@@ -38,8 +38,11 @@ OLDEST = "ddb52b6a650afa3991dfac05bf08eed342b5dd8b"
 BEFORE_SESSIONS = "d36b5705ca9f0bff552cd34d5aef1e667e5f06d4"
 """Release 0.2.0."""
 
-DATA_VERSIONS = {OLDEST: 9, "7ebd8698560eaf8416369f8af3abdb773f9473f8": 10, BEFORE_SESSIONS: 12}
-"""The newest data version of each release to upgrade from. Only a soak run tries the later ones, 0.1.0 and 0.2.0."""
+BEFORE_TIMERS = "5ef8c623a170f66235ee9b31a6cea070d6306b80"
+"""Release 0.3.0."""
+
+DATA_VERSIONS = {OLDEST: 9, "7ebd8698560eaf8416369f8af3abdb773f9473f8": 10, BEFORE_SESSIONS: 12, BEFORE_TIMERS: 13}
+"""The newest data version of each release to upgrade from. Only a soak run tries the later ones, from 0.1.0 on."""
 
 GAP_MAX_S = 1.5
 ROOM_BYTES = 500_000_000

@@ -11,14 +11,11 @@ from redis import ResponseError
 import typed_raft
 from tests.harness.faults import Faults
 from tests.harness.nodes import Nodes, until
-from tests.installed.test_upgrade import release_of
+from tests.installed.test_upgrade import BEFORE_TIMERS, release_of
 from tests.sizes import SOAK
 from typed_raft import Replicated, command
 
 pytestmark = [pytest.mark.processes, pytest.mark.skipif(not SOAK, reason="only in a soak run")]
-
-BEFORE_TIMERS = "5ef8c623a170f66235ee9b31a6cea070d6306b80"
-"""Release 0.3.0."""
 
 SOURCE = """
 from typed_raft import Replicated, command
