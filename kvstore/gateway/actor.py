@@ -36,6 +36,7 @@ from kvstore.resp import replies
 from kvstore.resp.errors import NOT_RETRIED
 from kvstore.resp.text import ascii_lower
 from kvstore.session.auth import PasswordHash, Users
+from kvstore.session.batch_reply import reply_count
 from kvstore.session.node_port import NodePort
 from kvstore.session.session import Session
 from messages.access import Access
@@ -390,7 +391,7 @@ class Gateway(Actor):
     def _reply_error(self, request: PendingRequest, error: str, touched: dict[int, None]) -> None:
         """Reply with an UNAVAILABLE or UNKNOWN error, followed by the unreachable nodes if they prevent a majority."""
         if request.is_awaited and request.connection != GATEWAY_CONNECTION:
-            self.stats.failed(error)
+            self.stats.failed(error, reply_count(request.call))
             error = "; ".join(filter(None, (error, self._node.missing())))
         self._reply(request, replies.error(error), touched)
 

@@ -43,9 +43,9 @@ class ClientStats:
         """Add the reply count of a closed session to the total."""
         self._answered += session.answered
 
-    def failed(self, error: str) -> None:
-        """Count an UNAVAILABLE or UNKNOWN reply, by the first word of `error`."""
-        self._failed[error.partition(" ")[0]] += 1
+    def failed(self, error: str, count: int = 1) -> None:
+        """Count UNAVAILABLE or UNKNOWN replies, by the first word of `error`."""
+        self._failed[error.partition(" ")[0]] += count
 
     def client_states(self) -> dict[str, int]:
         """Return the numbers of blocked and of subscribed clients, as fields of INFO."""

@@ -2,8 +2,18 @@
 
 from typing import Final
 
+from msgspec import UNSET
+
+from messages.call import Call
+
 ONE_REPLY: Final = "*1\r\n"
 """The start of the reply to a `SESSION RUN` that has executed one command."""
+
+
+def reply_count(call: Call) -> int:
+    """Return the number of error replies that the client gets if `call` fails. A client session's batch has one."""
+    batch = call.transaction
+    return len(batch.calls) if batch is not None and batch.is_pipeline is True and call.session is UNSET else 1
 
 
 def split_reply(answer: str, count: int) -> tuple[str, int]:

@@ -254,6 +254,6 @@ class HealthService:
             traffic=Traffic(
                 requests=counts.answered,
                 failed=sum(counts.failed.values()),
-                latencies=sources.requests.durations.counts,
+                latencies=sources.requests.served_counts(),
             ),
         )

@@ -80,10 +80,7 @@ class History:
         last.failed += failed
         if len(old.latencies) == len(new.latencies) == len(last.latencies):
             for bucket, (earlier, later) in enumerate(zip(old.latencies, new.latencies, strict=True)):
-                # A report does not say which latencies belong to failures. Most fail at once, so drop the lowest.
-                added = max(0, later - earlier)
-                last.latencies[bucket] += max(0, added - failed)
-                failed = max(0, failed - added)
+                last.latencies[bucket] += max(0, later - earlier)
 
     def record(self, health: ClusterHealth, at: float) -> None:
         """Record the members' states if they have changed, and forget traffic that is too old."""

@@ -105,6 +105,8 @@ class RequestProbe:
 
     def __init__(self, connections: Connections) -> None:
         self.durations: Final = Histogram()
+        self._unserved: Final = Histogram()
+        """The part of `durations` that ended with an UNAVAILABLE or UNKNOWN error, or without a reply."""
         self.connected = 0
         """Total number of client connections accepted."""
         self._connections: Final = connections
@@ -138,8 +140,15 @@ class RequestProbe:
         """Record the latency of the connection's pending request, if any, and send `data` to the client."""
         since = self._since.pop(connection, None)
         if since is not None:
-            self.durations.observe(now() - since)
+            self.durations.observe(seconds := now() - since)
+            if not data or data.startswith((b"-UNAVAILABLE", b"-UNKNOWN")):
+                self._unserved.observe(seconds)
         self._connections.send(connection, data)
+
+    def served_counts(self) -> tuple[int, ...]:
+        """Return the bucket counts of `durations` without the failed requests. Any thread may call this."""
+        unserved = self._unserved.counts  # read first because it is written last, so that no count is negative
+        return tuple(total - each for total, each in zip(self.durations.counts, unserved, strict=True))
 
     def close(self, connection: int, /) -> None:
         """Discard the connection's pending measurement, and close it."""

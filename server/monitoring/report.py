@@ -51,7 +51,10 @@ class Usage(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Traffic(msgspec.Struct, frozen=True, kw_only=True):
-    """A node's client requests since its process started. `latencies` has the counts of `Histogram`'s buckets."""
+    """A node's client requests since its process started. `requests` includes the `failed` ones.
+
+    `latencies` has the counts of `Histogram`'s buckets. It leaves out failed requests, except in release 0.3.0.
+    """
 
     requests: Count = 0
     failed: Count = 0

@@ -127,6 +127,20 @@ def test_unavailable_error_names_the_unreachable_nodes() -> None:
     assert gateway.stats.counts().failed == {"UNAVAILABLE": 1, "UNKNOWN": 0}
 
 
+@pytest.mark.parametrize(
+    ("data", "failed"), [(b"SET a 1\r\n" * 20, 20), (b"MULTI\r\nSET a 1\r\nSET b 2\r\nEXEC\r\n", 1)]
+)
+def test_every_error_reply_to_a_pipeline_counts_as_a_failed_request(data, failed) -> None:
+    timer, connections = FakeTimer(), ConnectionsProbe()
+    gateway = gateway_of(Wire(), timer, connections)
+    events = (Connected(connection=1, address=""), Received(connection=1, data=b"PING\r\n" * 50 + data))
+    gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    for number in range(1, 21):
+        gateway.on_receive(Rang(epoch=timer.epoch, at=Instant(number * REPLY_TIMEOUT_S)))
+    assert connections.sent[1].count(b"-UNAVAILABLE") == failed
+    assert gateway.stats.counts().failed == {"UNAVAILABLE": failed, "UNKNOWN": 0}
+
+
 def test_read_whose_reply_is_lost_gets_a_retryable_error() -> None:
     """The read was in a log entry, after a write of the same client."""
     connections = ConnectionsProbe()

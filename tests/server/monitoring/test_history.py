@@ -25,8 +25,8 @@ def test_metrics_history_shows_a_steady_rate_for_steady_traffic_whenever_the_rep
 
 def test_metrics_history_adds_up_the_traffic_of_all_members() -> None:
     history = History(0)
-    history.count(report(0), 5.0, report(99, 1, [0.0001] + [0.0015] * 98), 5.5)
-    history.count(report(10), 5.2, report(14, 2, [0.0001, 0.0001, 0.3, 0.3]), 5.7)
+    history.count(report(0), 5.0, report(99, 1, [0.0015] * 98), 5.5)
+    history.count(report(10), 5.2, report(14, 2, [0.3] * 2), 5.7)
     rates = history.rates(4, 6)
     assert (rates.requests_per_s, rates.failed) == (50, 3)
     assert (rates.p50_ms, rates.p99_ms) == (pytest.approx(1.5, abs=0.02), 350)
@@ -64,10 +64,10 @@ def test_health_history_counts_a_failover_as_an_outage_but_not_a_leadership_tran
     assert [(each.at, each.available) for each in history.changes] == [(0, True), *expected]
 
 
-def test_requests_that_fail_at_once_raise_neither_the_rate_nor_the_speed() -> None:
+def test_failed_requests_neither_raise_the_rate_nor_displace_the_latencies_of_others() -> None:
     history = History(0)
-    history.count(report(0), 5.0, report(5010, 5000, [0.0001] * 5000 + [0.3] * 10), 5.5)
-    history.count(report(0), 6.0, report(5000, 5000, [0.0001] * 5000), 6.5)
+    history.count(report(0), 5.0, report(5010, 5000, [0.3] * 10), 5.5)
+    history.count(report(0), 6.0, report(5000, 5000), 6.5)
     mixed, failing = history.rates(5, 6), history.rates(6, 7)
     assert (mixed.requests_per_s, mixed.failed, mixed.p50_ms) == (10, 5000, pytest.approx(300, abs=100))
     assert (failing.requests_per_s, failing.failed, failing.p50_ms) == (0, 5000, None)

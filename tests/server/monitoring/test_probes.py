@@ -9,6 +9,7 @@ from messages.state_machine import Apply
 from server.monitoring.histogram import BOUNDS_S, Histogram
 from server.monitoring.probes import CommitProbe, RequestProbe
 from tests.actors.probes import Probe
+from tests.kvstore.gateway.test_actor import ConnectionsProbe
 
 
 def test_histogram_buckets_are_cumulative() -> None:
@@ -91,3 +92,20 @@ def test_request_latency_is_measured_from_request_to_reply() -> None:
     assert (turns.durations.count, turns.connected) == (1, 1)
     assert sent == [(1, b"x"), (1, b"y"), (2, b"z"), (1, b"w"), (1, None)]
     assert len(gateway.told) == 3
+
+
+def test_served_latencies_leave_out_failed_requests_whether_they_are_fast_or_slow(monkeypatch) -> None:
+    probe, expected = RequestProbe(ConnectionsProbe()).to(Probe()), Histogram()
+    monkeypatch.setattr("server.monitoring.probes.now", lambda: 10.0)
+    for seconds, reply, is_served in (
+        (0.0003, b"+OK\r\n", True),
+        (0.03, b"-WRONGTYPE not a list\r\n", True),
+        (0.0, b"-UNAVAILABLE no leader\r\n", False),
+        (3.5, b"-UNKNOWN leader lost\r\n", False),
+        (0.0, b"", False),
+    ):
+        probe.tell(Traffic(events=(Received(connection=1, data=b"a"),), at=10.0 - seconds))
+        probe.send(1, reply)
+        if is_served:
+            expected.observe(seconds)
+    assert (probe.served_counts(), probe.durations.count) == (expected.counts, 5)
