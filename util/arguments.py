@@ -24,8 +24,10 @@ class ArgumentParser(argparse.ArgumentParser):
         """Print the usage and the message, and exit with code 2."""
         hint = ""
         if message.startswith("unrecognized arguments: "):
-            mistyped = re.findall(r" --?([^\W\d][\w-]+)", message)
-            hint = "".join(suggestion(each.lower(), _long_options(self), "--") for each in mistyped)
+            known = list(_long_options(self))
+            for dashes, name in re.findall(r" (--?)([^\W\d][\w-]+)", message):
+                if dashes == "-" or name not in known:  # else it is spelled right, but precedes its subcommand
+                    hint += suggestion(name.lower(), known, "--")
         elif found := re.search(r"invalid choice: '(.*)' \(choose from (.*)\)", message):
             hint = suggestion(found[1].lower(), found[2].replace("'", "").split(", "))
         super().error(f"{message}.{hint}" if hint else message)

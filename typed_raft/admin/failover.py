@@ -34,9 +34,12 @@ class Failover:
     @property
     def addresses(self) -> list[HostPort]:
         """All addresses, beginning with the current one."""
+        return self._beginning_with(self.current)
+
+    def _beginning_with(self, first: HostPort) -> list[HostPort]:
         known = list(dict.fromkeys((*self._given, *self._members)))
-        at = known.index(self.current) if self.current in known else 0
-        return list(dict.fromkeys((self.current, *known[at:], *known[:at])))
+        at = known.index(first) if first in known else 0
+        return list(dict.fromkeys((first, *known[at:], *known[:at])))
 
     def learn(self, members: Iterable[HostPort]) -> None:
         """Replace the addresses of the members. The given ones are always kept."""
@@ -47,10 +50,17 @@ class Failover:
         self._preferred = address
 
     def attempts(self, pause_s: float) -> Iterator[HostPort]:
-        """Yield the current address, and then the next one after each pause, without end."""
+        """Yield the current address, and then the next one after each pause, without end.
+
+        A preferred address does not move the position in the round. Otherwise, a node that keeps naming a dead leader
+        could be the only other one that is ever tried.
+        """
+        position = self.current
         while True:
             yield self.current
-            self.current, self._preferred = self._preferred or [*self.addresses, self.current][1], None
+            if self._preferred is None:
+                position = [*self._beginning_with(position), position][1]
+            self.current, self._preferred = self._preferred or position, None
             time.sleep(pause_s)
 
 

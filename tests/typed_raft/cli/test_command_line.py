@@ -9,7 +9,7 @@ import pytest
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.peers.node_names import node_at, parse_node
-from typed_raft.admin import failover
+from typed_raft.admin import failover, membership
 from typed_raft.admin.failover import Failover, choose_node
 from typed_raft.admin.node_client import Access, UnconfirmedError
 from typed_raft.command import main
@@ -154,6 +154,24 @@ def test_failover_goes_round_the_given_and_the_learned_addresses_unless_one_is_p
     assert [next(attempts) for _ in range(3)] == [A, B, A]
 
 
+def test_change_reaches_the_new_leader_although_a_follower_keeps_naming_the_dead_one(monkeypatch) -> None:
+    asked = []
+
+    def raft_command(address, _access, verb, *_words):
+        if verb == "MEMBERS":
+            return {"members": [{"address": str(each)} for each in (A, B, C)]}
+        asked.append(address)
+        assert len(asked) < 20, asked
+        if address == B:
+            raise ClusterError("Cannot connect.")
+        if address == A and len(asked) > 1:
+            return {"ruling": "done"}
+        return {"ruling": "", "leader": str(B), "reason": ""}
+
+    monkeypatch.setattr(membership, "raft_command", raft_command)
+    assert membership.request_change("remove", "0003", A, Access()) is None
+
+
 @pytest.mark.parametrize(("text", "node"), [("0003", "0003"), ("3", "0003"), ("1a", "001A"), ("A:1", A)])
 def test_node_is_named_by_its_id_with_or_without_zeros_or_by_its_address(text, node) -> None:
     assert parse_node(text) == node
@@ -195,6 +213,7 @@ def test_mistyped_subcommand_gets_a_suggestion(wrong, right, capsys) -> None:
         ("proxy a:1 --listn b:2", "Did you mean --listen?"),
         ("audit verfy", "Did you mean verify?"),
         ("audit timeline --nodde 1", "Did you mean --node?"),
+        ("audit --json summary x", "arguments: --json"),
         ("simulate --virtaul", "Did you mean --virtual?"),
         ("explore --sedes 1", "Did you mean --seeds?"),
     ],
