@@ -17,6 +17,7 @@ from audit.page.requests import Request, requests
 from audit.page.timing import Timing, timing
 from audit.reading.records import Did, Event, Located, Opened, Took
 from audit.reading.times import Incarnation, incarnation_of
+from audit.timeline.filter import actor_of
 
 C = TypeVar("C")
 
@@ -226,7 +227,7 @@ def _record_columns(
         [_form(each) for each in located],
         [tables.lanes.number(each.record.node) for each in located],
         [tables.kinds.number(content.kind) for content in contents],
-        [tables.actors.number(_actor(each)) for each in located],
+        [tables.actors.number(actor_of(each.record)) for each in located],
         [position - cause if cause != NO_RECORD else 0 for position, cause in enumerate(causes)],
         [content.term for content in contents],
         [first for first, _ in spans],
@@ -238,10 +239,6 @@ def _record_columns(
 
 def _form(each: Located) -> int:
     return _FORMS.index(type(each.record))
-
-
-def _actor(each: Located) -> str:
-    return "node" if isinstance(each.record, Opened) else each.record.actor
 
 
 def _columns(rows: Sequence[tuple[C, ...]]) -> tuple[list[C], ...]:

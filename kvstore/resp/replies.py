@@ -5,7 +5,7 @@ already be encoded.
 """
 
 import math
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from decimal import Decimal
 from typing import Final, Literal, TypeAlias
 
@@ -93,6 +93,11 @@ def mapping(pairs: Collection[tuple[str, str]], protocol: Protocol) -> str:
     """Encode a map; in RESP2, a flat array of alternating names and values."""
     head = f"*{2 * len(pairs)}" if protocol == 2 else f"%{len(pairs)}"
     return f"{head}\r\n{''.join(name + value for name, value in pairs)}"
+
+
+def named(fields: Mapping[str, str], protocol: Protocol) -> str:
+    """Encode a map from plain names to values that are already encoded."""
+    return mapping([(bulk(name), value) for name, value in fields.items()], protocol)
 
 
 def double(number: float, protocol: Protocol) -> str:

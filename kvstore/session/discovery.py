@@ -218,9 +218,9 @@ class Discovery:
         ]
         shard = {
             "slots": replies.array([replies.integer(0), replies.integer(SLOTS - 1)]),
-            "nodes": replies.array([_map(node, protocol) for node in nodes]),
+            "nodes": replies.array([replies.named(node, protocol) for node in nodes]),
         }
-        return replies.array([_map(shard, protocol)])
+        return replies.array([replies.named(shard, protocol)])
 
     def nodes(self, protocol: Protocol) -> str:
         """CLUSTER NODES."""
@@ -265,9 +265,5 @@ def _text(text: str) -> str:
     return replies.bulk(_latin(text))
 
 
-def _map(fields: Mapping[str, str], protocol: Protocol) -> str:
-    return replies.mapping([(replies.bulk(name), value) for name, value in fields.items()], protocol)
-
-
 def _string_map(fields: Mapping[str, object], protocol: Protocol) -> str:
-    return _map({name: replies.bulk(str(value)) for name, value in fields.items()}, protocol)
+    return replies.named({name: replies.bulk(str(value)) for name, value in fields.items()}, protocol)

@@ -135,7 +135,7 @@ def function_list(context: ExecutionContext, arguments: tuple[str, ...]) -> Outc
 
 
 def _fields(protocol: Protocol, /, **fields: str) -> str:
-    return replies.mapping([(replies.bulk(name), value) for name, value in fields.items()], protocol)
+    return replies.named(fields, protocol)
 
 
 def _describe_library(library: Library, protocol: Protocol, *, with_code: bool) -> str:

@@ -132,7 +132,7 @@ def _existing_stream(context: ExecutionContext, key: str) -> Stream:
 
 
 def _map(stream: Stream, fields: dict[str, str]) -> str:
-    return replies.mapping([(bulk(name), value) for name, value in fields.items()], stream.context.protocol)
+    return replies.named(fields, stream.context.protocol)
 
 
 def _row(name: str, arity: int, summary: str, run: Handler, usage: str) -> Command:

@@ -62,5 +62,5 @@ class AclLog:
                 "timestamp-created": integer(int(entry.created_s * 1000)),
                 "timestamp-last-updated": integer(int(entry.updated_s * 1000)),
             }
-            encoded.append(replies.mapping([(bulk(name), value) for name, value in fields.items()], protocol))
+            encoded.append(replies.named(fields, protocol))
         return replies.array(encoded)

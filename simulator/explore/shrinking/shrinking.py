@@ -102,13 +102,12 @@ def shrink(
     *,
     play: Runner,
     tries: int = TRIES,
-    final_seeds: int = FINAL_SEEDS,
     left: Callable[[], float] = lambda: 1.0,
     tell: Reporter = lambda _: None,
 ) -> ShrinkResult | None:
     """Reduce `config`, which fails with `seed`. Return None if it does not fail.
 
-    At most `tries` runs are made, of which up to `final_seeds` are reserved for finding a seed that fails sooner.
+    At most `tries` runs are made, of which up to `FINAL_SEEDS` are reserved for finding a seed that fails sooner.
     `left` returns the remaining share of the time budget, and 0 ends the search. Apart from that, the result is
     deterministic.
     """
@@ -117,7 +116,7 @@ def shrink(
         return None
     trials = Trials(play, before.finding.rule, limit=tries, left=left)
     search = Search(before, trials, tell)
-    final_seeds = min(final_seeds, round(tries * _SEED_SEARCH_SHARE))
+    final_seeds = min(FINAL_SEEDS, round(tries * _SEED_SEARCH_SHARE))
     trials.limit, trials.reserve = (
         round((tries - final_seeds) * (1 - _SIMPLIFY_SHARE)),
         _SEED_SEARCH_SHARE + _SIMPLIFY_SHARE,
