@@ -28,6 +28,8 @@ class ArgumentParser(argparse.ArgumentParser):
             for dashes, name in re.findall(r" (--?)([^\W\d][\w-]+)", message):
                 if dashes == "-" or name not in known:  # else it is spelled right, but precedes its subcommand
                     hint += suggestion(name.lower(), known, "--")
+            if not hint and re.search(r" [^\s/=]+:[0-9]+(?![^\s,])", message):
+                hint = " Separate several addresses with commas, without spaces."
         elif found := re.search(r"invalid choice: '(.*)' \(choose from (.*)\)", message):
             hint = suggestion(found[1].lower(), found[2].replace("'", "").split(", "))
         super().error(f"{message}.{hint}" if hint else message)

@@ -17,7 +17,7 @@ from util.text_files import read_input, text_of
 
 def failover_hint(addresses: Iterable[HostPort], *, is_protected: bool = False) -> str:
     """Return a line with the two ways to use these nodes so that a failover goes unnoticed."""
-    nodes = ",".join(map(str, addresses))
+    nodes = ",".join(dict.fromkeys(map(str, addresses)))  # a node and its replacement may share an address
     note = " (with a password and TLS: see docs/connecting.md)" if is_protected else ""
     return (
         f"Connect with failover: typed_raft.connect({nodes!r}), or any client through '{COMMAND} proxy {nodes}'{note}"

@@ -12,6 +12,7 @@ from server.peers.node_names import node_at, parse_node
 from typed_raft.admin import failover, membership
 from typed_raft.admin.failover import Failover, choose_node
 from typed_raft.admin.node_client import Access, UnconfirmedError
+from typed_raft.cli.connecting import failover_hint
 from typed_raft.command import main
 from typed_raft.testing import LocalCluster
 
@@ -192,6 +193,10 @@ def test_address_names_a_node_only_if_exactly_one_member_has_it() -> None:
         node_at(C, members)
 
 
+def test_proposed_proxy_command_is_valid_while_a_replacement_has_the_address_of_the_old_node() -> None:
+    assert "'typed-raft proxy a:1,b:1'" in failover_hint([A, B, B])
+
+
 @pytest.mark.parametrize(("wrong", "right"), [("stauts", "status"), ("Members", "members"), ("--verison", "--version")])
 def test_mistyped_subcommand_gets_a_suggestion(wrong, right, capsys) -> None:
     assert main([wrong]) == 2
@@ -214,6 +219,8 @@ def test_mistyped_subcommand_gets_a_suggestion(wrong, right, capsys) -> None:
         ("audit verfy", "Did you mean verify?"),
         ("audit timeline --nodde 1", "Did you mean --node?"),
         ("audit --json summary x", "arguments: --json"),
+        ("status a:1 b:2", "b:2. Separate several addresses with commas, without spaces."),
+        ("proxy a:1, b:2, c:3", "Separate several addresses with commas, without spaces."),
         ("simulate --virtaul", "Did you mean --virtual?"),
         ("explore --sedes 1", "Did you mean --seeds?"),
     ],
