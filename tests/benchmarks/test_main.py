@@ -1,5 +1,6 @@
 """`python -m benchmarks` and `python -m tests.campaigns`: the listings, the dispatch by name, and the exit codes."""
 
+import re
 import subprocess
 import sys
 from types import ModuleType, SimpleNamespace
@@ -85,3 +86,10 @@ def test_make_bench_target_runs_the_benchmark_of_that_name() -> None:
     command = ["make", "--dry-run", "-o", "environment", "bench-sessions"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True)
     assert " -m benchmarks sessions\n" in done.stdout
+
+
+def test_docs_name_only_benchmarks_and_campaigns_that_exist() -> None:
+    pages = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *ROOT.glob("docs/*.md")]
+    text = "\n".join(page.read_text("utf-8") for page in pages).replace("make bench-", "-m benchmarks ")
+    named = set(re.findall(r"-m (benchmarks|tests\.campaigns)\s([a-z][a-z-]*)", text))
+    assert named - set(NAMES) == {("tests.campaigns", "all")}
