@@ -54,8 +54,11 @@ def ocall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     return replies.bulk(call_method(context, key, call)), UNCHANGED
 
 
-def call_method(context: ExecutionContext, key: str, call: MethodCall) -> str:
-    """Run a method of the object `key`, apply its writes, and return its result. Raises CommandError."""
+def call_method(context: ExecutionContext, key: str, call: MethodCall, with_timer: Savepoint | None = None) -> str:
+    """Run a method of the object `key`, apply its writes, and return its result. Raises CommandError.
+
+    For a timer's command, `with_timer` is the state before the timer was deleted, from which growth is measured.
+    """
     call = structs.replace(call, now_ms=context.now_ms, uncertainty_ms=context.uncertainty_ms)
     result = context.objects.call(call, partial(read_object, context, key), context.methods_us)
     context.methods_us += result.elapsed_us
@@ -63,7 +66,7 @@ def call_method(context: ExecutionContext, key: str, call: MethodCall) -> str:
     if result.is_error:
         raise CommandError(result.reply)
     if result.writes:
-        _write_all(context, key, result.writes, is_timer=call.attempt > 0)
+        _write_all(context, key, result.writes, with_timer)
     return result.reply
 
 
@@ -120,13 +123,13 @@ def write_object(context: ExecutionContext, key: str, writes: tuple[Write, ...])
         _write(context, _key_of(key, write.field), write)
 
 
-def _write_all(context: ExecutionContext, key: str, writes: tuple[Write, ...], *, is_timer: bool) -> None:
+def _write_all(context: ExecutionContext, key: str, writes: tuple[Write, ...], with_timer: Savepoint | None) -> None:
     before, expired_before = context.overlay.savepoint(), len(context.expired)
     try:
         if any(write.field == DUE and any(write.entries.values()) for write in writes):
             _require_version(context, OBJECT_TIMERS, "Timer")
         write_object(context, key, writes)
-        _check_memory(context, before, writes, is_timer=is_timer)
+        _check_memory(context, with_timer or before, writes, is_timer=with_timer is not None)
     except CommandError:
         context.overlay.rollback_to(before)
         field_expiry.expire_again(context, expired_before)

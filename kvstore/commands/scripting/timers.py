@@ -38,7 +38,7 @@ def run_timer(context: ExecutionContext, key: str) -> Attempt:
         call = MethodCall(class_name, method, arguments, is_read_only=False, name=name, attempt=record.attempts + 1)
         try:
             write_object(context, key, timers.remove(timer))  # first, so that the command no longer sees its timer
-            call_method(context, key, call)
+            call_method(context, key, call, before)
         except (CommandError, TooLargeError) as failure:
             context.overlay.rollback_to(before)
             error = str(failure)

@@ -171,6 +171,17 @@ def test_above_the_memory_limit_timers_use_the_headroom_and_store_no_traceback(s
     assert [(each.error, each.traceback) for each in agenda.list_timers()] == [("LookupError: 3", "")]
 
 
+def test_above_the_hard_memory_limit_a_repeating_timer_continues_unless_it_adds_data(monkeypatch):
+    monkeypatch.setattr("kvstore.keyspace.memory_limit.HEADROOM_BYTES_MIN", 0)
+    first = ClockedStore(Agenda, Other)
+    Other.open(first, "main").count_later(5)
+    Agenda.open(first, "growing").set(0, 1, repeats=1)
+    full = ClockedStore(Agenda, Other, records=first.records(), memory_max=1)
+    full.advance(3600)
+    assert Other.open(full, "main").count == 6
+    assert [each.error[:3] for each in Agenda.open(full, "growing").list_timers(failed=True)] == ["OOM"]
+
+
 @pytest.mark.parametrize(
     ("commands", "rung"),
     [
