@@ -70,7 +70,7 @@ DIFFERENCES: Final = {
         "`CLIENT`, `MONITOR`, `SLOWLOG`, `ACL LOG`, `MEMORY STATS`, `CONFIG RESETSTAT` and the counters of `INFO` "
         "cover only the node that you are connected to, and its clients. They leave out the commands that scripts "
         "run.",
-        "Those of these commands that affect other clients or return a log are not allowed in a transaction.",
+        "Commands in this section that affect other clients or return a log are not allowed in a transaction.",
         "`SLOWLOG` and `INFO commandstats` measure a command from its arrival to its reply, so the time includes "
         "replication. Blocking commands are not timed.",
         "The slow log's default threshold is 100 ms. A pipeline that the node executes as one batch appears as one "
@@ -111,7 +111,7 @@ DIFFERENCES: Final = {
         "unspecified. The command then scans the whole set.",
         "Scores are printed in their shortest exact form, where Redis sometimes prints more digits. Scores that "
         "release 0.1.0 stored keep their 17 digits.",
-        "`PFCOUNT` does not cache its result in the value.",
+        "`PFCOUNT` never modifies its key. (Redis stores the count in the key, to speed up the next call.)",
         "`SORT` compares bytes, whatever the locale is. It puts ties, and the members of a set that it is told not "
         "to sort, in alphabetical order.",
         "A blocked client is not served while its node is disconnected from the leader or has been silent for 3 "
@@ -146,7 +146,8 @@ DIFFERENCES: Final = {
         "number.",
         "`INFO`, `COMMAND`, `READONLY` and `READWRITE` are not allowed in scripts, because they concern only one node.",
         "A Lua function that takes `...` and more than 3 named parameters is [rewritten for safety](../SECURITY.md). "
-        "The rewritten function uses one of the 200 local variables and one of the 60 upvalues that Lua allows.",
+        "The rewritten function uses one of the 200 local variables that Lua allows, and one of the 60 *upvalues* "
+        "(variables of enclosing functions).",
         "`redis.log` has no effect.",
         "Above the memory limit, scripts may add data as in Redis, but only up to a "
         "[hard limit](operations.md#how-much-memory-do-i-need). A function or `#!lua` script without `allow-oom` may "
