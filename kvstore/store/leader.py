@@ -9,6 +9,7 @@ from structlog.typing import FilteringBoundLogger
 
 from actors.ports import Datagrams
 from actors.runtime.interruptible import interruptible
+from kvstore.batch_wait import BatchWait
 from kvstore.commands.table import may_change
 from kvstore.execution.blocking import REPLICAS, BlockedCommand
 from kvstore.execution.missing_keys import MissingKeys
@@ -17,7 +18,6 @@ from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.lua.runner import SIMULATED, ScriptRunner
 from kvstore.objects import NO_OBJECTS, MethodHost
 from kvstore.resp.replies import error
-from kvstore.store.batch_wait import BatchWait
 from kvstore.store.blocked_requests import BlockedRequests
 from kvstore.store.deduplication import RequestDeduplicator
 from kvstore.store.key_expiry import KeyExpiry

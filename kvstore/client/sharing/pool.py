@@ -5,11 +5,11 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final, NamedTuple, TypeAlias
 
+from kvstore.batch_wait import BatchWait
 from kvstore.client.driver import Application, Driver
 from kvstore.client.requests import RUN_CHARACTERS_MAX, RUN_COMMANDS_MAX
 from kvstore.client.sharing.shared import Handback, Share, SharedConnection
 from kvstore.client.sharing.streams import Surroundings
-from kvstore.store.batch_wait import BatchWait
 from messages.ids import Instant
 
 

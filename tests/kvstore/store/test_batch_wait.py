@@ -1,6 +1,6 @@
 """The wait before a batch, in which the clients that were just answered can send their next requests."""
 
-from kvstore.store.batch_wait import CLIENTS_ENOUGH, SKIPPED_MAX, BatchWait
+from kvstore.batch_wait import CLIENTS_ENOUGH, SKIPPED_MAX, BatchWait
 from messages.ids import Instant
 from tests.kvstore.single_leader import Leader, call
 
