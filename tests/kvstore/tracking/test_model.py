@@ -13,7 +13,7 @@ from kvstore.client.nodes import NodeList
 from kvstore.client.tracking import Tracking
 from kvstore.gateway.invalidation import RecentChanges
 from tests.conversations.faults import Faults
-from tests.conversations.stage import ConversationStage, ProxyClient
+from tests.conversations.stage import AsyncClient, ConversationStage
 from tests.kvstore.tracking.talk import decoded
 from tests.sizes import sized
 
@@ -23,7 +23,7 @@ STALE_MAX_S = 1.0
 FAULTS = 5
 
 
-class CachingClient(ProxyClient):
+class CachingClient(AsyncClient):
     """An application that pipelines random reads and writes, and caches what it reads."""
 
     def __init__(self, stage, nodes, rng: Random, mode: str, acknowledged: dict[str, list]) -> None:
