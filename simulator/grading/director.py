@@ -21,6 +21,8 @@ _START_S: Final = 60.0
 """Maximum seconds from the start of the processes to their hello messages."""
 _LIVELOCK_MESSAGES: Final = 100_000
 """Number of messages within a majority, without an acknowledged request, beyond which it may be in a livelock."""
+_LIVELOCK_WAITS: Final = 5
+"""Maximum factor by which a wait for progress is extended to count those messages on a busy machine."""
 _PROGRESS_S: Final = 30.0
 _PROGRESS_TIMEOUTS: Final = 20
 """Maximum wait for a connected majority to serve a request, in seconds and election timeouts; the longer applies."""
@@ -286,7 +288,7 @@ class Director:
         while not any(each.is_ok for each in attempts):
             if run.now - wait.began > min(self.campaign_s + repair_s, limit_s) and self._is_flooded(wait):
                 raise self._livelock(wait)
-            if run.now - wait.began > limit_s:
+            if run.now - wait.began > limit_s and not self._may_be_slow_livelock(wait, limit_s):
                 raise self._stalled(wait)
             leader = self._presumed_leader(group)
             attempts.append(run.request(self._target(group, leader, attempts), wait.kind, key or run.history.new_key()))
@@ -340,6 +342,14 @@ class Director:
     def _is_flooded(self, wait: _Wait) -> bool:
         return self._messages_of(wait).total() > _LIVELOCK_MESSAGES
 
+    def _may_be_slow_livelock(self, wait: _Wait, limit_s: float) -> bool:
+        """Return True if the machine is busy, and the wait will count as a livelock if it goes on at this rate."""
+        rate = self._messages_of(wait).total() / (self.run.now - wait.began)
+        return self._is_busy(wait) and rate * _LIVELOCK_WAITS * limit_s > _LIVELOCK_MESSAGES
+
+    def _is_busy(self, wait: _Wait) -> bool:
+        return self.run.scheduling_delay.worst[1] - wait.delayed_s >= _BUSY_SHARE * (self.run.now - wait.began)
+
     def _livelock(self, wait: _Wait) -> FailureError:
         """Return the failure for a flood of messages. A busy machine is no excuse, as the flood itself is the load."""
         sent = self._messages_of(wait)
@@ -351,7 +361,7 @@ class Director:
 
     def _stalled(self, wait: _Wait) -> Exception:
         waited_s, delayed_s = self.run.now - wait.began, self.run.scheduling_delay.worst[1] - wait.delayed_s
-        if delayed_s >= _BUSY_SHARE * waited_s:
+        if self._is_busy(wait):
             return NotReachedError(
                 f"the machine was too busy to judge: a process waited {delayed_s:.0f} s of {waited_s:.0f} s for a CPU"
             )

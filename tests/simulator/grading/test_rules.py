@@ -175,6 +175,22 @@ def test_grader_fails_a_livelock_at_any_speed_although_it_keeps_the_machine_busy
     assert run.outcome.advice.startswith("This is a livelock")
 
 
+def test_grader_waits_longer_for_a_livelock_that_a_busy_machine_slows_down(monkeypatch):
+    monkeypatch.setattr(director, "_LIVELOCK_MESSAGES", 5_000)
+
+    class Mute(Textbook):
+        """Never replies to a client. Its heartbeats, 50 messages per second, stand in for the slowed flood."""
+
+        def on_put(self, request):
+            pass
+
+    run = DirectedRun(lambda run: Attempts(RULES["serve"], run).play(), 1)
+    for second in range(200):
+        run.scheduler.at(second, lambda now: run.scheduling_delay.note("0001", now / 4))
+    VirtualCluster(run, Mute, ["timeout=0.6"], 0.002).run_to_end()
+    assert run.outcome.evidence == "no progress"
+
+
 @pytest.mark.sweep
 @pytest.mark.usefixtures("small_message_limits")
 def test_grader_does_not_fail_a_replica_that_serves_while_it_floods_the_network():
