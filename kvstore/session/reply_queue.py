@@ -48,9 +48,14 @@ class ReplyQueue:
         """
         self._push_after(self.started - self.is_blocking, text)
 
-    def push_after_accepted(self, text: str) -> None:
-        """Send data that is not a reply, after every reply that was accepted so far, but as early as possible."""
-        self._push_after(max(self._out_of_order, default=-1) + 1, text)
+    def push_invalidation(self, text: str) -> None:
+        """Send an invalidation at once, and again after any replies that wait for an earlier one: it may concern them.
+
+        It must not just wait with them, because the earlier request can take seconds in an outage.
+        """
+        self._outgoing.append(text)
+        if self._out_of_order:
+            self._push_after(max(self._out_of_order) + 1, text)
 
     def _push_after(self, after: int, text: str) -> None:
         if after > self.replied:

@@ -305,8 +305,8 @@ class Session:
         self._replies.push(text)
 
     def notify(self, text: str) -> None:
-        """Send an invalidation message, after the replies that it may concern."""
-        self._replies.push_after_accepted(text)
+        """Send an invalidation message (see `ReplyQueue.push_invalidation`)."""
+        self._replies.push_invalidation(text)
 
     def outgoing(self) -> bytes:
         """Return and clear the bytes that are ready to be sent to the client."""

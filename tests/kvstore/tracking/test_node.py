@@ -152,6 +152,15 @@ def test_invalidation_does_not_wait_for_a_request_in_flight(talk: Talk) -> None:
     assert talk.say("w", "SET k new")["a"] == [dropped("k")]
 
 
+def test_invalidation_is_sent_at_once_and_repeated_after_replies_that_wait_for_an_earlier_one(talk: Talk) -> None:
+    talk.say("a", f"{ON}; GET k")
+    replies = Interception(talk, Answers)
+    talk.send("a", "GET other; PING")
+    assert talk.say("w", "SET k new")["a"] == [dropped("k")]
+    replies.release()
+    assert talk.say("w", "PING")["a"] == [None, "PONG", dropped("k")]
+
+
 def test_stale_read_is_tracked(talk: Talk) -> None:
     talk.say("a", "READONLY; GET other")
     assert talk.say("a", f"{ON}; GET k") == {"a": ["OK", "old"]}
