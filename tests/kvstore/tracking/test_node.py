@@ -130,7 +130,7 @@ def test_expiry_invalidates(talk: Talk, write: str) -> None:
     talk.say("w", write)
     key = write.split()[1]
     assert talk.say("a", f"{ON} NOLOOP; EXISTS {key}") == {"a": ["OK", 1]}
-    talk.stage.cluster.run(1)
+    talk.stage.cluster.run(1.5)  # active expiry waits for the end of the second in which a key expires
     assert talk.heard("a") == [dropped(key)]
 
 
