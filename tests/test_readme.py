@@ -16,7 +16,8 @@ README = (ROOT / "README.md").read_text(encoding="utf-8")
 PAGES = "\n".join([README, *(page.read_text(encoding="utf-8") for page in sorted(ROOT.glob("docs/*.md")))])
 
 ALL = [page.relative_to(ROOT).as_posix() for page in sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")])]
-MODULES = [*(source.path for source in sources()), *(f"tools/{path.name}" for path in ROOT.glob("tools/*.py"))]
+SCRIPTS = [f"{folder}/{path.name}" for folder in ("examples", "tools") for path in ROOT.glob(f"{folder}/*.py")]
+MODULES = [*(source.path for source in sources()), *SCRIPTS]
 WRITERS = ("actors", "kvstore", "server", "trail", "typed_raft")
 """Where events are written."""
 

@@ -6,7 +6,6 @@ from kvstore.store.key_expiry import EXPIRED_MAX
 from messages.ids import Instant
 from messages.leadership import Usable
 from messages.versions import NEWEST
-from tests.kvstore import single_leader
 from tests.kvstore.single_leader import Leader, call
 
 WRITES = 3 * EXPIRED_MAX
@@ -32,8 +31,8 @@ def test_memory_use_levels_off_under_steady_writes_with_a_ttl(writes, batch_byte
     leader, used = Leader(), []
     leader.led.usable = Usable(version=NEWEST)
     for step in range(8):
-        monkeypatch.setattr(single_leader, "NOW_MS", 2000 * step)
-        leader.led.expire(Instant(1.0), single_leader.NOW_MS)
+        leader.now_ms = 2000 * step
+        leader.led.expire(Instant(1.0), leader.now_ms)
         assert not any(reply.startswith("-") for reply in leader.ask(*writes(step)))
         used.append(leader.records.keyspace.bytes)
     assert used[-1] < 2 * used[0]
