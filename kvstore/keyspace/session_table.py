@@ -71,6 +71,11 @@ class SessionTable:
         """Return the sessions of a user."""
         return self._by_user.get(user) or UserSessions()
 
+    def largest(self) -> UserSessions:
+        """Return the sessions of the user that holds the most bytes, among those with large replies."""
+        holders = (each for each in self._by_user.values() if each.large)
+        return max(holders, key=lambda each: each.bytes, default=UserSessions())
+
     def put(self, name: str, content: str | None) -> None:
         """Apply a change."""
         if (old := self.records.pop(name, None)) is not None:

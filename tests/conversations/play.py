@@ -33,6 +33,7 @@ SCALED_LIMITS: Final = {
     "kvstore.client.sharing.hub.IDLE_S": 2.0,
     "kvstore.client.sharing.proxied.ALONE_S": 0.1,
     "kvstore.client.sharing.proxied.SOCKET_IDLE_S": 0.1,
+    "kvstore.commands.sessions.lifecycle.EVICTABLE_AFTER_MS": 9000,
     "kvstore.commands.sessions.lifecycle.SESSIONS_MAX": _SESSIONS_MAX,
     "kvstore.commands.sessions.lifecycle.REPLIES_BYTES_MAX": JOB_BYTES - 1000,
     "kvstore.store.change_buffer.CHANGED_CHARACTERS_MAX": _FEED_BYTES,

@@ -58,9 +58,13 @@ def _evictable(context: ExecutionContext, names: Iterable[str]) -> Iterator[str]
 
 
 def evict_replies(context: ExecutionContext, user: str) -> None:
-    """Drop a user's oldest large replies. Their clients have crashed, or are idle and have no timer to free them."""
+    """Drop the oldest large replies of a user at its limit, or if it has none, those of the user with the most.
+
+    Their clients have crashed, have lost their node while idle, or have no timer to free them.
+    """
     table = context.overlay.keyspace.sessions
-    for name in tuple(islice(_evictable(context, table.of(user).large), EVICTED_REPLIES_MAX)):
+    names = table.of(user).large or table.largest().large
+    for name in tuple(islice(_evictable(context, names), EVICTED_REPLIES_MAX)):
         free_reply(context, name, SessionRecord.decode(table.records[name]), _EVICTED)
 
 

@@ -91,6 +91,19 @@ def test_stored_replies_of_one_user_do_not_block_another_and_are_dropped_after_a
     assert (ann(f"SESSION RESULT {first} 1")[:10], JOB in bob(f"SESSION RESULT {other} 1")) == ("-NOSESSION", True)
 
 
+def test_abandoned_replies_of_other_users_that_fill_the_table_are_dropped_after_a_minute(stage, monkeypatch) -> None:
+    monkeypatch.setattr(lifecycle, "REPLIES_BYTES_MAX", len(JOB))
+    for user in ("ann", "bob"):
+        client = plain(stage, user)
+        assert JOB in client(f"SESSION RUN {open_session(client)} 1 2 LPOP q")
+    third = plain(stage, "default")
+    session = open_session(third)
+    assert third(f"SESSION RUN {session} 1 2 LPOP q").startswith("-SESSIONSFULL")
+    advance_cluster_time(stage, 2 * lifecycle.EVICTABLE_AFTER_MS)
+    third(f"SESSION RUN {session} 2 2 LPOP q")
+    assert JOB in third(f"SESSION RUN {session} 3 2 LPOP q")
+
+
 @pytest.mark.parametrize("deleting", ["ann", "bob"])
 def test_deleting_a_user_deletes_its_sessions_and_no_others(stage, deleting) -> None:
     for user in ("ann", "ann", "bob"):
