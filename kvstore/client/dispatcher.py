@@ -10,12 +10,10 @@ from kvstore.client.link import Steps
 from kvstore.client.requests import RUN_COMMANDS_MAX, RequestQueue
 from kvstore.client.session import SessionWriter
 from kvstore.client.tracking import PING
-from kvstore.resp.errors import NO_REDIRECT_TARGET
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
 
 _RUN_COMMANDS_MIN: Final = 8
-_NO_REDIRECT: Final = "ERR REDIRECT needs the proxy or a plain connection to a node"
 
 
 class Dispatcher:
@@ -72,10 +70,8 @@ class Dispatcher:
         tracking = self._state.tracking
         try:
             target = tracking.target_of(request)
-        except LookupError:
-            return self._queue.complete(
-                error_reply(_NO_REDIRECT if tracking.client_ids is None else NO_REDIRECT_TARGET)
-            )
+        except LookupError as error:
+            return self._queue.complete(error_reply(str(error)))
         self._link.on_invalidation = tracking.forward
         self._link.send((PING, request))
         yield from self._queue.next_reply()

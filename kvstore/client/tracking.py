@@ -10,6 +10,7 @@ from typing import Final, Protocol, TypeAlias
 
 from kvstore.client.frames import ReplySplitter, split_array
 from kvstore.resp import invalidations
+from kvstore.resp.errors import NO_REDIRECT_TARGET
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower, integer
 
@@ -22,6 +23,10 @@ TRUSTED_S: Final = PING_INTERVAL_S + PING_TIMEOUT_S
 
 PUSH: Final = invalidations.PUSH.encode()
 _DROP_ALL: Final = invalidations.encode(None, 3).encode()
+_NO_REDIRECT: Final = "ERR REDIRECT needs the proxy or a plain connection to a node"
+_AMBIGUOUS_REDIRECT: Final = (
+    "ERR different nodes gave this client ID to several clients of the proxy; reconnect the target of REDIRECT"
+)
 
 
 class Receiver(Protocol):
@@ -40,7 +45,7 @@ class Receiver(Protocol):
 
 
 ClientIds: TypeAlias = dict[int, list["Tracking"]]
-"""The connections by the number that `CLIENT ID` gave them last. Two nodes may have given out the same number."""
+"""The connections by the number that `CLIENT ID` gave them last. Only the numbers of streams differ between nodes."""
 
 
 class Tracking:
@@ -83,15 +88,18 @@ class Tracking:
             ids.setdefault(number, []).append(self)
 
     def target_of(self, request: Request) -> "tuple[int, Tracking] | None":
-        """Return the target of the `REDIRECT` in `CLIENT TRACKING`, if any. Raise `LookupError` if it is unknown."""
+        """Return the target of the `REDIRECT` in `CLIENT TRACKING`, if any.
+
+        Raise `LookupError`, with the error for the application, unless exactly one connection has that ID.
+        """
         number = integer(dict(_options(request)).get("redirect", ""))
         if number is None:
             return None
-        found = (self.client_ids or {}).get(number, [])
-        if len(found) > 1:
-            found = [each for each in found if each._receiver.is_subscribed]
+        if self.client_ids is None:
+            raise LookupError(_NO_REDIRECT)
+        found = self.client_ids.get(number, [])
         if len(found) != 1:
-            raise LookupError(number)
+            raise LookupError(_AMBIGUOUS_REDIRECT if found else NO_REDIRECT_TARGET)
         return number, found[0]
 
     def record(self, request: Request, target: "tuple[int, Tracking] | None") -> None:

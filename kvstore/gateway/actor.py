@@ -102,7 +102,7 @@ class Gateway(Actor):
         self._store: Final = store
         self._me: Final = me
         self._sessions: Final[dict[int, Session]] = {}
-        self._connections: Final = Streams(connections, self._sessions)
+        self._connections: Final = Streams(connections, self._sessions, process)
         self._alarm: Final = Alarm(timer)
         self._node: Final = node
         self.users: Final = Users(password)

@@ -7,6 +7,7 @@ session.
 
 from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from hashlib import blake2b
 from typing import Final, TypeAlias
 
 from kvstore.gateway.ports import Connections
@@ -52,16 +53,22 @@ class _Stream:
 
 
 class Streams:
-    """The gateway's `Connections`, by connection numbers that name either sockets or streams."""
+    """The gateway's `Connections`, by connection numbers that name either sockets or streams.
 
-    def __init__(self, sockets: Connections, sessions: Mapping[int, Session]) -> None:
+    The numbers of streams start at a hash of `process`. A proxy's client may still name itself by the `CLIENT ID` from
+    an earlier node, so no other node, and no later process of the same node, should give out that number.
+    """
+
+    def __init__(self, sockets: Connections, sessions: Mapping[int, Session], process: str) -> None:
         self._sockets: Final = sockets
         self._sessions: Final = sessions
         self._carriers: Final[dict[int, _Carrier]] = {}
         self._by_token: Final[dict[str, _Carrier]] = {}
         self._by_id: Final[dict[int, _Stream]] = {}
         self._by_socket: Final[dict[int, _Stream]] = {}
-        self._next_id = FIRST_STREAM_ID
+        self._first_id: Final = FIRST_STREAM_ID + int.from_bytes(blake2b(process.encode(), digest_size=6).digest())
+        """Six bytes keep the IDs below 2**53, so they are exact in JavaScript."""
+        self._next_id = self._first_id
         self._anonymous = 0
         self._asking: Final[dict[_Carrier, None]] = {}
         self.needs_position = False
@@ -154,7 +161,7 @@ class Streams:
         stream = carrier.streams[number] = self._by_id[self._next_id] = _Stream(self._next_id, number, carrier)
         self._next_id += 1
         self._anonymous += not carrier.has_login
-        host, port = carrier.handover.address.rpartition(":")[0], _FIRST_PORT + stream.id - FIRST_STREAM_ID
+        host, port = carrier.handover.address.rpartition(":")[0], _FIRST_PORT + stream.id - self._first_id
         yield Connected(connection=stream.id, address=f"{host}:{port}", local_address=carrier.handover.local_address)
 
     def _end(self, carrier: _Carrier) -> Iterator[Event]:

@@ -7,7 +7,7 @@ from kvstore.session.diagnostics.monitor import monitor_line
 from kvstore.session.tracking.table import TrackingTable
 
 FIRST_STREAM_ID: Final = 2**40
-"""The connection number of the first stream (`kvstore.gateway.streams`). Those of sockets are lower."""
+"""The lowest connection number of a stream (`kvstore.gateway.streams`). Those of sockets are lower."""
 
 
 class Handover(NamedTuple):

@@ -6,6 +6,7 @@ from kvstore.client.tracking import TRUSTED_S
 from kvstore.execution.errors import CommandError
 from kvstore.session.local_commands import LOCAL_HANDLERS
 from tests.kvstore.client.application import Application, SessionStage
+from tests.kvstore.client.test_sharing import Setup
 from tests.kvstore.tracking.talk import decoded, requests_in
 
 ON = "CLIENT TRACKING ON"
@@ -92,6 +93,24 @@ def test_redirect_survives_the_failover_of_both_connections(stage, writer: App) 
     assert source.say("GET k; CLIENT GETREDIR") == [None, number]
     writer.say("SET k 1")
     assert (target.heard(), source.heard()) == ([["message", "__redis__:invalidate", ["k"]]], [])
+
+
+def test_clients_of_a_proxy_get_different_ids_from_different_nodes() -> None:
+    """`REDIRECT` finds its target by that ID, and a target keeps the ID from its first node."""
+    setup = Setup()
+    before = setup.clients(5)
+    ids = setup.each(before, "CLIENT ID")
+    setup.stage.kill(before[0].node.name)
+    ids += setup.each(setup.clients(5), "CLIENT ID")
+    assert len(set(ids)) == 10
+    assert max(int(each[1:]) for each in ids) < 2**53
+
+
+def test_redirect_to_an_id_that_two_clients_have_is_refused(stage, app: App) -> None:
+    subscriber = App(stage, "", nodes=app.nodes)
+    number = subscriber.say("CLIENT ID; SUBSCRIBE __redis__:invalidate")[0]
+    app.core._tracking.note_id(number)  # the virtual nodes share one counter, unlike real ones
+    assert "several clients" in app.say(f"{ON} BCAST REDIRECT {number}")[0]
 
 
 def test_redirect_to_another_user_names_no_keys_and_reports_a_closed_target(stage, app: App, writer: App) -> None:
