@@ -32,6 +32,9 @@ RECENT_BYTES: Final = 4_000_000
 """Estimated memory of the recent changes at which the older half of them is forgotten, in bytes."""
 _CHANGE_BYTES: Final = 120
 
+REPEAT_INTERVAL_S: Final = 0.5
+"""Seconds after which a node that may still miss changes tells its BCAST clients again to drop their caches."""
+
 
 class RecentChanges:
     """The log index of the latest change of each key, for a bounded number of keys."""
@@ -87,6 +90,7 @@ class Invalidator:
         self._has_leader = False
         self._is_suspended = True
         """True while this node may miss changes. Every reply is then followed by the invalidation of its keys."""
+        self._repeat_at = 0.0
         self._table.on_activity = self._on_activity
 
     def _on_activity(self) -> None:
@@ -109,6 +113,8 @@ class Invalidator:
         if not self._table.clients:
             return ()
         self._check_freshness()
+        if self._is_suspended and self._time.now >= self._repeat_at:
+            self._invalidate_broadcast_caches()
         self._evict()
         return self.freshness.probes(self._time.now, self._time.due) if self._has_leader else ()
 
@@ -120,9 +126,16 @@ class Invalidator:
 
     def _suspend(self) -> None:
         if not self._is_suspended:
-            self._is_suspended = True
+            self._is_suspended, self._repeat_at = True, self._time.now + REPEAT_INTERVAL_S
             self._announced.clear()
             self._invalidate_all()
+
+    def _invalidate_broadcast_caches(self) -> None:
+        """Drop the caches of BCAST clients, which may have filled them through connections that are not tracking."""
+        self._repeat_at = self._time.now + REPEAT_INTERVAL_S
+        for client, tracking in self._table.clients.items():
+            if tracking.mode == "bcast":
+                delivery.invalidate(self._connection(client), None)
 
     # --- changes -----------------------------------------------------------------------------------------------
 

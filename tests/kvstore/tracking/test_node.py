@@ -198,6 +198,22 @@ def test_node_that_may_miss_changes_lets_nothing_be_cached(talk: Talk, fault: st
     assert talk.say("a", "GET k") == {"a": ["old"]}
 
 
+def test_lagging_node_keeps_dropping_a_broadcast_cache_that_other_connections_fill(talk: Talk) -> None:
+    talk.say("a", f"{ON} BCAST")
+    changes = Interception(talk, KeysChanged)
+    talk.send("w", "SET other 1")
+    talk.stage.run_until(lambda: talk.heard("a") == [ALL])
+    for value in "12":
+        talk.send("b", "GET k")
+        talk.send("w", f"SET k {value}")
+        talk.stage.cluster.run(LAG_MAX_S)
+        assert ALL in talk.heard("a")
+    changes.release()
+    talk.say("w", "PING")
+    talk.stage.cluster.run(2)
+    assert talk.heard("a") == []
+
+
 def test_broadcast_names_only_keys_that_the_user_may_read(talk: Talk) -> None:
     talk.say("w", "ACL SETUSER ann on nopass +@all ~a* ~b* %W~c*")
     talk.say("a", f"AUTH ann x; {ON} BCAST")
