@@ -271,6 +271,9 @@ class Gateway(Actor):
                 self._connections.set_paused(connection, session.should_pause_reading)
             else:
                 self._send(connection, session)
+                continue
+            if invalidations := session.take_invalidations():  # the other output may be held for seconds
+                self._connections.send(connection, invalidations)
 
     def _start_requests(self, connection: int, session: Session, now: Instant) -> None:
         """Start a session's next requests: queue them for the leader, except stale reads and CHANGES, which are

@@ -98,6 +98,9 @@ class Session:
             Backpressure(window=min(initial_window, in_flight_max), window_max=in_flight_max)
         )
         self._dispatcher: Final = Dispatcher(connection, self._input, self._replies, self.gate, batch_max)
+        self._unsent_invalidations: Final[list[str]] = []
+        self._was_subscribed = False
+        """True if the client is subscribed according to the output that it has been sent."""
         self.is_half_closed = False
         """True if the client has closed its sending side, or was dismissed; the session ends after the last reply."""
 
@@ -307,9 +310,19 @@ class Session:
     def notify(self, text: str) -> None:
         """Send an invalidation message (see `ReplyQueue.push_invalidation`)."""
         self._replies.push_invalidation(text)
+        if self._was_subscribed or text.startswith(">"):  # otherwise the client would take it for a reply
+            self._unsent_invalidations.append(text)
+
+    def take_invalidations(self) -> bytes:
+        """Return the new invalidations, to send them ahead of output that is held. That output repeats them."""
+        data = "".join(self._unsent_invalidations).encode("latin-1")
+        self._unsent_invalidations.clear()
+        return data
 
     def outgoing(self) -> bytes:
         """Return and clear the bytes that are ready to be sent to the client."""
+        self._unsent_invalidations.clear()
+        self._was_subscribed = self._dispatcher.connection.subscription_count > 0
         return self._replies.outgoing()
 
     def take_dropped_reply(self) -> bool:

@@ -11,10 +11,12 @@ from kvstore.session.tracking import table
 from kvstore.store import changed_keys
 from messages.gateway import KeysChanged
 from messages.wire import Answers
-from tests.kvstore.tracking.talk import Talk
+from tests.kvstore.tracking.talk import SETTLE_S, Talk
 
 ON = "CLIENT TRACKING ON"
 ALL = ["invalidate", None]
+REMOVED_WITHIN_S = 1.1
+"""Maximum seconds from the expiry time of an unread key to its removal, as docs/guarantees.md states it."""
 
 
 def dropped(*keys: str) -> list:
@@ -126,12 +128,16 @@ def test_noloop_hides_no_write_of_another_client_in_the_same_entry(order: str) -
 
 
 @pytest.mark.parametrize("write", ["SET k 1 PX 600", "HSET k2 f 1 g 2; HPEXPIRE k2 600 FIELDS 1 f"])
-def test_expiry_invalidates(talk: Talk, write: str) -> None:
+@pytest.mark.parametrize("start_s", [0, 0.25, 0.5, 0.75])
+def test_expiry_invalidates(talk: Talk, write: str, start_s: float) -> None:
+    cluster, key = talk.stage.cluster, write.split()[1]
+    cluster.run(start_s)  # active expiry waits for the end of the second in which a key expires
+    expires_at = cluster.now + 0.6
     talk.say("w", write)
-    key = write.split()[1]
     assert talk.say("a", f"{ON} NOLOOP; EXISTS {key}") == {"a": ["OK", 1]}
-    talk.stage.cluster.run(1.5)  # active expiry waits for the end of the second in which a key expires
+    talk.stage.run_until(lambda: talk.client("a").frames)
     assert talk.heard("a") == [dropped(key)]
+    assert 0 <= cluster.now - expires_at <= REMOVED_WITHIN_S + SETTLE_S
 
 
 def test_change_to_a_map_of_an_object_invalidates_the_object(talk: Talk) -> None:
@@ -159,6 +165,25 @@ def test_invalidation_is_sent_at_once_and_repeated_after_replies_that_wait_for_a
     assert talk.say("w", "SET k new")["a"] == [dropped("k")]
     replies.release()
     assert talk.say("w", "PING")["a"] == [None, "PONG", dropped("k")]
+
+
+@pytest.mark.parametrize("waiting", ["SUBSCRIBE news", "AUTH nobody wrong"])
+def test_invalidation_does_not_wait_for_output_that_is_held(talk: Talk, waiting: str) -> None:
+    talk.say("a", f"{ON}; GET k")
+    Interception(talk, Answers)
+    talk.send("a", waiting)
+    assert talk.say("w", "SET k new").get("a") == [dropped("k")]
+
+
+def test_held_resp2_target_gets_invalidations_only_after_its_first_subscription_is_confirmed(talk: Talk) -> None:
+    message = ["message", "__redis__:invalidate", ["k"]]
+    talk.say("a", f"{ON} BCAST REDIRECT {talk.say('b', 'CLIENT ID')['b'][0]}")
+    for count, (channel, early) in enumerate((("__redis__:invalidate", []), ("news", [message])), 1):
+        replies = Interception(talk, Answers)
+        talk.send("b", f"SUBSCRIBE {channel}")
+        assert talk.say("w", "SET k new").get("b", []) == early
+        replies.release()
+        assert talk.say("w", "PING")["b"] == [["subscribe", channel, count], message]
 
 
 def test_stale_read_is_tracked(talk: Talk) -> None:
