@@ -165,15 +165,17 @@ class Invalidator:
     def _notify(
         self, keys: Iterable[str], index: float, writer: int | None = None, shared: Collection[str] = ()
     ) -> None:
-        by_prefix = defaultdict[tuple[int, str], list[str]](list)
+        by_prefix = defaultdict[str, list[str]](list)
         for key in keys:
-            skipped = None if key in shared else writer
-            self._notify_readers(key, index, skipped)
-            for listener in self._table.listeners(key) if self._table.prefix_count else ():
-                if listener[0] != skipped:
-                    by_prefix[listener].append(key)
-        for (client, _), changed in sorted(by_prefix.items()):
-            delivery.broadcast(self._connection(client), sorted(changed))
+            self._notify_readers(key, index, None if key in shared else writer)
+            for prefix in self._table.prefixes_of(key) if self._table.listeners else ():
+                by_prefix[prefix].append(key)
+        for prefix, changed in sorted(by_prefix.items()):
+            changed.sort()
+            clients = self._table.listeners[prefix]
+            delivery.broadcast((self._connection(each) for each in clients if each != writer), changed)
+            if writer is not None and writer in clients and (by_others := [key for key in changed if key in shared]):
+                delivery.broadcast((self._connection(writer),), by_others)
 
     def _notify_readers(self, key: str, index: float, skipped: int | None = None) -> None:
         for client in self._table.take_readers(key, index, skipped):

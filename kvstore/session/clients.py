@@ -25,6 +25,8 @@ class Recipient(Protocol):
 
     id: int
     protocol: Literal[2, 3]
+    user: str
+    is_authenticated: bool
     is_attached: bool
     subscription_count: int
 

@@ -56,9 +56,9 @@ class TrackingTable:
         self._readers: Final[dict[str, dict[int, int]]] = {}
         """By key, oldest first: its readers, each with the earliest log index that a cached reply may reflect."""
         self._items = self._characters = 0
-        self._prefixes: Final = PrefixIndex[tuple[int, str]]()
-        self.prefix_count = 0
-        """The number of prefixes of all clients."""
+        self.listeners: Final[dict[str, dict[int, None]]] = {}
+        """By prefix, the BCAST clients that have it."""
+        self._prefixes: Final = PrefixIndex[str]()
 
     def start(self, client: int, tracking: Tracking, prefixes: Iterable[str]) -> None:
         """Add a client unless it is tracking already, and add to its prefixes."""
@@ -66,8 +66,8 @@ class TrackingTable:
         for prefix in prefixes:
             if prefix not in tracking.prefixes:
                 tracking.prefixes.append(prefix)
-                self._prefixes.add(prefix, (client, prefix))
-                self.prefix_count += 1
+                self._prefixes.add(prefix, prefix)
+                self.listeners.setdefault(prefix, {})[client] = None
         if not was_active:
             self.on_activity()
 
@@ -76,8 +76,10 @@ class TrackingTable:
         if (tracking := self.clients.pop(client, None)) is None:
             return
         for prefix in tracking.prefixes:
-            self._prefixes.remove(prefix, (client, prefix))
-        self.prefix_count -= len(tracking.prefixes)
+            del self.listeners[prefix][client]
+            if not self.listeners[prefix]:
+                del self.listeners[prefix]
+                self._prefixes.remove(prefix, prefix)
         if not self.clients:
             self.clear()
             self.on_activity()
@@ -105,8 +107,8 @@ class TrackingTable:
             self._characters -= len(key)
         return taken
 
-    def listeners(self, key: str) -> list[tuple[int, str]]:
-        """Return the BCAST clients that have a prefix of this key, each with that prefix."""
+    def prefixes_of(self, key: str) -> list[str]:
+        """Return those prefixes of a key that have listeners."""
         return self._prefixes.find(key)
 
     def excess(self) -> list[str]:
@@ -127,5 +129,5 @@ class TrackingTable:
         return {
             "tracking_total_keys": len(self._readers),
             "tracking_total_items": self._items,
-            "tracking_total_prefixes": len({prefix for each in self.clients.values() for prefix in each.prefixes}),
+            "tracking_total_prefixes": len(self.listeners),
         }

@@ -7,6 +7,7 @@ from msgspec import UNSET
 
 from kvstore.gateway import invalidation
 from kvstore.gateway.freshness import LAG_MAX_S
+from kvstore.session.auth import Users
 from kvstore.session.tracking import table
 from kvstore.store import changed_keys
 from messages.gateway import KeysChanged
@@ -113,11 +114,12 @@ def test_watch_invalidates_a_key_whose_change_the_node_has_not_applied(talk: Tal
     assert talk.say("a", "WATCH k") == {"a": ["OK", dropped("k")]}
 
 
+@pytest.mark.parametrize("mode", ["", "BCAST PREFIX k PREFIX own"])
 @pytest.mark.parametrize("order", ["aw", "wa"])
-def test_noloop_hides_no_write_of_another_client_in_the_same_entry(order: str) -> None:
+def test_noloop_hides_no_write_of_another_client_in_the_same_entry(order: str, mode: str) -> None:
     talk = Talk(at_leader=True)
     talk.say("w", "PING")
-    talk.say("a", f"HELLO 3; {ON} NOLOOP; MGET k own")
+    talk.say("a", f"HELLO 3; {ON} NOLOOP {mode}; MGET k own")
     talk.send("w", "SET first 1")  # while its entry is in flight, the next requests gather for one batch
     for name in order:
         talk.send(name, "MSET k a own a" if name == "a" else "SET k w")
@@ -138,6 +140,15 @@ def test_expiry_invalidates(talk: Talk, write: str, start_s: float) -> None:
     talk.stage.run_until(lambda: talk.client("a").frames)
     assert talk.heard("a") == [dropped(key)]
     assert 0 <= cluster.now - expires_at <= REMOVED_WITHIN_S + SETTLE_S
+
+
+@pytest.mark.parametrize(
+    ("write", "message"), [("MOVE k 1", dropped("k")), ("SWAPDB 0 1", ALL), ("SELECT 1; SET k 1", dropped("k"))]
+)
+@pytest.mark.parametrize("db", [0, 1])
+def test_key_is_invalidated_in_every_database(talk: Talk, db: int, write: str, message: list) -> None:
+    talk.say("a", f"SELECT {db}; {ON}; GET k")
+    assert talk.say("w", write)["a"] == [message]
 
 
 def test_change_to_a_map_of_an_object_invalidates_the_object(talk: Talk) -> None:
@@ -246,6 +257,29 @@ def test_broadcast_names_only_keys_that_the_user_may_read(talk: Talk) -> None:
     talk.say("w", "ACL SETUSER ann resetkeys ~a*")
     assert talk.say("w", "SET b 2")["a"] == [ALL]
     assert "a" not in talk.say("w", "SET b 3")
+
+
+def test_broadcast_checks_each_key_once_per_user_and_not_per_client(talk: Talk, monkeypatch) -> None:
+    """Otherwise one large write with many BCAST clients holds up all clients of the node for seconds."""
+    talk.say("w", "ACL SETUSER ann on nopass +@all ~a*")
+    for number in range(3):
+        talk.say(f"default{number}", f"HELLO 3; {ON} BCAST")
+        talk.say(f"ann{number}", f"HELLO 3 AUTH ann x; {ON} BCAST")
+    checks, may_read = [], Users.may_read
+    monkeypatch.setattr(Users, "may_read", lambda *arguments: checks.append(arguments) or may_read(*arguments))
+    heard = talk.say("w", "MSET a 1 b 1")
+    assert [heard[f"default{number}"] for number in range(3)] == [[dropped("a", "b")]] * 3
+    assert [heard[f"ann{number}"] for number in range(3)] == [[dropped("a")]] * 3
+    assert len(checks) == 4
+
+
+def test_broadcast_names_no_key_that_the_target_of_a_redirect_may_not_read(talk: Talk) -> None:
+    talk.say("w", "ACL SETUSER ann on nopass +@all ~a*")
+    talk.say("a", f"{ON} BCAST")
+    target = talk.say("target", "HELLO 3 AUTH ann x; CLIENT ID")["target"][1]
+    talk.say("b", f"{ON} BCAST REDIRECT {target}")
+    assert talk.say("w", "SET a 1") == {"w": ["OK"], "a": [dropped("a")], "target": [dropped("a")]}
+    assert talk.say("w", "SET k 1") == {"w": ["OK"], "a": [dropped("k")], "target": [ALL]}
 
 
 def test_key_that_the_user_may_no_longer_read_is_invalidated_without_its_name(talk: Talk) -> None:
