@@ -33,8 +33,8 @@ from messages.sizes import PART_BYTES_MAX
 DIFFERENCES: Final = {
     "Connections and server": (
         "`INFO` reports version 7.2.4 and the mode `standalone`, because clients check these values.",
-        "`HELLO` reports version 7.4.0, because redis-py refuses to use its cache with an earlier one. Some options of "
-        "Redis 7.4 are missing, such as `HSCAN NOVALUES` and `CLIENT KILL MAXAGE`.",
+        "`HELLO` reports version 7.4.0, because redis-py refuses to use its cache with an earlier one. The commands "
+        "of Redis 7.4 exist, as do `HSCAN NOVALUES`, `CLIENT KILL MAXAGE` and the ID `+` of `XREAD`.",
         "Followers report the role `master` too, [as long as they reach a "
         "majority](sentinel.md#what-a-node-tells-its-clients).",
         "`SENTINEL`, `CLUSTER` and `ROLE` exist so that clients can [find another node after a "

@@ -30,7 +30,7 @@ def scan(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 
 def hscan(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """HSCAN key cursor [MATCH pattern] [COUNT count]."""
+    """HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES]."""
     return _scan_members(context, arguments, HASH)
 
 
@@ -50,11 +50,11 @@ def _scan_members(context: ExecutionContext, arguments: tuple[str, ...], type_: 
     start, collection = _cursor(cursor), collections.for_read(context, key, type_)
     if not collection.count:
         return _scan_reply(0, ())
-    options = _options(tuple(rest), {"match", "count"})
+    options = _options(tuple(rest), {"match", "count", "novalues"} if type_ == HASH else {"match", "count"})
     matches = matcher(options.get("match", "*"))
     names, next_start = collection.scan(start, _count(options))
     found = filter(matches, names)
-    if type_ == SET:
+    if type_ == SET or "novalues" in options:
         return _scan_reply(next_start, found)
     return _scan_reply(next_start, (word for name in found for word in (name, collection.get(name) or "")))
 
@@ -77,8 +77,9 @@ def _count(options: dict[str, str]) -> int:
 
 def _options(arguments: tuple[str, ...], allowed: set[str]) -> dict[str, str]:
     options: dict[str, str] = {}
-    for name, value in zip(arguments[::2], (*arguments[1::2], None), strict=False):
-        option = ascii_lower(name)
+    words = iter(arguments)
+    for option in map(ascii_lower, words):
+        value = "" if option == "novalues" else next(words, None)
         if value is None or option not in allowed:
             raise CommandError(SYNTAX)
         if option == "count" and parse_integer(value) < 1:

@@ -34,13 +34,16 @@ def client_list(connection: Connection, arguments: tuple[str, ...]) -> str:
 
 
 def client_kill(connection: Connection, arguments: tuple[str, ...]) -> str:
-    """Handle CLIENT KILL address, and CLIENT KILL with the filters ID, ADDR, LADDR, USER, TYPE and SKIPME."""
+    """Handle CLIENT KILL address, and CLIENT KILL with the filters ID, ADDR, LADDR, USER, TYPE, MAXAGE and SKIPME."""
     has_filters = len(arguments) > 3
     wanted, skips_me = _kill_filters(connection, arguments[2:]) if has_filters else ({"addr": arguments[2]}, False)
+    age_min_s = int(str(wanted.pop("age", 0)))
     victims = [
         number
         for number, fields in _all_clients(connection).items()
-        if wanted.items() <= {**fields, "type": _type_of(fields)}.items() and not (skips_me and number == connection.id)
+        if wanted.items() <= {**fields, "type": _type_of(fields)}.items()
+        and int(str(fields["age"])) >= age_min_s
+        and not (skips_me and number == connection.id)
     ]
     for number in victims:
         connection.clients.kill(number)
@@ -50,7 +53,10 @@ def client_kill(connection: Connection, arguments: tuple[str, ...]) -> str:
 
 
 def _kill_filters(connection: Connection, words: tuple[str, ...]) -> tuple[dict[str, object], bool]:
-    """Parse the filters of CLIENT KILL into the field values that a client must have, and the value of SKIPME."""
+    """Parse the filters of CLIENT KILL into the field values that a client must have, and the value of SKIPME.
+
+    The value for `age` is a minimum.
+    """
     if len(words) % 2:
         raise CommandError(SYNTAX)
     wanted: dict[str, object] = {}
@@ -61,6 +67,8 @@ def _kill_filters(connection: Connection, words: tuple[str, ...]) -> tuple[dict[
                 wanted[name] = _parse_id(value, "ERR client-id should be greater than 0")
             case "type":
                 wanted[name] = _parse_type(value)
+            case "maxage":
+                wanted["age"] = _parse_age(value)
             case "user" if not connection.users.has(value):
                 raise CommandError(f"ERR No such user '{value}'")
             case "addr" | "laddr" | "user":
@@ -127,6 +135,12 @@ def _parse_id(text: str, error: str) -> int:
     if number is None or number < 1:
         raise CommandError(error)
     return number
+
+
+def _parse_age(text: str) -> int:
+    if integer(text) is None:
+        raise CommandError("ERR maxage is not an integer or out of range")
+    return _parse_id(text, "ERR maxage should be greater than 0")
 
 
 def show_to_monitors(connection: Connection, command: Command, arguments: tuple[str, ...]) -> None:

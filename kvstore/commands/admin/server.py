@@ -62,7 +62,7 @@ _CLIENT: Final = (
         _ADMIN,
         "2.4.0",
         "Close connections to this node",
-        usage="<ip:port> | (ID | ADDR | LADDR | USER | TYPE | SKIPME) <value> ...",
+        usage="<ip:port> | (ID | ADDR | LADDR | USER | TYPE | MAXAGE | SKIPME) <value> ...",
     ),
     Command("client|list", -2, _ADMIN, "2.4.0", "List this node's connections", usage="[TYPE <type> | ID <id> ...]"),
     Command("client|no-evict", 3, _ADMIN, "7.0.0", "Be closed last when all buffers are full", usage="(ON | OFF)"),

@@ -68,6 +68,8 @@ def _source(context: ExecutionContext, key: str, position: str) -> tuple[Stream,
     stream = Stream(context, key)
     if position == ">":
         raise CommandError(_NO_ARROW)
+    if position == "+":  # the last entry
+        return stream, next(stream.ids(ENTRY, reverse=True), 1) - 1
     return stream, stream.last_id if position == "$" else syntax.parse_id(position)
 
 

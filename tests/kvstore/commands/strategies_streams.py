@@ -86,4 +86,6 @@ def stream_command(random: Random) -> tuple[str, ...]:
     if line.startswith("X") and random.random() < 0.2:
         at = random.randrange(1, len(words) + 1)
         words[at : at + random.randrange(2)] = random.sample(_ODD_WORDS, random.randrange(2))
+    if words[0] == "XREAD":  # Redis 7.2 rejects the ID `+`
+        words = ["-" if word == "+" else word for word in words]
     return tuple(words)

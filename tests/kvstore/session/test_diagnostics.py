@@ -42,6 +42,14 @@ def node() -> Follower:
     return Follower()
 
 
+def test_kill_with_maxage_closes_only_older_clients(node: Follower) -> None:
+    node.stage.cluster.run(10)
+    young = Client(node.stage, node.app.node.name)
+    assert node.ask("CLIENT KILL MAXAGE 100") == 0
+    assert node.ask("CLIENT KILL MAXAGE 5") == 1
+    assert [node.is_connected(each) for each in (node.app, node.admin, young)] == [False, True, True]
+
+
 def test_killed_blocked_client_pops_no_element(node: Follower) -> None:
     node.app.ask("BLPOP q 0")
     assert node.ask("CLIENT KILL TYPE normal") == 1
