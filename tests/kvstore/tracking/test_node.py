@@ -5,13 +5,15 @@ from dataclasses import replace
 import pytest
 from msgspec import UNSET
 
-from kvstore.gateway import invalidation
+from actors.settings import CLUSTER
+from kvstore.gateway import freshness, invalidation
 from kvstore.gateway.freshness import LAG_MAX_S
 from kvstore.session.auth import Users
 from kvstore.session.tracking import table
 from kvstore.store import changed_keys
-from messages.gateway import KeysChanged
+from messages.gateway import KeysChanged, LeaderHeard, Skipped
 from messages.wire import Answers
+from tests.kvstore.client.application import SessionStage
 from tests.kvstore.tracking.talk import SETTLE_S, Talk
 
 ON = "CLIENT TRACKING ON"
@@ -181,8 +183,10 @@ def test_invalidation_is_sent_at_once_and_repeated_after_replies_that_wait_for_a
 @pytest.mark.parametrize("waiting", ["SUBSCRIBE news", "AUTH nobody wrong"])
 def test_invalidation_does_not_wait_for_output_that_is_held(talk: Talk, waiting: str) -> None:
     talk.say("a", f"{ON}; GET k")
-    Interception(talk, Answers)
+    if waiting.startswith("SUBSCRIBE"):
+        Interception(talk, Answers)
     talk.send("a", waiting)
+    talk.stage.cluster.run(0.05)
     assert talk.say("w", "SET k new").get("a") == [dropped("k")]
 
 
@@ -232,6 +236,25 @@ def test_node_that_may_miss_changes_lets_nothing_be_cached(talk: Talk, fault: st
     changes.release()
     cluster.run(3)
     assert talk.say("a", "GET k") == {"a": ["old"]}
+
+
+def test_snapshot_that_skips_a_change_drops_the_cache(monkeypatch) -> None:
+    monkeypatch.setattr(freshness, "LAG_MAX_S", 60)  # or the lag alone would drop the cache
+    talk = Talk(SessionStage(settings=replace(CLUSTER, snapshot_entries=2, snapshot_margin=0)))
+    cluster = talk.stage.cluster
+    talk.client("w", talk.stage.leader().name)
+    talk.say("a", f"HELLO 3; {ON}; GET k")
+    Interception(talk, LeaderHeard)
+    snapshots = Interception(talk, Skipped)
+    cluster.isolate(cluster.nodes[talk.node])
+    for key in "kabcdefghi":
+        assert "a" not in talk.say("w", f"SET {key} 1")
+    cluster.cut.clear()
+    talk.stage.run_until(lambda: snapshots.held)
+    cluster.run(2)
+    assert talk.heard("a") == [ALL]
+    assert talk.say("a", "GET k") == {"a": ["1"]}
+    assert talk.say("w", "SET k 2")["a"] == [dropped("k")]
 
 
 def test_lagging_node_keeps_dropping_a_broadcast_cache_that_other_connections_fill(talk: Talk) -> None:
