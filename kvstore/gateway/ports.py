@@ -9,7 +9,7 @@ class Connections(Protocol):
     def send(self, connection: int, data: bytes, /) -> None:
         """Queue `data` for sending after all earlier data; never blocks and never raises.
 
-        Empty `data` signals that a request has completed without a reply.
+        Empty `data` signals that input was handled without a reply, so more may follow.
         """
 
     def close(self, connection: int, /) -> None:

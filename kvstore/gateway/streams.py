@@ -136,7 +136,7 @@ class Streams:
         except ValueError:
             yield from self._end(carrier)
             return
-        self._sockets.send(carrier.socket, b"")  # not every frame has a reply
+        self._sockets.send(carrier.socket, b"")  # before a login, this is what lets the next piece of input follow
         for kind, number, payload in received:
             stream = carrier.streams.get(number)
             if kind == frames.POSITION:

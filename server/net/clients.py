@@ -222,7 +222,10 @@ class ClientConnections:
                     self._drop(client)
 
     def send(self, connection: int, data: bytes) -> None:
-        """Send or buffer `data` in order. A client that exceeds its output buffer limit is disconnected."""
+        """Send or buffer `data` in order. A client that exceeds its output buffer limit is disconnected.
+
+        Empty `data` reports that input was handled without a reply, so the next piece of the backlog may follow.
+        """
         client = self._by_number.get(connection)
         if client is None:
             return
@@ -231,6 +234,8 @@ class ClientConnections:
         if not client.is_authenticated:
             self._check_login(client)
         if not data:
+            if client.backlog and not client.is_paused:
+                self._take_backlog(client, client.backlog)
             return
         client.sent += len(data)
         self._output_bytes += len(data)
@@ -269,12 +274,12 @@ class ClientConnections:
             return
         if client.refundable and not (paused or client.unanswered or client.backlog or client.outbox is not None):
             self._refund(client)
-        if client.is_paused != paused or (client.backlog and not paused):
+        if client.backlog and not paused:
+            client.is_paused = False
+            self._take_backlog(client, client.backlog)
+        elif client.is_paused != paused:
             client.is_paused = paused
-            if client.backlog and not paused:
-                self._take_backlog(client, client.backlog)
-            if connection in self._by_number:
-                self._update_polling(client)
+            self._update_polling(client)
 
     def state(self, connection: int) -> SocketState:
         """Return the state of a client's socket. Any thread may call this."""
@@ -378,8 +383,10 @@ class ClientConnections:
         client.backlog_bytes -= len(data)
         self._backlog_bytes -= len(data)
         self._deliver(client, data)
-        if not backlog and client.is_half_closed and client.number in self._by_number:
-            self.events.append(Disconnected(connection=client.number, half_closed=True))
+        if client.number in self._by_number:
+            if not backlog and client.is_half_closed:
+                self.events.append(Disconnected(connection=client.number, half_closed=True))
+            self._update_polling(client)
 
     def _deliver(self, client: ClientConnection, data: bytes) -> None:
         """Queue input for the gateway. Above the total input limit, drop the client with the most input."""

@@ -312,14 +312,15 @@ def test_stalled_client_with_the_longest_pipeline_is_closed_at_the_limit_with_a_
     assert "use shorter ones" in node.said[-1]
 
 
-def test_input_before_a_login_is_delivered_in_small_pieces(stage: Stage) -> None:
+@pytest.mark.parametrize(("method", "argument"), [("set_paused", False), ("send", b"")])
+def test_input_before_a_login_is_delivered_in_small_pieces(stage: Stage, method, argument) -> None:
     node = stage.alone()
     connections, data = node.network.connections, b"a\n" * 10_000
     connections.is_authenticated = lambda _: False
     client(stage, node, data)
     stage.until(lambda: connected(node))
     assert received(node, 1) == data[:LOGIN_SLICE_BYTES]
-    stage.until(lambda: connections.set_paused(1, False) or received(node, 1) == data)
+    stage.until(lambda: getattr(connections, method)(1, argument) or received(node, 1) == data)
 
 
 def test_clients_without_a_login_share_a_memory_limit_that_spares_the_others(stage: Stage) -> None:

@@ -14,6 +14,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
+from kvstore.client.frames import encode
+from kvstore.resp import streams
 from tests.layout import ROOT
 from tests.server.certificates import Authority
 from typed_raft.cli import proxy as proxy_command
@@ -230,6 +232,22 @@ def test_proxy_passes_logins_through_over_tls_and_its_own_password_grants_client
             assert ann.incr("ann:n") == 1
             with pytest.raises(redis.exceptions.NoPermissionError):
                 ann.incr("bob:n")
+
+
+def test_node_with_a_password_serves_many_streams_that_log_in_at_once() -> None:
+    numbers, parser, replies = range(200), streams.FrameParser(1000), []
+    with LocalCluster(1, password="secret") as cluster:
+        node = cluster.nodes[0]
+        with socket.create_connection((node.host, node.port), timeout=HANG_S) as carrier:
+            carrier.sendall(encode(["SESSION", "MULTIPLEX", "t" * 32]))
+            assert carrier.recv(100) == streams.ACCEPTED.encode()
+            login = encode(["AUTH", "secret"])
+            carrier.sendall(
+                b"".join(streams.frame(streams.OPEN, n) + streams.frame(streams.DATA, n, login) for n in numbers)
+            )
+            while len(replies) < len(numbers) and (data := carrier.recv(65_536)):
+                replies += parser.feed(data)
+    assert sorted(replies) == [(streams.DATA, number, b"+OK\r\n") for number in numbers]
 
 
 def test_exposed_proxy_serves_clients_only_while_the_cluster_has_a_password(tmp_path) -> None:
