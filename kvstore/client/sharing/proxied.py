@@ -186,7 +186,8 @@ class ProxiedConnection(ResumableConnection):
         if (pool := self._hub.pool(state.profile, may_write, link.now)) is None:
             return False
         self._has_shared_write = may_write
-        self._share, self._shared_at = Share(run, characters, self._driver.tick), link.now
+        self._share = Share(run, characters, self._driver.tick, self._nodes.cluster.replacements)
+        self._shared_at = link.now
         pool.add(self._share, may_send=may_send)
         return True
 

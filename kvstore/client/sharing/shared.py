@@ -48,6 +48,8 @@ class Share:
     requests: list[Request]
     characters: int
     wake: Callable[[], None]
+    replacements: int
+    """The number of times that the cluster had been replaced when the client gave the requests."""
     replies: list[bytes] = field(default_factory=list)
     reply_bytes: int = 0
     is_done: bool = False
@@ -104,8 +106,10 @@ class SharedConnection(ResumableConnection):
         attempts = self._queue.attempts
         is_suspected = attempts is not None and bool(attempts.suspected)
         is_whole = True
+        replacements = self._nodes.cluster.replacements
         for share in self._owners:
-            must_leave = share.is_withdrawn or share.reply_bytes >= LARGE_REPLIES_BYTES
+            is_unwanted = share.is_withdrawn or share.replacements != replacements
+            must_leave = is_unwanted or share.reply_bytes >= LARGE_REPLIES_BYTES
             if not share.is_done and (must_leave or (is_suspected and _has_script(share))):
                 self._hand_back(share, Handback(attempts=attempts))
             is_whole = is_whole and not share.is_done

@@ -9,6 +9,7 @@ from kvstore.client.sharing.hub import IDLE_S
 from kvstore.client.sharing.proxied import ONLY_READER_AFTER, SOCKET_IDLE_S
 from kvstore.commands.table import COMMANDS, uses_lua
 from kvstore.resp import replies
+from kvstore.session.node_port import StubNode
 from kvstore.store.leader import REPLIES_TOO_LONG
 from messages.call import Call
 from tests.conversations.proxy import ProxyClient, StageProxy
@@ -272,3 +273,12 @@ def test_idle_subscribers_send_nothing_and_resume_from_the_shared_position(setup
     publisher.call(["PUBLISH", "news", "2"])
     setup.run(5)
     assert [[frame[-3:-2] for frame in each.frames] for each in subscribers] == [[b"1", b"2"]] * 3
+
+
+def test_client_gets_an_error_if_a_new_shared_connection_finds_a_restored_cluster(setup, monkeypatch) -> None:
+    nodes = setup.proxy.nodes
+    (client,) = setup.clients(1)
+    nodes.cluster.id = "original"
+    monkeypatch.setattr(StubNode, "ancestors", lambda _: ("original",))
+    reply = client.call("INCR n")
+    assert (reply[:12], b"was replaced" in reply, setup.operate("GET n")) == (b"-UNAVAILABLE", True, b"$-1\r\n")
