@@ -170,7 +170,7 @@ class ProxiedConnection(ResumableConnection):
     def _start_share(self, *, may_send: bool) -> bool:
         """Give the leading requests to a pool, and return True, if they can be shared."""
         state, link = self._state, self._link
-        if state.transaction is not None or state.reply_mode == "skip" or state.needs_own_connection:
+        if state.transaction is not None or state.reply_mode != "on" or state.needs_own_connection:
             return False
         if len(self.requests) > SHARED_COMMANDS_MAX or link.now < self._alone_until or self._queue.attempts is not None:
             return False

@@ -7,6 +7,7 @@ from kvstore.client.nodes import NodeList
 from kvstore.client.sharing import shared
 from kvstore.client.sharing.hub import IDLE_S
 from kvstore.client.sharing.proxied import ONLY_READER_AFTER, SOCKET_IDLE_S
+from kvstore.commands.sessions import lifecycle
 from kvstore.commands.table import COMMANDS, uses_lua
 from kvstore.resp import replies
 from kvstore.session.node_port import StubNode
@@ -282,3 +283,18 @@ def test_client_gets_an_error_if_a_new_shared_connection_finds_a_restored_cluste
     monkeypatch.setattr(StubNode, "ancestors", lambda _: ("original",))
     reply = client.call("INCR n")
     assert (reply[:12], b"was replaced" in reply, setup.operate("GET n")) == (b"-UNAVAILABLE", True, b"$-1\r\n")
+
+
+def test_client_without_replies_is_disconnected_if_the_outcome_of_its_write_is_unknown(setup, monkeypatch) -> None:
+    (client,) = setup.clients(1)
+    client.submit("CLIENT REPLY OFF", "INCR n")
+    setup.run(0.1)
+    for socket in (used := setup.proxy.used_sockets):
+        socket.holds_requests = True
+    client.submit("INCR n")
+    setup.run(0.1)
+    monkeypatch.setattr(lifecycle, "find_session", lambda *_: None)
+    for socket in used:
+        socket.break_connection()
+    setup.run(1)
+    assert "may or may not have executed" in str(client.close_reason)
