@@ -40,6 +40,11 @@ class FrameParser:
         self._payload_max: Final = payload_max
         self._buffer: Final = bytearray()
 
+    @property
+    def is_within_frame(self) -> bool:
+        """True if only a part of a frame has arrived."""
+        return bool(self._buffer)
+
     def feed(self, data: bytes) -> list[tuple[int, int, bytes]]:
         """Return the kind, stream and payload of each frame that is complete. Raises ValueError at a long payload."""
         buffer, frames, at = self._buffer, [], 0

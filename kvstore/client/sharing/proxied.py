@@ -129,6 +129,8 @@ class ProxiedConnection(ResumableConnection):
                 self._flush()
                 return
         self._has_missed_tick = False
+        if self._link.is_waiting and (stream := self._driver.stream) is not None:
+            self._link.heard_at = max(self._link.heard_at, stream.delayed_at)
         super().tick(now)
 
     def abandon(self) -> None:

@@ -98,6 +98,8 @@ class _Carrier:
         self.is_closed = self.is_late = False
         self.position = ""
         """The latest log position of the subscribers."""
+        self.busy_at = -math.inf
+        """The latest time at which a frame was still arriving. All streams wait for it, however long it is."""
         self._count = self._asked = self._answered = 0
         self._waits_since = math.inf
         """The time of the first request since the node was last heard."""
@@ -155,6 +157,8 @@ class _Carrier:
                 self._on_position(payload)
             elif (stream := self.streams.get(number)) is not None:
                 self._surroundings.isolated(partial(stream.on_frame, kind, payload))
+        if self._parser.is_within_frame:
+            self.busy_at = self._loop.time()
 
     def _on_greeting(self, greeting: bytes, held: list[bytes]) -> None:
         self._greeting = greeting
@@ -216,6 +220,15 @@ class Stream:
     def has_socket(self) -> bool:
         """True if the stream has a socket of its own, or is getting one."""
         return self._socket is not None
+
+    @property
+    def delayed_at(self) -> float:
+        """The latest time at which the node was heard, but a long frame may have held up this stream's bytes."""
+        return self._carrier.busy_at if self._carrier is not None and self._needs_carrier else -math.inf
+
+    @property
+    def _needs_carrier(self) -> bool:
+        return self._socket is None or (self._early is not None and not self._has_moved)
 
     # --- the receiver's socket ---------------------------------------------------------------------------------
 
@@ -313,7 +326,7 @@ class Stream:
 
     def on_carrier_end(self, reason: str) -> None:
         """Report the loss of the stream, unless it has moved to its socket."""
-        if self._socket is None or (self._early is not None and not self._has_moved):
+        if self._needs_carrier:
             self.on_loss(reason)
 
     def fall_back(self) -> None:

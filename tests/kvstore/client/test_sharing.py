@@ -298,3 +298,22 @@ def test_client_without_replies_is_disconnected_if_the_outcome_of_its_write_is_u
         socket.break_connection()
     setup.run(1)
     assert "may or may not have executed" in str(client.close_reason)
+
+
+def test_large_reply_on_a_slow_link_makes_no_client_leave_the_node(setup) -> None:
+    setup.operate("SET large " + "x" * 100_000)
+    reader, other = setup.clients(2)
+    (carrier,), cluster, node = setup.proxy.used_sockets, setup.stage.cluster, setup.proxy.nodes.current
+    hears, free_at = carrier.hears, 0.0
+
+    def hears_slowly(connection: int, data: bytes) -> None:
+        nonlocal free_at
+        for start in range(0, len(data), 1000):
+            free_at = max(free_at, cluster.now) + 0.03
+            cluster.at(free_at, hears, connection, data[start : start + 1000])
+
+    carrier.hears = hears_slowly
+    reader.submit("MULTI", "GET large", "EXEC")
+    setup.run(0.5)
+    assert (other.call("PING"), len(reader.take(3)[2])) == (b"+PONG\r\n", 100_015)
+    assert (setup.proxy.nodes.current, setup.proxy.hub.counts.failovers) == (node, 0)
