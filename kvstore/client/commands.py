@@ -45,6 +45,14 @@ _NOT_SHARED: Final = """
 """
 NOT_SHARED: Final = frozenset(_NOT_SHARED.split())
 """The reads and writes that concern the connection or its node, and so never go on a shared connection."""
+_QUICK: Final = """
+    append decr decrby del exists expire expireat get getbit getdel getex getset hdel hexists hget hincrby hincrbyfloat
+    hlen hmget hmset hset hsetnx incr incrby incrbyfloat llen lpop lpush mget mset persist pexpire pexpireat pfadd
+    psetex pttl publish rpop rpush sadd scard set setbit setex setnx sismember smismember srem strlen time ttl type
+    unlink xack xadd xlen zadd zcard zcount zincrby zmscore zrank zrem zrevrank zscore
+"""
+QUICK: Final = frozenset(spelling for name in _QUICK.split() for spelling in (name, name.upper()))
+"""The common commands that run no code, and search no keys or collections. Any other may be slow."""
 _NAME_MAX: Final = 32
 SCRIPTS: Final = frozenset({"eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"})
 

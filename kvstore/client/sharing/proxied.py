@@ -5,7 +5,7 @@ from contextlib import suppress
 from typing import Final, Protocol
 
 from kvstore.client.attachment import RETRY_PAUSE_S, GiveUpError
-from kvstore.client.commands import Kind, shared_kind
+from kvstore.client.commands import QUICK, Kind, shared_kind
 from kvstore.client.connection import ResumableConnection
 from kvstore.client.driver import Application, Driver
 from kvstore.client.link import NodeLostError, Steps
@@ -22,6 +22,10 @@ from kvstore.resp.text import ascii_lower
 
 SHARED_COMMANDS_MAX: Final = 32
 """Maximum length of a pipeline that is shared. A longer one is cheap by itself, and would hold up the other clients."""
+SLOW_COMMANDS_MAX: Final = 2
+"""Maximum number of possibly slow commands in a shared pipeline. A node lets its connections take turns, but executes
+the requests of one in order, so the other clients' pipelines would wait for them all.
+"""
 STREAM_COMMANDS_MAX: Final = 4
 """Maximum number of reads and writes that are sent on the carrier at once. Each may have a large reply."""
 ALONE_S: Final = 5.0
@@ -184,6 +188,8 @@ class ProxiedConnection(ResumableConnection):
             run.append(request)
             characters, may_write = characters + size, may_write or kind == "write"
         if not (run and link.has_notices and self._node.is_authenticated):
+            return False
+        if len(run) > SLOW_COMMANDS_MAX and sum(request[0] not in QUICK for request in run) > SLOW_COMMANDS_MAX:
             return False
         if (pool := self._hub.pool(state.profile, may_write, link.now)) is None:
             return False

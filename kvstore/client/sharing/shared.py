@@ -74,6 +74,8 @@ class SharedConnection(ResumableConnection):
         self._owners: deque[Share] = deque()
         """The share of each request whose reply was not distributed yet."""
         self._splitter: Final = ReplySplitter()
+        self._drops_replies = False
+        """True once large replies are on their way only to be dropped. No client's further reads wait for those."""
         self.finished: list[Share] = []
         """The shares that are done, and whose clients the pool has to wake."""
         self.was_refused = False
@@ -87,6 +89,7 @@ class SharedConnection(ResumableConnection):
 
         Each client's first request comes before any client's second, because a node may stop after a slow command.
         """
+        self._drops_replies = False
         if len(shares) == 1:
             self._owners = deque(shares * len(shares[0].requests))
             return shares[0].requests
@@ -109,7 +112,7 @@ class SharedConnection(ResumableConnection):
         replacements = self._nodes.cluster.replacements
         for share in self._owners:
             is_unwanted = share.is_withdrawn or share.replacements != replacements
-            must_leave = is_unwanted or share.reply_bytes >= LARGE_REPLIES_BYTES
+            must_leave = is_unwanted or share.was_rejected or share.reply_bytes >= LARGE_REPLIES_BYTES
             if not share.is_done and (must_leave or (is_suspected and _has_script(share))):
                 self._hand_back(share, Handback(attempts=attempts))
             is_whole = is_whole and not share.is_done
@@ -143,8 +146,9 @@ class SharedConnection(ResumableConnection):
             if len(share.replies) == len(share.requests):
                 share.is_done = True
                 self.finished.append(share)
-            elif share.reply_bytes >= LARGE_REPLIES_BYTES and _has_only_reads_left(share):
-                self._hand_back(share, Handback())  # the replies that are on their way are dropped
+            elif (self._drops_replies or share.reply_bytes >= LARGE_REPLIES_BYTES) and _has_only_reads_left(share):
+                self._drops_replies = True
+                self._hand_back(share, Handback())
 
     def _give_up(self, reason: str) -> None:
         self._flush()

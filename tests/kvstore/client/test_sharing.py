@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvstore.client.commands import SCRIPTS, shared_kind
+from kvstore.client.commands import QUICK, SCRIPTS, shared_kind
 from kvstore.client.nodes import NodeList
 from kvstore.client.sharing import shared
 from kvstore.client.sharing.hub import IDLE_S
@@ -317,3 +317,52 @@ def test_large_reply_on_a_slow_link_makes_no_client_leave_the_node(setup) -> Non
     setup.run(0.5)
     assert (other.call("PING"), len(reader.take(3)[2])) == (b"+PONG\r\n", 100_015)
     assert (setup.proxy.nodes.current, setup.proxy.hub.counts.failovers) == (node, 0)
+
+
+def test_quick_commands_are_shared_and_take_constant_time_for_each_argument() -> None:
+    names = {name.lower() for name in QUICK}
+    others = {name for name in names if "fast" not in COMMANDS[name].flags}
+    assert (others, all(shared_kind([name]) for name in names)) == (
+        {"del", "mset", "psetex", "set", "setbit", "setex"},
+        True,
+    )
+
+
+@pytest.mark.parametrize(
+    ("slow", "quick"), [("SORT list STORE sorted", "INCR n"), ("SORT_RO list", "GET n"), ("SET one", "INCR n")]
+)
+def test_pipeline_of_slow_or_rejected_commands_does_not_hold_up_another_pipeline(
+    setup, monkeypatch, slow, quick
+) -> None:
+    setup.operate("RPUSH list" + " 1" * 1000)
+    heavy, light = setup.clients(2, *[quick] * 20)
+    for limit in ("commands.sessions.run.WORK_UNITS", "store.leader.BATCH_WORK"):
+        monkeypatch.setattr(f"kvstore.{limit}", 500)
+    heavy.submit(*[slow] * 30)
+    light.submit(*[quick] * 30)
+    started_at = setup.stage.cluster.now
+    light.take(30)
+    light_s = setup.stage.cluster.now - started_at
+    heavy.take(30)
+    alone_at = setup.stage.cluster.now
+    light.submit(*[quick] * 30)
+    light.take(30)
+    assert light_s < 6 * (setup.stage.cluster.now - alone_at)
+
+
+def test_pipeline_does_not_wait_for_the_further_large_replies_of_another_client(setup) -> None:
+    setup.operate("SET large " + "x" * 100_000)
+    heavy, light = setup.clients(2, "PING", "GET n")
+    (socket,) = setup.shared_sockets
+    hears, budget = socket.hears, 150_000
+
+    def hears_only_the_start(connection: int, data: bytes) -> None:
+        nonlocal budget
+        hears(connection, data[: max(budget, 0)])
+        budget -= len(data)
+
+    socket.hears = hears_only_the_start
+    heavy.submit(*["GET large"] * 10)
+    light.submit(*["GET n"] * 10)
+    setup.run(0.5)
+    assert light.frames == [b"$-1\r\n"] * 10
