@@ -137,7 +137,7 @@ class SharedConnection(ResumableConnection):
             if share.is_done:
                 continue
             if reply[:1] == b"-":
-                if reply.startswith(REPLIES_TOO_LONG) and self._writer.session is None:
+                if reply.startswith(REPLIES_TOO_LONG) and _has_only_reads_left(share):
                     self._hand_back(share, Handback())
                     continue
                 share.was_rejected |= reply.startswith(_REJECTED)

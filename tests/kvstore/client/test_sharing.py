@@ -366,3 +366,12 @@ def test_pipeline_does_not_wait_for_the_further_large_replies_of_another_client(
     light.submit(*["GET n"] * 10)
     setup.run(0.5)
     assert light.frames == [b"$-1\r\n"] * 10
+
+
+def test_read_after_a_write_does_not_fail_for_the_long_replies_of_other_clients(setup, monkeypatch) -> None:
+    clients = setup.clients(8, *["INCR n{0}"] * 8)
+    monkeypatch.setattr("kvstore.commands.sessions.run.REPLY_CHARACTERS", len(":1\r\n") * len(clients))
+    monkeypatch.setattr("kvstore.store.leader.CLIENT_REPLY_CHARACTERS_MAX", 1)
+    for number, client in enumerate(clients):
+        client.submit(f"RPUSH list{number} a", f"LRANGE list{number} 0 -1")
+    assert [client.take(2) for client in clients] == [[b":1\r\n", b"*1\r\n$1\r\na\r\n"]] * len(clients)
