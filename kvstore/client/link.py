@@ -108,6 +108,11 @@ class Link:
         """True if bytes have arrived that `poll` has not handled."""
         return bool(self._frames or self._splitter.buffer)
 
+    @property
+    def has_unread_kill(self) -> bool:
+        """True if `poll` will find the notice that the connection was killed."""
+        return notices.KILLED.encode() in self._frames
+
     def open(self, address: SocketAddress) -> None:
         """Connect to a node."""
         self.close()

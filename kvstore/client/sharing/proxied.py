@@ -126,6 +126,7 @@ class ProxiedConnection(ResumableConnection):
         if (share := self._share) is not None:
             if not share.is_done:
                 self._has_missed_tick = True
+                share.is_withdrawn |= self._link.has_unread_kill
                 return
             self._link.now = now
             self._finish_share(share)

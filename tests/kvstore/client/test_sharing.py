@@ -375,3 +375,15 @@ def test_read_after_a_write_does_not_fail_for_the_long_replies_of_other_clients(
     for number, client in enumerate(clients):
         client.submit(f"RPUSH list{number} a", f"LRANGE list{number} 0 -1")
     assert [client.take(2) for client in clients] == [[b":1\r\n", b"*1\r\n$1\r\na\r\n"]] * len(clients)
+
+
+def test_write_of_a_killed_client_is_not_sent_again(setup) -> None:
+    killed, other = setup.clients(2, "INCR n{0}")
+    own_id, (socket,) = int(killed.call("CLIENT ID")[1:]), setup.shared_sockets
+    socket.holds_requests = True
+    killed.submit("INCR n0")
+    other.submit("INCR n1")
+    assert setup.operate(f"CLIENT KILL ID {own_id}") == b":1\r\n"
+    socket.break_connection()
+    assert (other.take(1), setup.operate("GET n0")) == ([b":2\r\n"], b"$1\r\n1\r\n")
+    assert (killed.frames, killed.close_reason) == ([], "the node closed the connection")
