@@ -190,6 +190,24 @@ class _Carrier:
         self.position, self._answered, self.is_late = position, self._asked, False
 
 
+class _Relay:
+    """The receiver of a socket that a stream takes. Once the socket is returned, its events are ignored."""
+
+    def __init__(self, stream: "Stream") -> None:
+        self.stream: Stream | None = stream
+        self.returned: Socket | None = None
+        """The socket, from its return until the node closes it. An earlier close could overtake the `RETURN`."""
+
+    def on_data(self, data: bytes, /) -> None:
+        if self.stream is not None:
+            self.stream.on_data(data)
+
+    def on_loss(self, reason: str, /) -> None:
+        self.returned = None
+        if self.stream is not None:
+            self.stream.on_loss(reason)
+
+
 class Stream:
     """One client's connection to a node: a stream on a carrier, possibly with a socket of its own.
 
@@ -204,6 +222,7 @@ class Stream:
         self._carrier = carrier
         self.number: Final = 0 if carrier is None else carrier.add(self)
         self._socket = dial(address, self) if carrier is None else None
+        self._relay: _Relay | None = None
         self._unconfirmed: list[bytes] = []
         """The writes that the node has not got, if it refuses the stream, or until the stream has moved."""
         self._early: bytes | None = None
@@ -241,7 +260,8 @@ class Stream:
             return  # the receiver has been told of the loss
         elif self._is_open and (is_long or self.needs_socket):
             self._unconfirmed, self._early, self._has_moved = [data], b"", False
-            self._socket = self._dial(self._address, self)
+            self._relay = _Relay(self)
+            self._socket = self._dial(self._address, self._relay)
             self._socket.write(encode(["SESSION", "TAKE", carrier.token, str(self.number)]))
         elif self._is_open:
             carrier.request(frames.frame(frames.DATA, self.number, data))
@@ -264,6 +284,8 @@ class Stream:
         self._is_aborted = True
         if self._socket is not None:
             self._socket.abort()
+        elif self._relay is not None and self._relay.returned is not None:
+            self._relay.returned.abort()
         if self._carrier is not None:
             self._carrier.remove(self.number, was_opened=True)
             self.leave_carrier()
@@ -271,9 +293,10 @@ class Stream:
     def return_socket(self) -> None:
         """Continue on the carrier, if there is one. No request may be in flight."""
         self.needs_socket = False
-        if self._carrier is not None and self._socket is not None and self._early is None:
+        if self._carrier is not None and self._socket is not None and self._relay is not None and self._early is None:
             self._carrier.send(frames.frame(frames.RETURN, self.number))
-            self._socket.abort()
+            self._socket.set_paused(False)
+            self._relay.stream, self._relay.returned = None, self._socket
             self._socket, self._received = None, 0  # both sides count anew, because a notice may have been lost
 
     # --- the shared log position -------------------------------------------------------------------------------

@@ -387,3 +387,12 @@ def test_write_of_a_killed_client_is_not_sent_again(setup) -> None:
     socket.break_connection()
     assert (other.take(1), setup.operate("GET n0")) == ([b":2\r\n"], b"$1\r\n1\r\n")
     assert (killed.frames, killed.close_reason) == ([], "the node closed the connection")
+
+
+def test_client_keeps_its_id_if_the_return_of_its_socket_reaches_the_node_late(setup) -> None:
+    (client,) = setup.clients(1, "BLPOP none 0.01")
+    own_id, carrier = client.call("CLIENT ID"), setup.proxy.used_sockets[0]
+    write, cluster = carrier.write, setup.stage.cluster
+    carrier.write = lambda data: cluster.at(cluster.now + 0.01, write, data)
+    setup.run(SOCKET_IDLE_S + 2)
+    assert (client.call("CLIENT ID"), setup.proxy.used_sockets) == (own_id, [carrier])
