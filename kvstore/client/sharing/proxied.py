@@ -242,7 +242,7 @@ class ProxiedConnection(ResumableConnection):
         try:
             yield from super()._dispatch(request, kind)
         finally:
-            if needs_socket:
+            if needs_socket or stream.was_write_long:
                 self._socket_needed_at = self._link.now
             if stream.has_socket or self._state.needs_own_connection:
                 stream.needs_socket = True

@@ -230,6 +230,8 @@ class Stream:
         self._is_open = self._has_moved = self._is_paused = self._is_aborted = False
         self.needs_socket = False
         """Set to move to a socket with the next write after the first reply."""
+        self.was_write_long = False
+        """True if the latest write was too long for the carrier."""
         self._received = 0
         self._expected = -1
         """The number of received bytes at which the carrier's position applies to this stream."""
@@ -253,7 +255,8 @@ class Stream:
 
     def write(self, data: bytes, /) -> None:
         """Send requests."""
-        carrier, is_long = self._carrier, len(data) > frames.DATA_BYTES_MAX
+        carrier = self._carrier
+        is_long = self.was_write_long = len(data) > frames.DATA_BYTES_MAX
         if self._socket is not None:
             (self._socket.write if self._early is None else self._unconfirmed.append)(data)
         elif carrier is None:

@@ -396,3 +396,12 @@ def test_client_keeps_its_id_if_the_return_of_its_socket_reaches_the_node_late(s
     carrier.write = lambda data: cluster.at(cluster.now + 0.01, write, data)
     setup.run(SOCKET_IDLE_S + 2)
     assert (client.call("CLIENT ID"), setup.proxy.used_sockets) == (own_id, [carrier])
+
+
+def test_client_that_keeps_sending_large_requests_keeps_its_socket(setup) -> None:
+    (client,), sockets = setup.clients(1), set()
+    for _ in range(round(SOCKET_IDLE_S) // 2 + 2):
+        client.call(["SET", "large", "x" * 20_000])
+        sockets.update(setup.proxy.used_sockets)
+        setup.run(2)
+    assert len(sockets) == 2
