@@ -183,10 +183,11 @@ class Streams:
         if connection < FIRST_STREAM_ID:
             self._sockets.send(connection, data)
         elif (stream := self._by_id.get(connection)) is not None:
+            carrier, session = stream.carrier, self._sessions[connection]
             stream.sent_bytes += len(data)
-            stream.unanswered_bytes = 0
-            carrier = stream.carrier
-            if carrier is not None and not carrier.has_login and self._sessions[connection].is_authenticated:
+            if not session.has_more:  # a stream cannot be paused, so its queued requests must keep counting
+                stream.unanswered_bytes = 0
+            if carrier is not None and not carrier.has_login and session.is_authenticated:
                 carrier.has_login = True
                 self._anonymous -= len(carrier.streams)
             if stream.socket is not None:

@@ -4,6 +4,7 @@ import pytest
 
 from kvstore.client.frames import encode
 from kvstore.gateway import streams
+from kvstore.resp import notices
 from kvstore.resp.streams import (
     ACCEPTED,
     CLOSE,
@@ -112,6 +113,15 @@ def test_stream_that_sends_too_much_without_a_reply_is_closed_alone(stage) -> No
     start = b"*2\r\n$3\r\nGET\r\n$100000\r\n"
     assert carrier.frames(frame(DATA, 1, start) + frame(DATA, 1, b"x" * DATA_BYTES_MAX)) == [(CLOSE, 1, b"")]
     assert carrier.on(2, "PING") == [(DATA, 2, b"+PONG\r\n")]
+
+
+def test_stream_cannot_pile_up_requests_behind_a_blocked_one(stage) -> None:
+    carrier, pings = Carrier(stage, 1), b"PING\r\n" * (DATA_BYTES_MAX // 10)
+    carrier.on(1, "SESSION ATTACH")
+    carrier.frames(frame(DATA, 1, b"BLPOP none 0\r\n" + pings))
+    stage.cluster.run(1)
+    assert (DATA, 1, notices.ALIVE.encode()) in carrier.frames()
+    assert (CLOSE, 1, b"") in carrier.frames(frame(DATA, 1, pings))
 
 
 def test_frame_above_the_limit_closes_the_carrier(stage) -> None:
