@@ -77,6 +77,8 @@ class Subscribers:
         the next.
         """
         self._position_due = Instant(0.0)
+        self._blocked_need_position = False
+        """True if the next position is also for the blocked subscribers. Each proxy asks for one every second."""
 
     def begin(self, request: PendingRequest, now: Instant) -> Instant:
         """Send `CHANGES` or `SESSION MESSAGES` to the store, and return the time at which to call `look`."""
@@ -190,6 +192,9 @@ class Subscribers:
     def _tell_position(self, position: str) -> list[int]:
         """Send the position to streams and blocked subscribers. The store has sent it after the messages up to it."""
         self._streams.report_position(position.rstrip(), self.subscriptions.unconfirmed)
+        if not self._blocked_need_position:
+            return []
+        self._blocked_need_position = False
         blocked = [connection for connection, session in self._sessions.items() if session.needs_position]
         for connection in blocked:
             self._sessions[connection].push(notices.POSITION + position)
@@ -215,6 +220,7 @@ class Subscribers:
         if self.subscriptions and now >= self._position_due:
             self._position_due = Instant(now + POSITION_INTERVAL_S)
             if any(session.needs_position for session in self._sessions.values()):
+                self._blocked_need_position = True
                 self._store.tell(_POSITION_QUERY)
         due_by = now - extension_s
         due = {connection for connection, pending in self._catching_up.items() if pending.current_by <= due_by}

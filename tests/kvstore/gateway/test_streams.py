@@ -153,6 +153,15 @@ def test_position_lists_a_subscriber_only_when_its_output_has_changed(stage) -> 
     assert counts() == [(1, sent)]
 
 
+def test_blocked_subscriber_gets_one_position_a_second_however_often_proxies_ask(stage) -> None:
+    carrier, subscriber = Carrier(stage), Socket(stage)
+    for line in ("HELLO 3", "SESSION ATTACH", "SUBSCRIBE news", "BLPOP none 0"):
+        subscriber.call(line)
+    for _ in range(14):
+        carrier.frames(frame(POSITION, 0))
+    assert subscriber.exchange().count(notices.POSITION.encode()) in {1, 2}
+
+
 def test_only_the_leader_says_that_it_leads(stage) -> None:
     replies = {}
     for name in stage.cluster.nodes:
