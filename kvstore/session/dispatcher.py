@@ -1,5 +1,6 @@
 """Request dispatch for one client connection: checks each request, and executes it locally or turns it into a call."""
 
+from functools import partial
 from typing import Final
 
 from msgspec import UNSET
@@ -267,9 +268,17 @@ class Dispatcher:
                 call = self._begin(number, run.commands[0])
             finally:
                 self._framed = None
-        elif self._monitors:
-            self._replies.awaited = number, lambda answer: resumable.feed_monitors(connection, run.commands, answer)
+        else:
+            self._replies.awaited = number, partial(self._note_executed, run.commands)
         return call and replace(call, session=run.ticket, is_retry=run.is_retry or UNSET, may_be_old=UNSET)
+
+    def _note_executed(self, commands: list[tuple[str, ...]], reply: str) -> str:
+        """Count the commands that the reply to SESSION RUN covers, show them to the monitors, and return the reply."""
+        executed = commands[: split_reply(reply, 0)[1]]
+        self._replies.batched_replies += max(len(executed) - 1, 0)
+        if self._monitors:
+            resumable.feed_monitors(self.connection, executed)
+        return reply
 
     def _run_locally(self, number: int, command: Command, handler: LocalHandler, arguments: tuple[str, ...]) -> None:
         """Execute a command on this node, record it, and reply."""

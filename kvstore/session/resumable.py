@@ -9,7 +9,6 @@ from kvstore.commands.table import find
 from kvstore.execution import blocking
 from kvstore.execution.errors import CommandError
 from kvstore.resp.text import ascii_lower, integer
-from kvstore.session.batch_reply import split_reply
 from kvstore.session.connection import SETS_MODE, Connection
 from kvstore.session.local_commands import local_handler
 from kvstore.session.pipeline import BATCH_COMMANDS_MAX, CHARACTERS_MAX, batch_call, build_batch
@@ -88,9 +87,8 @@ def _is_forwarded(connection: Connection, arguments: tuple[str, ...]) -> bool:
     return not may_block and local_handler(connection, command, arguments) is None
 
 
-def feed_monitors(connection: Connection, commands: list[tuple[str, ...]], reply: str) -> str:
-    """Show the commands that a reply covers to the monitors, and return the reply."""
-    for arguments in commands[: split_reply(reply, 0)[1]]:
+def feed_monitors(connection: Connection, commands: list[tuple[str, ...]]) -> None:
+    """Show executed commands to the monitors."""
+    for arguments in commands:
         if "admin" not in find(arguments).flags:
             connection.feed_monitors(arguments)
-    return reply

@@ -13,7 +13,7 @@ from kvstore.resp import replies
 from kvstore.session.node_port import StubNode
 from kvstore.store.leader import REPLIES_TOO_LONG
 from messages.call import Call
-from tests.conversations.proxy import ProxyClient, StageProxy
+from tests.conversations.proxy import ProxyClient, StageProxy, gateway_of
 from tests.conversations.stage import ConversationStage, PlainClient
 
 
@@ -405,3 +405,11 @@ def test_client_that_keeps_sending_large_requests_keeps_its_socket(setup) -> Non
         sockets.update(setup.proxy.used_sockets)
         setup.run(2)
     assert len(sockets) == 2
+
+
+def test_node_counts_each_command_of_a_shared_run_as_a_request(setup) -> None:
+    clients = setup.clients(20, "INCR n")
+    stats = gateway_of(setup.shared_sockets[0].node).stats
+    before = stats.counts().answered
+    setup.each(clients, "INCR n")
+    assert stats.counts().answered - before == len(clients)
