@@ -506,7 +506,7 @@ class NodeServer:
             network.met,
         )
         self._info.network = network
-        self._requests = requests.to(serving.to_gateway)
+        self._requests = requests.to(serving.to_gateway, serving.gateway.stats.multiplexed)
         methods.slow_log = serving.gateway.slow_log
         sources = MetricSources(
             serving=serving,

@@ -32,6 +32,8 @@ class ClientStats:
         self, sessions: Mapping[int, Session], requests: PendingRequests, stale_reads: StaleReads, streams: Streams
     ) -> None:
         self._streams: Final = streams
+        self.multiplexed: Final = streams.multiplexed
+        """The sockets that carry streams."""
         self._sessions: Final = sessions
         self._requests: Final = requests
         self._stale_reads: Final = stale_reads

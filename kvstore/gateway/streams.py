@@ -63,6 +63,8 @@ class Streams:
         self._sockets: Final = sockets
         self._sessions: Final = sessions
         self._carriers: Final[dict[int, _Carrier]] = {}
+        self.multiplexed: Final[Container[int]] = self._carriers
+        """The sockets that carry streams."""
         self._by_token: Final[dict[str, _Carrier]] = {}
         self._by_id: Final[dict[int, _Stream]] = {}
         self._by_socket: Final[dict[int, _Stream]] = {}

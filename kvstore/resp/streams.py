@@ -22,6 +22,12 @@ def frame(kind: int, stream: int, payload: bytes = b"") -> bytes:
     return _HEADER.pack(kind, stream, len(payload)) + payload
 
 
+def split_frame(start: bytes) -> tuple[int, int, bytes]:
+    """Return the kind, the stream and the start of the payload from the start of one frame."""
+    kind, stream, _ = _HEADER.unpack_from(start)
+    return kind, stream, start[_HEADER.size :]
+
+
 def position_frame(position: str, counts: Iterable[tuple[int, int]]) -> bytes:
     """Encode a log position, and for some streams the number of bytes that precede it."""
     return frame(POSITION, 0, f"{position}\n".encode() + b"".join(_COUNT.pack(*each) for each in counts))

@@ -4,7 +4,9 @@ The wrapped components are unaware of them. The first two run on the core thread
 """
 
 import time
-from collections.abc import Callable
+from collections import defaultdict
+from collections.abc import Callable, Container
+from contextlib import suppress
 from copy import copy
 from typing import Final
 
@@ -13,6 +15,8 @@ from actors.runtime.clock import now
 from actors.runtime.threads import Runtime
 from actors.wiring import Addresses, Application, Replica
 from kvstore.gateway.ports import Connections
+from kvstore.resp import notices
+from kvstore.resp import streams as frames
 from messages.address import Address, Forward
 from messages.consensus import ConsensusMessage
 from messages.gateway import Connected, Disconnected, Received, Traffic
@@ -23,6 +27,9 @@ from messages.store import StoreMessage
 from server.monitoring.histogram import Histogram
 from storage import SqliteStorage
 from storage.opening import OpenDirectory
+
+_ALIVE: Final = notices.ALIVE.encode()
+_FRAME_START_BYTES: Final = 64
 
 
 class CommitProbe:
@@ -97,10 +104,43 @@ class _ToStore:
         self._store.tell(message)
 
 
+class _StreamTimes:
+    """The arrival times of the unanswered requests on one multiplexed connection."""
+
+    def __init__(self) -> None:
+        self._parser: Final = frames.FrameParser(frames.DATA_BYTES_MAX)
+        self._since: Final[dict[int, Instant | None]] = {}
+        """By open stream, the time of its request; None if it has none."""
+
+    def receive(self, data: bytes, at: Instant) -> None:
+        with suppress(ValueError):  # the gateway closes the connection
+            for kind, number, _ in self._parser.feed(data):
+                if kind == frames.OPEN:
+                    self._since[number] = None
+                elif kind == frames.CLOSE:
+                    self._since.pop(number, None)
+                elif kind == frames.DATA and self._since.get(number, at) is None:
+                    self._since[number] = at
+
+    def send(self, frame: bytes) -> tuple[Instant | None, bytes]:
+        """Return the time of the request that a frame replies to, if any, and the start of that reply."""
+        if not frame:
+            return None, b""
+        kind, number, reply = frames.split_frame(frame[:_FRAME_START_BYTES])
+        since = self._since.get(number)
+        if kind in {frames.CLOSE, frames.REFUSED}:
+            self._since.pop(number, None)
+        elif kind == frames.DATA and since is not None and reply != _ALIVE:
+            self._since[number] = None
+            return since, reply
+        return None, b""
+
+
 class RequestProbe:
     """Intercepts traffic between clients and the gateway, to measure the time from a request to its first reply bytes.
 
-    A pipeline counts as one observation, which ends with its first reply.
+    A pipeline counts as one observation, which ends with its first reply. On a multiplexed connection, each stream is
+    a client.
     """
 
     def __init__(self, connections: Connections) -> None:
@@ -111,19 +151,23 @@ class RequestProbe:
         """Total number of client connections accepted."""
         self._connections: Final = connections
         self._since: Final[dict[int, Instant]] = {}
+        self._multiplexed: Container[int] = ()
+        self._streams: Final = defaultdict[int, _StreamTimes](_StreamTimes)
         self._gateway: Address[Traffic]
 
-    def to(self, gateway: Address[Traffic]) -> "RequestProbe":
-        """Set the gateway to which client traffic is forwarded, and return this probe."""
-        self._gateway = gateway
+    def to(self, gateway: Address[Traffic], multiplexed: Container[int] = ()) -> "RequestProbe":
+        """Set the gateway that gets the traffic, and its live set of multiplexed connections. Return this probe."""
+        self._gateway, self._multiplexed = gateway, multiplexed
         return self
 
     def tell(self, traffic: Traffic, /) -> None:
         """Note when requests arrive, and forward the traffic to the gateway."""
-        since = self._since
+        since, multiplexed = self._since, self._multiplexed
         for event in traffic.events:
             if type(event) is Received:
-                if event.data:
+                if event.connection in multiplexed:
+                    self._streams[event.connection].receive(event.data, traffic.at)
+                elif event.data:
                     since.setdefault(event.connection, traffic.at)
             elif type(event) is Connected:
                 self.connected += 1
@@ -138,10 +182,13 @@ class RequestProbe:
 
     def send(self, connection: int, data: bytes, /) -> None:
         """Record the latency of the connection's pending request, if any, and send `data` to the client."""
-        since = self._since.pop(connection, None)
+        if connection in self._streams:
+            since, reply = self._streams[connection].send(data)
+        else:
+            since, reply = None if data == _ALIVE else self._since.pop(connection, None), data
         if since is not None:
             self.durations.observe(seconds := now() - since)
-            if not data or data.startswith((b"-UNAVAILABLE", b"-UNKNOWN")):
+            if not reply or reply.startswith((b"-UNAVAILABLE", b"-UNKNOWN")):
                 self._unserved.observe(seconds)
         self._connections.send(connection, data)
 
@@ -153,6 +200,7 @@ class RequestProbe:
     def close(self, connection: int, /) -> None:
         """Discard the connection's pending measurement, and close it."""
         self._since.pop(connection, None)
+        self._streams.pop(connection, None)
         self._connections.close(connection)
 
     def set_paused(self, connection: int, paused: bool, /) -> None:

@@ -1,6 +1,8 @@
 """Probes that measure between actors, and between clients and their gateway."""
 
 from actors.wiring import Addresses
+from kvstore.resp import notices
+from kvstore.resp.streams import CLOSE, DATA, OPEN, POSITION, frame
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.gateway import Connected, Disconnected, Received, Traffic
@@ -109,3 +111,32 @@ def test_served_latencies_leave_out_failed_requests_whether_they_are_fast_or_slo
         if is_served:
             expected.observe(seconds)
     assert (probe.served_counts(), probe.durations.count) == (expected.counts, 5)
+
+
+def test_each_stream_is_timed_from_its_request_to_its_reply(monkeypatch) -> None:
+    probe, served = RequestProbe(ConnectionsProbe()).to(Probe(), multiplexed={1}), Histogram()
+    monkeypatch.setattr("server.monitoring.probes.now", lambda: 10.0)
+    opening = b"".join(frame(OPEN, number) for number in (1, 2, 3)) + frame(POSITION, 0)
+    request = frame(DATA, 2, b"GET b\r\n")
+    for at, data in (
+        (7.0, opening + frame(DATA, 1, b"GET a\r\n") + request[:5]),
+        (9.0, request[5:] + frame(DATA, 3, b"GET c\r\n") + frame(CLOSE, 3)),
+    ):
+        probe.tell(Traffic(events=(Received(connection=1, data=data),), at=at))
+        probe.send(1, b"")
+    probe.send(1, frame(POSITION, 0, b"\n"))
+    probe.send(1, frame(DATA, 1, notices.ALIVE.encode()))
+    assert probe.durations.count == 0
+    for number, reply in ((2, b"$-1\r\n"), (1, b"-UNKNOWN leader lost\r\n"), (2, b"+message\r\n"), (3, b"$-1\r\n")):
+        probe.send(1, frame(DATA, number, reply))
+    served.observe(1.0)
+    assert (probe.durations.count, probe.durations.total_s, probe.served_counts()) == (2, 4.0, served.counts)
+
+
+def test_notice_that_the_node_is_alive_is_no_reply() -> None:
+    probe = RequestProbe(ConnectionsProbe()).to(Probe())
+    probe.tell(Traffic(events=(Received(connection=1, data=b"a"),), at=0.0))
+    probe.send(1, notices.ALIVE.encode())
+    before = probe.durations.count
+    probe.send(1, b"+OK\r\n")
+    assert (before, probe.durations.count) == (0, 1)
