@@ -13,6 +13,7 @@ from unittest import mock
 
 from kvstore.client.link import MESSAGES
 from kvstore.client.nodes import NodeList
+from kvstore.client.sharing.shared import SharedConnection
 from kvstore.client.tracking import PUSH
 from kvstore.keyspace.session_table import SessionRecord
 from tests.conversations.exceptions import ENDING, EXCEPTIONS, Difference, masked
@@ -85,7 +86,7 @@ class _Speaker:
 def play(seed: int) -> Result:
     """Play the conversation of this seed."""
     result = Result()
-    with _scaled_limits():
+    with _scaled_limits(), _counting_shares(result.counts):
         try:
             _Conversation(seed, result).play()
         except FindingError as error:
@@ -100,6 +101,28 @@ def _scaled_limits() -> Iterator[None]:
     with ExitStack() as stack:
         for name, value in SCALED_LIMITS.items():
             stack.enter_context(mock.patch(name, value))
+        yield
+
+
+@contextmanager
+def _counting_shares(counts: Counter[str]) -> Iterator[None]:
+    """Count the events of the proxy's shared connections."""
+    interleave, recover, hand_back = SharedConnection.interleave, SharedConnection._recover, SharedConnection._hand_back
+
+    def counted_interleave(self, shares):
+        counts["shared: runs of several clients"] += len(shares) > 1
+        return interleave(self, shares)
+
+    def counted_recover(self):
+        counts["shared: writes of several clients in doubt"] += len(set(self._owners)) > 1
+        return recover(self)
+
+    def counted_hand_back(self, share, handback):
+        counts["shared: requests handed back"] += 1
+        hand_back(self, share, handback)
+
+    methods = {"interleave": counted_interleave, "_recover": counted_recover, "_hand_back": counted_hand_back}
+    with mock.patch.multiple(SharedConnection, **methods):
         yield
 
 

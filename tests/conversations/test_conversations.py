@@ -1,12 +1,13 @@
 """Generated conversations have no findings, reach what they are meant to reach, and do find planted faults."""
 
-from collections import Counter
+from collections import Counter, deque
 from pathlib import Path
 
 import pytest
 
 from kvstore.client import feed_position
 from kvstore.client.connection import ResumableConnection
+from kvstore.client.sharing.shared import SharedConnection
 from kvstore.client.tracking import Tracking
 from kvstore.commands.sessions import lifecycle
 from kvstore.commands.table import GROUPS
@@ -41,6 +42,8 @@ def test_conversations_reach_all_command_groups_faults_and_limits(outcome) -> No
     assert (unused, len(faults)) == ([], 9)
     assert all(counts[name] for name in ("flood", "sessions at their limit", "operator: UNBLOCK", "operator: KILL"))
     assert counts["invalidation"]
+    shared = ("runs of several clients", "writes of several clients in doubt", "requests handed back")
+    assert [name for name in shared if not counts[f"shared: {name}"]] == []
     assert counts["ended early"] <= len(SEEDS) / 20
 
 
@@ -49,12 +52,24 @@ def test_conversation_is_determined_by_its_seed() -> None:
     assert play(3) == play(3)
 
 
+def _mix_up_clients(self, shares):
+    self._owners = deque(share for share in reversed(shares) for _ in share.requests)
+    return [request for share in shares for request in share.requests]
+
+
+def _assume_no_execution(self):
+    self._queue.in_doubt = 0
+    return iter(())
+
+
 @pytest.mark.sweep
 @pytest.mark.parametrize(
     ("owner", "name", "wrong"),
     [
         (ResumableConnection, "_on_notice", lambda *_: None),
         (Tracking, "drop_cache", lambda self, now: setattr(self, "_confirmed_at", now)),
+        (SharedConnection, "interleave", _mix_up_clients),
+        (SharedConnection, "_recover", _assume_no_execution),
         (feed_position, "resolved", lambda request, _: request),
         (lifecycle, "is_at_limit", lambda _, total, limit: total >= limit),
     ],
