@@ -69,6 +69,21 @@ def test_beyond_the_connection_limit_clients_wait_until_a_slot_is_free(stage, tm
     assert storm.shake_hands(streams[-1])
 
 
+def test_client_that_gives_up_during_its_handshake_is_not_logged_as_refused(stage, tmp_path) -> None:
+    storm, hello = Storm(stage, tmp_path / "a", clients_max=1), ssl.MemoryBIO()
+    with pytest.raises(ssl.SSLWantReadError):
+        storm.context.wrap_bio(ssl.MemoryBIO(), hello).do_handshake()
+    stream = storm.connect()
+    stage.until(lambda: storm.handshakes.pending == 1)
+    stream.sendall(hello.read())
+    assert stream.recv(1)
+    stream.shutdown(socket.SHUT_WR)
+    stage.until(lambda: storm.handshakes.pending == 0)
+    assert storm.shake_hands(storm.connect())
+    stage.turn()
+    assert storm.node.audit.events("link.refused") == []
+
+
 def test_stalled_tls_handshakes_do_not_lock_clients_out_of_a_node_at_its_connection_limit(
     stage, tmp_path, monkeypatch
 ) -> None:
