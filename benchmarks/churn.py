@@ -159,7 +159,6 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
             sizes = f"data {peaks.data:.0f} MB, RSS {peaks.memory:.0f} MB, disk {peaks.disk:.0f} MB"
             print(f"round {number + 1}: peak {sizes}; restart {peaks.restarts_s[-1]:.1f} s", flush=True)
         print(f"{churn.commands:,} commands, {len(peaks.restarts_s)} restarts, {churn.cores:.2f} cores on average")
-        yield from (f"Node {node.name} failed: {node.output[-2000:]}" for node in nodes.failed)
     for name, peak, (factor, constant) in (("RSS", peaks.memory, MEMORY_MB), ("disk", peaks.disk, DISK_MB)):
         limit = factor * peaks.data + constant
         print(f"peak {name} {peak:.0f} MB; limit {limit:.0f} MB for {peaks.data:.0f} MB of data")

@@ -17,8 +17,8 @@ from typing import Final
 from benchmarks.support.throughput import compare, send_requests
 from kvstore.client.frames import encode, text_of
 from tests.harness.nodes import Nodes
+from tests.harness.proxy import Proxy
 from tests.harness.runner import Parser
-from typed_raft.testing import LocalProxy
 
 KEYS: Final = 1000
 KEYS_APART: Final = 15
@@ -49,7 +49,7 @@ def add_options(parser: Parser) -> None:
 
 def run(options: Namespace, directory: Path) -> Iterable[str]:
     load = partial(send_requests, connections=options.connections)
-    with Nodes(directory) as nodes, LocalProxy([nodes.leader().name]) as proxy, ExitStack() as stack:
+    with Nodes(directory) as nodes, Proxy(nodes) as proxy, ExitStack() as stack:
         direct = partial(load, nodes.leader().endpoint.port, nodes.all)
         targets = {"without a session": direct, "through the proxy": partial(load, proxy.port, nodes.all)}
         if options.against is not None:

@@ -3,14 +3,16 @@
 import re
 import subprocess
 import sys
-from types import ModuleType, SimpleNamespace
+import tempfile
+from contextlib import nullcontext, suppress
+from types import ModuleType
 
 import pytest
 
 from benchmarks import __main__ as benchmarks
 from tests.campaigns import __main__ as campaigns
-from tests.harness import runner
-from tests.harness.nodes import ROOT
+from tests.harness import evidence, load, runner
+from tests.harness.nodes import ROOT, Nodes, until
 
 PROGRAMS = {"benchmarks": benchmarks, "tests.campaigns": campaigns}
 NAMES = [
@@ -74,10 +76,67 @@ def test_number_out_of_range_and_an_existing_directory_to_keep_are_refused(run_e
             run_example(*words)
 
 
+def slow_request(monkeypatch) -> list[str]:
+    for module in (evidence, load):
+        monkeypatch.setattr(module, "LONG_WAIT_S", 0.0)
+    clients = load.Load(pause_s=0.01)
+    samples = clients.add(nullcontext, lambda _: None)
+    with clients:
+        until(lambda: samples)
+    return []
+
+
+@pytest.mark.parametrize(
+    ("outcome", "text"),
+    [(lambda _: [], None), (lambda _: ["wrong"], "wrong"), (lambda _: 1 / 0, "ZeroDivision"), (slow_request, "waited")],
+    ids=["success", "failure", "exception", "long wait"],
+)
+def test_logs_and_trails_outlast_a_run_with_a_failure_or_a_long_wait(
+    run_example, outcome, text, tmp_path, monkeypatch, capsys
+) -> None:
+    def run(options, directory):
+        for name in ("proxy.log", "node1.log", "node1/trail/0001.jsonl", "node1/data", "other/node1/trail/0001.jsonl"):
+            (directory / name).parent.mkdir(parents=True, exist_ok=True)
+            (directory / name).touch()
+        evidence.EVIDENCE.note("a fault")
+        return outcome(monkeypatch)
+
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    sys.modules["tests.example"].run = run
+    with suppress(ZeroDivisionError):
+        run_example()
+    if text is None:
+        assert list(tmp_path.iterdir()) == []
+        return
+    (folder,) = tmp_path.glob("*/end")
+    assert str(folder) in capsys.readouterr().out
+    kept = {str(path.relative_to(folder)) for path in folder.rglob("*") if path.is_file()}
+    assert kept == {"times.txt", "proxy.log", "node1.log", "trails/0001.jsonl", "other/trails/0001.jsonl"}
+    assert re.search(rf"{text}.*\dZ a fault\n", (folder / "times.txt").read_text(), re.DOTALL)
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_run_fails_if_a_node_has_crashed(run_example, is_restarted, tmp_path, monkeypatch, capsys) -> None:
+    def run(options, directory):
+        nodes = Nodes(directory, size=1)
+        for program in ("echo broken; exit 7", "exit 0")[: 1 + is_restarted]:
+            nodes.all[0].program = ("sh", "-c", program)
+            nodes.all[0].start()
+            nodes.all[0].wait()
+        nodes.__exit__(None)
+        return ()
+
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    sys.modules["tests.example"].run = run
+    assert run_example() == 1
+    assert re.search(r"FAILED: node1 had exited with 7 .*\nbroken\n", capsys.readouterr().out)
+
+
 @pytest.mark.parametrize(("code", "result"), [(0, 0), (runner.MISSING, 0), (1, 1), (-9, 1)])
 def test_run_of_all_campaigns_fails_if_one_fails_but_not_if_one_is_skipped(code, result, monkeypatch) -> None:
     codes = iter([code])
-    monkeypatch.setattr(subprocess, "run", lambda *_, **__: SimpleNamespace(returncode=next(codes, 0)))
+    monkeypatch.setattr(campaigns, "_run_in_process", lambda _: next(codes, 0))
     assert campaigns.main(["all"]) == result
 
 

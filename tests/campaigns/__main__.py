@@ -1,5 +1,6 @@
 """`python -m tests.campaigns NAME [OPTION ...]`: run one fault campaign, run all, or list them."""
 
+import signal
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -33,12 +34,25 @@ CAMPAIGNS: Final = {
 _FOOTER: Final = "The name `all` runs every campaign with its defaults, and skips those that lack a program or package."
 
 
+def _run_in_process(name: str) -> int:
+    """Run a campaign and return its exit code. SIGTERM is passed on, so that the campaign ends too."""
+    with subprocess.Popen((sys.executable, "-m", "tests.campaigns", name)) as process:
+        previous = signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+        try:
+            return process.wait()
+        except SystemExit:
+            process.terminate()
+            raise
+        finally:
+            signal.signal(signal.SIGTERM, previous)
+
+
 def run_all() -> int:
     """Run each campaign in its own process, print the verdicts, and return the exit code."""
     verdicts = {}
     for name in CAMPAIGNS:
         print(f"\n--- {name} ---", flush=True)
-        code = subprocess.run((sys.executable, "-m", "tests.campaigns", name), check=False).returncode
+        code = _run_in_process(name)
         verdicts[name] = {0: "passed", runner.MISSING: "skipped"}.get(code, "FAILED")
     runner.print_table(*verdicts.items())
     return int("FAILED" in verdicts.values())

@@ -26,8 +26,8 @@ from tests.harness.links import relayed
 from tests.harness.load import retrying
 from tests.harness.nodes import ROOT, Node, Nodes, until
 from tests.harness.programs import running
+from tests.harness.proxy import Proxy
 from tests.harness.runner import Parser, print_table
-from typed_raft.testing import LocalProxy
 
 KEYS: Final = ("a", "b", "c", "d")
 FAULTS: Final = ("kill", "freeze", "cut-off", "stop", "power-off")
@@ -81,7 +81,7 @@ def _write(node: Node, value: int, acknowledged: dict[tuple[str, int], float]) -
 
 
 def _start_readers(stack: ExitStack, nodes: Nodes, packages: Path, directory: Path) -> Iterator[Reader]:
-    proxy = f"127.0.0.1:{stack.enter_context(LocalProxy(nodes.addresses)).port}"
+    proxy = stack.enter_context(Proxy(nodes)).address
     python = ("env", f"PYTHONPATH={ROOT}", sys.executable, "-P", _READER)
     commands: dict[str, tuple[str | Path, ...]] = {
         "redis-py": (*python, "redis-py", proxy),

@@ -17,17 +17,19 @@ request through `connect` or the proxy may have failed, or waited over 10 s beyo
 The waits through `connect` and the proxy are reported separately, because they include the time to detect a frozen or
 isolated node, and any time without a majority. Both give up after 30 s here, since a busy machine starts nodes slowly.
 
-A round that fails or is slow leaves a folder in the temporary directory, whose path is printed. It has the times of the
-faults and of the slow or failed requests, all logs, and the nodes' trails for `typed-raft audit timeline`.
+A round that fails or is slow leaves a folder in the temporary directory. Its path is printed, with the round's slowest
+request and the time at which that was sent. The folder has the times of the faults and of the slow or failed requests,
+the logs of the nodes and the proxy, and the nodes' trails for `typed-raft audit timeline`.
 """
 
 from argparse import Namespace
 from collections.abc import Iterator
 from pathlib import Path
 
-from tests.campaigns.support.fault_test import FaultTest, add_arguments, proxy_for
+from tests.campaigns.support.fault_test import FaultTest, add_arguments
 from tests.harness.links import relayed
 from tests.harness.nodes import Nodes
+from tests.harness.proxy import Proxy
 from tests.harness.runner import Parser
 
 
@@ -37,6 +39,6 @@ def add_options(parser: Parser) -> None:
 
 
 def run(options: Namespace, directory: Path) -> Iterator[str]:
-    with relayed(options.nodes) as links, Nodes(directory, links.endpoints) as nodes, proxy_for(nodes) as proxy:
+    with relayed(options.nodes) as links, Nodes(directory, links.endpoints) as nodes, Proxy(nodes) as proxy:
         nodes.elections.end()
         yield from FaultTest(options, nodes, links, proxy).run()

@@ -17,11 +17,12 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from tests.campaigns.support.fault_test import FaultTest, add_arguments, proxy_for
+from tests.campaigns.support.fault_test import FaultTest, add_arguments
 from tests.campaigns.support.packet_capture import PacketCapture
 from tests.harness.checked_clients import CheckedClients
 from tests.harness.namespaces import BRIDGE, PORT, Machines, create_certificates, machines
 from tests.harness.nodes import Endpoint, Node, Nodes, free_ports, until
+from tests.harness.proxy import Proxy
 from tests.harness.runner import Parser, require
 
 IN_NAMESPACES: Final = True
@@ -38,7 +39,7 @@ def add_options(parser: Parser) -> None:
 
 def run(options: Namespace, directory: Path) -> Iterator[str]:
     require("tcpdump")
-    with machines(directory) as links, Nodes(directory, links.endpoints) as nodes, proxy_for(nodes) as proxy:
+    with machines(directory) as links, Nodes(directory, links.endpoints) as nodes, Proxy(nodes) as proxy:
         nodes.elections.end()
         test = FaultTest(options, nodes, links, proxy)
         with PacketCapture(BRIDGE, (PORT,), (*test.clients.words, links.password)) as capture:

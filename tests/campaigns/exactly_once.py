@@ -43,8 +43,8 @@ from tests.harness.faults import FAULTS, RESTART_ALL, Faults
 from tests.harness.namespaces import create_certificates, machines
 from tests.harness.nodes import Node, Nodes, until
 from tests.harness.programs import running
+from tests.harness.proxy import Proxy
 from tests.harness.runner import Parser, print_table
-from typed_raft.testing import LocalProxy
 
 IN_NAMESPACES: Final = True
 PARTS: Final = ("proxy", "connect", "celery", "subscriber", "failover", "etcd")
@@ -97,9 +97,7 @@ class Trial:
             more = ("--listen-tls", str(files / "localhost"))
             with self._nodes.all[0].endpoint.connect() as client:
                 client.execute_command("ACL", "SETUSER", USER, "on", f">{links.password}", *_RIGHTS)
-        self._proxy: Final = stack.enter_context(
-            LocalProxy(self._nodes.addresses, ("--tls", self._node_authority, *more))
-        )
+        self._proxy: Final = stack.enter_context(Proxy(self._nodes, *more))
 
     def _connect(self) -> redis.Redis:
         """Return a client of the proxy that hides no error by a retry."""
@@ -317,7 +315,9 @@ class Trial:
 
     def warnings(self) -> list[str]:
         """Return the lines of the proxy's log that concern clients."""
-        return [line for line in self._proxy.log.splitlines() if "127.0.0.1:" in line and "serves clients" not in line]
+        return [
+            line for line in self._proxy.output.splitlines() if "127.0.0.1:" in line and "serves clients" not in line
+        ]
 
 
 def _summary(waits_s: Sequence[float]) -> str:

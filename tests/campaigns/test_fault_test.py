@@ -1,15 +1,19 @@
 """The verdict, the report and the evidence of the fault test."""
 
+import re
 import tempfile
 
 import pytest
 import redis
 
 from tests.campaigns.support import fault_test
-from tests.campaigns.support.fault_test import FaultTest, add_arguments, proxy_for, wait_table
+from tests.campaigns.support.fault_test import FaultTest, add_arguments, wait_table
+from tests.harness import checked_clients
 from tests.harness.checked_clients import CheckedClients, _Caller
+from tests.harness.evidence import EVIDENCE
 from tests.harness.links import relayed
 from tests.harness.nodes import Nodes
+from tests.harness.proxy import Proxy
 from tests.harness.runner import Parser
 
 
@@ -36,28 +40,30 @@ def test_fault_test_fails_on_a_timeout_and_on_any_error_through_connect_or_the_p
     def fail():
         raise error
 
-    notes = []
-    clients = CheckedClients([], note=lambda text, _: notes.append(text))
+    clients = CheckedClients([])
     clients._send(_Caller(name="c", store=None, route=route, source="c"), "GET", fail)
-    assert len(notes) == 1
-    assert str(error) in notes[0]
-    assert clients.failures == (notes if is_failure else [])
+    assert clients.errors == {str(error): 1}
+    assert [str(error) in each for each in clients.failures] == [True] * is_failure
 
 
 @pytest.mark.processes
 def test_fault_test_keeps_the_times_logs_and_trails_of_a_slow_round(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     monkeypatch.setattr(fault_test, "GAP_S", 0.0)
+    monkeypatch.setattr(checked_clients, "SLOW_S", 0.0)
+    EVIDENCE.clear()
     add_arguments(parser := Parser(), rounds=1)
     options = parser.parse_args(["--only", "freeze the leader", "--pause", "200", "--failover-clients", "1"])
-    with relayed() as links, Nodes(tmp_path, links.endpoints) as nodes, proxy_for(nodes) as proxy:
+    with relayed() as links, Nodes(tmp_path, links.endpoints) as nodes, Proxy(nodes) as proxy:
         nodes.elections.end()
         test = FaultTest(options, nodes, links, proxy)
         assert "with a majority waited" in test.run()[0]
     assert all(outcomes["done"] for outcomes in test.clients.outcomes_by_route.values())
     assert any(operation.client.startswith("proxy") for operation in test.clients.history)
-    (folder,) = tmp_path.glob("typed-raft-rounds-*/round-1")
-    assert str(folder) in capsys.readouterr().out
+    (folder,) = tmp_path.glob("typed-raft-evidence-*/round-1")
+    printed = capsys.readouterr().out
+    assert str(folder) in printed
+    assert re.search(r"The slowest request: (GET|SET|INCR) \w+1\.\d .*, sent at \S+Z, ", printed)
     times = (folder / "times.txt").read_text()
     assert times.index("with a majority waited") < times.index("SIGSTOP for node") < times.index("SIGCONT for node")
     assert "serves clients at" in (folder / "proxy.log").read_text()

@@ -2,18 +2,19 @@
 
 import threading
 import time
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import count
 from random import Random
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal, NamedTuple, TypeAlias
 
 import redis
 
 import typed_raft
 from linearizability import Operation, check
+from tests.harness.evidence import EVIDENCE, LONG_WAIT_S, time_of_day
 from tests.harness.load import RECONNECT, Load, Sample
 from tests.harness.nodes import READY_TIMEOUT_S, Client, Endpoint, Node
 from tests.harness.reply_gaps import ReplyGaps
@@ -31,9 +32,6 @@ PAUSE_S: Final = 0.02
 
 SLOW_S: Final = 1.0
 """Seconds from which a request is noted although it has succeeded."""
-
-LATE_S: Final = 4.0
-"""Seconds within which a node replies, if only with an error, unless it is paused or a node is busy."""
 
 PROXY_REPLY_TIMEOUT_S: Final = 60.0
 """Socket timeout of the proxy's clients. It is above the proxy's `--timeout`, as the proxy requires."""
@@ -66,6 +64,14 @@ class Increment:
     returned_at: float | None
     sends: int = 1
     """The number of times that the command was sent, and so the maximum number of executions."""
+
+
+class SlowRequest(NamedTuple):
+    """A request's duration, its route, and a description with the time at which it was sent."""
+
+    seconds: float
+    route: Route
+    text: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -103,9 +109,10 @@ class CheckedClients(Load):
     These clients are pinned to their node. Another `failover` clients per node use `typed_raft.connect`, on the same
     keys, with that node as their first address. Another `proxied` clients are plain ones at `proxy`, and never retry.
 
-    `note` is called with a description of each failed or slow request, and its duration. Several instances can share
-    one tracker of `gaps`.
+    Failed and slow requests are noted in `EVIDENCE`. Several instances can share one tracker of `gaps`.
     """
+
+    notes_its_requests = True
 
     def __init__(
         self,
@@ -117,7 +124,6 @@ class CheckedClients(Load):
         proxy: Endpoint | None = None,
         seed: int | str = 1,
         retries: bool = False,
-        note: Callable[[str, float], None] = lambda *_: None,
         gaps: ReplyGaps | None = None,
     ) -> None:
         super().__init__(PAUSE_S)
@@ -128,8 +134,8 @@ class CheckedClients(Load):
         self.outcomes_by_route: Final = {route: Counter[Outcome]() for route in ROUTES}
         self.failures: Final[list[str]] = []
         """The errors that no fault excuses: all those through `connect` or the proxy, and every timeout."""
-        self.late: Final[list[str]] = []
-        """The requests of pinned clients that took over `LATE_S`."""
+        self.slow: Final[deque[SlowRequest]] = deque()
+        """The requests that took `SLOW_S` or more."""
         self.increments: Final[list[Increment]] = []
         self.history: Final[list[Operation]] = []
         self.outcomes: Final[Counter[Outcome]] = Counter()
@@ -139,7 +145,6 @@ class CheckedClients(Load):
         """Error counts, keyed by the first six words of the error."""
         self._nodes: Final = tuple(nodes)
         self._progress: Final = threading.Condition()
-        self._note: Final = note
         self._generation = 0
         """Failover clients are recreated whenever this changes."""
         self._served: Final[set[str]] = set()
@@ -253,10 +258,14 @@ class CheckedClients(Load):
     def _report(self, caller: _Caller, what: str, seconds: float, error: redis.RedisError | None) -> None:
         """Record a request that has failed or was slow."""
         result = "succeeded" if error is None else f"got {type(error).__name__}({str(error)!r})"
-        text = f"{what} of the {caller.route} client {caller.name} {result} after {seconds:.2f} s"
-        self._note(text, seconds)
-        if caller.route == "pinned" and seconds > LATE_S:
-            self.late.append(text)
+        request = f"{what} of the {caller.route} client {caller.name}"
+        text = f"{request}, sent at {time_of_day(seconds)}, {result} after {seconds:.2f} s"
+        if seconds >= LONG_WAIT_S:
+            EVIDENCE.note_wait(f"{request}, which {result}", seconds)
+        else:
+            EVIDENCE.note(f"{request} {result} after {seconds:.2f} s", seconds)
+        if seconds >= SLOW_S:
+            self.slow.append(SlowRequest(seconds, caller.route, text))
         if error is not None:
             with self._progress:
                 self.errors[" ".join(str(error).split()[:6])] += 1
@@ -264,7 +273,7 @@ class CheckedClients(Load):
                     self.failures.append(text)
 
     def _increment(self, caller: _Caller, counter: str) -> Outcome:
-        asked = self._send(caller, "INCR", lambda: caller.store.incr(counter))
+        asked = self._send(caller, f"INCR {counter}", lambda: caller.store.incr(counter))
         if asked.outcome != "not done":
             value = int(asked.answer) if asked.outcome == "done" else None
             self.increments.append(
@@ -280,7 +289,7 @@ class CheckedClients(Load):
 
     def _access_register(self, caller: _Caller, key: str, mid: str, *, writes: bool) -> Outcome:
         value = mid + LARGE_SUFFIX if int(mid.rpartition(".")[2]) % LARGE_EVERY == 0 else mid
-        what = f"SET with {len(value):,} bytes" if writes else "GET"
+        what = f"SET {key} with {len(value):,} bytes" if writes else f"GET {key}"
         asked = self._send(caller, what, lambda: caller.store.set(key, value) if writes else caller.store.get(key))
         if asked.outcome == "done" or (writes and asked.outcome != "not done"):
             operation = Operation(

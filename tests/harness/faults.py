@@ -9,13 +9,14 @@ remove       the node is removed from the cluster, and a new member takes its ad
 restart-all  SIGKILL for all nodes, which start again at once
 """
 
-import shutil
 import signal
+import tempfile
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from typing import Final
 
+from tests.harness.evidence import EVIDENCE
 from tests.harness.links import Link, Links, LinkState
 from tests.harness.nodes import Node, Nodes
 from tests.harness.reply_gaps import ReplyGaps
@@ -28,21 +29,14 @@ RESTART_ALL: Final = "restart-all"
 class Faults:
     """Injector whose faults last for a `with` block. After the block, the affected nodes serve again.
 
-    Partitions need `links`. `gaps` is told while a node's clients cannot expect replies, and `note` is called with a
-    description of each step.
+    Partitions need `links`. `gaps` is told while a node's clients cannot expect replies. Each step is noted in
+    `EVIDENCE`.
     """
 
-    def __init__(
-        self,
-        nodes: Nodes,
-        links: Links | None = None,
-        gaps: ReplyGaps | None = None,
-        note: Callable[[str], None] = lambda _: None,
-    ) -> None:
+    def __init__(self, nodes: Nodes, links: Links | None = None, gaps: ReplyGaps | None = None) -> None:
         self._nodes: Final = nodes
         self._links: Final = links
         self._gaps: Final = gaps or ReplyGaps()
-        self._note: Final = note
 
     @contextmanager
     def applied(self, fault: str, *victims: Node) -> Iterator[None]:
@@ -97,16 +91,18 @@ class Faults:
                 yield
             case "remove":
                 (victim,) = victims
+                EVIDENCE.note(f"removing {_names(victims)}")
                 self._nodes.remove(victim)
                 yield
-                shutil.rmtree(victim.directory)
+                aside = tempfile.mkdtemp(prefix="removed-", dir=self._nodes.directory)
+                victim.directory.rename(aside)  # keeps its trail
                 victim.options = (*self._nodes.options, "--join", self._nodes.other_than(victim).name)
                 self._start(victims)
             case _:
                 raise ValueError(f"Unknown fault {fault!r}.")
 
     def _signal(self, nodes: Sequence[Node], number: signal.Signals) -> None:
-        self._note(f"{number.name} for {_names(nodes)}")
+        EVIDENCE.note(f"{number.name} for {_names(nodes)}")
         for node in nodes:
             node.signal(number)
 
@@ -116,7 +112,7 @@ class Faults:
             node.wait()
 
     def _start(self, nodes: Sequence[Node]) -> None:
-        self._note(f"starting {_names(nodes)}")
+        EVIDENCE.note(f"starting {_names(nodes)}")
         for node in nodes:
             node.start()
 
@@ -127,7 +123,7 @@ class Faults:
         self._gaps.resume(nodes)
         for node in nodes:
             node.wait_until_serving()
-            self._note(f"{_names([node])} serves")
+            EVIDENCE.note(f"{_names([node])} serves")
 
     def _isolated(self, nodes: Sequence[Node]) -> AbstractContextManager[None]:
         numbers = {self._nodes.all.index(node) for node in nodes}
@@ -140,7 +136,7 @@ class Faults:
         self._set_links(links, "open")
 
     def _set_links(self, links: Sequence[Link], state: LinkState) -> None:
-        self._note(f"{state}: {', '.join(f'node{sender + 1} to node{to + 1}' for sender, to in links) or 'no link'}")
+        EVIDENCE.note(f"{state}: {', '.join(f'node{sender + 1} to node{to + 1}' for sender, to in links) or 'no link'}")
         for link in links:
             self._required_links().set_state(link, state)
 

@@ -11,7 +11,8 @@ from typing import Any, Final, NamedTuple, TypeVar
 import redis
 
 from tests.harness.background import Background
-from tests.harness.nodes import Node
+from tests.harness.evidence import EVIDENCE, LONG_WAIT_S
+from tests.harness.nodes import Client, Node
 from typed_raft.client.errors import is_transient
 
 T = TypeVar("T")
@@ -33,7 +34,13 @@ class Sample(NamedTuple):
 
 
 class Load(Background):
-    """Clients that run for the duration of a `with` block. A client connects again after an error."""
+    """Clients that run for the duration of a `with` block. A client connects again after an error.
+
+    Requests that take long are noted in `EVIDENCE`.
+    """
+
+    notes_its_requests = False
+    """True for a subclass that describes its long requests itself."""
 
     def __init__(self, pause_s: float) -> None:
         super().__init__(())
@@ -74,19 +81,30 @@ class Load(Background):
         is_over: threading.Event,
     ) -> None:
         while not is_over.wait(random.uniform(0, self.pause_s)):
-            sent_at = time.monotonic()
+            sent_at, store = time.monotonic(), None
             try:
                 with connect() as store:
                     while True:
                         result = request(store)
-                        samples.append(Sample(sent_at, time.monotonic(), None))
+                        samples.append(self._sample(store, sent_at, None))
                         if result is RECONNECT or is_over.wait(random.uniform(0, self.pause_s)):
                             break
                         sent_at = time.monotonic()
             except redis.RedisError as error:
-                samples.append(Sample(sent_at, time.monotonic(), error))
+                samples.append(self._sample(store, sent_at, error))
                 if len(samples) > 1 and samples[-2].error is not None:
                     is_over.wait(BACKOFF_S)
+
+    def _sample(self, store: redis.Redis | None, sent_at: float, error: redis.RedisError | None) -> Sample:
+        """Return the sample of a request that has just ended. `store` is None if the client could not connect."""
+        ended_at = time.monotonic()
+        if ended_at - sent_at >= LONG_WAIT_S and (error is not None or not self.notes_its_requests):
+            what = "a new connection" if store is None else "a request"
+            if isinstance(store, Client):
+                place = "{host}:{port}".format_map(store.get_connection_kwargs())
+                what = f"{' '.join(map(str, store.last_command))[:100]} at {place}"
+            EVIDENCE.note_wait(f"{what}, which {f'got {error!r}' if error else 'succeeded'}", ended_at - sent_at)
+        return Sample(sent_at, ended_at, error)
 
 
 def connect_to_next(nodes: Iterator[Node]) -> redis.Redis:

@@ -18,8 +18,10 @@ from redis.retry import Retry
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import CREDENTIALS_DIR
+from server.process import TRAIL_FLUSH_S
 from simulator.real.processes import waited_s
 from tests.harness.elections import ElectionCheck, Stalls
+from tests.harness.evidence import EVIDENCE, time_of_day
 from typed_raft.admin.membership import members_of, request_change
 from typed_raft.admin.node_client import Access, NodeClient, node_info
 from typed_raft.launcher.ports import free_ports as free_ports  # noqa: PLC0414  # part of this module's interface
@@ -39,8 +41,11 @@ class Client(redis.Redis):
     """A Redis client that counts its sends, because redis-py silently resends a command when the connection closes."""
 
     sends = 0
+    last_command: tuple[object, ...] = ()
+    """The name and the first argument of the latest command."""
 
     def _send_command_parse_response(self, conn, command_name, *args, **options):  # type: ignore[no-untyped-def]  # untyped in redis-py
+        self.last_command = args[:2]
         if not conn.is_connected:
             conn.connect()  # a command that fails to connect does not count as sent
         self.sends += 1
@@ -98,7 +103,7 @@ class Node(NodeProcess):
     def __init__(self, directory: Path, endpoint: Endpoint, options: tuple[str, ...] = ()) -> None:
         super().__init__(directory)
         self.endpoint = endpoint
-        self.program = (sys.executable, "-m", "typed_raft")
+        self.program: Sequence[str] = (sys.executable, "-m", "typed_raft")
         self.options = options
         """The options of every start, besides those of the endpoint."""
         self.before_signal: Callable[[], None] = lambda: None
@@ -117,7 +122,14 @@ class Node(NodeProcess):
 
     def run(self, *options: str) -> None:
         """Start the node with exactly these options, without waiting for it."""
+        self.note_crash()
         self.spawn((*self.endpoint.inside, *self.program, "start", str(self.directory), *options), os.environ, ROOT)
+
+    def note_crash(self) -> None:
+        """Add to `EVIDENCE.crashes` if the latest process has exited with an error, which a restart would hide."""
+        if self.has_failed:
+            what = f"{self.directory.name} had exited with {self.exit_code} by {time_of_day()}"
+            EVIDENCE.crashes.append(f"{what}. Its output:\n{self.output[-2000:]}")
 
     @property
     def name(self) -> str:
@@ -224,7 +236,7 @@ class Nodes:
         self.all: Final[list[Node]] = []
         """All nodes, including those that were added or removed later."""
         self.elections: Final = ElectionCheck(self.term, lambda: self.measure_stalls().stop)
-        self._directory: Final = directory
+        self.directory: Final = directory
         self._checkout: Final = checkout
         endpoints = endpoints or [Endpoint(port=port) for port in free_ports(size)]
         cluster = ("--cluster", ",".join(each.advertised for each in endpoints)) if len(endpoints) > 1 else ()
@@ -234,7 +246,7 @@ class Nodes:
     def __enter__(self) -> Self:
         """Start the nodes, wait until they serve, and begin the check for unexpected elections."""
         try:
-            self._directory.mkdir(parents=True, exist_ok=True)
+            self.directory.mkdir(parents=True, exist_ok=True)
             for node in self.all:
                 node.start()
             if "--secure" in (first := self.all[0].endpoint).options and "password" not in first.access:
@@ -249,6 +261,8 @@ class Nodes:
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         """Kill all nodes, and raise if there was an unexpected election."""
+        if kind is not None:
+            time.sleep(2 * TRAIL_FLUSH_S)  # so that the trails reach up to the error
         self._end()
         if kind is None:
             self.elections.verify()
@@ -257,6 +271,7 @@ class Nodes:
         with ExitStack() as stack:
             for node in self.all:
                 stack.callback(node.close)
+                node.note_crash()
 
     def _read_credentials(self) -> None:
         files, access = self.credentials, self.all[0].endpoint.access
@@ -309,7 +324,7 @@ class Nodes:
     def add(self, *options: str, endpoint: Endpoint | None = None) -> Node:
         """Add a node with further options, by default on a free loopback port, without starting it."""
         endpoint = endpoint or Endpoint(port=free_ports(1)[0])
-        node = Node(self._directory / f"node{len(self.all) + 1}", endpoint, (*options, *self.options))
+        node = Node(self.directory / f"node{len(self.all) + 1}", endpoint, (*options, *self.options))
         node.before_signal = self.elections.end
         if self._checkout is not None:
             node.run_from(self._checkout)

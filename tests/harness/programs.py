@@ -2,20 +2,28 @@
 
 import subprocess
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 from tests.harness.load import retrying
 from tests.harness.nodes import Endpoint, free_ports
+from typed_raft.launcher.process import GuardedGroup
 
 
 @contextmanager
 def running(command: Sequence[str | Path], log: Path, cwd: Path) -> Iterator["subprocess.Popen[str]"]:
-    """Run a program until the end of the block, with its stderr in `log`."""
+    """Run a program with its stderr in `log`. It is killed, with its children, when the block or this process ends."""
     with (
+        closing(GuardedGroup()) as group,
         log.open("w") as errors,
         subprocess.Popen(
-            command, cwd=cwd, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, text=True
+            command,
+            cwd=cwd,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=errors,
+            text=True,
+            process_group=group.id,
         ) as process,
     ):
         try:

@@ -8,6 +8,9 @@ A benchmark or campaign is a module of its package. Its docstring is its help, a
 
 `directory` is new and empty. The exit code is 0 without a failure, 1 after one, 2 for a wrong option, and 3 if the
 machine lacks something that the run needs.
+
+A node that has exited with an error is a failure too. After a failure, an exception or a long wait, the notes of
+`EVIDENCE`, the logs and the trails are copied out of `directory`, and the path of the copy is printed.
 """
 
 import argparse
@@ -18,16 +21,22 @@ import shutil
 import signal
 import sys
 import tempfile
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
+from itertools import chain
 from pathlib import Path
+from types import ModuleType
 from typing import Final, NamedTuple
 
+from tests.harness.evidence import EVIDENCE, LONG_WAIT_S, time_of_day
 from tests.harness.namespaces import namespaces_available, run_in_namespaces
 from util.tables import aligned
 
 MISSING: Final = 3
 """The exit code of a run that lacks a program, a package or a permission."""
+
+WAITS_SHOWN: Final = 10
+"""Maximum number of long waits that are printed."""
 
 
 class MissingError(Exception):
@@ -111,7 +120,7 @@ def _run(package: str, name: str, arguments: Sequence[str]) -> int:
     parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args(arguments)
     if options.inside is not None:
-        return _report(module.run(options, options.inside))
+        return _report(module, options, options.inside)
     with ExitStack() as stack:
         directory = options.keep or Path(stack.enter_context(tempfile.TemporaryDirectory())).resolve()
         try:
@@ -119,17 +128,31 @@ def _run(package: str, name: str, arguments: Sequence[str]) -> int:
         except OSError as error:
             parser.error(f"--keep: cannot create {directory}: {error.strerror}")
         if not getattr(module, "IN_NAMESPACES", False):
-            return _report(module.run(options, directory))
+            return _report(module, options, directory)
         require("unshare", "nsenter", "ip", "openssl")
         if not namespaces_available():
             raise MissingError("the permission to create network namespaces")
         return run_in_namespaces(package, (name, *arguments, "--inside", str(directory)))
 
 
-def _report(failures: Iterable[str]) -> int:
-    count = 0
-    for failure in failures:
-        count += 1
-        print(f"FAILED: {failure}", flush=True)
-    print(f"Failures: {count}." if count else "Passed.")
-    return int(count > 0)
+def _report(module: ModuleType, options: argparse.Namespace, directory: Path) -> int:
+    EVIDENCE.clear()
+    failures: list[str] = []
+    try:
+        for failure in chain(module.run(options, directory), EVIDENCE.crashes):
+            failures.append(failure)
+            print(f"FAILED: {failure}", flush=True)
+    except Exception as error:
+        failures.append(f"The run was aborted at {time_of_day()} by {error!r}")
+        raise
+    finally:
+        _keep_evidence(directory, failures)
+    print(f"Failures: {len(failures)}." if failures else "Passed.")
+    return int(bool(failures))
+
+
+def _keep_evidence(directory: Path, failures: Sequence[str]) -> None:
+    if waits := [text for _, text in sorted(EVIDENCE.long_waits, reverse=True)]:
+        print(f"Waits of {LONG_WAIT_S:.0f} s or more: {len(waits)}. The longest:", *waits[:WAITS_SHOWN], sep="\n  ")
+    if (failures or waits) and any(directory.rglob("*.log")):
+        print(f"Times, logs and trails are in {EVIDENCE.save(directory, 'end', (*failures, *waits))}", flush=True)

@@ -19,6 +19,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
+from tests.harness.evidence import EVIDENCE
 from tests.harness.nodes import ROOT
 from tests.harness.programs import running
 
@@ -31,7 +32,7 @@ INSTALLATION: Final = {
     "redis-rb": "install ruby, and run `gem install redis`",
     "glide": "run `python -m venv DIR/venv && DIR/venv/bin/pip install valkey-glide` for --packages DIR",
 }
-_SOURCE: Final = Path(__file__).with_name("counter.py")
+PYTHON_CLIENT: Final = Path(__file__).with_name("counter.py")
 
 
 def command_of(name: str, directory: Path, packages: Path) -> Sequence[str] | None:
@@ -40,21 +41,24 @@ def command_of(name: str, directory: Path, packages: Path) -> Sequence[str] | No
     if name == "ioredis":
         variable = f"NODE_PATH={packages / 'node_modules'}"
         check = ["env", variable, "node", "-e", "require('ioredis')"]
-        command = ("env", variable, "node", str(_SOURCE.with_suffix(".cjs")))
+        command = ("env", variable, "node", str(PYTHON_CLIENT.with_suffix(".cjs")))
     elif name == "redis-rb":
-        check, command = ["ruby", "-e", "require 'redis'"], ("ruby", str(_SOURCE.with_suffix(".rb")))
+        check, command = ["ruby", "-e", "require 'redis'"], ("ruby", str(PYTHON_CLIENT.with_suffix(".rb")))
     elif name == "glide":
         python = str(packages / "venv/bin/python")
-        check, command = [python, "-c", "import glide"], (python, "-P", str(_SOURCE.with_name("counter_glide.py")))
+        check, command = (
+            [python, "-c", "import glide"],
+            (python, "-P", str(PYTHON_CLIENT.with_name("counter_glide.py"))),
+        )
     elif name == "go-redis":
         (source := directory / "src/counter").mkdir(parents=True)
-        shutil.copy(_SOURCE.with_suffix(".go"), source)
+        shutil.copy(PYTHON_CLIENT.with_suffix(".go"), source)
         (source / "go.mod").write_text("module counter\n", "ascii")  # without it, an import cannot end in /v9
         variable = f"GOPATH={directory}:{os.environ.get('GOPATH', '/usr/share/gocode')}"
         command = (str(directory / "go-counter"),)
         check = ["env", variable, "GO111MODULE=off", "CGO_ENABLED=0", "go", "build", "-o", *command, "counter"]
     else:
-        return ("env", f"PYTHONPATH={ROOT}", sys.executable, "-P", str(_SOURCE), name)
+        return ("env", f"PYTHONPATH={ROOT}", sys.executable, "-P", str(PYTHON_CLIENT), name)
     is_installed = shutil.which(check[0]) and not subprocess.run(check, capture_output=True, check=False).returncode
     return command if is_installed else None
 
@@ -83,10 +87,14 @@ class Counter:
         for line in map(str.strip, self._process.stdout):
             if line.isdecimal():
                 self._check(int(line), 1)
-                self.times.append(time.monotonic())
+                now = time.monotonic()
+                if self.times:
+                    EVIDENCE.note_wait(f"INCR {self.key} of {self.name}, which returned {line}", now - self.times[-1])
+                self.times.append(now)
             elif line.startswith("at "):
                 self.node = line.removeprefix("at ")
             else:
+                EVIDENCE.note(f"INCR {self.key} of {self.name} got {line}")
                 self.errors.append(line)
                 self._unreported.append(line)
                 self._in_doubt += 1

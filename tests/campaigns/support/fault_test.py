@@ -13,14 +13,14 @@ from random import Random
 from typing import Final
 
 from server.process import TRAIL_FLUSH_S
-from tests.campaigns.support.round_evidence import RoundEvidence
 from tests.harness.checked_clients import PAUSE_S, CheckedClients, Outcome, Route
+from tests.harness.evidence import EVIDENCE, LONG_WAIT_S
 from tests.harness.faults import Faults
 from tests.harness.links import Link, Links, LinkState
-from tests.harness.nodes import Endpoint, Nodes
+from tests.harness.nodes import Nodes
+from tests.harness.proxy import Proxy
 from tests.harness.runner import Parser
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S
-from typed_raft.testing.proxy import LocalProxy
 from util.tables import aligned
 
 FAULTS: Final = (
@@ -61,9 +61,6 @@ _WITHOUT_MAJORITY: Final = ("kill all", "cut random links", "cut random links re
 SLOWEST: Final = 5
 """The number of rounds with the longest gaps that the report names."""
 
-OUTPUT_MAX: Final = 4000
-"""Maximum number of characters of a crashed node's output in the report."""
-
 
 def add_arguments(parser: Parser, rounds: int) -> None:
     """Add the fault test's options to a parser; `rounds` is the default of `--rounds`."""
@@ -76,13 +73,6 @@ def add_arguments(parser: Parser, rounds: int) -> None:
     parser.number("--proxy-clients", 4, "clients of the proxy", least=0)
     parser.number("--pause", 1000 * PAUSE_S, "maximum milliseconds between a client's requests", least=0)
     parser.add_argument("--retries", action="store_true", help="let pinned clients retry, as redis-py does by default")
-
-
-def proxy_for(nodes: Nodes) -> LocalProxy:
-    """Return a proxy for these nodes, which is not started yet. It uses TLS if they do."""
-    endpoints = [node.endpoint for node in nodes.all]
-    authority = endpoints[0].access.get("ssl_ca_certs")
-    return LocalProxy((f"{each.host}:{each.port}" for each in endpoints), ("--tls", authority) if authority else ())
 
 
 def wait_table(kinds: Mapping[str, str], waits_s: Mapping[Route, Mapping[str, float]]) -> str:
@@ -109,39 +99,30 @@ def _summary(outcomes: Counter[Outcome]) -> str:
 class FaultTest:
     """A test that injects random faults into a cluster under load, and then checks consistency and availability."""
 
-    def __init__(self, options: Namespace, nodes: Nodes, links: Links, proxy: LocalProxy) -> None:
+    def __init__(self, options: Namespace, nodes: Nodes, links: Links, proxy: Proxy) -> None:
         self._options: Final = options
         self._nodes: Final = nodes
         self._links: Final = links
         self._proxy: Final = proxy
         self._kinds: Final[dict[str, str]] = {}
         """The kind of fault of each round, keyed by the round's name."""
-        self._evidence: Final = RoundEvidence(nodes.all)
         self._violations: Final[list[str]] = []
-        access = {name: value for name, value in nodes.all[0].endpoint.access.items() if not name.startswith("ssl")}
         self.clients: Final = CheckedClients(
             nodes.all,
             each=options.clients,
             failover=options.failover_clients,
             proxied=options.proxy_clients,
-            proxy=Endpoint(port=proxy.port, access=access),
+            proxy=proxy.endpoint,
             seed=options.seed,
             retries=options.retries,
-            note=self._evidence.note,
         )
-        self._faults: Final = Faults(nodes, links, self.clients.gaps, self._evidence.note)
+        self._faults: Final = Faults(nodes, links, self.clients.gaps)
         self._random: Final = Random(f"{options.seed}/kills")
 
     def run(self) -> list[str]:
         """Run the test, print the report, and return the violations."""
-        try:
-            self._run_rounds()
-            found = [*self.clients.failures, *self._final_violations()]
-        except Exception as error:
-            self._keep("aborted", [f"The run was aborted by {error!r}"])
-            raise
-        if found:
-            self._keep("end", found)
+        self._run_rounds()
+        found = [*self.clients.failures, *self._final_violations()]
         print(self._report())
         return [*self._violations, *found]
 
@@ -159,7 +140,7 @@ class FaultTest:
         """Inject one fault of this kind, and wait until the affected nodes serve again."""
         random, nodes, leader = self._random, self._nodes.all, self._nodes.leader()
         follower = random.choice([node for node in nodes if node is not leader])
-        self._evidence.note(f"the leader is {leader.directory.name} ({leader.name})")
+        EVIDENCE.note(f"the leader is {leader.directory.name} ({leader.name})")
         fault, duration_s = kind.split(maxsplit=1)[0], random.uniform(*FAULT_S)
         if fault == "cut":
             deadline = time.monotonic() + duration_s
@@ -189,7 +170,7 @@ class FaultTest:
         clients, number = self.clients, len(self._kinds) + 1
         name = f"round {number} at {datetime.now(UTC):%H:%M:%S} UTC, {kind}"
         self._kinds[name] = kind
-        self._evidence.note(name)
+        EVIDENCE.note(name)
         for gaps in clients.gaps_by_route.values():
             gaps.during = name
         stalls = self._nodes.measure_stalls()
@@ -200,10 +181,12 @@ class FaultTest:
             clients.reset_failover_clients()
         finally:
             stall = f"longest stall of a node: {stalls.stop():.2f} s, summed over its threads"
-            self._evidence.note(f"end of round {number}: {stall}")
-        found, slow = (
-            [f"{texts.pop(0)}, during: {name}" for _ in range(len(texts))] for texts in (clients.failures, clients.late)
-        )
+            EVIDENCE.note(f"end of round {number}: {stall}")
+        found = [f"{clients.failures.pop(0)}, during: {name}" for _ in range(len(clients.failures))]
+        requests = sorted((clients.slow.popleft() for _ in range(len(clients.slow))), reverse=True)
+        slow = [
+            f"{text}, during: {name}" for took_s, route, text in requests if route == "pinned" and took_s > LONG_WAIT_S
+        ]
         waits_s = {route: gaps.longest_s.get(name, 0.0) for route, gaps in clients.gaps_by_route.items()}
         if (waited_s := waits_s.pop("pinned")) > GAP_S:
             found.append(f"Clients of a running node with a majority waited {waited_s:.2f} s ({stall}), during: {name}")
@@ -213,17 +196,18 @@ class FaultTest:
                 messages.append(f"A {route} client waited {waited_s:.2f} s ({stall}), during: {name}")
         self._violations.extend(found)
         if found or slow:
-            self._keep(f"round-{number}", found + slow)
+            self._keep(f"round-{number}", found + slow, [each.text for each in requests])
 
-    def _keep(self, name: str, reasons: Sequence[str]) -> None:
+    def _keep(self, name: str, reasons: Sequence[str], slowest: Sequence[str]) -> None:
         time.sleep(2 * TRAIL_FLUSH_S)
-        folder = self._evidence.save(name, reasons, {"proxy": self._proxy.log})
-        print(f"{reasons[0].splitlines()[0]}\n  Times, logs and trails are in {folder}", flush=True)
+        folder = EVIDENCE.save(self._nodes.directory, name, (*reasons, *slowest))
+        request = (f"The slowest request: {text}" for text in slowest[:1])
+        print(reasons[0].splitlines()[0], *request, f"Times, logs and trails are in {folder}", sep="\n  ", flush=True)
 
     def _final_violations(self) -> Iterator[str]:
         """Yield a message for each crashed node and each consistency violation."""
         for node in self._nodes.failed:
-            yield f"Node {node.name} crashed. Its output:\n{node.output[-OUTPUT_MAX:]}"
+            yield f"Node {node.name} crashed."
             node.restart()
         yield from self.clients.violations()
 
@@ -235,7 +219,7 @@ class FaultTest:
             f"{len(self._kinds)} rounds. {_summary(clients.outcomes)}{repeated}.",
             *(f"  {count:,} times: {words}" for words, count in clients.errors.most_common()),
             *(f"{route.capitalize()}: {_summary(each)}." for route, each in clients.outcomes_by_route.items()),
-            f"The proxy moved to another node {self._proxy.log.count('Clients use the node at') - 1} times.",
+            f"The proxy moved to another node {self._proxy.output.count('Clients use the node at') - 1} times.",
             wait_table(self._kinds, {route: gaps.longest_s for route, gaps in clients.gaps_by_route.items()}),
             "Pinned: the time without a reply at a running node that reached a majority.",
             "Connect, proxy: one client's time without a reply, even while no node had a majority.",

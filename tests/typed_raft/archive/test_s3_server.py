@@ -13,8 +13,8 @@ import redis
 from server.backup.format import BackupError
 from tests.harness.archiver import ArchiverProcess
 from tests.harness.nodes import Endpoint, Nodes, free_ports, until
+from tests.harness.s3_server import BUCKET, READER, WEED, S3Server, use_endpoint
 from tests.sizes import SOAK
-from tests.typed_raft.archive.s3_server import BUCKET, READER, WEED, S3Server, use_endpoint
 from typed_raft.archive import s3_store
 from typed_raft.archive.catalog import open_catalog
 from typed_raft.archive.locations import is_archive, store_at

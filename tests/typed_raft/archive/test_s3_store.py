@@ -11,7 +11,7 @@ from botocore.exceptions import NoCredentialsError
 from urllib3 import HTTPResponse
 
 from server.backup.format import BackupError
-from tests.typed_raft.archive.s3_server import use_endpoint
+from tests.harness.s3_server import use_endpoint
 from typed_raft.archive.locations import store_at
 from typed_raft.archive.store import NameTakenError, UnavailableError
 from typed_raft.command import main

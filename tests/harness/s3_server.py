@@ -4,12 +4,17 @@ import json
 import os
 import shutil
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import boto3
+import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 
 from tests.harness.nodes import free_ports, until
 from typed_raft.launcher.process import NodeProcess
+
+if TYPE_CHECKING:
+    from types_boto3_s3 import S3Client
 
 WEED = os.environ.get("WEED") or shutil.which("weed")
 BUCKET = "backups"
@@ -18,7 +23,7 @@ READER = "dummy-reader"
 """The access key of a user that can only read and list."""
 
 
-def use_endpoint(monkeypatch, port: int) -> None:
+def use_endpoint(monkeypatch: pytest.MonkeyPatch, port: int) -> None:
     """Point all S3 clients, also those of child processes, at this loopback port, with dummy credentials."""
     for name in [each for each in os.environ if each.startswith("AWS_") or each.lower().endswith("_proxy")]:
         monkeypatch.delenv(name)
@@ -49,13 +54,14 @@ class S3Server(NodeProcess):
         ]
         (directory / "users.json").write_text(json.dumps({"identities": identities}))
 
-    def client(self):
-        return boto3.Session(KEY, SECRET, region_name="us-east-1").client(
-            "s3", endpoint_url=f"http://127.0.0.1:{self.port}"
-        )
+    def client(self) -> "S3Client":
+        session = boto3.Session(KEY, SECRET, region_name="us-east-1")
+        client: S3Client = session.client("s3", endpoint_url=f"http://127.0.0.1:{self.port}")
+        return client
 
     def start(self) -> None:
         """Start the server, and wait until it accepts writes."""
+        assert WEED is not None
         names = [f"{part}.port{kind}" for part in ("s3", "master", "volume", "filer") for kind in ("", ".grpc")]
         options = (
             *("-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-dir=.", "-volume.max=20"),
