@@ -13,7 +13,7 @@ BENCHMARKS: Final = {
     "blocked": Entry("1 min", "effect of 1,000 clients blocked in BLPOP on other clients"),
     "bulk": Entry("2 min", "CPU time of large commands, a restart after them, pipelined SET and a first start"),
     "churn": Entry("10 min", "peak memory and disk while data is overwritten and deleted, and nodes restart"),
-    "cluster": Entry("3 min", "throughput, latency and CPU time of SET and GET, compared with etcd if installed"),
+    "cluster": Entry("3 min", "throughput, latency and CPU time of SET and GET: direct, through the proxy, and etcd"),
     "console": Entry("3 min", "CPU time of an open console, and duration of its searches, on 1,000,000 keys"),
     "expiry": Entry("4 min", "latency while 1,000,000 keys expire in the same second"),
     "fixture": Entry("1 min", "start-up time of the test fixture LocalCluster, relative to one node"),
