@@ -8,6 +8,7 @@ import subprocess
 import time
 import zipfile
 from collections.abc import Iterable, Iterator
+from contextlib import ExitStack
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -20,10 +21,12 @@ from messages.codec import framed
 from messages.entry import Entry
 from messages.ids import Term
 from messages.members import Configuration, Member
-from messages.versions import NEWEST
-from tests.campaigns.support.counting import command_of, counter
+from messages.versions import NEWEST, SESSIONS
+from tests.campaigns.support.counting import DIRECT, PYTHON_CLIENT, command_of, counter
 from tests.harness.checked_clients import CheckedClients
+from tests.harness.faults import Faults
 from tests.harness.nodes import Node, Nodes, until
+from tests.harness.proxy import Proxy
 from tests.installed.environment import ROOT, Environment, made_in
 from tests.messages.test_attachments import append
 from tests.sizes import SOAK, sampled
@@ -178,6 +181,56 @@ def test_proxy_repeats_nothing_during_a_rolling_upgrade_and_then_hides_kills(
     assert (counts.wrong, counts.errors) == ([], errors)
     assert len(errors) <= len(nodes.all), "one write was in flight at each restart"
     assert all("UNKNOWN" in error for error in errors), errors
+
+
+@pytest.mark.skipif(not SOAK, reason="only in a soak run")
+@pytest.mark.parametrize("commit", [commit for commit, version in DATA_VERSIONS.items() if version >= SESSIONS])
+def test_proxy_and_client_of_an_earlier_release_run_through_a_rolling_upgrade_without_an_error(
+    commit: str, newer: Environment, place: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    older, nodes = release_of(commit, tmp_path_factory.getbasetemp()), Nodes(place)
+    for node in nodes.all:
+        node.program = (str(older.folder / "bin" / "typed-raft"),)
+    python = ("env", "-u", "PYTHONPATH", str(older.folder / "bin" / "python"), "-P")
+    located = subprocess.check_output((*python, "-c", "import typed_raft; print(typed_raft.__file__)"), text=True)
+    assert located.startswith(str(older.folder))
+    with nodes, Proxy(nodes) as proxy, ExitStack() as stack:
+        variables = {"PORT": str(proxy.port), "NODES": ",".join(nodes.addresses), "TIMEOUT": "60"}
+        variables |= dict.fromkeys(("USERNAME", "PASSWORD", "AUTHORITY"), "")
+        counters = [
+            stack.enter_context(counter(name, (*python, str(PYTHON_CLIENT), name), variables, place))
+            for name in ("redis-py", *DIRECT)
+        ]
+
+        def go_on() -> None:
+            since = time.monotonic()
+            until(lambda: all(each.has_counted(since, 30) for each in counters), "an older client is stuck")
+
+        def is_upgraded() -> bool:
+            return upgrade(nodes.all[0], newer).returncode == 0
+
+        go_on()
+        with CheckedClients(nodes.all, each=2, failover=1, proxied=2, proxy=proxy.endpoint) as clients:
+            for node in nodes.all:
+                nodes.transfer(node)  # so that both releases lead while the cluster is mixed
+                change(nodes, [node], newer, clients)
+                go_on()
+                nodes.transfer(node)
+                go_on()
+            until(is_upgraded, "not all nodes have reported their data version")
+            go_on()
+            for node in nodes.all:
+                with Faults(nodes).applied("kill", node):
+                    go_on()
+        (place / "stop").touch()
+        until(lambda: not any(each.is_running for each in counters), "a client has not stopped")
+        assert [*clients.failures, *clients.violations()] == []
+        with nodes.leader().endpoint.connect() as client:
+            for each in counters:
+                each.check_total(int(client.get(each.key)))
+        assert [failure for each in counters for failure in each.new_failures()] == []
+        assert (proxy.is_running, nodes.failed) == (True, ())
+        print({each.name: len(each.times) for each in counters}, clients.outcomes_by_route)
 
 
 def test_oldest_release_rejects_data_that_carries_a_version(tmp_path_factory: pytest.TempPathFactory) -> None:
