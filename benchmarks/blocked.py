@@ -15,7 +15,7 @@ from pathlib import Path
 from statistics import median
 from typing import Final
 
-from tests.harness.nodes import Node, Nodes
+from tests.harness.nodes import Node, Nodes, until
 from tests.harness.runner import Parser
 
 REQUESTS: Final = 500
@@ -32,6 +32,8 @@ def connect_others(node: Node, count: int, options: bytes) -> ExitStack:
             stream = opened.enter_context(socket.create_connection((node.endpoint.host, node.endpoint.port)))
             stream.sendall(options.replace(b"NUMBER", b"%d" % (number % 100)))
         time.sleep(SETTLED_S)
+        blocked = count if options == WAITING else 0
+        until(lambda: node.info("clients")["blocked_clients"] == blocked, f"{blocked:,} clients should be blocked")
         return opened.pop_all()
 
 

@@ -100,15 +100,19 @@ def send_requests(port: int, nodes: Sequence[Node], requests: Requests, connecti
     return Throughput.of(len(latencies_s) / elapsed_s, latencies_s, cpu_us)
 
 
-def compare(title: str, loads: Mapping[str, Callable[[], Throughput]], rounds: int) -> None:
-    """Run the loads interleaved. Print their medians, and the median of each rate's ratio to the first in a round."""
+def compare(title: str, loads: Mapping[str, Callable[[], Throughput]], rounds: int) -> dict[str, float]:
+    """Run the loads interleaved. Print their medians, and the median of each rate's ratio to the first in a round.
+
+    Returns those ratios.
+    """
     runs = [[load() for load in loads.values()] for _ in range(rounds)]
-    rows = []
+    rows, ratios = [], {}
     for number, name in enumerate(loads):
         found = Throughput.median(run[number] for run in runs)
-        ratio = median(run[number].per_s / run[0].per_s for run in runs)
+        ratio = ratios[name] = median(run[number].per_s / run[0].per_s for run in runs)
         rows.append((name, f"{found.per_s:,.0f}", f"{ratio:.2f}", f"{found.p50_ms:.2f}", f"{found.cpu_us:.0f}"))
     print_table((title, "Per second", "Ratio", "Median latency, ms", "Nodes' CPU, µs"), *rows)
+    return ratios
 
 
 def _cpu_s(nodes: Sequence[Node]) -> float:

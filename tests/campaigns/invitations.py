@@ -151,12 +151,13 @@ class _Scenario:
         endpoint = Endpoint(host=address_of(2), port=PORT + 1, inside=self._nodes[2].endpoint.inside)
         stranger = Node(self._directory / "stranger", endpoint)
         shutil.rmtree(stranger.directory, ignore_errors=True)
+        stranger.log_file.unlink(missing_ok=True)  # an earlier stranger has logged the same sentence
         try:
             stranger.start(*options)
             if stranger.wait(EXIT_TIMEOUT_S) != 2 or sentence not in stranger.output:
                 raise RuntimeError(f"Expected exit code 2 and {sentence!r}. Output: {stranger.output}")
         finally:
-            stranger.kill()
+            stranger.close()
 
     def _presented_certificates(self) -> frozenset[bytes]:
         """Return the certificates that the nodes present now, omitting those that a client does not trust."""
