@@ -7,7 +7,8 @@ confirms each read. A second table has the CPU time of our three nodes per reque
 
 Also measured are requests through one `typed-raft proxy`, which gives each connection a session and shares the same
 cores; requests through a follower; pipelines of 16 requests on 64 connections; and a single Redis without persistence.
-Each load runs on one store after the other, and the output has the medians of all rounds.
+Each load runs on one store after the other, and the output has the medians of all rounds. A rate includes the
+time to open the connections and sessions, which matters less with a higher `--length`.
 
 `--against` and `--python` each add three more nodes and their proxy. For example, this compares two interpreters:
 
@@ -96,6 +97,7 @@ def start_stores(stack: ExitStack, directory: Path, options: Namespace) -> dict[
 
 def add_options(parser: Parser) -> None:
     parser.number("--rounds", 3, "runs per load and store")
+    parser.number("--length", 1, "factor for the number of requests in each run")
     parser.some_of("--stores", STORES)
     text = "any of %(choices)s (default: all)"
     parser.add_argument(
@@ -107,7 +109,9 @@ def add_options(parser: Parser) -> None:
 
 def run(options: Namespace, directory: Path) -> Iterable[str]:
     require("redis-benchmark", *([str(options.python)] if options.python else []))
-    loads = [Workload(command, connections) for command in ("SET", "GET") for connections in options.connections]
+    loads = [
+        Workload(command, count, length=options.length) for command in ("SET", "GET") for count in options.connections
+    ]
     loads += [each._replace(pipeline=16) for each in loads if each.connections == PIPELINED_CONNECTIONS]
     runs = defaultdict[tuple[Workload, str], list[Throughput]](list)
     with ExitStack() as stack:
@@ -120,7 +124,9 @@ def run(options: Namespace, directory: Path) -> Iterable[str]:
     found = {what: Throughput.median(results) for what, results in runs.items()}
 
     def show(title: str, names: Sequence[str], cell: str) -> None:
-        rows = [(*load, *(cell.format(*found[load, n]) if (load, n) in found else "" for n in names)) for load in loads]
+        rows = [
+            (*load[:3], *(cell.format(*found[load, n]) if (load, n) in found else "" for n in names)) for load in loads
+        ]
         print(title)
         print_table(("Command", "Connections", "Pipeline", *names), *rows)
 

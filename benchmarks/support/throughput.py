@@ -49,11 +49,13 @@ class Workload(NamedTuple):
     command: str
     connections: int
     pipeline: int = 1
+    length: int = 1
+    """A factor for the number of requests."""
 
     @property
     def requests(self) -> int:
         """The total number of requests, chosen so that a run takes a few seconds."""
-        return 3000 + 60 * self.connections * self.pipeline
+        return self.length * (3000 + 60 * self.connections * self.pipeline)
 
 
 def redis_benchmark(port: int, nodes: Sequence[Node], load: Workload, requests: int = 0) -> Throughput:

@@ -230,7 +230,6 @@ def test_proxy_and_client_of_an_earlier_release_run_through_a_rolling_upgrade_wi
                 each.check_total(int(client.get(each.key)))
         assert [failure for each in counters for failure in each.new_failures()] == []
         assert (proxy.is_running, nodes.failed) == (True, ())
-        print({each.name: len(each.times) for each in counters}, clients.outcomes_by_route)
 
 
 def test_oldest_release_rejects_data_that_carries_a_version(tmp_path_factory: pytest.TempPathFactory) -> None:
