@@ -54,7 +54,7 @@ class Hub:
         driver.core.turns, driver.core.counts = (self._turns, driver.wake), self.counts
         return driver
 
-    def pool(self, profile: Profile, may_write: bool, now: float) -> Pool | None:
+    def pool(self, profile: Profile, may_write: bool, connected_at: float, now: float) -> Pool | None:
         """Return the pool for a client's next requests; None if it must send them itself.
 
         Reads have pools of their own, so that they do not wait for the disk. Nothing is shared while a client monitors:
@@ -66,7 +66,7 @@ class Hub:
         if pool is None and len(self._pools) < POOLS_MAX:
             connect = partial(self._connect_shared, profile)
             pool = self._pools[profile, may_write] = Pool(self.surroundings, connect, WRITES if may_write else READS)
-        return pool if pool is not None and now >= pool.refused_until else None
+        return pool if pool is not None and pool.admits(connected_at, now) else None
 
     def _connect_shared(self, profile: Profile, application: Application) -> Driver[SharedConnection]:
         loop = self.surroundings.loop

@@ -27,7 +27,9 @@ CONNECTIONS_MAX: Final = 6
 SLOW_S: Final = 0.03
 """Seconds after which a run no longer counts as in flight, so that a slow one holds up no later requests."""
 REFUSED_S: Final = 10.0
-"""Seconds for which clients use their own connections after a shared one was refused, as with an old password."""
+"""Seconds for which clients use their own connections after a shared one was refused, as at a limit of sessions."""
+OLD_LOGIN_S: Final = 600.0
+"""Seconds for which a refused login is remembered after the last request of a client that still has it."""
 
 Connect: TypeAlias = Callable[[Application], Driver[SharedConnection]]
 
@@ -45,7 +47,7 @@ class Pool:
         self._members: Final[list[_Member]] = []
         self._will_send = self._has_one_client = False
         self._timer_at = math.inf
-        self.refused_until = -math.inf
+        self._refused_until = self._login_refused_at = self._kept_until = -math.inf
 
     @property
     def connections(self) -> int:
@@ -55,7 +57,17 @@ class Pool:
     @property
     def is_unused(self) -> bool:
         """True if nothing would be lost with this object."""
-        return not (self._members or self._waiting) and self._loop.time() >= self.refused_until
+        return not (self._members or self._waiting) and self._loop.time() >= max(self._refused_until, self._kept_until)
+
+    def admits(self, connected_at: float, now: float) -> bool:
+        """Return True if a client that has connected at that time may add shares.
+
+        One that is older than a refused login may not: a node delays each further attempt, and logs it as an attack.
+        """
+        if connected_at <= self._login_refused_at:
+            self._kept_until = now + OLD_LOGIN_S
+            return False
+        return now >= self._refused_until
 
     def add(self, share: Share, *, may_send: bool) -> None:
         """Queue a share, to be sent with those that arrive in the same iteration of the loop.
@@ -153,7 +165,10 @@ class Pool:
     def _on_failure(self, core: SharedConnection) -> list[Share]:
         """Hand back the waiting shares too, because the next connection would probably fail in the same way."""
         if core.was_refused:
-            self.refused_until = self._loop.time() + REFUSED_S
+            self._refused_until = self._loop.time() + REFUSED_S
+            if not core.is_authenticated:
+                self._login_refused_at = self._loop.time()
+                self._kept_until = self._login_refused_at + OLD_LOGIN_S
         shares = list(self._waiting)
         self._waiting.clear()
         for share in shares:

@@ -53,7 +53,7 @@ class Shared(Protocol):
     last_client: "ProxiedConnection | None"
     is_closing: bool
 
-    def pool(self, profile: Profile, may_write: bool, now: float) -> Pool | None:
+    def pool(self, profile: Profile, may_write: bool, connected_at: float, now: float) -> Pool | None:
         """Return the pool for a client's next requests; None if it must send them itself."""
 
     def note_monitor(self, connection: "ProxiedConnection") -> None:
@@ -96,6 +96,7 @@ class ProxiedConnection(ResumableConnection):
         self._writer.spare = hub.spare_sessions
         self._share: Share | None = None
         """The requests that a pool has. The main loop is suspended until they are done."""
+        self._connected_at: Final = now
         self._shared_at = now
         self._handback: Handback | None = None
         self._has_missed_tick = self._has_shared_write = False
@@ -192,7 +193,7 @@ class ProxiedConnection(ResumableConnection):
             return False
         if len(run) > SLOW_COMMANDS_MAX and sum(request[0] not in QUICK for request in run) > SLOW_COMMANDS_MAX:
             return False
-        if (pool := self._hub.pool(state.profile, may_write, link.now)) is None:
+        if (pool := self._hub.pool(state.profile, may_write, self._connected_at, link.now)) is None:
             return False
         self._has_shared_write = may_write
         self._share = Share(run, characters, self._driver.tick, self._nodes.cluster.replacements)

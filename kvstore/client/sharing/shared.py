@@ -101,6 +101,10 @@ class SharedConnection(ResumableConnection):
         self._owners = deque(share for share, _ in pairs)
         return [request for _, request in pairs]
 
+    def _attach(self) -> Steps[None]:
+        self._node.is_authenticated = False  # the password may have changed since the last login
+        return super()._attach()
+
     def _dispatch(self, request: Request, kind: Kind) -> Steps[None]:
         """Send the next run, without the requests that must not be sent again together with the others."""
         if not self.is_authenticated:

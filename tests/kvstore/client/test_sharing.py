@@ -6,6 +6,7 @@ from kvstore.client.commands import QUICK, SCRIPTS, shared_kind
 from kvstore.client.nodes import NodeList
 from kvstore.client.sharing import shared
 from kvstore.client.sharing.hub import IDLE_S
+from kvstore.client.sharing.pool import REFUSED_S
 from kvstore.client.sharing.proxied import ONLY_READER_AFTER, SOCKET_IDLE_S
 from kvstore.commands.sessions import lifecycle
 from kvstore.commands.table import COMMANDS, uses_lua
@@ -413,3 +414,18 @@ def test_node_counts_each_command_of_a_shared_run_as_a_request(setup) -> None:
     before = stats.counts().answered
     setup.each(clients, "INCR n")
     assert stats.counts().answered - before == len(clients)
+
+
+def test_old_password_is_tried_once_and_is_shared_again_by_new_clients_if_it_returns(setup) -> None:
+    setup.operate("ACL SETUSER ann on >old ~* +@all")
+    clients = setup.clients(2, "AUTH ann old", "INCR n{0}")
+    setup.operate("ACL SETUSER ann <old >new")
+    for socket in setup.shared_sockets:
+        socket.break_connection()
+    for count in range(2, 6):
+        assert setup.each(clients, "INCR n{0}") == [b":%d\r\n" % count] * 2
+        setup.run(REFUSED_S + 1)
+    assert b"count\r\n:1\r\n" in setup.operate("ACL LOG")
+    setup.operate("ACL SETUSER ann >old")
+    setup.clients(1, "AUTH ann old", "INCR n")
+    assert len(setup.shared_sockets) == 1
