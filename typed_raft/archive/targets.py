@@ -69,7 +69,7 @@ def _at_time(catalog: Catalog, target: AtTime) -> Found | None:
         is_repeated |= bool(here) and _may_be_outside(log, unix_ms)
         states += here
         timelines += log
-    causes = " ".join(_steps_across(timelines, unix_ms))
+    causes = " ".join(_steps_across(timelines, unix_ms, {each.last_index for each, _ in states[1:]}))
     if not states:
         if causes:
             raise _refusal(catalog, f"does not have the state at {target}, which the clock never showed. {causes}")
@@ -92,12 +92,13 @@ def _may_be_outside(log: list[Timeline], unix_ms: int) -> bool:
     return log[-1].end_ms < unix_ms or any(old.end_ms < unix_ms < new.start_ms for old, new in pairwise(log))
 
 
-def _steps_across(timelines: list[Timeline], unix_ms: int) -> Iterator[str]:
-    """Describe the steps that passed this time, and the step back that corrected one which skipped it."""
+def _steps_across(timelines: list[Timeline], unix_ms: int, indexes: set[int]) -> Iterator[str]:
+    """Describe the steps that passed this time, and a step back that follows a skipping one or one of `indexes`."""
     was_skipped = False
     for step in (step for each in timelines for step in each.steps):
         is_skipped = step.from_ms < unix_ms < step.to_ms
-        if is_skipped or step.to_ms <= unix_ms <= step.from_ms or (was_skipped and step.to_ms < step.from_ms):
+        is_correction = step.to_ms < step.from_ms and (was_skipped or step.index in indexes)
+        if is_skipped or is_correction or step.to_ms <= unix_ms <= step.from_ms:
             yield describe_step(step)
         was_skipped = is_skipped
 

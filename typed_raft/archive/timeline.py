@@ -76,11 +76,23 @@ class Timeline:
         return self.periods[-1].marks[-1].unix_ms
 
     def indexes_at(self, unix_ms: int) -> list[int]:
-        """Return the last index for each moment at which the clock showed this time. Raises BackupError."""
-        return [self._index_in(each, unix_ms) for each in self.periods if each.includes(unix_ms)]
+        """Return the last index for each moment at which the clock may have shown this time. Raises BackupError.
 
-    def _index_in(self, period: Period, unix_ms: int) -> int:
+        A step back ends at the first time that was seen after it, but the clock may have gone back further. That is
+        assumed if the log has a pause from `unix_ms` until after that end: the pause may be a step forward.
+        """
+        indexes: list[int] = []
+        for number, period in enumerate(self.periods):
+            if period.includes(unix_ms):
+                index, next_ms = self._index_in(period, unix_ms)
+                later = (each for each in self.steps[number:] if unix_ms < each.to_ms < min(next_ms, each.from_ms))
+                indexes += (index, *(each.index for each in later))
+        return indexes
+
+    def _index_in(self, period: Period, unix_ms: int) -> tuple[int, int]:
+        """Return the last index at a time, and the time of the next write or mark."""
         marks = period.marks
+        next_ms = next((each.unix_ms for each in marks if each.unix_ms > unix_ms), unix_ms)
         # An entry without a time is only known to precede the next later reading, so begin two readings earlier.
         reached_ms = max(each.unix_ms for each in marks if each.unix_ms <= unix_ms)
         index = max((each.last for each in marks if each.unix_ms < reached_ms), default=marks[0].last)
@@ -93,9 +105,9 @@ class Timeline:
                         f"between {time_text(entry.earliest_ms)} and {time_text(entry.latest_ms)}. The state before it "
                         f"is --until {index}."
                     )
-                break
+                return index, min(next_ms, entry.latest_ms)
             index += 1
-        return index
+        return index, next_ms
 
     def _find_steps(self, segment: Segment, stated_ms: int, *, is_thorough: bool) -> tuple[ClockStep, ...]:
         """Find the steps in a segment of 0.3.0. `stated_ms` is the `until_ms` of the segment before it."""
@@ -119,10 +131,17 @@ class Timeline:
 
 
 def _entry_times(segment: Segment) -> list[tuple[int, int]] | None:
-    """Return the index and the time of each entry that has one; None if the segment is damaged."""
+    """Return the index and the time of each entry that has one; None if the segment is damaged.
+
+    An entry without a time counts too if 0.3.0 received it before its `earliest_ms`, which shows a step back.
+    """
     try:
         entries = enumerate(read_entries(*segment), segment.head.after.index + 1)
-        return [(index, entry.latest_ms) for index, entry in entries if entry.has_time]
+        return [
+            (index, entry.latest_ms)
+            for index, entry in entries
+            if entry.has_time or entry.latest_ms < entry.earliest_ms - TOLERANCE_MS
+        ]
     except UnavailableError:
         raise
     except BackupError:

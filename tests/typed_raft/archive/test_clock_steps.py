@@ -5,10 +5,13 @@ import tarfile
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from server.backup.format import BackupError
+from server.backup.log_protocol import Position
 from tests.layout import ROOT
 from typed_raft.archive.catalog import open_catalog
+from typed_raft.archive.files import ArchivedEntry, entry_rows, write_segment
 from typed_raft.archive.times import AtTime, parse_target, time_text
 from typed_raft.command import main
 
@@ -61,6 +64,37 @@ def test_time_that_the_clock_skipped_is_refused_with_the_index_of_the_step(rig) 
         rig.state(AtTime(skipped_ms))
 
 
+def test_time_between_an_unobserved_excursion_and_the_next_write_is_refused(rig) -> None:
+    early, early_ms = rig.node.run("SET", "k", "early"), rig.node.now_ms
+    before = rig.node.run("SET", "k", "before")
+    rig.tick()
+    rig.node.step_clock(DAY_S)
+    during = rig.node.run("SET", "k", "during")
+    rig.node.step_clock(-DAY_S)
+    idle_ms = rig.node.now_ms + 60_000
+    rig.node.now_ms += 120_000
+    rig.node.run("FLUSHALL")
+    rig.restart()
+    rig.tick()
+    with pytest.raises(BackupError, match=f"could mean --until {before} or --until {during}. The cluster's clock"):
+        rig.state(AtTime(idle_ms))
+    assert rig.state(AtTime(early_ms + 50)) == rig.node.states[early]
+
+
+def test_step_in_an_archive_of_0_3_0_is_found_although_its_entries_have_no_times(rig, capsys) -> None:
+    head, now_ms = open_catalog(rig.archive).latest, rig.node.now_ms
+    ahead_ms = now_ms + 1000 * DAY_S
+    for received_ms in None, now_ms + 5000, now_ms + 9000:  # a reading of the wrong time, and two writes after it
+        entries = [] if received_ms is None else [ArchivedEntry(1, 0, ahead_ms, received_ms, [("o/name", "value")])]
+        number, end = head.last + 1, Position(index=head.end.index + len(entries), term=1)
+        head = replace(head, first=number, last=number, after=head.end, end=end, until_ms=ahead_ms, since_ms=None)
+        write_segment(rig.options.store, head, entry_rows(entries))
+    assert main(["verify", str(rig.archive)]) == 1
+    assert "by release 0.3.0 across a clock step" in capsys.readouterr().out
+    with pytest.raises(BackupError, match="could mean --until 1 or --until 2"):
+        rig.state(AtTime(now_ms + 7000))
+
+
 def test_write_that_a_reading_of_the_time_overtakes_is_no_clock_step(rig) -> None:
     rig.node.run("SET", "k", "first")
     rig.tick()
@@ -85,7 +119,10 @@ def test_stored_archive_with_a_clock_step_is_verified_and_never_gives_old_data(n
         code = main(["export", archive, "-", "--format", "jsonl", "--until", time])
         output = capsys.readouterr()
         found[moment] = json.loads(output.out)["value"] if code == 0 else "could mean --until" in output.err
-    assert found == {"before": "before", "during": True, "after": "after" if is_recorded else True}
+    # The archive of 0.3.0 does not show when the clock jumped forward, so even the time before that is ambiguous.
+    assert found == {moment: moment if is_recorded and moment != "during" else True for moment in times}
+    assert main(["export", archive, "-", "--format", "jsonl", "--until", "2"]) == 0
+    assert json.loads(capsys.readouterr().out)["value"] == "before"
     assert open_catalog(archive).ranges()[0].times[1] < parse_target(times["during"]).unix_ms
 
 
