@@ -140,8 +140,12 @@ class MethodHost(Protocol):
     def call(self, call: MethodCall, read: Reader, used_us: int, /) -> MethodResult:
         """Run a method. Earlier methods of the same request have used `used_us` of its time limit."""
 
+    def note_refusal(self, _call: MethodCall, _reply: str, /) -> None:
+        """Learn that the store has failed a call with this error reply, although the method itself did not fail."""
+        return
 
-class NoObjects:
+
+class NoObjects(MethodHost):
     """The host of a node that was started without `--objects`."""
 
     def __init__(self, node: str) -> None:
@@ -165,7 +169,7 @@ class MethodRan(msgspec.Struct, frozen=True, kw_only=True):
     result: MethodResult
 
 
-class RecordingHost:
+class RecordingHost(MethodHost):
     """A host that passes each call's `MethodRan` to `record`, as a port, a method and a value."""
 
     def __init__(self, host: MethodHost, record: Callable[[str, str, object], None]) -> None:
@@ -186,7 +190,7 @@ class RecordingHost:
         return result
 
 
-class ReplayedHost:
+class ReplayedHost(MethodHost):
     """A host that returns the recorded results in order, so replay needs neither the user's code nor its determinism.
 
     Without a further result, the node had no `--objects`, or its trail ends during the call.

@@ -18,7 +18,7 @@ from kvstore.objects import (
     lacks_worker,
 )
 from kvstore.session.diagnostics.slow_log import SlowLog
-from kvstore.timers import describe_error, is_last
+from kvstore.timers import DAMAGED, describe_error, is_last
 from util.log_message import Level, LogMessage
 
 METHODS_MAX: Final = 1000
@@ -40,7 +40,7 @@ class MethodCounts:
     seconds: float = 0.0
 
 
-class MonitoredHost:
+class MonitoredHost(MethodHost):
     """A `MethodHost` that observes the calls of another. `slow_log` is set once the gateway exists."""
 
     def __init__(self, host: MethodHost, say: Callable[[str], None]) -> None:
@@ -74,9 +74,18 @@ class MonitoredHost:
             self._log_failure(call, label, result.reply)
         return result
 
+    def note_refusal(self, call: MethodCall, reply: str, /) -> None:
+        """Count a call whose changes the store has refused, or a timer that it cannot read."""
+        label = _text(f"{call.class_name}.{call.method}")
+        label = label if label in self.counts else OTHER
+        self.counts.setdefault(label, MethodCounts()).errors += 1
+        if call.attempt:
+            self._log_failure(call, label, reply)
+
     def _log_failure(self, call: MethodCall, label: str, reply: str) -> None:
         waits = lacks_class(reply) or lacks_worker(reply)
-        is_final = not waits and is_last(call.attempt, reply)
+        is_damaged = reply == DAMAGED.error
+        is_final = is_damaged or (not waits and is_last(call.attempt, reply))
         if time.monotonic() < self._logged_at.get((label, is_final), -math.inf) + LOG_INTERVAL_S:
             return
         self._logged_at[label, is_final] = time.monotonic()
@@ -84,6 +93,8 @@ class MonitoredHost:
         subject, error = f"A timer for {method} of {name!r}", " ".join(describe_error(reply)[0].split()).rstrip(".")
         if waits:
             text = f"{subject} waits for a leader that can run it: {error}."
+        elif is_damaged:
+            text = f"A timer of {_text(call.class_name)} {name!r} cannot run: {error}. See list_timers(failed=True)."
         elif is_final:
             text = (
                 f"{subject} has failed for good after {call.attempt} attempts: {error}. See list_timers(failed=True)."

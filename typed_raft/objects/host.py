@@ -20,6 +20,7 @@ from kvstore.objects import (
     SMALL_VALUE_MAX,
     Found,
     MethodCall,
+    MethodHost,
     MethodResult,
     Read,
     Reader,
@@ -174,7 +175,7 @@ def _keys_in(call: MethodCall) -> dict[object, str]:
     return {parameter: str(value) for parameter, value in pairs if isinstance(value, str | int)}
 
 
-class WorkerHost:
+class WorkerHost(MethodHost):
     """The `MethodHost` of a node with `--objects`. Raises ObjectError if the classes cannot be loaded."""
 
     def __init__(self, option: str, time_limit_ms: int, say: Callable[[str], None]) -> None:

@@ -31,6 +31,7 @@ from kvstore.objects import (
     Write,
 )
 from kvstore.resp import replies
+from kvstore.resp.replies import TooLargeError
 from kvstore.resp.text import ascii_lower
 from kvstore.work import WORK
 from messages.versions import OBJECT_TIMERS, SORTED_MAPS
@@ -66,7 +67,11 @@ def call_method(context: ExecutionContext, key: str, call: MethodCall, with_time
     if result.is_error:
         raise CommandError(result.reply)
     if result.writes:
-        _write_all(context, key, result.writes, with_timer)
+        try:
+            _write_all(context, key, result.writes, with_timer)
+        except (CommandError, TooLargeError) as error:
+            context.objects.note_refusal(call, str(error))
+            raise
     return result.reply
 
 

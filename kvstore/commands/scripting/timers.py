@@ -32,10 +32,12 @@ def run_timer(context: ExecutionContext, key: str) -> Attempt:
         return Attempt()
     record = timers.decode_timer(read_object(context, key, Read(TIMERS, (timer,))).entries.get(timer))
     _, class_name, name = key.split(":", 2)
+    method, arguments = record.method.encode().decode("latin-1"), bytes(record.arguments).decode("latin-1")
+    call = MethodCall(class_name, method, arguments, is_read_only=False, name=name, attempt=record.attempts + 1)
     before, error = context.overlay.savepoint(), record.error if record is timers.DAMAGED else ""
-    if not error:
-        method, arguments = record.method.encode().decode("latin-1"), bytes(record.arguments).decode("latin-1")
-        call = MethodCall(class_name, method, arguments, is_read_only=False, name=name, attempt=record.attempts + 1)
+    if error:
+        context.objects.note_refusal(call, error)
+    else:
         try:
             write_object(context, key, timers.remove(timer))  # first, so that the command no longer sees its timer
             call_method(context, key, call, before)

@@ -3,7 +3,7 @@
 from datetime import UTC, datetime
 from itertools import count
 
-from kvstore.objects import NoObjects
+from kvstore.objects import MethodHost, NoObjects
 from kvstore.resp.text import ascii_lower
 from messages.ids import Instant
 from messages.leadership import Usable
@@ -17,7 +17,7 @@ START_MS = int(START.timestamp() * 1000)
 _FIRST_INDEXES = count(10_000_000, 1_000_000)
 
 
-class InProcessHost:
+class InProcessHost(MethodHost):
     """A `MethodHost` without a worker. `intercept` may return a result instead of the method's."""
 
     def __init__(self, *classes) -> None:
@@ -37,9 +37,9 @@ class InProcessHost:
 class ClockedStore:
     """A client of a leader whose entries commit at once. Only the leader's own alarms make it run timers."""
 
-    def __init__(self, *classes, records=(), now_ms=START_MS, memory_max=None) -> None:
+    def __init__(self, *classes, records=(), now_ms=START_MS, memory_max=None, wrap=lambda host: host) -> None:
         self.host = InProcessHost(*classes)
-        self.leader = Leader(*records, objects=self.host, memory_max=memory_max)
+        self.leader = Leader(*records, objects=wrap(self.host), memory_max=memory_max)
         self.leader.records.last_applied = next(_FIRST_INDEXES)  # new collection IDs must be unused
         self.leader.led.usable = Usable(version=NEWEST)
         self.leader.now_ms = now_ms

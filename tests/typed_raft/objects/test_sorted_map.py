@@ -25,10 +25,10 @@ from messages.versions import SESSIONS, SORTED_MAPS
 from tests.sizes import sized
 from tests.typed_raft.objects.classes import Lab
 from tests.typed_raft.objects.generated_types import Level, Size, exactly
+from tests.typed_raft.objects.in_process import InProcessHost
 from typed_raft import Map, ObjectError, Remove, Rename, Replicated, SortedMap, ToMap, command, query
 from typed_raft.objects import order_index
 from typed_raft.objects.handles import Memory
-from typed_raft.objects.replicated import execute
 from typed_raft.objects.sort_keys import sort_key
 
 generated = settings(max_examples=sized(1000), deadline=None, suppress_health_check=list(HealthCheck))
@@ -289,9 +289,8 @@ def test_dict_becomes_a_sorted_map_with_work_in_proportion_to_its_size():
 
 @pytest.mark.parametrize("version", [SESSIONS, SORTED_MAPS])
 def test_index_is_written_only_once_all_nodes_would_keep_it_up_to_date(version):
-    host = type("Host", (), {"call": lambda _, call, read, _used_us: execute(Lab, "here", call, read, {})})()
     usable = Usable(version=version, obstacle="node 0003 is older")
-    batch = BatchExecutor(Keyspace(), index=1, now_ms=1, usable=usable, objects=host)
+    batch = BatchExecutor(Keyspace(), index=1, now_ms=1, usable=usable, objects=InProcessHost(Lab))
     reply = batch.execute(Call(db=0, protocol=2, arguments=("OCALL", "object:Lab:a", "do", '["self.ranks[1] = 1"]')))
     if version == SORTED_MAPS:
         assert batch.for_log()[1] == SORTED_MAPS

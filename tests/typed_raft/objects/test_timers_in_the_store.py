@@ -14,6 +14,7 @@ from messages.gateway import Received
 from messages.leadership import Usable
 from messages.members import Configuration, Founded, Known, Member
 from messages.versions import NEWEST, OBJECT_TIMERS
+from server.monitoring import methods
 from tests.harness.ledger import Ledger
 from tests.kvstore.single_leader import call
 from tests.kvstore.stage import Stage
@@ -180,6 +181,42 @@ def test_above_the_hard_memory_limit_a_repeating_timer_continues_unless_it_adds_
     full.advance(3600)
     assert Other.open(full, "main").count == 6
     assert [each.error[:3] for each in Agenda.open(full, "growing").list_timers(failed=True)] == ["OOM"]
+
+
+def monitored(records, **options):
+    """Return a store that is instrumented as a node is, its metrics by method, and its log."""
+    hosts, lines = [], []
+
+    def wrap(host):
+        hosts.append(methods.MonitoredHost(host, lines.append))
+        return hosts[0]
+
+    return ClockedStore(Agenda, records=records, wrap=wrap, **options), hosts[0].counts, lines
+
+
+def test_calls_and_timers_that_lack_memory_count_as_errors_and_the_timers_are_logged(store, agenda, monkeypatch):
+    monkeypatch.setattr("kvstore.keyspace.memory_limit.HEADROOM_BYTES_MIN", 0)
+    monkeypatch.setattr(methods, "LOG_INTERVAL_S", 1e9)
+    agenda.set(0, 1, repeats=1)
+    full, counts, lines = monitored(store.records(), memory_max=1)
+    with pytest.raises(ObjectError, match="OOM"):
+        Agenda.open(full, "main").set(2, 1)
+    full.advance(3600)
+    assert {name: (each.calls, each.errors) for name, each in counts.items()} == {
+        "Agenda.set": (1, 1),
+        "Agenda.ring": (10, 10),
+    }
+    assert [(each.level, each.event) for each in lines] == [(at, "objects.timer_failed") for at in ("warning", "error")]
+    assert "Agenda.ring of 'main' has failed for good after 10 attempts: OOM" in lines[1]
+
+
+def test_timer_with_a_damaged_record_is_logged_as_an_error(store, agenda):
+    agenda.set(1, 1)
+    store.execute_command("DEL", f"{KEY}/$timers")
+    later, _, lines = monitored(store.records())
+    later.advance(5)
+    (line,) = lines
+    assert (line.level, "A timer of Agenda 'main' cannot run" in line) == ("error", True)
 
 
 @pytest.mark.parametrize(
