@@ -15,7 +15,9 @@ from kvstore.keyspace.collection import COLLECTION_BYTES, MEMBER_BYTES
 from kvstore.keyspace.database import RECORD_BYTES
 from kvstore.keyspace.records import DATABASES
 from kvstore.keyspace.timer_index import DUE_SUFFIX
+from kvstore.objects import ORDER_SUFFIX, object_of
 from kvstore.rdb.model import Item, Key, Library, UnsupportedError, Value
+from messages.versions import NEWEST, OBJECT_TIMERS, SORTED_MAPS
 from typed_raft.migration import comparison, writing
 from typed_raft.migration.errors import RefusedError, describe_key, describe_object, quoted
 from typed_raft.migration.object_keys import ObjectKeys
@@ -27,6 +29,9 @@ from util.terminal import as_text
 from util.wording import counted
 
 CONFLICTS_NAMED_MAX: Final = 20
+
+_VERSIONS: Final = {DUE_SUFFIX: OBJECT_TIMERS, ORDER_SUFFIX: SORTED_MAPS}
+"""The data versions that the keys of objects need, by their endings. Nodes check them only for a method's writes."""
 
 _T = TypeVar("_T")
 
@@ -69,6 +74,8 @@ class Importer:
         self._objects: list[ObjectName] = []
         """The objects that must be written."""
         self._conflicts = 0
+        self._newest_key: tuple[int, str] = 0, ""
+        """The highest data version in `_VERSIONS` that the input needs, and the first key that needs it."""
         self._library_bytes = 0
         self._bytes = 0
         """A low estimate of the memory that the keys to be written will take in a node."""
@@ -198,6 +205,8 @@ class Importer:
     def _spooling(self, contents: Iterable[Key | Library], advance: Callable[[], None]) -> Iterator[Key | Library]:
         """Yield the contents to be imported, other than the keys of objects, which are set aside."""
         for each in contents:
+            if isinstance(each, Key) and (version := _version_of(each)) > self._newest_key[0]:
+                self._newest_key = version, describe_key(each.db, each.name)
             if (owner := self._owner_of(each)) is None:
                 if self._is_imported(each):
                     yield each
@@ -308,6 +317,12 @@ class Importer:
             yield f"Unsupported keys: {self.unsupported:,}; --skip-unsupported imports the others."
         if self._conflicts:
             yield f"Conflicting keys: {self._conflicts:,}; --replace overwrites them."
+        (needed_version, key), version = self._newest_key, int(self._target.facts.get("data_version", NEWEST))
+        if needed_version > version:
+            yield (
+                f"The {key} holds timers or the order of a SortedMap, which need data version {needed_version}, but "
+                f"the cluster has version {version}. Upgrade all nodes, and run 'typed-raft upgrade'."
+            )
         limit, used = (int(self._target.facts.get(name, 0)) for name in ("maxmemory", "used_memory"))
         needed = self._bytes + (0 if self._replaces else used)  # replaced keys may free all that is used
         if limit and self._bytes and needed > limit:
@@ -323,6 +338,13 @@ def _reporting(parts: Iterable[Part], advance: Callable[[], None]) -> Iterator[P
             advance()
 
     return (LargeKey(part.key, each_of(part.chunks)) if isinstance(part, LargeKey) else part for part in each_of(parts))
+
+
+def _version_of(key: Key) -> int:
+    """Return the data version in `_VERSIONS` that a key needs, or 0."""
+    if key.value.type != "zset" or object_of(key.name) is None:
+        return 0
+    return next((version for suffix, version in _VERSIONS.items() if key.name.endswith(suffix)), 0)
 
 
 def _key_bytes(key: Key, items: Iterable[Item]) -> int:

@@ -207,3 +207,17 @@ def test_pattern_selects_whole_objects(pattern) -> None:
     keys = [(0, name) for name in ("object:Shop:b/notes", "object:Shop:b/orders", "object:Shop:a/orders", "b")]
     selection = Selection(pattern, keys)
     assert [key for key in keys if selection.has(*key)] == keys[:2]
+
+
+@pytest.mark.parametrize("keys_reply", [DECLARED, OLD_NODE, "NOMETHOD node 0001 has no class Shop: start every node"])
+@pytest.mark.parametrize("suffix", ["/$due", "/orders/$order"])
+def test_timers_and_sorted_maps_are_refused_until_the_cluster_has_their_data_version(new_shop, keys_reply, suffix):
+    shop, index = new_shop(), Key(0, f"object:Shop:a{suffix}", None, Value("zset", [("1", "member")]))
+    shop.keys_reply, shop.memory = keys_reply, "data_version:13"
+    with pytest.raises(RefusedError, match=r"need data version 14, but the cluster has version 13.*typed-raft upgrade"):
+        shop.run([*source(), index])
+    assert shop.contents() == {}
+    shop.run([*source(), index._replace(name=f"other{suffix}")])
+    shop.memory = "data_version:14"
+    shop.run([*source(), index], replaces=True)
+    assert index[:2] in shop.contents()
