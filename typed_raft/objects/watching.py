@@ -1,6 +1,7 @@
 """`query.watch(...)`: a query that runs again whenever the change feed reports a write to its object.
 
 The feed's position is taken before the query runs, so a change is either in the result or still ahead in the feed.
+The query also runs again in each new term, because the new leader may have other code, and so another result.
 """
 
 import logging
@@ -12,8 +13,8 @@ import time
 from collections.abc import Callable
 from typing import Any, Final, Generic, NamedTuple, Self, TypeVar, cast
 
-from kvstore.commands.changes import CURSOR_BLOCK_MS_MAX, FROM_NOW_ON
-from kvstore.objects import RAISED, object_of
+from kvstore.commands.changes import CURSOR_BLOCK_MS_MAX, FROM_NOW_ON, parse_cursor
+from kvstore.objects import NO_METHOD, RAISED, object_of
 from typed_raft.objects.codec import differs
 from typed_raft.objects.exchanges import Connection, Exchange
 
@@ -93,13 +94,14 @@ class Watch(Generic[R_co]):
             reply = yield "CHANGES", at.cursor, "PREFIX", self._key, "BLOCK", wait_ms
         else:
             reply = yield from self._query()
-            if not isinstance(reply, Exception) or str(reply).startswith(RAISED):
+            if not isinstance(reply, Exception) or str(reply).startswith((RAISED, NO_METHOD)):
                 return _Progress(at.cursor, is_current=True, reply=reply)
         if isinstance(reply, Exception):
             return (yield from self._recover(at, reply))
         cursor, changes, is_complete = reply
         owner = self._key.decode("latin-1")
         has_changed = any(key is None or object_of(key.decode("latin-1")) == owner for _, key, *_ in changes)
+        has_changed |= _term_of(cursor) != _term_of(at.cursor)
         if not is_complete:  # the pages of a large renamed key would follow
             return _Progress(reply=at.reply)
         return _Progress(cursor, at.is_current and not has_changed, at.reply)
@@ -134,6 +136,12 @@ class Watch(Generic[R_co]):
         if isinstance(result, Exception):
             raise result
         return cast("R_co", result)
+
+
+def _term_of(cursor: object) -> int | None:
+    """Return the term of the entry at a position of the feed; None for the position of a `LocalFeed`."""
+    parsed = parse_cursor(cursor.decode("latin-1")) if isinstance(cursor, bytes) else None
+    return None if parsed is None else parsed[1].term
 
 
 def _is_transient(error: Exception) -> bool:
