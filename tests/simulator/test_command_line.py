@@ -21,15 +21,16 @@ from simulator.scenarios.built_in import SCENARIOS
 HERE = Path(__file__).parent
 ROOT = HERE.parent.parent
 FLOOR = str(ROOT / "tests" / "simulator" / "replicas" / "floor.py")
+WITH_WAITING_CLOCK = "tests.simulator.waiting_clock"
 FAST = (
     '{"lifetime": 5, "replicas": 3, "requests": 30, "start_wait": 1, "end_wait": 0.2, "mix": 0.5, '
     '"burst": 2, "shared_keys": 4}'
 )
 
 
-def simulator(*arguments: str, cwd: Path = ROOT) -> subprocess.CompletedProcess[str]:
+def simulator(*arguments: str, cwd: Path = ROOT, module: str = "simulator") -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [sys.executable, "-m", "simulator", *arguments],
+        [sys.executable, "-m", module, *arguments],
         cwd=cwd,
         env=os.environ | {"PYTHONPATH": str(ROOT)},
         capture_output=True,
@@ -161,7 +162,9 @@ def test_simulator_uses_the_seed_of_a_scenario_file_unless_the_command_line_has_
 @pytest.mark.processes
 def test_single_simulator_run_prints_its_full_report_and_writes_json(tmp_path: Path) -> None:
     (tmp_path / "fast.json").write_text(FAST.replace("{", '{"dorps": 0.1, ', 1))
-    done = simulator("fast.json", "--replica", FLOOR, "--json", "out.json", "--seed", "3", cwd=tmp_path)
+    done = simulator(
+        "fast.json", "--replica", FLOOR, "--json", "out.json", "--seed", "3", cwd=tmp_path, module=WITH_WAITING_CLOCK
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stdout.rstrip().endswith("Verdict: all held")
     assert "seed 3" in done.stdout
@@ -178,7 +181,9 @@ def test_single_simulator_run_prints_its_full_report_and_writes_json(tmp_path: P
 def test_parallel_simulator_runs_print_a_line_each_and_a_table_and_fail_if_one_fails(tmp_path: Path) -> None:
     (tmp_path / "good.json").write_text(FAST)
     (tmp_path / "bad.json").write_text(FAST.replace("{", '{"max_packets": 4, ', 1))
-    done = simulator("good.json", "bad.json", "--replica", FLOOR, "--jobs", "2", cwd=tmp_path)
+    done = simulator(
+        "good.json", "bad.json", "--replica", FLOOR, "--jobs", "2", cwd=tmp_path, module=WITH_WAITING_CLOCK
+    )
     assert done.returncode == 1, done.stdout + done.stderr
     verdicts = {tuple(line.split()[:2]) for line in done.stdout.splitlines()}
     assert {("FAILED", "bad"), ("held", "good")} <= verdicts

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import sys
 from pathlib import Path
 
@@ -12,11 +13,14 @@ import pytest
 from simulator.cli.job import Job, NullDisplay, run_job
 from simulator.real.processes import command_of
 from simulator.report.report import Report
+from simulator.run import scheduling_delay
+from simulator.run.run import Run
 from simulator.scenarios.config import Config, Tests
 from simulator.scenarios.events import AnyEvent, Flood, Hostile, KillLeader, KillNonLeader, Pause, Restart, Resume
 from tests.other_systems import give_small_buffers
 from tests.simulator.replicas.misbehaving import FAREWELLS
 from tests.simulator.stage import broken
+from tests.simulator.waiting_clock import HANG_S, Condition, waiting_clock
 
 pytestmark = pytest.mark.processes
 
@@ -31,7 +35,7 @@ def short(*events: AnyEvent, requests: int = 40, value_size: int = 32, max_packe
         replicas=3,
         requests=requests,
         mix=0.5,
-        start_wait=1.0,
+        start_wait=0.5,
         end_wait=0.1,
         value_size=value_size,
         max_packets=max_packets,
@@ -40,7 +44,14 @@ def short(*events: AnyEvent, requests: int = 40, value_size: int = 32, max_packe
     )
 
 
-def run(config: Config, command: tuple[str, ...], *, trails: Path | None = None, grace_s: float = 2.0) -> Report:
+def run(
+    config: Config,
+    command: tuple[str, ...],
+    *,
+    trails: Path | None = None,
+    grace_s: float = HANG_S,
+    until: Condition | None = None,
+) -> Report:
     job = Job(
         scenario="test",
         config=config,
@@ -50,16 +61,19 @@ def run(config: Config, command: tuple[str, ...], *, trails: Path | None = None,
         trails=trails,
         grace_s=grace_s,
     )
-    return run_job(job, NullDisplay())
+    with waiting_clock(until):
+        return run_job(job, NullDisplay())
 
 
-def misbehave(fault: str, config: Config | None = None, *, grace_s: float = 2.0) -> Report:
-    return run(config or short(), (sys.executable, str(MISBEHAVING), fault), grace_s=grace_s)
+def misbehave(
+    fault: str, config: Config | None = None, *, grace_s: float = HANG_S, until: Condition | None = None
+) -> Report:
+    return run(config or short(), (sys.executable, str(MISBEHAVING), fault), grace_s=grace_s, until=until)
 
 
 def happened(report: Report) -> list[str]:
-    """Return the journal's events, without notes about a slow machine."""
-    return [entry.text for entry in report.journal if "the machine kept replicas waiting" not in entry.text]
+    """Return the journal's events."""
+    return [entry.text for entry in report.journal]
 
 
 def test_baseline_replica_passes_a_simulation_with_real_processes() -> None:
@@ -87,9 +101,13 @@ def test_simulator_counts_requests_at_a_killed_leader_separately() -> None:
 
 @pytest.mark.parametrize("after_s", [0.0, 0.2])
 def test_replica_process_restarted_by_the_simulator_sends_hello_and_is_reachable_under_its_name(after_s: float) -> None:
+    def is_copied(run: Run) -> bool:
+        puts = [each for each in run.clients.requests if each.kind == "put"]
+        is_answered = not run.workload.unsent and not run.clients.in_flight
+        return is_answered and run.router.traffic.by_type["copied"] >= len(puts) + 20
+
     restart = Restart(time=0.1, replica="0001", after_s=after_s)
-    config = msgspec.structs.replace(short(restart, Flood(time=2.5, requests=40)), lifetime=3.0)
-    report = run(config, command_of(FLOOR))
+    report = run(short(restart, Flood(time=0.55, requests=40)), command_of(FLOOR), until=is_copied)
     assert report.passed, broken(report)
     assert [(each.state, each.restarts) for each in report.replicas] == [("ended", 0), ("ended", 1), ("ended", 0)]
     assert all(each.ready_ms is not None and each.exit_code is not None for each in report.replicas)
@@ -103,22 +121,37 @@ def test_replica_process_restarted_by_the_simulator_sends_hello_and_is_reachable
 
 def test_simulator_reads_the_messages_of_an_exiting_process_before_it_starts_its_successor() -> None:
     restart = Restart(time=0.1, replica="0001", after_s=0.0)
-    report = misbehave("says_much_at_its_end", msgspec.structs.replace(short(restart), lifetime=2.5))
+    report = misbehave("says_much_at_its_end", short(restart))
     assert report.passed, broken(report)
     assert report.traffic.by_type["farewell"] == FAREWELLS
+
+
+def test_waiting_clock_passes_replicas_whose_start_and_restart_take_longer_than_the_scenario() -> None:
+    slowly = ("sh", "-c", 'sleep 1; exec "$@"', "sh", sys.executable, str(MISBEHAVING), "")
+    report = run(short(Restart(time=0.1, replica="0001", after_s=0.0)), slowly)
+    assert report.passed, broken(report)
+    assert all(each.ready_ms >= 1000 for each in report.replicas)
 
 
 @pytest.mark.parametrize(
     ("fault", "check"),
     [
-        ("never_says_hello", "every replica said hello"),
         ("talks_before_siblings_said_hello", "nothing sent before hello"),
         ("floods", "not too much traffic"),
         ("sends_garbage", "no incorrect response"),
     ],
 )
-def test_misbehaving_replica_fails_the_matching_simulator_check(fault: str, check: str) -> None:
+def test_misbehaving_replica_fails_the_matching_simulator_check(
+    fault: str, check: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(scheduling_delay, "USUAL_S", math.inf)  # a busy machine would excuse a message before hello
     assert check in broken(misbehave(fault))
+
+
+def test_replica_that_never_sends_hello_fails_the_simulation() -> None:
+    report = misbehave("never_says_hello", until=lambda run: len(run.cluster.living()) == 2)
+    assert "every replica said hello" in broken(report)
+    assert [each.name for each in report.replicas if each.ready_ms is None] == ["0002"]
 
 
 def test_simulator_kills_a_replica_that_ignores_sigterm_and_fails_its_check() -> None:
@@ -129,7 +162,7 @@ def test_simulated_request_flood_loses_nothing_with_small_socket_buffers(monkeyp
     """The replicas' messages must be read from the system's buffers in time."""
     give_small_buffers(monkeypatch, most=20_000)
     config = short(Flood(time=0.1, requests=1_000), value_size=300, max_packets=10_000)
-    report = run(msgspec.structs.replace(config, end_wait=3.0), command_of(FLOOR))
+    report = run(config, command_of(FLOOR))
     assert (report.requests.sent, report.failures) == (1_040, 0), broken(report)
 
 
@@ -183,8 +216,7 @@ def test_simulated_replicas_get_the_configured_environment_on_top_of_the_inherit
         "name = os.path.join(os.environ['RAFT_TRAIL'], sys.argv[2])\n"
         "open(name, 'w').write(os.environ['RAFT_COLOUR'] + os.environ['RAFT_SHADE'])\n"
     )
-    # The run ends when all three have exited, however slowly they start.
-    config = msgspec.structs.replace(short(), start_wait=60.0, environment={"RAFT_COLOUR": "blue"})
+    config = msgspec.structs.replace(short(), environment={"RAFT_COLOUR": "blue"})
     report = run(config, (sys.executable, str(writer)), trails=tmp_path / "trails")
     assert [path.read_text() for path in Path(report.trail).glob("000?")] == ["bluedark"] * 3
 

@@ -20,6 +20,7 @@ from simulator.report.verdict import Check
 from simulator.scenarios.config import Config, Tests
 from simulator.scenarios.loading import ConfigError
 from tests.simulator.stage import broken
+from tests.simulator.waiting_clock import HANG_S, waiting_clock
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 FLOOR = ROOT / "tests" / "simulator" / "replicas" / "floor.py"
@@ -50,7 +51,8 @@ def trail_check(report: Report) -> Check:
 @pytest.mark.processes
 def test_simulator_verify_and_page_options_check_the_audit_trail_and_write_the_html_report(tmp_path: Path) -> None:
     page = tmp_path / "run.html"
-    report = run_job(job_of(ROOT / "node.py", verify=True, page=page), NullDisplay())
+    with waiting_clock():
+        report = run_job(job_of(ROOT / "node.py", verify=True, page=page, grace_s=HANG_S), NullDisplay())
     assert report.passed, broken(report)
     assert "of 3 replicas replayed; all as recorded" in trail_check(report).detail
     assert "<title>test, seed 1" in page.read_text(encoding="utf-8")
@@ -58,7 +60,8 @@ def test_simulator_verify_and_page_options_check_the_audit_trail_and_write_the_h
 
 @pytest.mark.processes
 def test_simulator_verify_option_fails_for_a_replica_that_leaves_no_audit_trail() -> None:
-    report = run_job(job_of(FLOOR, verify=True), NullDisplay())
+    with waiting_clock():
+        report = run_job(job_of(FLOOR, verify=True), NullDisplay())
     assert not report.passed
     assert not trail_check(report).held
     assert "this directory has only the network's trail" in trail_check(report).detail

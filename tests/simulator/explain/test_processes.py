@@ -12,28 +12,30 @@ import pytest
 
 from simulator.report.explanation import Explanation
 from simulator.report.report import Report
+from simulator.run.run import Run
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import AnyEvent, KillLeader
 from tests.simulator.stage import broken
 from tests.simulator.test_real_runs import misbehave, run, short
+from tests.simulator.waiting_clock import Condition
+from trail.network.events import PRINTED
 
 pytestmark = pytest.mark.processes
 
-START_WAIT_S = 3.0
 ROOT = Path(__file__).parent.parent.parent.parent
 BEGINNERS = ROOT / "tests" / "simulator" / "replicas" / "beginners"
 
 
-def unhurried(*events: AnyEvent, lifetime: float, requests: int = 40) -> Config:
-    """A configuration that gives replicas time to start on a busy machine."""
+def scenario(*events: AnyEvent, lifetime: float, requests: int = 40) -> Config:
+    """A configuration in which the beginners' replicas can start."""
     environment = {"PYTHONPATH": str(ROOT)}  # where beginners' replicas find what they share
     config = short(*events, requests=requests)
-    return msgspec.structs.replace(config, start_wait=START_WAIT_S, lifetime=lifetime, environment=environment)
+    return msgspec.structs.replace(config, lifetime=lifetime, environment=environment)
 
 
-def play(name: str, trails: Path, *, lifetime: float) -> Report:
+def play(name: str, trails: Path, *, lifetime: float, until: Condition) -> Report:
     """Run a beginner's replica that is a Python program."""
-    return run(unhurried(lifetime=lifetime), (sys.executable, str(BEGINNERS / f"{name}.py")), trails=trails)
+    return run(scenario(lifetime=lifetime), (sys.executable, str(BEGINNERS / f"{name}.py")), trails=trails, until=until)
 
 
 def explanation_of(report: Report, check: str) -> Explanation:
@@ -42,13 +44,17 @@ def explanation_of(report: Report, check: str) -> Explanation:
 
 
 def test_simulator_diagnosis_of_a_hanging_replica_shows_its_output(tmp_path: Path) -> None:
-    told = explanation_of(play("waits_in_a_loop", tmp_path, lifetime=3.0), "puts answered")
+    def is_printing(_: Run) -> bool:
+        return any(path.stat().st_size for path in tmp_path.glob(f"*/0000{PRINTED}"))
+
+    told = explanation_of(play("waits_in_a_loop", tmp_path, lifetime=3.0, until=is_printing), "puts answered")
     assert any(re.search(r"0000 still prints: waiting for a majority to copy 00\w\w-", line) for line in told.events)
     assert "0000 hangs: perhaps in a loop" in told.guess
 
 
 def test_simulator_diagnosis_of_a_late_crash_shows_traceback_and_last_message(tmp_path: Path) -> None:
-    told = explanation_of(play("dies_late", tmp_path, lifetime=2.0), "no replica died by itself")
+    report = play("dies_late", tmp_path, lifetime=2.0, until=lambda run: bool(run.violations.deaths))
+    told = explanation_of(report, "no replica died by itself")
     text = "\n".join(told.events)
     assert re.search(r"000[12] gets 'compact' from 0000: {", text)
     assert re.search(r'\|   File ".*dies_late.py", line \d+, in take', text)
@@ -59,7 +65,7 @@ def test_simulator_diagnosis_of_a_late_crash_shows_traceback_and_last_message(tm
 @pytest.mark.skipif(shutil.which("perl") is None, reason="there is no perl to run a replica that is written in it")
 def test_simulator_diagnoses_a_perl_replica_that_never_replicates(tmp_path: Path) -> None:
     program = (str(shutil.which("perl")), str(BEGINNERS / "keeps_to_itself.pl"))
-    config = unhurried(KillLeader(time=0.7), lifetime=1.5, requests=100)
+    config = scenario(KillLeader(time=0.7), lifetime=1.5, requests=100)
     report = run(config, program, trails=tmp_path)
     told = explanation_of(report, "no incorrect response")
     killed = next(each.name for each in report.replicas if each.state == "killed")
@@ -69,6 +75,6 @@ def test_simulator_diagnoses_a_perl_replica_that_never_replicates(tmp_path: Path
 
 
 def test_simulator_diagnosis_names_a_replica_that_ignores_sigterm() -> None:
-    told = explanation_of(misbehave("ignores_sigterm", unhurried(lifetime=0.6), grace_s=0.1), "replicas end on SIGTERM")
+    told = explanation_of(misbehave("ignores_sigterm", grace_s=0.1), "replicas end on SIGTERM")
     assert re.search(r"000\d did not exit on SIGTERM and was killed", told.events[-1])
     assert "a handler for that signal" in told.guess

@@ -37,9 +37,9 @@ class Replica:
 
     def begin(self) -> None:
         """Say hello, and wait for the first message."""
-        if self.fault == "never_says_hello" and self.name == "0002":
+        if self.fault in {"never_says_hello", "talks_before_siblings_said_hello"} and self.name == "0002":
             return
-        if self.fault in {"hello_is_late", "talks_before_siblings_said_hello"} and self.name == "0002":
+        if self.fault == "hello_is_late" and self.name == "0002":
             time.sleep(0.4)
         self.send("FFFF", "hello", "FFFF")
         if self.fault == "talks_before_siblings_said_hello" and self.name == LEADER:
