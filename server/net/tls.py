@@ -20,6 +20,7 @@ from typing import Final, NamedTuple, Never, TypeAlias
 
 from server.net.certificate_validity import Validity, validity_of
 from server.net.errors import ClusterError
+from server.net.tls_socket import TlsSocket
 from util.program_name import quoted
 
 CA_CERTIFICATE: Final = "authority.pem"
@@ -197,6 +198,7 @@ def _context(files: TlsFiles, protocol: int) -> ssl.SSLContext:
         raise ClusterError(f"Cannot load {files.key}: {ENCRYPTED}.")
 
     context = ssl.SSLContext(protocol)
+    context.sslsocket_class = TlsSocket
     context.check_hostname = False
     context.options |= ssl.OP_NO_RENEGOTIATION
     # Replies can still be sent after a half-close without close_notify. Framing detects truncated requests.

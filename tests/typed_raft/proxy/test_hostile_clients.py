@@ -9,6 +9,7 @@ from random import Random
 import pytest
 import redis
 
+from server.net.tls_socket import TlsSocket
 from tests.server.certificates import Authority
 from tests.sizes import sized
 from tests.typed_raft.proxy.test_proxy import HANG_S, get, wait_until
@@ -29,6 +30,8 @@ class Target:
     def __init__(self, port, log, authority=None, metrics_port=None) -> None:
         self.port, self.log, self.metrics_port = port, log, metrics_port
         self.context = authority and ssl.create_default_context(cafile=authority)
+        if self.context:
+            self.context.sslsocket_class = TlsSocket  # or a broken connection of the test would break `store`
         tls = {"ssl": True, "ssl_ca_certs": authority} if authority else {}
         self.store = redis.Redis("localhost", port, password=PASSWORD, retry=None, socket_timeout=HANG_S, **tls)
 
