@@ -22,7 +22,7 @@ from typed_raft.driver.sockets import Dialer, NodeSocket
 # mypy: allow-untyped-calls
 
 _inherited: Final[list[object]] = []
-"""The streams and generators of a parent process. Finalizing one would use the parent's event loop."""
+"""The streams of a parent process. Finalizing one would use the parent's event loop."""
 
 
 class _AsyncStream(Stream):
@@ -195,8 +195,10 @@ class _Pool(redis.asyncio.ConnectionPool):
 
     async def ensure_connection(self, connection: Any) -> None:
         if self._pid != os.getpid():
-            if self._pid:
-                _inherited.append(self._at_shutdown)
+            if self._pid and self._at_shutdown is not None:
+                # The parent's generator ends here without waiting. Its finalizer would use the parent's event loop.
+                with suppress(StopIteration, RuntimeError):
+                    self._at_shutdown.aclose().send(None)
             self._pid, self._at_shutdown = os.getpid(), self._free_sessions_at_shutdown()
             await anext(self._at_shutdown)
         await super().ensure_connection(connection)
