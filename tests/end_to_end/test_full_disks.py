@@ -16,7 +16,7 @@ IDS: Final = ("0000", "0001", "0002")
 VALUE: Final = "v" * 20_000
 GENEROUS_S: Final = 60.0
 FULL_S: Final = 1.0
-"""A request that takes this long is waiting for the full disk; it normally takes milliseconds."""
+"""Time after which a request counts as refused, if the replicas have reported a full disk."""
 
 PUTS_MAX: Final = 500
 
@@ -36,7 +36,11 @@ def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Path]:
 def test_full_disk_loses_no_write_and_service_resumes_with_free_space(place: Path, tmp_path: Path) -> None:
     """The disk fills while clients write, and a replica that is killed meanwhile restarts."""
     written: dict[str, str] = {}
-    environment = {"RAFT_DATA": str(place / "data"), "RAFT_TRAIL_LEVEL": "off", "RAFT_PROFILE": "cluster"}
+    environment = {"RAFT_DATA": str(place / "data"), "RAFT_TRAIL_LEVEL": "events", "RAFT_PROFILE": "cluster"}
+
+    def is_majority_full() -> bool:
+        trails = [path.read_bytes() for path in tmp_path.glob("trail/000?.jsonl")]
+        return sum(each.rfind(b'"storage.full"') > each.rfind(b'"storage.has_room"') for each in trails) >= 2
 
     def put(number: int, within_s: float) -> bool:
         key, value = f"k{number}", f"{number} {VALUE}"
@@ -45,11 +49,10 @@ def test_full_disk_loses_no_write_and_service_resumes_with_free_space(place: Pat
         written[key] = value
         return True
 
-    with SmallHub(tmp_path, IDS, environment) as hub:
+    with SmallHub(tmp_path, IDS, environment | {"RAFT_TRAIL": str(tmp_path / "trail")}) as hub:
         assert all(put(number, GENEROUS_S) for number in range(10))
         take(place / "ballast")
-        refused = next((number for number in range(10, PUTS_MAX) if not put(number, FULL_S)), None)
-        assert refused is not None, "the disk was full"
+        assert any(not put(number, FULL_S) and is_majority_full() for number in range(10, PUTS_MAX))
         hub.restart("0001")
         assert not put(PUTS_MAX, FULL_S)
         assert [process.poll() for process in hub.processes.values()] == [None] * len(IDS)

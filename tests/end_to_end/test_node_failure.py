@@ -65,7 +65,7 @@ def broken_node(directory: Path) -> Path:
 
 def test_an_actor_that_fails_ends_the_node_with_its_traceback_on_stderr_and_in_the_audit_trail(tmp_path: Path) -> None:
     """Scenarios 27 and 33: a disk that reports an error ends the node; nothing is acknowledged."""
-    with Launched(tmp_path, {}, script=broken_node(tmp_path)) as replica:
+    with Launched(tmp_path, PATIENT, script=broken_node(tmp_path)) as replica:
         replica.receive()
         replica.send(APPEND)
         assert replica.exit_code() == 1

@@ -5,18 +5,22 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from itertools import pairwise
 from random import Random
 
 import pytest
 
-from tests.harness.nodes import READY_TIMEOUT_S, ROOT, Nodes
+from tests.harness.nodes import ROOT, Nodes
 from tests.sizes import sized
 
 pytestmark = pytest.mark.processes
 
 ROUNDS = int(os.environ.get("FENCING_ROUNDS", "100"))
 """Number of writes to the file; each takes a fifth of a second on a busy machine."""
+
+HANG_S = 120
+"""Maximum time without a write."""
 
 
 @pytest.fixture(scope="module")
@@ -31,9 +35,17 @@ def written(path) -> list[tuple[int, int]]:
     return [(int(holder), int(rounds or 0)) for holder, _, rounds in (line.partition(" ") for line in lines)]
 
 
-def run_writers(nodes, path, how: str, rounds: int) -> list[tuple[int, int]]:
-    """Let two processes write the file, pausing and killing them, until the given number of rounds."""
-    random, until = Random(how), time.monotonic() + READY_TIMEOUT_S + rounds
+def rounds_in(lines) -> int:
+    return max((rounds for _, rounds in lines), default=0)
+
+
+def is_out_of_order(lines) -> bool:
+    return any(before[0] > after[0] for before, after in pairwise(lines))
+
+
+def run_writers(nodes, path, how: str, is_enough: Callable[[list], bool]) -> list[tuple[int, int]]:
+    """Let two processes write the file, pausing and killing them, until `is_enough` accepts the writes."""
+    random, count, written_at = Random(how), 0, time.monotonic()
 
     def begun(place) -> subprocess.Popen:
         command = [
@@ -50,7 +62,10 @@ def run_writers(nodes, path, how: str, rounds: int) -> list[tuple[int, int]]:
     places = [node.endpoint for node in nodes.all[:2]]
     holders = [begun(place) for place in places]
     try:
-        while max((count for _, count in written(path)), default=0) < rounds and time.monotonic() < until:
+        while not is_enough(lines := written(path)):
+            if len(lines) > count:
+                count, written_at = len(lines), time.monotonic()
+            assert time.monotonic() < written_at + HANG_S, "the writers are stuck"
             chosen = random.randrange(2)
             holders[chosen].send_signal(signal.SIGSTOP)
             time.sleep(random.uniform(0, 0.2))
@@ -70,12 +85,12 @@ def run_writers(nodes, path, how: str, rounds: int) -> list[tuple[int, int]]:
 
 def test_fencing_token_blocks_writes_after_the_lock_expired(nodes, tmp_path) -> None:
     rounds = sized(ROUNDS, sample=ROUNDS // 3)
-    lines = run_writers(nodes, tmp_path / "file", "numbered", rounds)
+    lines = run_writers(nodes, tmp_path / "file", "numbered", lambda lines: rounds_in(lines) >= rounds)
     assert lines[-1][1] >= rounds
-    assert all(before[0] <= after[0] for before, after in pairwise(lines))
+    assert not is_out_of_order(lines)
     assert all(after[1] - before[1] in {0, 1} for before, after in pairwise(lines)), "no round is lost, or done twice"
 
 
 def test_expired_lock_holder_writes_out_of_order_without_a_fencing_token(nodes, tmp_path) -> None:
-    lines = run_writers(nodes, tmp_path / "file", "blind", ROUNDS)
-    assert any(before[0] > after[0] for before, after in pairwise(lines))
+    lines = run_writers(nodes, tmp_path / "file", "blind", lambda lines: is_out_of_order(lines) or len(lines) > 1000)
+    assert is_out_of_order(lines)

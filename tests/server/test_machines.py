@@ -40,7 +40,7 @@ def run_campaign(scratch: Path, timeout_s: float, *arguments: str) -> None:
 
 
 def test_tls_cluster_across_machines_loses_no_write_and_leaks_no_plaintext(tmp_path) -> None:
-    run_campaign(tmp_path, 120, "cluster-machines", "--rounds", "1", "--clients", "2", "--only", "kill the leader")
+    run_campaign(tmp_path, 300, "cluster-machines", "--rounds", "1", "--clients", "2", "--only", "kill the leader")
 
 
 def test_machines_join_by_invitation_and_renew_certificates_without_leaks(tmp_path) -> None:

@@ -54,7 +54,7 @@ def read_at_isolated_leader(nodes: Nodes, links: RelayedLinks, leader: Node, val
     """Close all connections of the leader, write `value` at its successor, and then read at the old leader."""
     number = nodes.all.index(leader)
     other = nodes.all[number - 1]
-    with leader.endpoint.connect(timeout_s=0.2) as stale, other.endpoint.connect() as client:
+    with leader.endpoint.connect() as stale, other.endpoint.connect() as client:
         for link in (link for link in links.all if number in link):
             links.set_state(link, "closed")
 
@@ -65,7 +65,8 @@ def read_at_isolated_leader(nodes: Nodes, links: RelayedLinks, leader: Node, val
 
         until(is_written, "the other nodes have elected no leader")
         try:
-            return stale.get("key")
+            stale.connection.send_command("GET", "key")
+            return stale.connection.read_response() if stale.connection.can_read(timeout=0.2) else None
         except redis.RedisError:
             return None
         finally:

@@ -10,7 +10,7 @@ from kvstore.session.auth import hash_of
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from tests.audit.test_page import block
-from tests.harness.nodes import Endpoint, Nodes, free_ports
+from tests.harness.nodes import Endpoint, Nodes, free_ports, until
 from typed_raft.admin.node_client import Access, NodeClient
 
 
@@ -37,7 +37,7 @@ def test_node_that_served_redis_clients_replays_from_its_audit_trail(tmp_path, c
     ):
         assert [client.ask("INCR", "n") for _ in range(20)] == list(range(1, 21))
         assert client.ask("SET", "brief", "x", "PX", "1") == "OK"
-        assert client.ask("GET", "brief") is None or client.ask("GET", "brief") is None
+        until(lambda: client.ask("GET", "brief") is None, "the key has not expired")
         queued = [("INCR", "m"), ("INFO", "all"), ("CLIENT", "LIST"), ("CONFIG", "GET", "*")]
         assert client.ask_all([("MULTI",), *queued, ("EXEC",)])[-1][0] == 1
         assert "ruling" in client.ask("RAFT", "UPGRADE", "request-1")

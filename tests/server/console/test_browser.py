@@ -10,14 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from server.net.address import HostPort
 from tests.audit.browser import PATIENCE_S, browser, chromium
 from tests.harness.nodes import Nodes, endpoints_with_metrics
 from tests.harness.scraping import http_get
 from tests.server.console.shop import store_shop
 from tests.server.monitoring.conftest import fill_disk, metrics_of, name_of, on_small_disk
-from typed_raft.admin.membership import request_change
-from typed_raft.admin.node_client import Access
 
 pytestmark = pytest.mark.processes
 
@@ -126,7 +123,7 @@ def test_web_console_shows_a_killed_leader_and_explains_the_election(nodes, page
     viewer, leader, _ = nodes.all
     page.open(viewer)
     name, row = name_of(leader), row_of(leader)
-    assert request_change("transfer", name, HostPort.parse(viewer.name), Access()) is None
+    nodes.transfer(leader)
     page.shows("Leader", row)
     leader.kill()
     try:

@@ -58,9 +58,16 @@ def test_every_metric_is_documented(nodes) -> None:
 
 
 def test_info_metrics_match_the_prometheus_metrics(nodes) -> None:
+    def read_without_a_change():
+        """The node may apply an entry or measure its data between the two readings."""
+        before, scraped, after = client.info("metrics"), seen(nodes.all[0]), client.info("metrics")
+        is_unchanged = all(before[name] == after[name] for name in (*names, "disk_sync_duration_seconds"))
+        return (after, scraped) if is_unchanged else None
+
+    names = "server_term", "server_commit_index", "clients_connections_total", "keys", "disk_data_bytes"
     with nodes.all[0].endpoint.connect() as client:
-        said, scraped = client.info("metrics"), seen(nodes.all[0])
-    for name in ("server_term", "server_commit_index", "clients_connections_total", "keys", "disk_data_bytes"):
+        said, scraped = until(read_without_a_change, "the metrics keep changing")
+    for name in names:
         value = said[name]
         assert (value["0"] if isinstance(value, dict) else value) == scraped[name if name != "keys" else "keys 0"]
     assert said["disk_sync_duration_seconds"]["count"] == scraped["disk_sync_duration_seconds_count"]

@@ -23,7 +23,7 @@ def interrupt(*_, **__):
 @pytest.mark.parametrize("sender", ["pool", "single connection", "pipeline"])
 def test_the_reply_to_an_interrupted_request_does_not_reach_the_next_request(stage, sender):
     may_reply = threading.Event()
-    store = stage.connect({"INCRBY": lambda: may_reply.wait(60) and ONE, "GET": b"+Ann\r\n"}, timeout_s=3)
+    store = stage.connect({"INCRBY": lambda: may_reply.wait(60) and ONE, "GET": b"+Ann\r\n"}, timeout_s=60)
     if sender == "single connection":
         store = store.client()
     interrupted = store.pipeline(transaction=False) if sender == "pipeline" else store

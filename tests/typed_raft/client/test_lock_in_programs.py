@@ -33,6 +33,11 @@ def address():
         yield cluster.addresses[0]
 
 
+@pytest.fixture(autouse=True)
+def _wait_for_releases(monkeypatch):
+    monkeypatch.setattr("typed_raft.client.registry.CLOSING_TIMEOUT_S", PATIENCE_S)
+
+
 @pytest.fixture
 def store(address):
     with typed_raft.connect(address, decode_responses=True, timeout_s=PATIENCE_S) as store:
@@ -182,6 +187,8 @@ def test_asyncio_lock_leases_end_when_dropped_stopped_or_closed(address, store, 
 
 PRELUDE = f"""
 import asyncio, multiprocessing, os, signal, sys, threading, typed_raft, typed_raft.asyncio
+import typed_raft.client.registry
+typed_raft.client.registry.CLOSING_TIMEOUT_S = {PATIENCE_S}
 store = typed_raft.connect(sys.argv[1])
 lock = typed_raft.Lock(store, "job", ttl_s={TTL_S})
 """

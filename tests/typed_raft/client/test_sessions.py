@@ -162,6 +162,7 @@ def test_outage_raises_unavailable_for_a_transaction_and_an_unknown_outcome_for_
     link.freezes_after = b"MULTI"
     with pytest.raises(UnavailableError), time_limit(0.1):
         stage(store.pipeline().incr("n").execute())
+    assert link.frozen.wait(60)
     link.frozen.clear()
     link.freezes_after = b"ECHO"
     stage.stores.append(second := stage.module.connect(link.address))

@@ -18,7 +18,8 @@ TIME_LIMIT = "exceeded the time limit of 1 s"
 
 
 @pytest.fixture(scope="module")
-def cluster():
+def limited():
+    """A node for the methods that are meant to exceed the time limit. A slow machine could abort any other, too."""
     with LocalCluster(1, objects=[Lab], options=["--script-time-limit", "1s"]) as running:
         yield running
 
@@ -34,15 +35,17 @@ def cluster():
         ("os._exit(7)", r"crashed its process \(exit code 7\)"),
     ],
 )
-def test_misbehaving_method_of_a_replicated_object_is_aborted_and_changes_nothing(cluster, store, code, text):
-    lab, pid = Lab.open(store, "main"), cluster.nodes[0].pid
-    with pytest.raises(ObjectError, match=f"Lab.do on node 0001 changed nothing: it {text}"):
-        lab.do(f"self.count = 1\n{code}")
-    assert (lab.count, cluster.nodes[0].pid) == (0, pid)
+def test_misbehaving_method_of_a_replicated_object_is_aborted_and_changes_nothing(request, code, text):
+    (node,) = request.getfixturevalue("limited" if text == TIME_LIMIT else "cluster").nodes
+    with typed_raft.connect(node.address) as store:
+        lab, pid = Lab.open(store, "aborted"), node.pid
+        with pytest.raises(ObjectError, match=f"Lab.do on node 0001 changed nothing: it {text}"):
+            lab.do(f"self.count = 1\n{code}")
+        assert (lab.count, node.pid) == (0, pid)
 
 
-def test_replicated_object_calls_in_one_transaction_share_the_time_limit(store):
-    with store.pipeline() as pipeline:
+def test_replicated_object_calls_in_one_transaction_share_the_time_limit(limited):
+    with typed_raft.connect(limited.addresses) as store, store.pipeline() as pipeline:
         for _ in range(100):
             pipeline.execute_command("OCALL", "object:Lab:main", "do", '["time.sleep(0.6)"]')
         replies = pipeline.execute(raise_on_error=False)
@@ -67,9 +70,9 @@ def test_output_printed_by_a_replicated_object_method_goes_to_the_node_log(clust
     wait_until(lambda: "INFO    from the method" in cluster.nodes[0].log)
 
 
-def test_endless_replicated_object_method_does_not_outlive_its_node(cluster):
-    with typed_raft.connect(cluster.addresses) as store:
+def test_endless_replicated_object_method_does_not_outlive_its_node(limited):
+    with typed_raft.connect(limited.addresses) as store:
         worker = Lab.open(store, "main").look("result = os.getpid()")
-    with redis.Redis(port=cluster.nodes[0].port, retry=None) as plain, pytest.raises(redis.ConnectionError):
+    with redis.Redis(port=limited.nodes[0].port, retry=None) as plain, pytest.raises(redis.ConnectionError):
         plain.execute_command("OCALL", "object:Lab:main", "do", '["os.kill(os.getppid(), 9)\\nwhile True: pass"]')
     wait_until(lambda: has_ended(worker))
