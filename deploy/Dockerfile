@@ -1,5 +1,5 @@
 # From the root of a checkout: docker build -f deploy/Dockerfile -t typed-raft:0.3.0 .
-FROM python:3.12-slim AS build
+FROM python:3.14-slim AS build
 # The locked packages are downloaded and checked against their hashes. Only those for running it are installed.
 COPY requirements.lock /source/
 RUN pip download --no-cache-dir --no-deps --requirement /source/requirements.lock --dest /wheels
@@ -7,7 +7,7 @@ COPY . /source
 RUN python -m venv /opt/typed-raft \
     && /opt/typed-raft/bin/pip install --no-cache-dir --no-index --find-links /wheels '/source[s3]'
 
-FROM python:3.12-slim
+FROM python:3.14-slim
 COPY --from=build /opt/typed-raft /opt/typed-raft
 RUN install -d -o 10001 -g 10001 -m 700 /data
 ENV PATH=/opt/typed-raft/bin:$PATH TYPED_RAFT_DIRECTORY=/data

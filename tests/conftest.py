@@ -29,6 +29,8 @@ def pytest_configure(config: pytest.Config) -> None:
     sys.dont_write_bytecode = False
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     gc.set_threshold(YOUNG_OBJECTS)
+    # On Python 3.14, `gc.freeze` below hides Hypothesis's reference to its own random generator from its check.
+    config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed an object")
     settings.register_profile(
         "any speed",
         settings.default,

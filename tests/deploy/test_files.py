@@ -65,6 +65,12 @@ def test_container_image_installs_only_packages_of_the_lock_file() -> None:
     assert re.match(r"install .*--no-index --find-links /wheels", install)
 
 
+def test_container_image_uses_the_python_that_ci_installs_and_tests_as_the_newest() -> None:
+    (version,) = set(re.findall(r"^FROM python:([\d.]+)-", (DEPLOY / "Dockerfile").read_text(), re.MULTILINE))
+    assert f"\nconda_install python={version} " in (DEPLOY.parent / ".ci" / "run").read_text()
+    assert f"\nnewest={version}\n" in (DEPLOY.parent / "tools" / "try-pythons").read_text()
+
+
 @pytest.mark.processes
 def test_haproxy_starts_with_an_unknown_name_and_follows_changes_of_dns(tmp_path) -> None:
     if not (shutil.which("haproxy") and namespaces_available()):

@@ -201,7 +201,8 @@ def run_program(tmp_path, address, *arguments, ending='if __name__ == "__main__"
 def test_node_embedded_in_a_main_module_survives_forks_and_signals_but_exits_with_its_parent(
     tmp_path, address, arguments
 ):
-    ran = run_program(tmp_path, address, *arguments)
+    # Since 3.12, Python warns of every fork in a process with threads.
+    ran = run_program(tmp_path, address, "-W", "ignore:This process:DeprecationWarning", *arguments)
     assert (ran.returncode, ran.stderr) == (-signal.SIGKILL, "")
     count, pid = map(int, ran.stdout.split())
     assert count == 2
