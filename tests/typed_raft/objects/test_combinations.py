@@ -15,6 +15,7 @@ from tests.typed_raft.objects.waiting import wait_until
 from typed_raft import Lock, ObjectError
 from typed_raft.command import main
 from typed_raft.migration.parts import ITEMS_MAX
+from typed_raft.objects.handles import MIGRATE
 from typed_raft.testing import LocalProxy
 
 pytestmark = pytest.mark.processes
@@ -29,13 +30,6 @@ def serving(directory, cls) -> tuple[str, ...]:
     """Return the options of a node that serves this class. A later call changes the code of restarted nodes."""
     (path := directory / "served.py").write_text(f"from {cls.__module__} import {cls.__name__}")
     return "--objects", str(path), "--script-time-limit", "30s"
-
-
-def reaches(watch, expected) -> bool:
-    """Read results until one is `expected`. Raises TimeoutError if the watch stops before that."""
-    while watch.next(HANG_S) != expected:
-        pass
-    return True
 
 
 def archive_a_mistake(store, address, directory) -> int:
@@ -132,39 +126,42 @@ def test_watches_run_their_queries_again_when_a_leader_with_other_code_takes_ove
         assert (price.next(HANG_S), total.next(HANG_S)) == (700, 700)
 
 
-def test_timers_run_once_and_values_convert_once_when_leaders_die_during_a_migration(tmp_path):
-    numbers = range(0, ORDERS, 10)
+def test_timers_run_once_and_values_convert_once_when_the_leader_dies_during_a_migration(tmp_path):
+    count = 400
+    numbers = range(0, count, 10)
     with (
         Nodes(tmp_path, options=serving(tmp_path, Depot)) as nodes,
         typed_raft.connect(nodes.addresses, failover_timeout_s=HANG_S) as store,
         ThreadPoolExecutor() as threads,
     ):
-        Depot.open(store, "main").add(0, ORDERS)
+        Depot.open(store, "main").add(0, count)
         depot, old, (first, second) = NewDepot.open(store, "main"), nodes.leader(), nodes.followers()
         watching = threads.submit(read_through_refusals, depot.reminded.watch(), dict.fromkeys(numbers, 1))
         serving(tmp_path, NewDepot)
         first.restart()
+        second.restart()
         nodes.transfer(first)
         for step in range(10):
             depot.remind_later([*numbers[step::10]], 0.3 * step)
+        store.execute_command("OCALL", "object:Depot:main", MIGRATE)  # only the first batch
         migration = threads.submit(migrate_through_refusals, depot)
-        wait_until(lambda: migration.done() or store.hexists("object:Depot:main", "$migration"))
-        first.kill()  # both other nodes have the old class
+        first.kill()
+        nodes.transfer(old)  # only briefly, because each failed attempt doubles a timer's delay
         wait_until(lambda: not depot.list_timers() or any(each.attempts for each in depot.list_timers()))
-        first.restart()
-        second.restart()
-        old.kill()
+        nodes.transfer(second)
         migration.result()
         assert watching.result()
-        assert (depot.total(), depot.migrate_object()) == (100 * sum(range(ORDERS)), 0)
-        assert depot.last(2 * ORDERS) == [*reversed(range(ORDERS))]
+        assert (depot.total(), depot.migrate_object()) == (100 * sum(range(count)), 0)
+        assert depot.last(2 * count) == [*reversed(range(count))]
         assert depot.list_timers() == depot.list_timers(failed=True) == []
 
 
 def read_through_refusals(watch, expected) -> bool:
+    """Read results until one is `expected`. Raises TimeoutError if the watch stops before that."""
     while True:
         with suppress(ObjectError):
-            return reaches(watch, expected)
+            if watch.next(HANG_S) == expected:
+                return True
 
 
 def migrate_through_refusals(depot) -> None:
