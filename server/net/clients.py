@@ -497,8 +497,12 @@ class ClientConnections:
         self._drop(client)
 
     def _flush(self, client: ClientConnection, outbox: Outbox) -> None:
+        """Send about `SLICE_BYTES`. One write is not enough: it takes a single reply, and with TLS a single record."""
+        budget = SLICE_BYTES
         try:
-            self._unread_bytes -= outbox.flush(client.stream)
+            while outbox.size and budget > 0 and (sent := outbox.flush(client.stream)):
+                self._unread_bytes -= sent
+                budget -= sent
         except OSError:
             self._drop(client)
             return

@@ -138,6 +138,24 @@ def test_large_reply_reaches_a_slow_reader_whole_and_in_order(stage: Stage) -> N
     assert read == answer + b"+OK\r\n"
 
 
+def test_short_replies_behind_a_large_one_do_not_take_a_poll_each(stage: Stage) -> None:
+    """A multiplexed connection gets many replies between two polls, so its buffer would never drain."""
+    node = stage.alone()
+    reader, connections = client(stage, node), node.network.connections
+    stage.until(lambda: connected(node))
+    replies = [b"x" * 20_000_000, *(b":%d\r\n" % number for number in range(2000))]
+    for reply in replies:
+        connections.send(1, reply)
+    chunk_counts = {connections.state(1).output_chunks}
+    connections.close(1)
+    with ThreadPoolExecutor(1) as thread:
+        reading = thread.submit(read_all, reader)
+        (outbox,) = (each.outbox for each in connections._by_fd.values())
+        stage.until(lambda: chunk_counts.add(outbox.chunk_count) or reading.done())
+    assert reading.result() == b"".join(replies)
+    assert (max(chunk_counts), len(chunk_counts) < 200) == (len(replies), True)
+
+
 def test_closed_client_gets_its_last_reply_despite_unread_input(stage: Stage) -> None:
     node = stage.alone()
     stream = client(stage, node)
