@@ -106,18 +106,22 @@ class SharedConnection(ResumableConnection):
         return super()._attach()
 
     def _dispatch(self, request: Request, kind: Kind) -> Steps[None]:
-        """Send the next run, without the requests that must not be sent again together with the others."""
+        """Send the next run, without the requests that must not be sent again together with the others.
+
+        A run that has broken its connection twice is split up, because its replies may exceed a node's output limit.
+        """
         if not self.is_authenticated:
             raise GiveUpError("the cluster requires a login now")
         self._flush()
         attempts = self._queue.attempts
         is_suspected = attempts is not None and bool(attempts.suspected)
+        keeps_breaking = attempts is not None and attempts.breaks > 1
         is_whole = True
         replacements = self._nodes.cluster.replacements
         for share in self._owners:
             is_unwanted = share.is_withdrawn or share.replacements != replacements
             must_leave = is_unwanted or share.was_rejected or share.reply_bytes >= LARGE_REPLIES_BYTES
-            if not share.is_done and (must_leave or (is_suspected and _has_script(share))):
+            if not share.is_done and (must_leave or keeps_breaking or (is_suspected and _has_script(share))):
                 self._hand_back(share, Handback(attempts=attempts))
             is_whole = is_whole and not share.is_done
         if is_whole:

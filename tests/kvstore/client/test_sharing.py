@@ -14,7 +14,7 @@ from kvstore.resp import replies
 from kvstore.session.node_port import StubNode
 from kvstore.store.leader import REPLIES_TOO_LONG
 from messages.call import Call
-from tests.conversations.proxy import ProxyClient, StageProxy, gateway_of
+from tests.conversations.proxy import ProxyClient, StageProxy, StageSocket, gateway_of
 from tests.conversations.stage import ConversationStage, PlainClient
 
 
@@ -376,6 +376,25 @@ def test_read_after_a_write_does_not_fail_for_the_long_replies_of_other_clients(
     for number, client in enumerate(clients):
         client.submit(f"RPUSH list{number} a", f"LRANGE list{number} 0 -1")
     assert [client.take(2) for client in clients] == [[b":1\r\n", b"*1\r\n$1\r\na\r\n"]] * len(clients)
+
+
+def test_client_whose_replies_make_the_node_drop_the_shared_connection_fails_no_other(setup, monkeypatch) -> None:
+    setup.operate("SET large " + "x" * 100_000)
+    heavy, light = setup.clients(2, "PING", "GET n")
+    own_id, hears = light.call("CLIENT ID"), StageSocket.hears
+
+    def hears_below_the_output_limit(socket: StageSocket, connection: int, data: bytes) -> None:
+        if len(data) > 100_000:
+            socket.break_connection()
+        else:
+            hears(socket, connection, data)
+
+    monkeypatch.setattr(StageSocket, "hears", hears_below_the_output_limit)
+    heavy.submit("GET large")
+    light.submit("GET n", "GET n")
+    assert light.take(2) == [b"$-1\r\n"] * 2
+    assert light.call("CLIENT ID") == own_id
+    assert heavy.take(1)[0].startswith(b"-UNAVAILABLE the request is not sent again")
 
 
 def test_write_of_a_killed_client_is_not_sent_again(setup) -> None:
