@@ -17,6 +17,10 @@ SUSPECT_AFTER_S: Final = 0.4
 """Seconds of silence after which a carrier gets no new streams, if a stream gives up waiting for a reply."""
 POSITION_TIMEOUT_S: Final = 0.3
 """Seconds without the shared log position after which each subscriber asks for its own, and so tests its node."""
+MOVE_S: Final = 5.0
+"""Seconds for which a stream that is connecting its socket takes all bytes of its carrier as a sign of life. Many TLS
+handshakes at once are slow, and leaving the node would only repeat them at the next one.
+"""
 
 _ACCEPTED: Final = frames.ACCEPTED.encode()
 _LINE_MAX: Final = 4096
@@ -100,6 +104,7 @@ class _Carrier:
         """The latest log position of the subscribers."""
         self.busy_at = -math.inf
         """The latest time at which a frame was still arriving. All streams wait for it, however long it is."""
+        self.heard_at = -math.inf
         self._count = self._asked = self._answered = 0
         self._waits_since = math.inf
         """The time of the first request since the node was last heard."""
@@ -109,6 +114,9 @@ class _Carrier:
         self._parser: Final = frames.FrameParser(2**32)
         self._socket: Final = surroundings.dial(address, self)
         self._socket.write(encode(["SESSION", "MULTIPLEX", self.token]))
+
+    def time(self) -> float:
+        return self._loop.time()
 
     def add(self, stream: "Stream") -> int:
         self._count += 1
@@ -148,7 +156,7 @@ class _Carrier:
             self._surroundings.isolated(partial(stream.on_carrier_end, reason))
 
     def on_data(self, data: bytes, /) -> None:
-        self._waits_since = math.inf
+        self._waits_since, self.heard_at = math.inf, self._loop.time()
         if self._held is not None:
             self._on_greeting(self._greeting + data, self._held)
             return
@@ -227,6 +235,7 @@ class Stream:
         """The writes that the node has not got, if it refuses the stream, or until the stream has moved."""
         self._early: bytes | None = None
         """While the stream is moving to its socket, the bytes that have arrived there."""
+        self._moves_until = -math.inf
         self._is_open = self._has_moved = self._is_paused = self._is_aborted = False
         self.needs_socket = False
         """Set to move to a socket with the next write after the first reply."""
@@ -244,8 +253,10 @@ class Stream:
 
     @property
     def delayed_at(self) -> float:
-        """The latest time at which the node was heard, but a long frame may have held up this stream's bytes."""
-        return self._carrier.busy_at if self._carrier is not None and self._needs_carrier else -math.inf
+        """The latest time at which the node was heard while a long frame or a handshake held up this stream."""
+        if (carrier := self._carrier) is None or not self._needs_carrier:
+            return -math.inf
+        return max(carrier.busy_at, min(carrier.heard_at, self._moves_until)) if self.has_socket else carrier.busy_at
 
     @property
     def _needs_carrier(self) -> bool:
@@ -263,7 +274,7 @@ class Stream:
             return  # the receiver has been told of the loss
         elif self._is_open and (is_long or self.needs_socket):
             self._unconfirmed, self._early, self._has_moved = [data], b"", False
-            self._relay = _Relay(self)
+            self._relay, self._moves_until = _Relay(self), carrier.time() + MOVE_S
             self._socket = self._dial(self._address, self._relay)
             self._socket.write(encode(["SESSION", "TAKE", carrier.token, str(self.number)]))
         elif self._is_open:

@@ -320,6 +320,37 @@ def test_large_reply_on_a_slow_link_makes_no_client_leave_the_node(setup) -> Non
     assert (setup.proxy.nodes.current, setup.proxy.hub.counts.failovers) == (node, 0)
 
 
+def delay_new_sockets(setup: Setup, monkeypatch, handshake_s: float) -> None:
+    """Let the sockets that streams take connect one after another, as with TLS on a slow processor."""
+    write, cluster, free_at = StageSocket.write, setup.stage.cluster, 0.0
+
+    def write_after_handshake(socket: StageSocket, data: bytes) -> None:
+        nonlocal free_at
+        if b"\r\nTAKE\r\n" in data:
+            free_at = max(free_at, cluster.now) + handshake_s
+            cluster.at(free_at, write, socket, data)
+        else:
+            write(socket, data)
+
+    monkeypatch.setattr(StageSocket, "write", write_after_handshake)
+
+
+@pytest.mark.parametrize("line", ["SUBSCRIBE news", "BLPOP none 0.01"])
+def test_slow_handshakes_make_no_client_leave_a_node_that_replies_to_the_others(setup, monkeypatch, line) -> None:
+    clients, node = setup.clients(20), setup.proxy.nodes.current
+    delay_new_sockets(setup, monkeypatch, 0.2)
+    assert {reply[:1] for reply in setup.each(clients, line)} == {b"*"}
+    assert (setup.proxy.nodes.current, setup.proxy.hub.counts.failovers) == (node, 0)
+
+
+def test_client_leaves_a_node_that_replies_to_the_others_but_accepts_no_new_socket(setup, monkeypatch) -> None:
+    (client,), node = setup.clients(1), setup.proxy.nodes.current
+    delay_new_sockets(setup, monkeypatch, 1000.0)
+    client.submit("SUBSCRIBE news")
+    setup.run(7)
+    assert setup.proxy.nodes.current != node
+
+
 def test_quick_commands_are_shared_and_take_constant_time_for_each_argument() -> None:
     names = {name.lower() for name in QUICK}
     others = {name for name in names if "fast" not in COMMANDS[name].flags}
