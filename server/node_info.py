@@ -255,6 +255,10 @@ class NodeInfo:
         """Pass a client's socket to the backup service once its session has ended."""
         self.network.connections.hand_over_at_close(connection, self.send_export)
 
+    def is_multiplexed(self, connection: int) -> bool:
+        """Return True if a socket carries the streams of a proxy's clients, one of which has logged in."""
+        return self.gateway is not None and self.serving.gateway.stats.is_multiplexed(connection)
+
     def is_no_evict(self, connection: int) -> bool:
         """Return True if the client has sent `CLIENT NO-EVICT ON`."""
         return self.serving.gateway.stats.is_no_evict(connection)

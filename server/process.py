@@ -304,6 +304,7 @@ class NodeServer:
             on_traffic=lambda traffic: self._requests.tell(traffic),  # noqa: PLW0108  # built later
             is_gateway_busy=lambda: info.gateway is not None and info.gateway.is_detached,
             is_authenticated=info.is_authenticated,
+            is_multiplexed=info.is_multiplexed,
             is_no_evict=info.is_no_evict,
             save=self._save_identity,
             join=lambda joiner: self._administration.join(joiner, self._network.admission.cluster_info),

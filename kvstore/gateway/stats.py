@@ -72,6 +72,10 @@ class ClientStats:
         session = self._sessions.get(self._streams.connection_at(connection))
         return self._streams.has_login(connection) if session is None else session.is_authenticated
 
+    def is_multiplexed(self, connection: int) -> bool:
+        """Return True if a socket carries streams, and the client of one has logged in. Any thread may call this."""
+        return self._streams.has_login(connection)
+
     def socket_of(self, connection: int) -> int:
         """Return the number of a client's socket. The methods above take such a number."""
         return self._streams.socket_of(connection)

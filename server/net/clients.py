@@ -70,7 +70,7 @@ class ClientLimits:
     """Limits on the number of clients and on the memory that their buffers use.
 
     - `unread_bytes_max`: output buffer limit per client. A client that would exceed it is disconnected, but a single
-      reply may be larger.
+      reply may be larger. A multiplexed connection holds the replies of many clients, and has only the total limit.
     - `unread_total_bytes_max`: limit of all output buffers together, which one reply may exceed. The client with the
       largest buffer is then disconnected.
     - `unanswered_total_bytes_max`: the same for input, which consists of incomplete and unanswered requests.
@@ -169,6 +169,8 @@ class ClientConnections:
         self.clients_max: Final = limits.affordable_clients()
         self.is_no_evict: Callable[[int], bool] = lambda _: False
         """A predicate for the connections that are closed last at the limits for all clients together."""
+        self.is_multiplexed: Callable[[int], bool] = lambda _: False
+        """A predicate for the connections that carry the streams of a proxy's clients, one of which has logged in."""
         self.is_authenticated: Callable[[int], bool] = lambda _: True
         """A predicate for the connections that have logged in, or need no login."""
         self._unauthenticated: Final[dict[ClientConnection, int]] = {}
@@ -242,7 +244,7 @@ class ClientConnections:
         if client.outbox is None:
             self._send_now(client, data)
             self._notify_drained(client)
-        elif client.outbox.size + len(data) > self._limits.unread_bytes_max:
+        elif client.outbox.size + len(data) > self._limits.unread_bytes_max and not self.is_multiplexed(connection):
             self._drop_over_limit(client, "unread", client.outbox.size)
         else:
             self._buffer_output(client.outbox, data)

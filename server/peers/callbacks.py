@@ -31,6 +31,7 @@ class NetworkCallbacks:
     is_gateway_busy: Callable[[], bool] = lambda: False
     """Returns True while the gateway uses the client sockets on another thread, so that they must be left alone."""
     is_authenticated: Callable[[int], bool] = lambda _: True
+    is_multiplexed: Callable[[int], bool] = lambda _: False
     is_no_evict: Callable[[int], bool] = lambda _: False
 
     save: Callable[[Identity], None] = _ignore

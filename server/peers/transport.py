@@ -141,6 +141,7 @@ class Network:
         self.admission.features.tell_gateway = self.activity.tell_gateway = callbacks.tell_gateway
         self.activity.tell_consensus, self.timekeeper.tell_store = callbacks.tell_consensus, callbacks.tell_store
         self.connections.is_authenticated = callbacks.is_authenticated
+        self.connections.is_multiplexed = callbacks.is_multiplexed
         self.connections.is_no_evict = callbacks.is_no_evict
         self._listener.is_gateway_busy = callbacks.is_gateway_busy
         self._listener.inbound.on_request = callbacks.on_request

@@ -16,6 +16,7 @@ import redis
 
 from kvstore.client.frames import encode
 from kvstore.resp import streams
+from server.net.clients import ClientLimits
 from tests.layout import ROOT
 from tests.server.certificates import Authority
 from typed_raft.cli import proxy as proxy_command
@@ -248,6 +249,24 @@ def test_node_with_a_password_serves_many_streams_that_log_in_at_once() -> None:
             while len(replies) < len(numbers) and (data := carrier.recv(65_536)):
                 replies += parser.feed(data)
     assert sorted(replies) == [(streams.DATA, number, b"+OK\r\n") for number in numbers]
+
+
+def test_large_replies_of_some_streams_do_not_close_their_multiplexed_connection() -> None:
+    parser, replies = streams.FrameParser(2**30), []
+    with LocalCluster(1) as cluster, client_of(cluster.nodes[0]) as admin:
+        node = cluster.nodes[0]
+        admin.set("large", "x" * 1_000_000)
+        with socket.create_connection((node.host, node.port), timeout=HANG_S) as carrier:
+            carrier.sendall(encode(["SESSION", "MULTIPLEX", "t" * 32]))
+            assert carrier.recv(100) == streams.ACCEPTED.encode()
+            requests = encode(["MGET", *["large"] * 7]) + encode(["INCR", "done"])
+            for number in range(12):
+                carrier.sendall(streams.frame(streams.OPEN, number) + streams.frame(streams.DATA, number, requests))
+            wait_until(lambda: int(admin.get("done") or 0) == 12 or admin.info("stats")["evicted_clients"])
+            assert admin.info("stats")["evicted_clients"] == 0
+            while sum(replies) < 12 * 7_000_000 and (data := carrier.recv(2**20)):
+                replies += (len(payload) for _, _, payload in parser.feed(data))
+    assert sum(replies) >= 12 * 7_000_000 > ClientLimits().unread_bytes_max
 
 
 def test_exposed_proxy_serves_clients_only_while_the_cluster_has_a_password(tmp_path) -> None:
