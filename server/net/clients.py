@@ -332,13 +332,22 @@ class ClientConnections:
         self.poller.close()
 
     def _receive(self, client: ClientConnection, at: Instant) -> None:
+        """Read from a client. With TLS, a read returns one record, which on a multiplexed connection is one request."""
+        total = size = self._read_once(client, at)
+        if isinstance(client.stream, ssl.SSLSocket) and self.is_multiplexed(client.number):
+            while size and total < RECEIVE_BYTES and client.is_reading and client.number in self._by_number:
+                size = self._read_once(client, at)
+                total += size
+
+    def _read_once(self, client: ClientConnection, at: Instant) -> int:
+        """Handle the result of one read, and return its number of bytes."""
         try:
             size = client.stream.recv_into(self._buffer)
         except WOULD_BLOCK:
-            return
+            return 0
         except OSError:
             self._drop(client)
-            return
+            return 0
         if not size:
             self._end_input(client)
         elif client.number:
@@ -346,6 +355,7 @@ class ClientConnections:
                 self._accept_input(client, self._view[:size].tobytes())
         else:
             self._identify(client, bytes(self._view[:size]), at)
+        return size
 
     def _end_input(self, client: ClientConnection) -> None:
         """Handle end of file from a client as a half-close, so that pending replies are still sent.

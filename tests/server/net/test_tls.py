@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from messages.gateway import Disconnected
+from messages.gateway import Disconnected, Received
 from messages.ids import NOBODY, Term
 from messages.wire import LeaderCheck
 from server.net import tls
@@ -229,3 +229,26 @@ def test_connection_reset_before_the_tls_handshake_does_not_end_the_handshake_th
         early.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     client(stage, safe, tmp_path / "a").sendall(b"PING\r\n")
     stage.until(safe.events)
+
+
+def test_short_records_of_a_multiplexed_connection_are_read_together(
+    stage: Stage, authority: Authority, tmp_path: Path
+) -> None:
+    """A proxy sends each client's request as a TLS record of its own, and a read returns only one record."""
+    directory, bound = authority.directory(tmp_path / "a"), listening()
+    node = stage.add(Node(identity(A, {A: address_of(bound)}), bound, tls=tls_from(directory)))
+    node.network.connections.is_multiplexed = lambda _: True
+    node.network.start()
+    context = ssl.create_default_context(cafile=directory / "authority.pem")
+    context.check_hostname = False
+    with ThreadPoolExecutor(1) as thread:
+        connecting = thread.submit(context.wrap_socket, socket.create_connection(bound.getsockname()))
+        stage.until(connecting.done)
+    carrier, requests = stage.enter_context(connecting.result()), [b"GET %d\r\n" % number for number in range(500)]
+    carrier.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    for request in requests:
+        carrier.sendall(request)
+    carrier.shutdown(socket.SHUT_WR)
+    stage.until(lambda: any(isinstance(event, Disconnected) for event in node.events()))
+    assert b"".join(event.data for event in node.events() if isinstance(event, Received)) == b"".join(requests)
+    assert len(node.gateway.told) < len(requests) / 10
