@@ -13,7 +13,7 @@ import threading
 import time
 from argparse import Namespace
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from itertools import cycle
 from pathlib import Path
@@ -99,9 +99,17 @@ class Scenario:
         for node in joined:
             node.wait_until_serving()
 
+    @contextmanager
+    def _restarted(self, fault: str, node: Node) -> Iterator[None]:
+        """End a node for the block. Its clients' waits count again once it serves, since it may have to join first."""
+        self._gaps.suspend([node])
+        with Faults(self._nodes).applied(fault, node):
+            yield
+        self._gaps.resume([node])
+
     def _replace(self, node: Node) -> None:
         old_id, options = node.id(), node.options
-        with self._faults.applied("kill", node):
+        with self._restarted("kill", node):
             shutil.rmtree(node.directory)
             node.options = (*options, "--replace", old_id)
         node.options = options
@@ -125,7 +133,7 @@ class Scenario:
 
     def _restart_each(self, nodes: list[Node], port: int | None = None) -> None:
         for node in nodes:
-            with self._faults.applied("stop", node):
+            with self._restarted("stop", node):
                 if port is not None:
                     node.move(port)
 

@@ -154,9 +154,7 @@ class CheckedClients(Load):
         """The samples of the clients of `connect` and of the proxy. Their only errors are failures to connect."""
         for start, node in enumerate(self._nodes):
             for number in range(each):
-                self._add_client(
-                    f"{node.name}.", number, "pinned", partial(node.endpoint.connect, retries=retries), node
-                )
+                self._add_client(f"{node.name}.", number, "pinned", partial(_connect_to, node, retries=retries), node)
             for number in range(failover):
                 self._add_client(f"{node.name}.failover", number, "connect", partial(self._connect_to_all, start))
         for number in range(proxied):
@@ -326,6 +324,11 @@ class CheckedClients(Load):
         violation = check(self.history)
         if violation is not None:
             yield violation.explanation
+
+
+def _connect_to(node: Node, *, retries: bool) -> redis.Redis:
+    """Return a client at the node's current endpoint, which changes when the node moves."""
+    return node.endpoint.connect(retries=retries)
 
 
 def counter_violations(increments: Iterable[Increment], final: dict[str, int]) -> Iterator[str]:

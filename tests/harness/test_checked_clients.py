@@ -3,7 +3,8 @@
 import pytest
 import redis
 
-from tests.harness.checked_clients import Increment, counter_violations, outcome_of
+from tests.harness.checked_clients import CheckedClients, Increment, counter_violations, outcome_of
+from tests.harness.nodes import Endpoint, Node, until
 from typed_raft.client.errors import NoNodeError, NoReplyError
 
 
@@ -45,6 +46,22 @@ def test_benchmark_checker_reports_an_impossible_counter_history(asked, final, c
 def test_benchmark_checker_allows_a_resent_increment_to_be_applied_once_per_send(final, complaints) -> None:
     asked = [Increment(counter="c", value=1, asked_at=0, returned_at=1, sends=3)]
     assert len([each for each in counter_violations(asked, {"c": final}) if "acknowledged" in each]) == complaints
+
+
+def test_pinned_client_follows_its_node_to_a_new_port(tmp_path, monkeypatch) -> None:
+    ports = []
+
+    def refuse(endpoint, **_):
+        ports.append(endpoint.port)
+        raise redis.ConnectionError
+
+    monkeypatch.setattr(Endpoint, "connect", refuse)
+    node = Node(tmp_path / "node", Endpoint(port=7001))
+    clients = CheckedClients([node], each=1)
+    node.move(7002)
+    with clients:
+        until(lambda: ports)
+    assert set(ports) == {7002}
 
 
 def test_benchmark_maps_client_errors_to_request_outcomes() -> None:
