@@ -20,9 +20,9 @@ class Usage(NamedTuple):
     def of(cls, pid: int | None, directory: Path | None = None) -> "Usage":
         """Measure a running process, and its directory if it has one. Linux only."""
         measured = [_measure(pid)]
-        for children in Path(f"/proc/{pid}/task").glob("*/children"):
-            with suppress(OSError):  # the thread or the child has just ended
-                measured.extend(_measure(child) for child in children.read_text().split())
+        for child in children_of(pid):
+            with suppress(OSError):  # the child has just ended
+                measured.append(_measure(child))
         memory, threads, open_files = map(sum, zip(*measured, strict=True))
         if directory is None:
             return cls(memory, threads, open_files, data_mb=0, trail_mb=0)
@@ -45,6 +45,15 @@ def growth(before: Usage, after: Usage) -> Iterator[str]:
     for name, first, last, allowed in zip(Usage._fields, before, after, GROWTH_MAX, strict=True):
         if last - first > allowed:
             yield f"{name} grew from {first:.1f} to {last:.1f}"
+
+
+def children_of(pid: int | None) -> list[str]:
+    """Return the IDs of a process's children; none without /proc."""
+    found = []
+    for children in Path(f"/proc/{pid}/task").glob("*/children"):
+        with suppress(OSError):  # the thread has just ended
+            found += children.read_text().split()
+    return found
 
 
 def memory_mb(pid: int | str | None, field: str = "VmRSS") -> float:
