@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 
 from tests.campaigns.support.contender import TTL_S
 from tests.harness.nodes import ROOT
+from typed_raft.launcher.process import GuardedGroup
 
 FAULT_EVERY_S: Final = 8.0
 FREEZE_S: Final = 2 * TTL_S
@@ -55,6 +56,8 @@ class Contention:
         self._path: Final = path
         self._processes: Final[dict[int, subprocess.Popen[bytes]]] = {}
         self._reading, self._writing = os.pipe()
+        self._group: Final = GuardedGroup()
+        """Ends the contenders with this process, even one that is frozen."""
         self._holder_pid = 0
         self._has_checked: Final = threading.Event()
 
@@ -98,10 +101,11 @@ class Contention:
             for process in self._processes.values():
                 process.kill()
                 process.wait()
+            self._group.close()
             os.close(self._writing)
 
     def _start(self) -> None:
-        process = subprocess.Popen(self._command, cwd=ROOT, stdout=self._writing)
+        process = subprocess.Popen(self._command, cwd=ROOT, stdout=self._writing, process_group=self._group.id)
         self._processes[process.pid] = process
 
     def _disturb_holder(self, fault: str, stop: threading.Event) -> None:
