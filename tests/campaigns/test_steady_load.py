@@ -3,11 +3,13 @@
 import os
 import subprocess
 import sys
+from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 
 import pytest
 
 from tests.campaigns.steady_load import archive_violations
+from tests.campaigns.support.reminders import Reminders
 from tests.harness.resource_usage import Usage, growth
 
 USUAL = Usage(memory_mb=80, threads=22, open_files=37, data_mb=20, trail_mb=1)
@@ -35,6 +37,18 @@ def test_steady_load_benchmark_measures_the_audit_trail_size_apart_from_the_data
     usage = Usage.of(os.getpid(), tmp_path)
     assert (round(usage.data_mb), usage.trail_mb) == (3, 1)
     assert min(usage.memory_mb, usage.threads, usage.open_files) >= 1
+
+
+def test_reminders_count_runs_that_are_early_repeated_or_cancelled():
+    reminders = Reminders.local(now=datetime(2020, 1, 1, tzinfo=UTC))
+    for number in range(3):
+        reminders.set(number, 1 + number)
+    assert reminders.cancel(1)
+    reminders.advance_time(timedelta(seconds=2))
+    assert (reminders.latest().total, reminders.wrong_runs) == (1, 0)
+    for number, due_ms in ((0, 0), (1, 0), (2, round(1000 * datetime(2020, 1, 2, tzinfo=UTC).timestamp()))):
+        reminders.ring(number, due_ms)
+    assert reminders.wrong_runs == 3
 
 
 @pytest.mark.processes
