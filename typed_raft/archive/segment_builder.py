@@ -62,7 +62,8 @@ class SegmentBuilder:
         if end.index == fetched.end.latest.index:
             if is_in_order or not any(each.has_time for each in entries):
                 clock.note_reading(end.index, fetched.asked_ms, elapsed_ms)
-            self._read_at_s = span_s[0]
+            if clock.latest_ms >= fetched.asked_ms:  # otherwise the time since the last entry would count as a step
+                self._read_at_s = span_s[0]
         was_idle = latest.after == latest.end and (latest.archive, latest.bases) == (labels.archive, labels.bases)
         if was_idle and not entries and not clock.has_steps and clock.until_ms < latest.until_ms + idle_ms:
             return None

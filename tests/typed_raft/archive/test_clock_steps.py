@@ -81,6 +81,20 @@ def test_time_between_an_unobserved_excursion_and_the_next_write_is_refused(rig)
     assert rig.state(AtTime(early_ms + 50)) == rig.node.states[early]
 
 
+def test_idle_time_after_an_unobserved_excursion_is_no_step_forward(rig) -> None:
+    rig.tick()
+    for step_s in (DAY_S, -DAY_S):
+        rig.node.step_clock(step_s)
+        last = rig.node.run("INCR", "n")
+    idle_ms = rig.node.now_ms + 60_000
+    rig.node.now_ms += 120_000
+    rig.restart()
+    for _ in range(3):
+        rig.tick()
+    with pytest.raises(BackupError, match=f"could mean --until {last - 2} or --until {last}"):
+        rig.state(AtTime(idle_ms))
+
+
 def test_step_in_an_archive_of_0_3_0_is_found_although_its_entries_have_no_times(rig, capsys) -> None:
     head, now_ms = open_catalog(rig.archive).latest, rig.node.now_ms
     ahead_ms = now_ms + 1000 * DAY_S

@@ -1,5 +1,6 @@
 """The real archiver under generated faults: every restore equals the model's state, or is refused with the cause."""
 
+import math
 import re
 import tempfile
 from contextlib import ExitStack, closing
@@ -25,6 +26,7 @@ from typed_raft.archive.housekeeping import Housekeeper
 from typed_raft.archive.options import ArchiveOptions
 from typed_raft.archive.replay import recover_state
 from typed_raft.archive.targets import find_state
+from typed_raft.archive.timeline import Timeline
 from typed_raft.archive.times import AtIndex, AtTime
 
 pytestmark = pytest.mark.sweep
@@ -78,6 +80,8 @@ class ArchiveMachine(RuleBasedStateMachine):
         self.has_rivals = False
         self.log = []
         self.periods = [Period(1, self.node.now_ms)]
+        self.entry_times = {}
+        """The time of each write whose entry has one, by its index."""
         self.current_until_s = {}
         """For each earlier index, the true time at which the next was written."""
         self.promised = set()
@@ -102,6 +106,8 @@ class ArchiveMachine(RuleBasedStateMachine):
         for command in commands:
             index = self.node.run(*command.split(), has_time=has_time)
             self.periods[-1].writes[index] = self.node.now_ms
+            if has_time:
+                self.entry_times[index] = self.node.now_ms
             self.current_until_s[index - 1] = self.clock()
 
     @rule(pauses=st.lists(SECONDS, min_size=1, max_size=4), command=COMMANDS)
@@ -132,6 +138,13 @@ class ArchiveMachine(RuleBasedStateMachine):
         self.write(commands)
         self.tick(4)
         self.step_clock(-seconds, is_watched)
+
+    @rule(command=COMMANDS, seconds=SECONDS)
+    def clock_excursion_while_archivers_pause(self, command, seconds) -> None:
+        for step_s in (86_000, -86_000):
+            self.step_clock(step_s, is_watched=False)
+            self.pause_archivers(seconds)
+            self.write([command])
 
     @rule(seconds=SECONDS)
     def pause_archivers(self, seconds) -> None:
@@ -317,14 +330,21 @@ class ArchiveMachine(RuleBasedStateMachine):
         is_live, states = found.store is self.live, self.node.states
         showing = [each for each in self.periods if each.start_ms <= unix_ms <= (each.end_ms or self.node.now_ms)]
         possible = [states[each.index_at(unix_ms)] for each in showing]
+        was_shown = states[index] in possible
         for before, period in zip(self.periods, self.periods[1:], strict=False):
             if before.end_ms < unix_ms < period.start_ms and not (period.is_start_seen and is_live):
                 possible.append(states[period.index])
         assert states[index] in possible, "a time gave the state of another"
         for period in showing if is_live else ():
             last = period.index_at(unix_ms)
-            is_archived = any(each.first_index < last <= each.last_index for each in found.ranges())
-            assert index >= last or last == period.index or not is_archived, "a time gave old data"
+            needed = last + 1 if last == period.index else last  # the next write shows the step back
+            is_archived = any(each.first_index < last and needed <= each.last_index for each in found.ranges())
+            is_evident = last != period.index or (not was_shown and needed in period.writes and self.is_step_back(last))
+            assert index >= last or not (is_archived and is_evident), "a time gave old data"
+
+    def is_step_back(self, index) -> bool:
+        """True if the entry after this one has a clearly earlier time."""
+        return self.entry_times.get(index + 1, math.inf) < self.entry_times.get(index, -math.inf) - 2000
 
 
 def run_machine(examples: int, **more) -> None:
@@ -341,6 +361,11 @@ def ignore_clock_steps(patch) -> None:
 
     patch.setattr(StepDetector, "note_entry", note)
     patch.setattr(StepDetector, "note_reading", lambda self, index, unix_ms, *_: note(self, index, unix_ms + 1))
+
+
+def end_a_step_back_at_the_next_write(patch) -> None:
+    index_in = Timeline._index_in
+    patch.setattr(Timeline, "_index_in", lambda self, period, unix_ms: (index_in(self, period, unix_ms)[0], unix_ms))
 
 
 def prune_by_cluster_time(patch) -> None:
@@ -373,6 +398,7 @@ def stop_at_once(patch) -> None:
     ("remove_fix", "failure"),
     [
         (ignore_clock_steps, "a time gave"),
+        (end_a_step_back_at_the_next_write, "a time gave old data"),
         (prune_by_cluster_time, "history was deleted"),
         (ignore_other_archives, "an older state was restored as the newest"),
         (retry_a_taken_name_forever, "the archiver is stuck|the last writes are missing"),
