@@ -411,7 +411,7 @@ class ResumableConnection:
             return (yield from steps)
         turns, wake = self.turns
         try:
-            while not turns.enter(wake):
+            while not turns.enter(wake, self._state.profile.login):
                 self._node.begin_outage()
                 self._link.deadline = self._node.gives_up_at
                 yield
