@@ -343,8 +343,8 @@ class _Conversation:
             self._calm(tested.node and tested.node.name).leave()
             session = self._stage.session_of(tested) if tested.connection is not None else None
             is_blocked = session is not None and session.is_blocked and tested.connection == connection
-            if is_blocked and tested.core.requests and tested.core.requests[0][:2] == ["CHANGES", "$"]:
-                is_blocked = False  # a follower delays the position until it has caught up
+            if (attempts := tested.core._queue.attempts) is None or attempts.blocks_until is None:
+                is_blocked = False  # CHANGES has asked for its position, which a follower delays until it has caught up
             rounds, connection = rounds + 1 if is_blocked else 0, tested.connection
             return rounds >= 3 or tested.frames or tested.close_reason is not None
 
