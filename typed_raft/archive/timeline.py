@@ -94,7 +94,8 @@ class Timeline:
         marks = period.marks
         next_ms = next((each.unix_ms for each in marks if each.unix_ms > unix_ms), unix_ms)
         # An entry without a time is only known to precede the next later reading, so begin two readings earlier.
-        reached_ms = max(each.unix_ms for each in marks if each.unix_ms <= unix_ms)
+        # The first mark is no such reading: it precedes all others in the log, although its time can be later.
+        reached_ms = max((each.unix_ms for each in marks[1:] if each.unix_ms <= unix_ms), default=0)
         index = max((each.last for each in marks if each.unix_ms < reached_ms), default=marks[0].last)
         last = next((each for each in marks if each.unix_ms >= unix_ms + TOLERANCE_MS), marks[-1]).last
         for entry, _ in entries_between(self._segments, index, last):

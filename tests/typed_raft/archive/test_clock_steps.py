@@ -95,6 +95,18 @@ def test_idle_time_after_an_unobserved_excursion_is_no_step_forward(rig) -> None
         rig.state(AtTime(idle_ms))
 
 
+def test_time_after_a_step_back_does_not_include_a_later_write_without_a_time(rig) -> None:
+    rig.tick()
+    rig.node.step_clock(-DAY_S)
+    rig.node.run("SET", "k", "first")
+    first_ms = rig.node.now_ms
+    rig.node.run("FLUSHALL", has_time=False)
+    for _ in range(3):
+        rig.tick()
+    with pytest.raises(BackupError, match="has no time"):
+        rig.state(AtTime(first_ms + 50))
+
+
 def test_step_in_an_archive_of_0_3_0_is_found_although_its_entries_have_no_times(rig, capsys) -> None:
     head, now_ms = open_catalog(rig.archive).latest, rig.node.now_ms
     ahead_ms = now_ms + 1000 * DAY_S
