@@ -38,6 +38,8 @@ class ClockStep(msgspec.Struct, frozen=True, kw_only=True):
     to_ms: int
     number: int
     """The number of the segment in which the step was first recorded."""
+    unseen_ms: int | None = None
+    """The longest time for which the clock may have run on after `from_ms`; None if that is unknown."""
 
 
 class BaseHead(Head, frozen=True, kw_only=True):

@@ -64,7 +64,7 @@ def _at_time(catalog: Catalog, target: AtTime) -> Found | None:
         here = [
             (Found(chain, index), timeline)
             for chain, timeline in zip(chains, log, strict=True)
-            for index in timeline.indexes_at(unix_ms)
+            for index in timeline.indexes_at(unix_ms, log)
         ]
         is_repeated |= bool(here) and _may_be_outside(log, unix_ms)
         states += here

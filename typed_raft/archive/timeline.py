@@ -1,6 +1,6 @@
 """The relation between cluster time and log indexes in an archive. After a step back, a time can occur twice."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import islice
 from typing import Final, NamedTuple
@@ -75,22 +75,34 @@ class Timeline:
         """The time up to which they are complete."""
         return self.periods[-1].marks[-1].unix_ms
 
-    def indexes_at(self, unix_ms: int) -> list[int]:
+    def indexes_at(self, unix_ms: int, log: Sequence["Timeline"]) -> list[int]:
         """Return the last index for each moment at which the clock may have shown this time. Raises BackupError.
+
+        `log` has this timeline and those beyond its gaps, in order, because their steps count too.
 
         A step back ends at the first time that was seen after it, but the clock may have gone back further. That is
         assumed if the log has a pause from `unix_ms` until after that end: the pause may be a step forward.
+        Likewise, the clock may have run on after the last time that was seen before a later step. It is assumed to
+        have done so for as long as that pause lasts, or for the step's `unseen_ms`. For an earlier step back, see
+        `_may_have_run_on`.
         """
         indexes: list[int] = []
-        for number, period in enumerate(self.periods):
+        steps = [step for each in log for step in each.steps]
+        for number, period in enumerate(self.periods, sum(len(each.steps) for each in log[: log.index(self)])):
             if period.includes(unix_ms):
-                index, next_ms = self._index_in(period, unix_ms)
-                later = (each for each in self.steps[number:] if unix_ms < each.to_ms < min(next_ms, each.from_ms))
-                indexes += (index, *(each.index for each in later))
+                index, previous_ms, next_ms = self._index_in(period, unix_ms)
+                indexes.append(index)
+                for place, step in enumerate(steps):
+                    if place < number:
+                        may_precede = _may_have_run_on(step, unix_ms, previous_ms)
+                    else:
+                        may_precede = 0 < unix_ms - step.from_ms < max(next_ms - previous_ms, step.unseen_ms or 0)
+                    if may_precede or unix_ms < step.to_ms < min(next_ms, step.from_ms):
+                        indexes.append(step.index)
         return indexes
 
-    def _index_in(self, period: Period, unix_ms: int) -> tuple[int, int]:
-        """Return the last index at a time, and the time of the next write or mark."""
+    def _index_in(self, period: Period, unix_ms: int) -> tuple[int, int, int]:
+        """Return the last index at a time, and the times of the previous and the next write or mark."""
         marks = period.marks
         next_ms = next((each.unix_ms for each in marks if each.unix_ms > unix_ms), unix_ms)
         # An entry without a time is only known to precede the next later reading, so begin two readings earlier.
@@ -98,6 +110,8 @@ class Timeline:
         reached_ms = max((each.unix_ms for each in marks[1:] if each.unix_ms <= unix_ms), default=0)
         index = max((each.last for each in marks if each.unix_ms < reached_ms), default=marks[0].last)
         last = next((each for each in marks if each.unix_ms >= unix_ms + TOLERANCE_MS), marks[-1]).last
+        previous_ms = max(reached_ms, marks[0].unix_ms)
+        limit = marks[-1].last  # a later entry without changes is harmless, unless it may raise the data version
         for entry, _ in entries_between(self._segments, index, last):
             if entry.changes and entry.latest_ms > unix_ms:
                 if entry.earliest_ms < unix_ms:
@@ -106,9 +120,15 @@ class Timeline:
                         f"between {time_text(entry.earliest_ms)} and {time_text(entry.latest_ms)}. The state before it "
                         f"is --until {index}."
                     )
-                return index, min(next_ms, entry.latest_ms)
+                return min(index, limit), previous_ms, min(next_ms, entry.latest_ms)
+            if entry.changes:
+                limit = marks[-1].last
+            elif entry.version and entry.earliest_ms >= unix_ms:
+                limit = min(limit, index)
             index += 1
-        return index, next_ms
+            if entry.has_time:
+                previous_ms = max(previous_ms, min(entry.latest_ms, unix_ms))
+        return min(index, limit), previous_ms, next_ms
 
     def _find_steps(self, segment: Segment, stated_ms: int, *, is_thorough: bool) -> tuple[ClockStep, ...]:
         """Find the steps in a segment of 0.3.0. `stated_ms` is the `until_ms` of the segment before it."""
@@ -129,6 +149,19 @@ class Timeline:
             extended = msgspec.structs.replace(highest, from_ms=max(highest.from_ms, head.until_ms))
             return tuple(extended if each is highest else each for each in steps)
         return steps
+
+
+def _may_have_run_on(step: ClockStep, unix_ms: int, previous_ms: int) -> bool:
+    """Return True if the clock may have reached a time unseen before it stepped back, as well as after that.
+
+    After the step, the log has a pause from `previous_ms` until that time. If the pause began before `from_ms`, it may
+    be the step forward that corrected the clock.
+    """
+    beyond_ms = unix_ms - step.from_ms
+    if step.from_ms - step.to_ms <= TOLERANCE_MS or beyond_ms <= 0:
+        return False
+    is_unseen = step.unseen_ms is None or beyond_ms <= step.unseen_ms
+    return is_unseen and (beyond_ms <= TOLERANCE_MS or previous_ms <= step.from_ms)
 
 
 def _entry_times(segment: Segment) -> list[tuple[int, int]] | None:

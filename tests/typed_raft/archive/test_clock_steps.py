@@ -7,11 +7,15 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from messages.entry import Entry
+from messages.members import Configuration
+from messages.versions import NEWEST
 from server.backup.format import BackupError
 from server.backup.log_protocol import Position
 from tests.layout import ROOT
 from typed_raft.archive.catalog import open_catalog
 from typed_raft.archive.files import ArchivedEntry, entry_rows, write_segment
+from typed_raft.archive.targets import find_state
 from typed_raft.archive.times import AtTime, parse_target, time_text
 from typed_raft.command import main
 
@@ -131,12 +135,12 @@ def test_write_that_a_reading_of_the_time_overtakes_is_no_clock_step(rig) -> Non
     assert "archive.clock_step" not in rig.events()
 
 
-@pytest.mark.parametrize("name", ["clock_step_0_3_0", "clock_step_recorded"])
+@pytest.mark.parametrize("name", ["clock_step_0_3_0", "clock_step_recorded", "clock_step_unseen"])
 def test_stored_archive_with_a_clock_step_is_verified_and_never_gives_old_data(name, tmp_path, capsys) -> None:
     with tarfile.open(Path(ROOT, "tests", "released", f"{name}.tar.xz")) as file:
         file.extraction_filter = getattr(tarfile, "data_filter", None)
         file.extractall(tmp_path)
-    archive, is_recorded = str(tmp_path / "archive"), name == "clock_step_recorded"
+    archive, is_recorded = str(tmp_path / "archive"), name != "clock_step_0_3_0"
     assert main(["verify", archive]) == (0 if is_recorded else 1)
     said = capsys.readouterr().out
     assert ("jumped back" in said, "by release 0.3.0 across a clock step" in said) == (True, not is_recorded)
@@ -185,3 +189,48 @@ def test_pruning_continues_after_a_clock_excursion_and_logs_each_base_backup(rig
     deletions = "".join(each for each in rig.log if each.event == "archive.deleted")
     assert all(f"Deleted {each.name}" in deletions or f", {each.name}" in deletions for each in early)
     assert "because the last 2 hours can be restored from base-" in deletions
+
+
+def test_restore_to_a_time_leaves_out_a_later_change_of_the_data_version(rig) -> None:
+    index, unix_ms = rig.node.run("SET", "k", "before"), rig.node.now_ms + 100
+    rig.node.now_ms += 200
+    rig.tick(0)
+    rig.node.commit(Entry(term=rig.node.term, configuration=Configuration(members=(), next=1, version=NEWEST)))
+    rig.node.run("SET", "k", "after")
+    rig.tick()
+    assert find_state(open_catalog(str(rig.archive)), AtTime(unix_ms)).last_index == index
+
+
+def test_time_before_an_unobserved_excursion_into_the_past_does_not_include_its_write(rig) -> None:
+    before = rig.node.run("SET", "k", "before")
+    rig.tick()
+    idle_ms = rig.node.now_ms + 60_000
+    rig.node.now_ms += 120_000
+    rig.node.step_clock(-DAY_S)
+    during = rig.node.run("FLUSHALL")
+    rig.node.step_clock(DAY_S)
+    after, after_ms = rig.node.run("SET", "k", "after"), rig.node.now_ms
+    rig.restart()
+    rig.tick()
+    rig.tick()
+    with pytest.raises(BackupError, match=f"could mean --until {during} or --until {before}. The cluster's clock"):
+        rig.state(AtTime(idle_ms))
+    assert rig.state(AtTime(after_ms)) == rig.node.states[after]
+
+
+@pytest.mark.parametrize("is_busy", [False, True])
+def test_only_the_time_between_two_readings_is_refused_after_an_observed_step_back(rig, is_busy) -> None:
+    before = rig.node.run("SET", "k", "before")
+    rig.tick()
+    read_ms = rig.node.now_ms
+    rig.node.now_ms += 800
+    rig.node.step_clock(-60)
+    last = rig.node.run("FLUSHALL")
+    rig.tick(0)
+    if is_busy:
+        rig.node.now_ms = read_ms
+        last = rig.node.run("SET", "k", "after")
+    rig.tick(600)
+    with pytest.raises(BackupError, match=f"could mean --until {last} or --until {before}. The cluster's clock"):
+        rig.state(AtTime(read_ms + 500))
+    assert rig.state(AtTime(read_ms + 2000)) == rig.node.states[last]

@@ -56,6 +56,7 @@ def test_edit_that_does_not_fit_the_base_backup_is_refused() -> None:
         recovered.apply(ArchivedEntry(1, 0, 0, 0, [("k/0.0/a", "e3::2:0+1:x")]), "segment")
 
 
+@pytest.mark.sweep
 def test_restore_holds_only_a_fraction_of_the_data_in_memory(tmp_path) -> None:
     count, value = 5000, "v" * 9000
     tracemalloc.start()

@@ -139,9 +139,17 @@ class ArchiveMachine(RuleBasedStateMachine):
         self.tick(4)
         self.step_clock(-seconds, is_watched)
 
-    @rule(command=COMMANDS, seconds=SECONDS)
-    def clock_excursion_while_archivers_pause(self, command, seconds) -> None:
-        for step_s in (86_000, -86_000):
+    @rule(command=COMMANDS, seconds=SECONDS, first_step_s=st.sampled_from([86_000, -86_000]))
+    def clock_excursion_while_no_archiver_runs(self, command, seconds, first_step_s) -> None:
+        self.write_while_archived([1], command)
+        self.processes = []
+        self.pause_archivers(seconds)
+        self.clock_excursion_while_archivers_pause(command, seconds, first_step_s)
+        self.restore_times(command)
+
+    @rule(command=COMMANDS, seconds=SECONDS, first_step_s=st.sampled_from([86_000, -86_000]))
+    def clock_excursion_while_archivers_pause(self, command, seconds, first_step_s) -> None:
+        for step_s in (first_step_s, -first_step_s):
             self.step_clock(step_s, is_watched=False)
             self.pause_archivers(seconds)
             self.write([command])
@@ -316,7 +324,7 @@ class ArchiveMachine(RuleBasedStateMachine):
         if (newest := self.restored(store, None)) is not None:
             assert newest == max(self.stored_indexes(store)), "an older state was restored as the newest"
         found = catalog.open_catalog(store)
-        times = {at for each in self.periods for at in (each.start_ms, *each.writes.values())}
+        times = {at for each in self.periods for at in (each.start_ms, each.end_ms, *each.writes.values()) if at}
         for unix_ms in sorted({at + offset for at in times for offset in (-1, 0, 500)}):
             try:
                 index = find_state(found, AtTime(unix_ms)).last_index
@@ -341,6 +349,8 @@ class ArchiveMachine(RuleBasedStateMachine):
             is_archived = any(each.first_index < last and needed <= each.last_index for each in found.ranges())
             is_evident = last != period.index or (not was_shown and needed in period.writes and self.is_step_back(last))
             assert index >= last or not (is_archived and is_evident), "a time gave old data"
+            has_next = any(each.first_index < last < each.last_index for each in found.ranges())
+            assert was_shown or index <= last or not (has_next and self.is_step_back(last)), "a time gave later data"
 
     def is_step_back(self, index) -> bool:
         """True if the entry after this one has a clearly earlier time."""
@@ -355,6 +365,29 @@ def test_every_restore_of_an_archive_equals_the_model_or_is_refused() -> None:
     run_machine(sized(400, sample=25))
 
 
+def test_time_just_before_a_step_is_not_taken_from_an_earlier_step_that_no_archiver_saw() -> None:
+    machine = ArchiveMachine()
+    with machine.stack:
+        machine.begin(is_remote=False, forbids_deletion=False)
+        machine.recover()
+        machine.clock_excursion(-86_000, [], is_watched=False)
+        machine.start_second_archiver(1, "INCR n")
+        machine.clock_excursion(-86_000, ["INCR n"], is_watched=False)
+        machine.restore_times("INCR n")  # compares the state at each time with the model's
+
+
+def test_time_just_after_a_step_back_is_not_taken_from_an_excursion_before_a_gap() -> None:
+    machine = ArchiveMachine()
+    with machine.stack:
+        machine.begin(is_remote=False, forbids_deletion=True)
+        machine.clock_excursion_while_no_archiver_runs("FLUSHALL", 700, -86_000)
+        machine.recover()
+        machine.write(["INCR n"])
+        machine.fail_over(is_compacted=True)
+        machine.recover()
+        machine.clock_excursion_while_no_archiver_runs("FLUSHALL", 1, -86_000)  # compares each time with the model
+
+
 def ignore_clock_steps(patch) -> None:
     def note(self, _index, unix_ms, _elapsed_ms=None) -> None:
         self.until_ms = max(self.until_ms, unix_ms - 1)
@@ -365,7 +398,11 @@ def ignore_clock_steps(patch) -> None:
 
 def end_a_step_back_at_the_next_write(patch) -> None:
     index_in = Timeline._index_in
-    patch.setattr(Timeline, "_index_in", lambda self, period, unix_ms: (index_in(self, period, unix_ms)[0], unix_ms))
+    patch.setattr(Timeline, "_index_in", lambda self, period, at: (index_in(self, period, at)[0], at, at))
+
+
+def begin_a_step_back_at_the_last_reading(patch) -> None:
+    patch.setattr("typed_raft.archive.timeline._may_have_run_on", lambda *_: False)
 
 
 def prune_by_cluster_time(patch) -> None:
@@ -399,6 +436,7 @@ def stop_at_once(patch) -> None:
     [
         (ignore_clock_steps, "a time gave"),
         (end_a_step_back_at_the_next_write, "a time gave old data"),
+        (begin_a_step_back_at_the_last_reading, "a time gave later data"),
         (prune_by_cluster_time, "history was deleted"),
         (ignore_other_archives, "an older state was restored as the newest"),
         (retry_a_taken_name_forever, "the archiver is stuck|the last writes are missing"),
