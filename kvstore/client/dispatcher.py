@@ -32,7 +32,10 @@ class Dispatcher:
         """Return the step for the first request, and for those that can go with it. The connection has a node."""
         attempts = self._queue.attempts
         if attempts is not None and attempts.are_exhausted:
-            raise GiveUpError("the request is not sent again, because nodes failed each time that it was in flight")
+            raise GiveUpError(
+                "the request is not sent again, because nodes failed each time that it was in flight, "
+                "or the replies exceed a node's output buffer limit"
+            )
         if self._state.transaction is not None and ascii_lower(request[0]) not in NOT_QUEUED:
             return self._enqueue()
         match kind:

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Iterable
+from itertools import count
 from typing import Final, TypeAlias
 
 from kvstore.client.identity import ClusterIdentity, KnownCluster, Sighting
@@ -42,6 +43,9 @@ class NodeList:
         self.leader: SocketAddress | None = None
         """The given address at which the leader was last found, unless it has failed since."""
         self._failed_at: Final[dict[SocketAddress, float]] = {}
+        self._failure_numbers: Final[dict[SocketAddress, int]] = {}
+        """The order of the failures. Their times can be equal, and a dead node could then stay `current`."""
+        self._failure_count: Final = count(1)
         self._failed_since_contact: Final[set[SocketAddress]] = set()
         self.cluster: Final = KnownCluster()
         self.client_ids: ClientIds | None = {}
@@ -102,7 +106,7 @@ class NodeList:
 
     def leave(self, address: SocketAddress, now: float) -> None:
         """Note the failure of a node, and move on if it is the current one."""
-        self._failed_at[address] = now
+        self._failed_at[address], self._failure_numbers[address] = now, next(self._failure_count)
         self._failed_since_contact.add(address)
         if address == self.leader:
             self.leader = None
@@ -127,9 +131,9 @@ class NodeList:
         return now < self._failed_at.get(address, -math.inf) + AVOID_S
 
     def _ranked(self, now: float) -> list[SocketAddress]:
-        def rank(address: SocketAddress) -> tuple[int, float]:
-            failed_at = self._failed_at.get(address, -math.inf)
-            return 2 if now < failed_at + AVOID_S else int(address not in self.given), failed_at
+        def rank(address: SocketAddress) -> tuple[int, int]:
+            group = 2 if self.has_failed_recently(address, now) else int(address not in self.given)
+            return group, self._failure_numbers.get(address, 0)
 
         others = [each for each in self.addresses if now >= self._silent_at.get(each, -math.inf) + SKIP_S]
         return sorted(others or self.addresses, key=rank)

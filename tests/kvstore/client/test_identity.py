@@ -74,6 +74,7 @@ class Connection:
     def connect(self, address) -> None:
         self.host, self.is_authenticated = address[0], False
         self.world.dialled.append(self.host)
+        assert len(self.world.dialled) < 100_000, "the client reconnects without end"
 
     def send(self, data) -> None:
         self.unsent += RequestParser().receive(data, Limits())
@@ -238,6 +239,13 @@ def test_client_follows_a_cluster_with_a_common_origin_but_no_abandoned_one(hist
         world.put(a=Node(ids))
         reply = Connection(world).call()
     assert reply == f"+{history[-1][0]}" if is_followed else reply.startswith("-UNAVAILABLE")
+
+
+def test_client_stays_at_the_only_running_node_although_all_have_failed_at_the_same_time() -> None:
+    world = World("abc", a=DEAD, b=DEAD, c=Node("A"))
+    for host in "abc":
+        world.nodes.leave((host, 1), world.now)
+    assert (Connection(world).call(), world.nodes.current) == ("+A", ("c", 1))
 
 
 NODES = st.sampled_from([DEAD, FROZEN, "A", "A", "B A", "C A", "X"])
