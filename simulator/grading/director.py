@@ -509,13 +509,17 @@ class Director:
     async def await_replication(self, leader: NodeId, followers: Collection[NodeId]) -> None:
         """Wait until the leader sends no more values to the followers and they have replied, or until a timeout."""
         run, began = self.run, self.run.now
+        leading_since = began
 
         def is_idle(follower: NodeId) -> bool:
+            nonlocal leading_since
             if run.now > began and self.skips(leader, follower):
                 return True
             sent = run.latest.get((leader, follower))
+            if sent is not None and not self.is_from_leader(sent):
+                leading_since = max(leading_since, sent.at)  # after a re-election, replication starts again
             reply = run.latest.get((follower, leader)) if self.acknowledges_heartbeats else sent
-            if sent is None or reply is None or min(sent.at, reply.at) < began + self.heartbeat_s:
+            if sent is None or reply is None or min(sent.at, reply.at) < leading_since + self.heartbeat_s:
                 return False
             return not sent.carries(run.history.marker)
 

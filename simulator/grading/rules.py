@@ -79,7 +79,8 @@ _RULES: Final = (
         section="§5.3",
         title="A lagging follower gets the entries that it missed",
         advice="Reject AppendEntries whose prevLogIndex is beyond the end of the log, so that no entry is skipped.",
-        stall_advice="After a rejected AppendEntries, lower nextIndex and send again until the logs match.",
+        stall_advice="After a rejected AppendEntries, lower nextIndex and send again until the logs match. "
+        "A follower deletes only entries that conflict.",
         situations=(progress.lagging_followers, progress.far_behind),
         rounds=1,
     ),
@@ -97,6 +98,13 @@ _RULES: Final = (
         advice="Set matchIndex to prevLogIndex + the number of entries of the request that was acknowledged. Do not "
         "set it to the leader's own log length when the reply arrives: the log may have grown since.",
         situations=(replication.late_acknowledgements, replication.lost_entries),
+    ),
+    Rule(
+        name="duplicate-acks",
+        section="§5.3",
+        title="A duplicated acknowledgement counts once",
+        advice="Keep a matchIndex per follower, set from the index that the reply confirms. Do not count replies.",
+        situations=(replication.duplicated_acknowledgements, replication.late_duplicated_acknowledgements),
     ),
     Rule(
         name="first-entry",
@@ -176,7 +184,8 @@ _RULES: Final = (
         section="§5.3",
         title="A heartbeat gets the consistency check too",
         advice="An AppendEntries without entries must pass the same consistency check, of prevLogIndex and "
-        "prevLogTerm, before the follower acknowledges it or advances commitIndex.",
+        "prevLogTerm, before the follower acknowledges it or advances commitIndex. Even then, commitIndex may advance "
+        "only up to prevLogIndex.",
         situations=(replication.heartbeat_at_conflict,),
         rounds=1,
     ),
@@ -196,13 +205,6 @@ _RULES: Final = (
         situations=(elections.duplicated_votes,),
         rounds=3,
         makes_rivals=True,
-    ),
-    Rule(
-        name="duplicate-acks",
-        section="§5.3",
-        title="A duplicated acknowledgement counts once",
-        advice="Keep a matchIndex per follower, set from the index that the reply confirms. Do not count replies.",
-        situations=(replication.duplicated_acknowledgements, replication.late_duplicated_acknowledgements),
     ),
     Rule(
         name="stale-votes",
@@ -238,6 +240,13 @@ _RULES: Final = (
         rounds=1,
     ),
     Rule(
+        name="replaced-entry",
+        section="§5.3, §8",
+        title="A put whose entry was replaced is not acknowledged",
+        advice="Before replying for a committed index, check that its entry is still the one of the pending request.",
+        situations=(replication.replaced_entry,),
+    ),
+    Rule(
         name="apply-committed",
         section="§5.3",
         title="Only committed entries are applied",
@@ -245,13 +254,6 @@ _RULES: Final = (
         "Check that leaderCommit is not off by one.",
         situations=(replication.overwritten_on_follower, replication.overwritten_on_leader),
         rounds=1,
-    ),
-    Rule(
-        name="replaced-entry",
-        section="§5.3, §8",
-        title="A put whose entry was replaced is not acknowledged",
-        advice="Before replying for a committed index, check that its entry is still the one of the pending request.",
-        situations=(replication.replaced_entry,),
     ),
     Rule(
         name="confirmed-reads",

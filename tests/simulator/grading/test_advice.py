@@ -119,6 +119,7 @@ def test_crash_during_the_set_up_fails_and_is_not_blamed_on_the_rule_or_the_mach
 
 
 @pytest.mark.parametrize("wrap", [lambda design: design, as_maelstrom])
+@pytest.mark.sweep
 def test_cluster_that_never_elects_a_leader_is_told_so_with_its_elections(wrap, tmp_path):
     design = changed("self.voted_for is None or ", "")
     result = report(wrap(design), [], "figure-8", 1, tmp_path)

@@ -38,6 +38,11 @@ def test_grader_finds_a_common_mistake_and_names_it_in_the_hint(name, switches):
     assert hints.count(rule.advice) >= 0.9 * sized(10, sample=1)
 
 
+def test_grader_waits_for_equal_logs_when_the_same_leader_is_elected_again():
+    """With this seed, the leader is re-elected between two situations. A candidate that still lags gets no votes."""
+    assert play(mutants.mistaken("keeps-old-votes"), [], "stale-votes", 5).outcome.evidence == "wrong reply"
+
+
 @pytest.mark.parametrize("name", sampled(mutants.MISTAKES, every=3))
 def test_grader_finds_a_common_mistake_in_a_maelstrom_node(name):
     rule = RULES[mutants.MISTAKES[name][0]]

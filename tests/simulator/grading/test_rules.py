@@ -34,6 +34,11 @@ PLANTED = [
     (Textbook, "one-vote timer-first silent", "one-vote"),
     (Thesis, "one-vote encrypt no-pre-vote", "one-vote"),
 ]
+ALSO_BROKEN = {
+    "delayed-append": ("catch-up", "deletes only entries that conflict"),
+    "follower-commit": ("heartbeat-check", "only up to prevLogIndex"),
+}
+"""The bugs that break an earlier rule too, and the words with which that rule's hint names them."""
 CORRECT = [
     (Textbook, "", 0.002),
     (Textbook, "timer-first silent sloppy quiet forgetful rewind batch=20", 0.002),
@@ -63,9 +68,11 @@ def test_grader_passes_a_correct_replica_on_every_rule(design, switches, delay_s
 
 @pytest.mark.sweep
 @pytest.mark.parametrize(("design", "switches", "rule"), sampled(PLANTED, every=18))
-def test_grader_fails_no_earlier_rule_than_the_one_that_a_planted_bug_breaks(design, switches, rule):
-    earlier = list(RULES)[: list(RULES).index(rule)]
-    assert [each for each in earlier if play(design, switches.split(), each, 7).outcome.verdict == "failed"] == []
+def test_grader_fails_no_earlier_rule_than_that_of_a_planted_bug_unless_its_hint_names_the_bug(design, switches, rule):
+    other, words = ALSO_BROKEN.get(rule, (None, ""))
+    for earlier in list(RULES)[: list(RULES).index(rule)]:
+        outcome = play(design, switches.split(), earlier, 7).outcome
+        assert outcome.verdict != "failed" or (earlier == other and words in outcome.advice), earlier
 
 
 def test_grader_reaches_figure_8_although_a_deposed_leader_campaigns_as_soon_as_it_steps_down():
@@ -76,6 +83,7 @@ def test_grader_reaches_figure_8_although_a_deposed_leader_campaigns_as_soon_as_
 
 
 @pytest.mark.parametrize("rule", ["commit-before-reply", "election-restriction", "stale-leader", "figure-8"])
+@pytest.mark.sweep
 def test_grader_does_not_pass_a_rule_if_the_replica_that_took_the_puts_was_no_longer_the_leader(rule):
     class Resigning(Textbook):
         """Steps down when it is asked for a put that it will not be able to commit."""
@@ -143,12 +151,10 @@ def test_grader_learns_the_election_again_after_it_mistook_a_second_campaign_for
     assert run.outcome.verdict == "failed"
 
 
-@pytest.fixture
-def small_message_limits(monkeypatch):
-    """Divide the limits by 50, except in a soak run."""
-    if not SOAK:
-        monkeypatch.setattr(director, "_LIVELOCK_MESSAGES", director._LIVELOCK_MESSAGES // 50)
-        monkeypatch.setattr("simulator.grading.run.CONFIG", replace(CONFIG, max_packets=CONFIG.max_packets // 50))
+def reduce_message_limits(monkeypatch):
+    """Divide the limits by 50."""
+    monkeypatch.setattr(director, "_LIVELOCK_MESSAGES", director._LIVELOCK_MESSAGES // 50)
+    monkeypatch.setattr("simulator.grading.run.CONFIG", replace(CONFIG, max_packets=CONFIG.max_packets // 50))
 
 
 class RetriesAtOnce(Figure2):
@@ -162,9 +168,10 @@ class RetriesAtOnce(Figure2):
 
 
 @pytest.mark.sweep
-@pytest.mark.usefixtures("small_message_limits")
 @pytest.mark.parametrize(("delay_s", "is_busy"), [(0.0001, False), (0.002, False), (0.05, True)])
-def test_grader_fails_a_livelock_at_any_speed_although_it_keeps_the_machine_busy(delay_s, is_busy):
+def test_grader_fails_a_livelock_at_any_speed_although_it_keeps_the_machine_busy(delay_s, is_busy, monkeypatch):
+    if not SOAK:
+        reduce_message_limits(monkeypatch)
     run = DirectedRun(lambda run: Attempts(RULES["catch-up"], run).play(), 1)
     for second in range(200 * is_busy):
         run.scheduler.at(second, lambda now: run.scheduling_delay.note("0001", now / 4))
@@ -192,8 +199,9 @@ def test_grader_waits_longer_for_a_livelock_that_a_busy_machine_slows_down(monke
 
 
 @pytest.mark.sweep
-@pytest.mark.usefixtures("small_message_limits")
-def test_grader_does_not_fail_a_replica_that_serves_while_it_floods_the_network():
+def test_grader_does_not_fail_a_replica_that_serves_while_it_floods_the_network(monkeypatch):
+    reduce_message_limits(monkeypatch)  # within the full limit, this replica passes
+
     class AnswersEveryReply(Figure2):
         def send_more(self, reply, before):
             self.append_to(reply["src"], self.batch)
