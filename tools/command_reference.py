@@ -62,6 +62,8 @@ DIFFERENCES: Final = {
         "`CLIENT TRACKING` is rejected inside `MULTI`. `REDIRECT` must name a client of the same node or proxy.",
         "A client can get more invalidations than from Redis, for example one for all keys after a failover. With "
         "`NOLOOP`, a key stays tracked after the client's own write.",
+        "With `BCAST`, a transaction that reads a key and then changes it gets an invalidation for that read, even "
+        "with `NOLOOP`. `NOLOOP` covers the writes of the client's scripts; in Redis, it does so only without `BCAST`.",
         "Flushing an empty database sends no invalidation. `SWAPDB` invalidates all keys.",
         "An invalidation never names a key that the user may not read.",
         "A client can have at most 256 prefixes, of at most 1,024 bytes each.",

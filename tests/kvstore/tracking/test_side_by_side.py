@@ -14,6 +14,7 @@ from tests.sizes import sized
 pytestmark = [pytest.mark.processes, pytest.mark.skipif(VERSION != (7, 2), reason="needs Redis 7.2 in REDIS_SERVER")]
 
 _STARTS = (invalidations.PUSH.encode(), invalidations.MESSAGE.encode())
+_KEY = re.compile(r"\b[abc][12]\b")
 _FIELDS = re.compile(rb"tracking_(?:clients|total_\w+):\d+|flags=\w+|redir=-?[0-9]+")
 
 
@@ -144,6 +145,7 @@ def _command(rng: Random) -> str:
 
 @pytest.mark.parametrize("seed", range(sized(10, sample=1)))
 def test_generated_commands_invalidate_the_same_keys_as_in_redis(both: Both, seed: int) -> None:
+    """Two cases with BCAST are left out, because they differ as `docs/commands.md` says; the next test has them."""
     rng = Random(seed)
     modes = {
         "plain": "",
@@ -159,7 +161,11 @@ def test_generated_commands_invalidate_the_same_keys_as_in_redis(both: Both, see
     for _ in range(150):
         name, lines, kind = rng.choice(tuple(modes)), _command(rng), rng.random()
         if kind < 0.2:
-            lines = f"MULTI; {lines}; {_command(rng)}; EXEC"
+            second = _command(rng)
+            may_outdate_a_read = name in {"all", "some"} and set(_KEY.findall(lines)) & set(_KEY.findall(second))
+            lines = f"MULTI; {second}; EXEC" if may_outdate_a_read else f"MULTI; {lines}; {second}; EXEC"
+        if name == "some" and "call('set'" in lines:
+            name = "all"
         if name in {"in", "out"} and rng.random() < 0.5:
             lines = f"CLIENT CACHING {'YES' if name == 'in' else 'NO'}; {lines}"
         if kind > 0.97:
@@ -169,3 +175,14 @@ def test_generated_commands_invalidate_the_same_keys_as_in_redis(both: Both, see
             lines = f"SELECT {rng.randrange(2)}"
         both.step(name, lines)
     assert both.invalidations > 50
+
+
+def test_broadcast_client_with_noloop_is_told_of_a_read_that_it_outdated_but_not_of_its_own_script() -> None:
+    talk = Talk(at_leader=True)
+    talk.step("a", f"HELLO 3; {ON} BCAST NOLOOP")
+
+    def pushed(lines: str) -> set[bytes]:
+        return _comparable(talk.step("a", lines)["a"], {})[1]
+
+    assert pushed("""EVAL "return redis.call('set', 'k', 1)" 0""") == set()
+    assert pushed("MULTI; GET k; SET k 2; EXEC") == {b">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"}
