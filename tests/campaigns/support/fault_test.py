@@ -2,6 +2,7 @@
 checks.
 """
 
+import gc
 import statistics
 import sys
 import time
@@ -47,7 +48,7 @@ QUIET_S: Final = (0.0, 1.0)
 """Minimum and maximum pause between faults in seconds; short, so that some faults hit during recovery."""
 
 GAP_S: Final = 1.5
-"""Maximum gap between replies, in seconds, for clients of a running node that reaches a majority."""
+"""Default of the maximum gap between replies, in seconds, for clients of a running node that reaches a majority."""
 
 SLOW_FAILOVER_S: Final = 2.5
 """Seconds of waiting through `connect` or the proxy from which a round's evidence is kept.
@@ -72,6 +73,7 @@ def add_arguments(parser: Parser, rounds: int) -> None:
     parser.number("--failover-clients", 2, "clients of `connect` per node", least=0)
     parser.number("--proxy-clients", 4, "clients of the proxy", least=0)
     parser.number("--pause", 1000 * PAUSE_S, "maximum milliseconds between a client's requests", least=0)
+    parser.number("--gap", GAP_S, "maximum seconds without a reply at a node that reaches a majority", least=0)
     parser.add_argument("--retries", action="store_true", help="let pinned clients retry, as redis-py does by default")
 
 
@@ -121,7 +123,10 @@ class FaultTest:
 
     def run(self) -> list[str]:
         """Run the test, print the report, and return the violations."""
-        self._run_rounds()
+        try:
+            self._run_rounds()
+        finally:
+            gc.unfreeze()
         found = [*self.clients.failures, *self._final_violations()]
         print(self._report())
         return [*self._violations, *found]
@@ -135,6 +140,10 @@ class FaultTest:
             self.clients.reset_failover_clients()
             while len(self._kinds) < self._options.rounds and time.monotonic() < deadline and not self._nodes.failed:
                 self._run_round(self._random.choice(chosen))
+                # A garbage collection of the whole history would pause all clients, and look like an outage.
+                gc.collect()
+                gc.freeze()
+            self.clients.gaps.suspend(self._nodes.all)  # the time until the final reads is not an outage
 
     def _inject(self, kind: str) -> None:
         """Inject one fault of this kind, and wait until the affected nodes serve again."""
@@ -188,7 +197,7 @@ class FaultTest:
             f"{text}, during: {name}" for took_s, route, text in requests if route == "pinned" and took_s > LONG_WAIT_S
         ]
         waits_s = {route: gaps.longest_s.get(name, 0.0) for route, gaps in clients.gaps_by_route.items()}
-        if (waited_s := waits_s.pop("pinned")) > GAP_S:
+        if (waited_s := waits_s.pop("pinned")) > self._options.gap:
             found.append(f"Clients of a running node with a majority waited {waited_s:.2f} s ({stall}), during: {name}")
         for route, waited_s in waits_s.items():
             if waited_s > outage_s + SLOW_FAILOVER_S:
