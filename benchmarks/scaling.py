@@ -5,6 +5,8 @@ and the bookkeeping for the change feed and the next snapshot; it excludes the n
 
 A command may grow 3 times more than Redis' documented complexity says, which covers a logarithm and cache misses. One
 that grows more is a failure, unless docs/performance.md lists it with a reason.
+
+`MOVE` and `SWAPDB` refuse to move more than 100,000 records, so their n is at most 1,500.
 """
 
 import gc
@@ -12,6 +14,7 @@ import sys
 import time
 from argparse import Namespace
 from collections.abc import Iterable, Iterator
+from functools import cache
 from pathlib import Path
 from typing import Final
 
@@ -34,6 +37,8 @@ TOLERANCE: Final = 3.0
 SMALL: Final = 10
 """The number of keys while the size of a key is varied, and the size of a key while their number is varied."""
 KEYS_PER_MEMBER: Final = 4
+LARGEST_N: Final = {"MOVE": 1_500, "SWAPDB": 1_500}
+"""The largest n for the commands that limit the amount of data."""
 RUNS: Final = 5
 MEASURED_S: Final = 0.05
 """Total measured CPU seconds after which a command is not repeated, even before `RUNS` runs. Its shortest run
@@ -146,17 +151,22 @@ def verdict(case: Case, by_size: float, by_keys: float) -> str:
     return f"listed: {case.excuse}" if by_size > TOLERANCE * FACTOR**case.size else "ok"
 
 
-def measure(cases: Iterable[Case], n: int) -> int:
-    """Print a line for each case, and return the number of those that are worse than documented."""
-    datasets = [
+def _datasets(n: int) -> list[Dataset]:
+    return [
         *(Dataset(size=size, keys=SMALL) for size in (n, FACTOR * n)),
         *(Dataset(size=SMALL, keys=KEYS_PER_MEMBER * keys) for keys in (n, FACTOR * n)),
     ]
+
+
+def measure(cases: Iterable[Case], n: int) -> int:
+    """Print a line for each case, and return the number of those that are worse than documented."""
+    datasets = cache(_datasets)
     print(f"{n:,} members, {n * STRING_BYTES_PER_MEMBER:,} bytes or {n * KEYS_PER_MEMBER:,} keys, and ten times that")
     print(f"{'':48}{'us at n':>9}{'size x10':>10}{'Redis':>7}{'keys x10':>10}{'Redis':>7}")
     worse = 0
     for case in cases:
-        small, large, few, many = (dataset.seconds(case) for dataset in datasets)
+        limited = min(n, LARGEST_N.get(case.line.split()[0], n))
+        small, large, few, many = (dataset.seconds(case) for dataset in datasets(limited))
         found = verdict(case, large / small, many / few)
         worse += found == "WORSE"
         growth = f"{large / small:10.1f}{FACTOR**case.size:7}{many / few:10.1f}{FACTOR**case.keys:7}"

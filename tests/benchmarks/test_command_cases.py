@@ -1,6 +1,6 @@
 """The scaling and large-commands benchmarks cover the table of commands, with cases that succeed."""
 
-from benchmarks.scaling import Dataset, verdict
+from benchmarks.scaling import Dataset, measure, verdict
 from kvstore.commands.table import COMMANDS, find
 from tests.campaigns.large_commands import names_in, plan
 from tests.harness.command_cases import CASES, Case
@@ -31,6 +31,11 @@ def test_no_case_of_the_scaling_benchmark_gets_an_error_reply() -> None:
     dataset = Dataset(size=10, keys=10)
     for case in CASES:
         assert dataset.seconds(case) >= 0
+
+
+def test_scaling_benchmark_keeps_swapdb_within_its_limit_at_the_default_size(capsys):
+    measure([case for case in CASES if case.line.startswith("SWAPDB")], 3_000)
+    assert capsys.readouterr().out.splitlines()[-1].startswith("SWAPDB 0 1")
 
 
 def test_scaling_benchmark_flags_growth_beyond_the_documented_complexity_unless_it_is_exempted() -> None:
