@@ -68,6 +68,7 @@ def lagging(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.parametrize("shown", commands(PAGE, "audit"), ids=name_of)
+@pytest.mark.sweep
 def test_output_quoted_in_the_debugging_guide_matches_the_real_output_in_order(
     shown: Shown, lagging: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -16,6 +16,7 @@ def diff(run: NotedRun, *arguments: str) -> int:
 
 
 @pytest.mark.parametrize("point", ["end", "2.5", "0000/consensus/100", "0001.jsonl:1"])
+@pytest.mark.sweep
 def test_actor_state_diff_of_a_point_in_time_with_itself_shows_no_difference(run, capsys, point) -> None:
     assert diff(run, "--at", point, "--to", point) == 0
     lines = [line for line in capsys.readouterr().out.splitlines() if " clock was " not in line]

@@ -141,6 +141,7 @@ def test_audit_trail_reader_reports_a_changed_checksum_as_damage_at_that_line_on
     assert sentence.startswith("0001.jsonl:4: ")
 
 
+@pytest.mark.sweep
 def test_audit_trail_checksum_covers_every_byte_of_every_line(tmp_path: Path) -> None:
     """Whichever byte is changed, the line in which it stands is named, and no line after it."""
     content = encoded(trail_of(3))

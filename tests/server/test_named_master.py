@@ -188,6 +188,7 @@ def test_removed_sentinel_master_is_replaced_before_it_stops() -> None:
 
 
 @pytest.mark.parametrize("size", [3, 5, 7])
+@pytest.mark.sweep
 def test_any_partial_partition_ends_with_one_stable_sentinel_master(size: int) -> None:
     for seed in range(sized(50)):
         cluster = Cluster(seed, size)

@@ -348,6 +348,7 @@ def test_script_that_runs_out_of_memory_while_compiling_is_not_a_syntax_error() 
 
 
 @pytest.mark.parametrize("ending", ["local s = string.rep('x', 3e6)", "error(out)", "return out"])
+@pytest.mark.sweep
 def test_script_that_ends_at_any_distance_from_its_memory_limit_gets_a_result(ending, monkeypatch) -> None:
     script = f"local out = {{}} for i = 1, 20 do out[i] = {{redis.call('two'), ARGV[1] .. i}} end {ending}"
     engine, outcomes = Engine("7.2.4"), set()

@@ -26,6 +26,7 @@ def set_keys_with_long_names(step: int):
 
 @pytest.mark.parametrize("batch_bytes", [8_000_000, 20_000], ids=["small batches", "full batches"])
 @pytest.mark.parametrize("writes", [set_keys, set_fields, set_keys_with_long_names])
+@pytest.mark.sweep
 def test_memory_use_levels_off_under_steady_writes_with_a_ttl(writes, batch_bytes, monkeypatch) -> None:
     monkeypatch.setattr("kvstore.store.leader.BATCH_BYTES", batch_bytes)
     leader, used = Leader(), []

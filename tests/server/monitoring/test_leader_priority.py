@@ -77,6 +77,7 @@ def test_preferred_node_leads_again_soon_after_one_crash_or_many_orderly_restart
 
 @settings(max_examples=sized(50), deadline=None)
 @given(st.lists(st.integers(40, 70), min_size=20, max_size=20))
+@pytest.mark.sweep
 def test_node_that_keeps_crashing_gets_the_leadership_only_twice_until_it_is_stable(uptimes):
     cluster = Cluster()
     for uptime_s in uptimes:
