@@ -12,7 +12,7 @@ spec:
     spec:
       initContainers:
         - name: typed-raft-proxy
-          image: typed-raft:0.3.0
+          image: typed-raft:0.4.0
           restartPolicy: Always
           args: [proxy]
           env:

@@ -46,7 +46,7 @@ spec:
               labelSelector: {matchLabels: {app: typed-raft}}
       containers:
         - name: typed-raft
-          image: typed-raft:0.3.0
+          image: typed-raft:0.4.0
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}

@@ -1,4 +1,4 @@
 """The version of this release."""
 
-VERSION = "0.3.0"
+VERSION = "0.4.0"
 """The version of this release, as `MAJOR.MINOR.PATCH`."""
