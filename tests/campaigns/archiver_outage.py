@@ -61,14 +61,22 @@ def check_outage(nodes: Nodes, archiver: ArchiverProcess, entries: int) -> list[
 
 
 def check_bound(nodes: Nodes) -> list[str]:
-    """Write more than the bound, and return what went wrong."""
-    leader, peak = nodes.leader(), 0
-    for _ in range(BOUND_MB * 1_100_000 // VALUE_BYTES // 100):
+    """Write until every node logs that it reached the bound, and return what went wrong.
+
+    The amount differs by node: only entries that its last snapshot covers count, and installing a snapshot clears them.
+    """
+
+    def all_logged() -> bool:
+        return all("Deleting the entries after" in node.output for node in nodes.all)
+
+    leader, peak, written, bound = nodes.leader(), 0, 0, BOUND_MB * 1_000_000
+    while written < 1.1 * bound or (written < 3 * bound and not all_logged()):
         write(leader, 100, "v" * VALUE_BYTES)
+        written += 100 * VALUE_BYTES
         peak = max(peak, *map(database_bytes, nodes.all))
-    until(lambda: all("Deleting the entries after" in node.output for node in nodes.all), "no node logs the bound")
+    until(all_logged, "a node does not log the bound")
     print(f"With --archive-log {BOUND_MB}, the largest database took {peak / 1e6:.1f} MB.")
-    return ["a database exceeded the bound"] * (peak > BOUND_MB * 1_000_000 + SLACK_BYTES)
+    return ["a database exceeded the bound"] * (peak > bound + SLACK_BYTES)
 
 
 def check_forgetting(nodes: Nodes, archive: Path) -> list[str]:
