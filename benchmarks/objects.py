@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.support.throughput import Throughput, compare, send_requests
-from kvstore.client.frames import encode
+from failover_client.frames import encode
 from tests.harness.bank import LUA_INCREMENTS, LUA_TRANSFER
 from tests.harness.nodes import Nodes
 from tests.harness.runner import Parser

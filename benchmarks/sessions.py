@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.support.throughput import compare, send_requests
-from kvstore.client.frames import encode, text_of
+from failover_client.frames import encode, text_of
 from tests.harness.nodes import Nodes
 from tests.harness.proxy import Proxy
 from tests.harness.runner import Parser

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, Self, TypeAlias
 
 import msgspec
 
-from kvstore.client.identity import parse_info
+from failover_client.identity import parse_info
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import tls_files

@@ -1,6 +1,6 @@
 """The cache of a tracking client in a conversation."""
 
-from kvstore.client.tracking import PUSH, keys_in
+from failover_client.tracking import PUSH, keys_in
 
 
 class Cache:

@@ -11,10 +11,10 @@ from random import Random
 from typing import Final
 from unittest import mock
 
-from kvstore.client.link import MESSAGES
-from kvstore.client.nodes import NodeList
-from kvstore.client.sharing.shared import SharedConnection
-from kvstore.client.tracking import PUSH
+from failover_client.link import MESSAGES
+from failover_client.nodes import NodeList
+from failover_client.sharing.shared import SharedConnection
+from failover_client.tracking import PUSH
 from kvstore.keyspace.session_table import SessionRecord
 from tests.conversations.exceptions import ENDING, EXCEPTIONS, Difference, masked
 from tests.conversations.faults import Faults
@@ -30,10 +30,10 @@ STALE_MAX_S: Final = 1.0
 _SESSIONS_MAX: Final = 40
 _FEED_BYTES: Final = 500_000
 SCALED_LIMITS: Final = {
-    "kvstore.client.session.SESSION_USE_S": 3.0,
-    "kvstore.client.sharing.hub.IDLE_S": 2.0,
-    "kvstore.client.sharing.proxied.ALONE_S": 0.1,
-    "kvstore.client.sharing.proxied.SOCKET_IDLE_S": 0.1,
+    "failover_client.session.SESSION_USE_S": 3.0,
+    "failover_client.sharing.hub.IDLE_S": 2.0,
+    "failover_client.sharing.proxied.ALONE_S": 0.1,
+    "failover_client.sharing.proxied.SOCKET_IDLE_S": 0.1,
     "kvstore.commands.sessions.lifecycle.EVICTABLE_AFTER_MS": 9000,
     "kvstore.commands.sessions.lifecycle.SESSIONS_MAX": _SESSIONS_MAX,
     "kvstore.commands.sessions.lifecycle.REPLIES_BYTES_MAX": JOB_BYTES - 1000,

@@ -3,14 +3,14 @@
 import shlex
 from itertools import count
 
-from kvstore.client.frames import ReplySplitter
-from kvstore.client.nodes import NodeList
-from kvstore.client.sharing.hub import Hub
-from kvstore.client.sharing.streams import Surroundings
+from failover_client.frames import ReplySplitter
+from failover_client.nodes import NodeList
+from failover_client.sharing.hub import Hub
+from failover_client.sharing.streams import Surroundings
 from kvstore.session.backpressure import UNREAD_MAX
 from messages.gateway import Received
 from tests.conversations.cache import Cache
-from tests.kvstore.client.application import SessionStage
+from tests.failover_client.application import SessionStage
 
 
 class _Timer:

@@ -6,7 +6,7 @@ from typing import Final
 
 from actors.settings import CLUSTER
 from actors.storage import MemoryStorage
-from kvstore.client.frames import ReplySplitter, encode
+from failover_client.frames import ReplySplitter, encode
 from kvstore.session.backpressure import UNREAD_MAX
 from messages.consensus import Restored
 from messages.gateway import Disconnected, Received
@@ -15,7 +15,7 @@ from messages.topology import NodeAddress, Topology, TopologyChanged
 from tests.actors.cluster import Node
 from tests.conversations.cache import Cache
 from tests.conversations.proxy import gateway_of
-from tests.kvstore.client.application import Application, SessionStage
+from tests.failover_client.application import Application, SessionStage
 
 SETTINGS: Final = replace(
     CLUSTER,

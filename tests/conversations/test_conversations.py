@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from kvstore.client import feed_position
-from kvstore.client.connection import ResumableConnection
-from kvstore.client.sharing.shared import SharedConnection
-from kvstore.client.tracking import Tracking
+from failover_client import feed_position
+from failover_client.connection import ResumableConnection
+from failover_client.sharing.shared import SharedConnection
+from failover_client.tracking import Tracking
 from kvstore.commands.sessions import lifecycle
 from kvstore.commands.table import GROUPS
 from tests.conversations.exceptions import AVOIDED, EXCEPTIONS

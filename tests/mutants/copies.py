@@ -25,6 +25,7 @@ _NEEDED: Final = (
     "trail",
     "recording",
     "linearizability",
+    "failover_client",
     "kvstore",
     "audit",
     "simulator",

@@ -1,7 +1,7 @@
 """Bugs of client sessions and of the resumable client core.
 
 The simulator has no memory limit, backups or real crashes of Lua, and its clients do not flush. These tests of
-`tests/kvstore/client/` cover the remaining risks:
+`tests/failover_client/` cover the remaining risks:
 
 - `test_session_can_delete_above_the_memory_limit`
 - `test_sessions_are_not_keys_and_survive_a_flush`
@@ -20,11 +20,11 @@ from tests.mutants.mutant import Mutant
 _Mutant: Final = partial(Mutant, situation="sessions")
 _LIFECYCLE: Final = "kvstore/commands/sessions/lifecycle.py"
 _RUN: Final = "kvstore/commands/sessions/run.py"
-_CONNECTION: Final = "kvstore/client/connection.py"
-_REQUESTS: Final = "kvstore/client/requests.py"
-_SESSION: Final = "kvstore/client/session.py"
-_ATTACHMENT: Final = "kvstore/client/attachment.py"
-_STATE: Final = "kvstore/client/state.py"
+_CONNECTION: Final = "failover_client/connection.py"
+_REQUESTS: Final = "failover_client/requests.py"
+_SESSION: Final = "failover_client/session.py"
+_ATTACHMENT: Final = "failover_client/attachment.py"
+_STATE: Final = "failover_client/state.py"
 _NOTICES: Final = "kvstore/gateway/attached.py"
 
 EXACTLY_ONCE: Final = (

@@ -8,7 +8,7 @@ from functools import partial
 from threading import Thread
 from typing import Final, TypeVar
 
-from kvstore.client.identity import ASK_INFO, parse_info
+from failover_client.identity import ASK_INFO, parse_info
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.node_client import Access, NodeClient, UnconfirmedError

@@ -10,8 +10,8 @@ from typing import Final
 
 import hiredis
 
-from kvstore.client.commands import local_error
-from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, parse_info
+from failover_client.commands import local_error
+from failover_client.identity import ASK_IDENTITY, ASK_INFO, parse_info
 from kvstore.commands.admin.acl_users import DEFAULT, UNCONFIRMED
 from server.monitoring.report import RAFT
 from server.net.address import HostPort

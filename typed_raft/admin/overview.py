@@ -9,7 +9,7 @@ from typing import Final
 
 import msgspec
 
-from kvstore.client.identity import ClusterIdentity, KnownCluster, parse_info
+from failover_client.identity import ClusterIdentity, KnownCluster, parse_info
 from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.history import Rates
 from server.net.address import HostPort

@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from kvstore.client.nodes import NodeList
+from failover_client.nodes import NodeList
 from server.log import Log, process_log
 from server.net.address import HostPort
 from server.net.bind import BACKLOG, is_loopback, listen

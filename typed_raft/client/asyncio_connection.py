@@ -10,8 +10,8 @@ from typing import Any, Final, cast
 
 import redis.asyncio
 
-from kvstore.client.connection import REPLY_TIMEOUT_S, ResumableConnection
-from kvstore.client.driver import Driver
+from failover_client.connection import REPLY_TIMEOUT_S, ResumableConnection
+from failover_client.driver import Driver
 from kvstore.resp.parser import Request
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, Stream, time_limit

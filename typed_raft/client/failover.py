@@ -15,12 +15,12 @@ from urllib.parse import urlsplit
 
 import redis
 
-from kvstore.client.attachment import NONE_TRUSTED
-from kvstore.client.commands import KINDS
-from kvstore.client.connection import ResumableConnection
-from kvstore.client.nodes import NodeList, SocketAddress
-from kvstore.client.requests import Failure
-from kvstore.client.session import ClientSession
+from failover_client.attachment import NONE_TRUSTED
+from failover_client.commands import KINDS
+from failover_client.connection import ResumableConnection
+from failover_client.nodes import NodeList, SocketAddress
+from failover_client.requests import Failure
+from failover_client.session import ClientSession
 from kvstore.resp.parser import Limits, ProtocolError, Request, RequestParser
 from typed_raft.client.errors import (
     NoNodeError,

@@ -14,11 +14,11 @@ from typing import Final, TypeAlias
 
 import redis
 
-from kvstore.client.connection import ResumableConnection
-from kvstore.client.frames import ReplySplitter
-from kvstore.client.nodes import SocketAddress
-from kvstore.client.tracking import TRUSTED_S, keys_in
-from kvstore.client.witnesses import Question
+from failover_client.connection import ResumableConnection
+from failover_client.frames import ReplySplitter
+from failover_client.nodes import SocketAddress
+from failover_client.tracking import TRUSTED_S, keys_in
+from failover_client.witnesses import Question
 from kvstore.resp.parser import Request
 from typed_raft.client.failover import Cluster, Stream
 from typed_raft.driver.sockets import describe

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Final, TypeVar
 
-from kvstore.client.nodes import SocketAddress
+from failover_client.nodes import SocketAddress
 
 T = TypeVar("T")
 

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, cast
 
-from kvstore.client.link import UNTRUSTED
-from kvstore.client.network import Receiver
-from kvstore.client.nodes import NodeList, SocketAddress
+from failover_client.link import UNTRUSTED
+from failover_client.network import Receiver
+from failover_client.nodes import NodeList, SocketAddress
 from typed_raft.driver.resolver import RESOLVER, connect_by_name
 
 READ_BYTES: Final = 64 * 1024

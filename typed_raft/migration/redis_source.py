@@ -17,7 +17,7 @@ from urllib.parse import unquote_to_bytes, urlsplit
 import hiredis
 from hiredis import ReplyError
 
-from kvstore.client.identity import parse_info
+from failover_client.identity import parse_info
 from kvstore.rdb.primitives import VERSION, encode_length
 from kvstore.rdb.reader import END, SELECT
 from kvstore.rdb.writer import encode_header, encode_key

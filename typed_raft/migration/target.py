@@ -7,7 +7,7 @@ from typing import Final, TypeAlias, TypeVar
 
 from hiredis import ReplyError
 
-from kvstore.client.identity import parse_info
+from failover_client.identity import parse_info
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.failover import Failover

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, Never
 
-from kvstore.client.commands import kind_of
-from kvstore.client.nodes import NodeList, SocketAddress
-from kvstore.client.sharing.hub import Hub
-from kvstore.client.sharing.streams import Surroundings
+from failover_client.commands import kind_of
+from failover_client.nodes import NodeList, SocketAddress
+from failover_client.sharing.hub import Hub
+from failover_client.sharing.streams import Surroundings
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Request
 from server.net.hello import IS_PROXY, MAGIC, Refusal, encode_hello
 from typed_raft.driver.sockets import READ_BYTES, Dialer, with_small_reads

@@ -7,9 +7,9 @@ from collections.abc import Callable
 from contextlib import ExitStack, closing, suppress
 from typing import Final, Never
 
-from kvstore.client.frames import ReplySplitter, encode, text_of
-from kvstore.client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, Sighting, identity_in, identity_in_info
-from kvstore.client.nodes import SURVEY_S, NodeList, SocketAddress, address_text
+from failover_client.frames import ReplySplitter, encode, text_of
+from failover_client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, Sighting, identity_in, identity_in_info
+from failover_client.nodes import SURVEY_S, NodeList, SocketAddress, address_text
 from kvstore.resp import notices
 from server.net.tls_handshake import ONLY_TLS
 from typed_raft.driver.resolver import RESOLVER, connect_by_name

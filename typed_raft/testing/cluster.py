@@ -11,7 +11,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, Self, TypeVar
 
-from kvstore.client.identity import parse_info
+from failover_client.identity import parse_info
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.node_client import Access, NodeClient, is_leader_in

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvstore.client.frames import encode
+from failover_client.frames import encode
 from kvstore.gateway import streams
 from kvstore.resp import notices
 from kvstore.resp.streams import (
@@ -20,7 +20,7 @@ from kvstore.resp.streams import (
     parse_position,
 )
 from messages.gateway import Received
-from tests.kvstore.client.application import SessionStage
+from tests.failover_client.application import SessionStage
 
 TOKEN = "t" * 32
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvstore.client.identity import parse_info
+from failover_client.identity import parse_info
 from kvstore.session.diagnostics.command_stats import ERROR_CODES_MAX, CommandStats, errors_in
 from kvstore.session.diagnostics.monitor import ARGUMENT_BYTES_MAX, monitor_line
 from kvstore.session.node_port import StubNode

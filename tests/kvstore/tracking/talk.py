@@ -4,9 +4,9 @@ import shlex
 import socket
 from pathlib import Path
 
-from kvstore.client.frames import ReplySplitter, encode
+from failover_client.frames import ReplySplitter, encode
 from tests.conversations.stage import PlainClient
-from tests.kvstore.client.application import SessionStage
+from tests.failover_client.application import SessionStage
 from tests.kvstore.commands.reference import replies
 
 SETTLE_S = 0.25

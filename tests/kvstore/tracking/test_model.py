@@ -8,9 +8,9 @@ from random import Random
 
 import pytest
 
-from kvstore.client.frames import ReplySplitter
-from kvstore.client.nodes import NodeList
-from kvstore.client.tracking import Tracking
+from failover_client.frames import ReplySplitter
+from failover_client.nodes import NodeList
+from failover_client.tracking import Tracking
 from kvstore.gateway.invalidation import RecentChanges
 from tests.conversations.faults import Faults
 from tests.conversations.stage import AsyncClient, ConversationStage

@@ -13,7 +13,7 @@ from kvstore.session.tracking import table
 from kvstore.store import changed_keys
 from messages.gateway import KeysChanged, LeaderHeard, Skipped
 from messages.wire import Answers
-from tests.kvstore.client.application import SessionStage
+from tests.failover_client.application import SessionStage
 from tests.kvstore.tracking.talk import SETTLE_S, Talk
 
 ON = "CLIENT TRACKING ON"

@@ -2,11 +2,11 @@
 
 import pytest
 
-from kvstore.client.tracking import TRUSTED_S
+from failover_client.tracking import TRUSTED_S
 from kvstore.execution.errors import CommandError
 from kvstore.session.local_commands import LOCAL_HANDLERS
-from tests.kvstore.client.application import Application, SessionStage
-from tests.kvstore.client.test_sharing import Setup
+from tests.failover_client.application import Application, SessionStage
+from tests.failover_client.test_sharing import Setup
 from tests.kvstore.tracking.talk import decoded, requests_in
 
 ON = "CLIENT TRACKING ON"

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from kvstore.client.link import SILENCE_S
+from failover_client.link import SILENCE_S
 from typed_raft.client import sync_stream
 from typed_raft.client.failover import Cluster
 

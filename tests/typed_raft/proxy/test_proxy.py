@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-from kvstore.client.frames import encode
+from failover_client.frames import encode
 from kvstore.resp import streams
 from server.net.clients import ClientLimits
 from tests.layout import ROOT

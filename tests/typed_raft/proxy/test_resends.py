@@ -5,7 +5,7 @@ from contextlib import AsyncExitStack, closing, suppress
 
 import pytest
 
-from kvstore.client.nodes import NodeList
+from failover_client.nodes import NodeList
 from kvstore.resp.parser import Limits, RequestParser
 from typed_raft.proxy.clients import TIMED_OUT_TICKS, Client, Clients, ProxySettings
 

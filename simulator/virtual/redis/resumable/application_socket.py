@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from kvstore.client.connection import ResumableConnection
-from kvstore.client.frames import ReplySplitter
-from kvstore.client.nodes import NodeList, SocketAddress
-from kvstore.client.witnesses import Question
+from failover_client.connection import ResumableConnection
+from failover_client.frames import ReplySplitter
+from failover_client.nodes import NodeList, SocketAddress
+from failover_client.witnesses import Question
 from kvstore.resp.parser import Limits, RequestParser
 from messages.ids import NodeId
 from simulator.virtual.redis.resumable.cluster_view import ClusterView

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from random import Random
 from typing import Final
 
-from kvstore.client.nodes import NodeList
+from failover_client.nodes import NodeList
 from kvstore.keyspace.records import SESSION
 from kvstore.keyspace.session_table import TTL_MS
 from simulator.virtual.redis.client import ClientEnvironment

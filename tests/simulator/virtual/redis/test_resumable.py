@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from audit.reading.directory import read
 from audit.rules.verify import HELD, verify
-from kvstore.client.connection import ResumableConnection
+from failover_client.connection import ResumableConnection
 from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.loading import ConfigError, parse
 from simulator.virtual import simulate

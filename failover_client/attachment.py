@@ -1,0 +1,350 @@
+"""The application's connection as it exists on a node: finds a healthy node, and restores the state there."""
+
+import math
+from collections.abc import Callable
+from typing import Final
+
+from failover_client.frames import text_of
+from failover_client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, Sighting, identity_in, identity_in_info
+from failover_client.link import MESSAGES, SILENCE_S, UNTRUSTED, Cause, Link, NodeLostError, Steps, check_outage
+from failover_client.nodes import SURVEY_S, NodeList, SocketAddress, address_text
+from failover_client.state import REQUIRED, ConnectionState
+from failover_client.tracking import PING
+from kvstore.resp.parser import Request
+
+RETRY_PAUSE_S: Final = 0.1
+POSITION_INTERVAL_S: Final = 1.0
+"""Seconds between a subscriber's requests for its log position. They also reveal a frozen node."""
+
+NONE_TRUSTED: Final = "no node's TLS certificate could be verified"
+_MISSED: Final = "pub/sub messages may have been missed"
+
+
+class GiveUpError(Exception):
+    """The application's connection cannot be continued."""
+
+
+class _GapError(Exception):
+    """A node does not have the messages after a subscriber's position."""
+
+
+class _SurveyError(Exception):
+    """A node's cluster would be the first, but the given addresses in `others` may belong to another one."""
+
+    def __init__(self, identity: ClusterIdentity, others: list[SocketAddress]) -> None:
+        super().__init__()
+        self.identity: Final = identity
+        self.others: Final = others
+
+
+def _require_majority(role: bytes) -> None:
+    if role.startswith(b"*5\r\n$5\r\nslave"):
+        raise NodeLostError("refused", "it does not reach a majority")
+
+
+class Attachment:
+    """The link of one application connection, together with that connection's state.
+
+    An outage may last `timeout_s`. A node without notices gets `reply_timeout_s` for each reply.
+    """
+
+    def __init__(
+        self, link: Link, nodes: NodeList, deliver: Callable[[bytes], None], timeout_s: float, reply_timeout_s: float
+    ) -> None:
+        self.link: Final = link
+        self.nodes: Final = nodes
+        self._deliver: Final = deliver
+        self._timeout_s: Final = timeout_s
+        self._reply_timeout_s: Final = reply_timeout_s
+        self.state: Final = ConnectionState()
+        link.is_resp3 = self.state.is_resp3
+        self.is_authenticated = False
+        self.prefers_leader = False
+        """True if the leader's node is tried first, instead of the one that the other connections use."""
+        self.gives_up_at = math.inf
+        """The end of the time for the current outage; infinite if there is none."""
+        self.silence_s = SILENCE_S
+        """The limit on a node's silence during a request. It doubles whenever it is reached, for slow machines."""
+        self.position_due = math.inf
+        self._reasons: Final[dict[SocketAddress, str]] = {}
+        self._identity: ClusterIdentity | None = None
+        """The cluster of the current node, if it has told."""
+        self._needs_info = False
+        self._replacements: int | None = None
+        """The number of replacements of the cluster when this connection first had a node."""
+
+    @property
+    def is_at_preferred_node(self) -> bool:
+        """False if the connection should move: another has seen its node fail, or has found the leader."""
+        return self.link.address == ((self.prefers_leader and self.nodes.leader) or self.nodes.current)
+
+    # --- requests ----------------------------------------------------------------------------------------------
+
+    def reply(self, blocks_s: float = 0.0, *, may_block: bool = False) -> Steps[bytes]:
+        """Wait for the next reply for as long as the node shows that it is running."""
+        link = self.link
+        silence_s = self.silence_s if link.has_notices else self._reply_timeout_s + blocks_s
+        return link.next_frame(silence_s, may_block=may_block)
+
+    def call(self, request: Request) -> Steps[bytes]:
+        """Send a request that may be repeated, and return its reply."""
+        self.link.send((request,))
+        return check_outage((yield from self.reply()))
+
+    # --- the node's cluster ------------------------------------------------------------------------------------
+
+    def check_after_login(self) -> Steps[None]:
+        """Repeat the checks of the node that need a login."""
+
+        def next_reply() -> Steps[bytes]:
+            return check_outage((yield from self.reply()))
+
+        members = (yield from self.call(["SESSION", "NODES"])) if self.link.has_notices else b""
+        try:
+            yield from self._check_node(members, next_reply)
+        except _SurveyError:
+            self.detach()  # the next request attaches again, with the login
+
+    def _check_node(self, members: bytes, next_reply: Callable[[], Steps[bytes]]) -> Steps[None]:
+        """Check the node's role and cluster, and then adopt the addresses in its reply to `SESSION NODES`."""
+        link, nodes = self.link, self.nodes
+        assert link.address is not None
+        self.is_authenticated = not members.startswith(b"-NOAUTH")
+        if not link.has_notices:
+            link.send((["ROLE"],))
+            _require_majority((yield from next_reply()))
+        if self.is_authenticated:
+            if self._needs_info and self._identity is None:
+                link.send((ASK_INFO,))
+                self._identity = identity_in_info((yield from next_reply()))
+            addresses = text_of(members) if members[:1] == b"$" else ""
+            if self._identity and (others := nodes.to_survey(link.address, self._identity, addresses)):
+                raise _SurveyError(self._identity, others)
+            self._admit()
+            if members[:1] == b"$":
+                nodes.learn(addresses)
+                nodes.note_advertised(link.address, addresses)
+        if self._replacements is None:
+            self._replacements = nodes.cluster.replacements
+
+    def _admit(self) -> None:
+        assert self.link.address is not None
+        if self._identity and (objection := self.nodes.admit(self.link.address, self._identity)):
+            raise NodeLostError("refused", objection)
+        self.check_not_replaced()
+
+    @property
+    def is_replaced(self) -> bool:
+        """True if the cluster was replaced since this connection first had a node."""
+        return self._replacements is not None and self._replacements != self.nodes.cluster.replacements
+
+    def check_not_replaced(self) -> None:
+        """Raise `GiveUpError` if the cluster was replaced: the application must not rely on its earlier replies."""
+        if self.is_replaced:
+            raise GiveUpError(self.nodes.cluster.change)
+
+    # --- outages -----------------------------------------------------------------------------------------------
+
+    def begin_outage(self) -> None:
+        """Start the time limit, unless it is running. Raises `GiveUpError` if it has run out."""
+        self.gives_up_at = min(self.gives_up_at, self.link.now + self._timeout_s)
+        if self.link.now >= self.gives_up_at:
+            raise self.error(f"no node was available for {self._timeout_s:g} s")
+
+    def error(self, summary: str) -> GiveUpError:
+        """Return the error that ends the connection, with each node's latest failure."""
+        reasons = "; ".join(f"{address_text(address)}: {text}" for address, text in self._reasons.items())
+        return GiveUpError(f"{summary} ({reasons})" if reasons else summary)
+
+    def end_outage(self) -> None:
+        """Note that a request has completed."""
+        self.gives_up_at, self.silence_s = math.inf, SILENCE_S
+        self._reasons.clear()
+
+    def note(self, reason: str) -> None:
+        """Keep the reason for a failure at the current node, for the error at the end of the time limit."""
+        assert self.link.address is not None
+        self._reasons[self.link.address] = reason
+
+    def detach(self, lost: NodeLostError | None = None, *, blames_node: bool = False) -> None:
+        """Close the link. A connection that merely broke is tried at the same node first."""
+        link, state = self.link, self.state
+        if lost is not None and link.address is not None:
+            is_cut_short = blames_node and lost.cause == "unknown" and link.now >= self.gives_up_at
+            if not (is_cut_short and link.address in self._reasons):  # the earlier attempt tells more
+                self.note(str(lost))
+            if blames_node or lost.cause != "broken":
+                self.nodes.leave(link.address, link.now)
+            if not blames_node:
+                self._discount_work(lost)
+        link.close()
+        state.has_lost_watch = state.is_watching
+        state.tracking.note_detached(link.now)
+        if link.was_killed or state.is_monitoring:
+            raise GiveUpError("the node closed the connection")
+
+    def _discount_work(self, lost: NodeLostError) -> None:
+        """Extend the time limit by the time for which the node was working on the request, which was no outage.
+
+        An error within `reply_timeout_s` means that the node was only waiting for a leader.
+        """
+        working_s = self.link.heard_at - self.link.sent_at
+        if lost.cause not in {"refused", "unknown"} or working_s > self._reply_timeout_s:
+            self.gives_up_at += working_s
+
+    def attach(self) -> Steps[None]:
+        """Try one node after another until the connection's state is restored on one that reaches a leader.
+
+        Silent nodes get more time in the next pass, but only if they outnumber those that replied that they cannot
+        serve. Otherwise they are no majority, and waiting for a dead host would outlast the recovery of the others.
+        The first pass ignores the doubled limit of a request, which every frozen node would otherwise cost again.
+        """
+        link, silence_s = self.link, SILENCE_S
+        while True:
+            gap, causes = None, list[Cause]()
+            for address in self.nodes.candidates(link.now, prefers_leader=self.prefers_leader):
+                self.begin_outage()
+                try:
+                    return (yield from self._attach_to(address, silence_s))
+                except NodeLostError as lost:
+                    causes.append(lost.cause)
+                    self.detach(lost, blames_node=True)
+                except _GapError as error:
+                    gap = error
+                    self.detach()
+            if gap is not None:
+                raise GiveUpError(f"{_MISSED}: {gap}")
+            if all(self._reasons.get(address, "").startswith(UNTRUSTED) for address in self.nodes.addresses):
+                raise self.error(NONE_TRUSTED)
+            if causes.count("silent") > causes.count("refused"):
+                silence_s = min(2 * silence_s, max(self._reply_timeout_s, SILENCE_S))
+            yield from link.sleep(RETRY_PAUSE_S)
+
+    def _attach_to(self, address: SocketAddress, silence_s: float) -> Steps[None]:
+        while True:
+            self.link.open(address)
+            try:
+                return (yield from self._restore(silence_s))
+            except _SurveyError as survey:
+                for other in survey.others:
+                    found = yield from self._ask_identity(other)
+                    if conflict := self.nodes.note_survey(other, found, survey.identity):
+                        self._reasons[address] = conflict
+                        raise NodeLostError("refused", conflict) from None
+            self.begin_outage()
+
+    def _ask_identity(self, address: SocketAddress) -> Steps[Sighting | None]:
+        """Return the cluster of the node at an address; None if no node tells it in time."""
+        link = self.link
+        link.open(address)
+        link.send((["SESSION", "ATTACH"], ASK_IDENTITY))
+        try:
+            serves = (yield from link.next_frame(SURVEY_S)) == b"+OK\r\n"
+            identity = identity_in((yield from link.next_frame(SURVEY_S)))
+        except NodeLostError:
+            identity, serves = None, False
+        link.close()
+        return None if identity is None else Sighting(identity, serves)
+
+    def _restore(self, silence_s: float) -> Steps[None]:
+        link, state = self.link, self.state
+
+        def next_reply() -> Steps[bytes]:
+            return check_outage((yield from link.next_frame(silence_s, self.gives_up_at)))
+
+        link.on_message = None
+        settings = state.settings()
+        link.send((["SESSION", "ATTACH"], ASK_IDENTITY, *settings, ["SESSION", "NODES"]))
+        link.has_notices = (yield from next_reply()) == b"+OK\r\n"
+        reply = yield from next_reply()
+        self._identity, self._needs_info = identity_in(reply), reply[:1] == b"-"
+        if self.nodes.cluster.id:  # before the login, which another cluster may reject
+            self._admit()
+        for request in settings:
+            if (reply := (yield from next_reply()))[:1] == b"-" and request[0] in REQUIRED:
+                raise GiveUpError(f"{request[0]} failed on a new connection: {text_of(reply)}")
+        members = yield from next_reply()  # the node has confirmed the login with the leader
+        yield from self._check_node(members, next_reply)
+        if state.tracking.is_on:
+            yield from self._restore_tracking(next_reply)
+        if state.subscriptions:
+            yield from self._restore_subscriptions(next_reply)
+        if state.transaction is not None:
+            link.send((["MULTI"],))
+            if (reply := (yield from next_reply()))[:1] == b"-":
+                raise GiveUpError(f"MULTI failed on a new connection: {text_of(reply)}")
+            link.send(state.transaction)
+            for _ in state.transaction:
+                yield from next_reply()
+
+    def _restore_tracking(self, next_reply: Callable[[], Steps[bytes]]) -> Steps[None]:
+        self.link.send((PING, self.state.tracking.request()))
+        if (yield from next_reply())[:1] == b"-":
+            raise NodeLostError("refused", "its release has no client-side caching")
+        if (reply := (yield from next_reply()))[:1] == b"-":
+            raise GiveUpError(f"CLIENT TRACKING failed on a new connection: {text_of(reply)}")
+        self.state.tracking.note_restored(self.link.now)
+
+    # --- pub/sub -----------------------------------------------------------------------------------------------
+
+    def _restore_subscriptions(self, next_reply: Callable[[], Steps[bytes]]) -> Steps[None]:
+        link, subscriptions = self.link, self.state.subscriptions
+        if not link.has_notices or subscriptions.position is None:
+            raise GiveUpError(f"{_MISSED}: the nodes' release cannot resume subscriptions")
+        replayed: list[bytes] = []
+        link.on_message, link.on_replay = replayed.append, replayed.clear
+        for request in subscriptions.requests():
+            link.send((request,))
+            for _ in range(subscriptions.confirmations(request)):
+                if (reply := (yield from next_reply()))[:1] == b"-":
+                    raise GiveUpError(f"{request[0].upper()} failed on a new connection: {text_of(reply)}")
+        link.send((["SESSION", "MESSAGES", subscriptions.position],))
+        if (reply := (yield from next_reply()))[:1] == b"-":
+            raise _GapError(text_of(reply).partition(" ")[2])
+        subscriptions.restart()
+        for message in replayed:
+            self._on_message(message)
+        self._advance(reply)
+
+    def _advance(self, position: bytes | None) -> None:
+        subscriptions = self.state.subscriptions
+        subscriptions.advance(None if position is None or position[:1] == b"-" else text_of(position))
+        self.link.on_message = self._on_message if subscriptions else None
+        self.position_due = math.inf if position is None else self.link.now + POSITION_INTERVAL_S
+
+    def _on_message(self, message: bytes) -> None:
+        if self.state.subscriptions.is_new(message):
+            self._deliver(message)
+
+    def adopt_position(self, position: str, now: float) -> None:
+        """Take a position that exactly the bytes received so far precede, if all their messages have been counted."""
+        if self.link.on_message == self._on_message and not self.link.has_unread:
+            self.state.subscriptions.advance(position)
+            self.position_due = now + POSITION_INTERVAL_S
+
+    def update_position(self) -> Steps[None]:
+        """Ask for the position of a subscriber, because nodes keep only the latest entries."""
+        self.check_not_replaced()
+        is_needed = self.state.subscriptions and self.link.has_notices
+        self._advance((yield from self.call(["SESSION", "MESSAGES"])) if is_needed else None)
+
+    def subscribe(self, request: Request) -> Steps[bytes]:
+        """Subscribe or unsubscribe, and return the replies with the messages among them.
+
+        They are held until there is a new position, so that the counted messages always belong to one set of
+        subscriptions.
+        """
+        link, subscriptions = self.link, self.state.subscriptions
+        held: list[bytes] = []
+        link.on_message, reply = held.append, b""
+        link.send((request,))
+        for _ in range(subscriptions.confirmations(request)):
+            held.append(reply := check_outage((yield from self.reply())))
+            if reply[:1] == b"-":
+                break
+        position = (yield from self.call(["SESSION", "MESSAGES"])) if link.has_notices else None
+        frames = [frame for frame in held if not frame.startswith(MESSAGES) or subscriptions.is_new(frame)]
+        if reply[:1] != b"-":
+            subscriptions.record(request)
+        self._advance(position)
+        return b"".join(frames)

@@ -1,0 +1,152 @@
+"""The way in which each kind of request is sent to a node, and its effect on the connection's state."""
+
+from typing import Final
+
+from failover_client.attachment import Attachment, GiveUpError
+from failover_client.blocking import block
+from failover_client.commands import NOT_QUEUED, Kind, kind_of, local_error
+from failover_client.frames import error_reply
+from failover_client.link import Steps
+from failover_client.requests import RUN_COMMANDS_MAX, RequestQueue
+from failover_client.session import SessionWriter
+from failover_client.tracking import PING
+from kvstore.resp.parser import Request
+from kvstore.resp.text import ascii_lower
+
+_RUN_COMMANDS_MIN: Final = 8
+
+
+class Dispatcher:
+    """The sender of the requests at the head of a queue, one step at a time."""
+
+    def __init__(self, node: Attachment, queue: RequestQueue, writer: SessionWriter) -> None:
+        self._node: Final = node
+        self._link: Final = node.link
+        self._state: Final = node.state
+        self._queue: Final = queue
+        self._writer: Final = writer
+        self._run_max = RUN_COMMANDS_MAX
+        """The length of the next run. A node may execute only the first command, and the rest is then sent again."""
+
+    def dispatch(self, request: Request, kind: Kind) -> Steps[None]:
+        """Return the step for the first request, and for those that can go with it. The connection has a node."""
+        attempts = self._queue.attempts
+        if attempts is not None and attempts.are_exhausted:
+            raise GiveUpError(
+                "the request is not sent again, because nodes failed each time that it was in flight, "
+                "or the replies exceed a node's output buffer limit"
+            )
+        if self._state.transaction is not None and ascii_lower(request[0]) not in NOT_QUEUED:
+            return self._enqueue()
+        match kind:
+            case "read" | "write" | "feed" | "discovery":
+                return self._send_run()
+            case "blocking":
+                return block(self._node, self._queue, self._writer)
+            case "exec":
+                return self._execute_transaction(request)
+            case "subscribe":
+                return self._subscribe(request)
+            case _:
+                is_tracking = [ascii_lower(word) for word in request[:2]] == ["client", "tracking"]
+                return self._set_tracking(request) if is_tracking else self._change_state(request)
+
+    def handle_locally(self, request: Request) -> None:
+        """Reply to a request that never reaches a node."""
+        name, queue = ascii_lower(request[0]), self._queue
+        if name == "client":
+            mode = ascii_lower(request[2]) if len(request) == 3 else ""
+            if mode == "on":
+                self._state.reply_mode = "on"
+            was_off = self._state.reply_mode == "off"
+            queue.complete({"on": b"+OK\r\n", "off": b"", "skip": b""}.get(mode, error_reply("ERR syntax error")))
+            if mode in {"off", "skip"}:
+                self._state.reply_mode = "off" if mode == "off" or was_off else "skip"
+        elif name in {"quit", "post", "host:"}:  # the latter are HTTP, which a web page may have made a browser send
+            queue.complete(b"+OK\r\n" if name == "quit" else b"")
+            queue.drop_all()
+        else:
+            queue.complete(error_reply(local_error(request)))
+            self._state.tracking.doubt_caching()
+
+    def _set_tracking(self, request: Request) -> Steps[None]:
+        tracking = self._state.tracking
+        try:
+            target = tracking.target_of(request)
+        except LookupError as error:
+            return self._queue.complete(error_reply(str(error)))
+        self._link.on_invalidation = tracking.forward
+        self._link.send((PING, request))
+        yield from self._queue.next_reply()
+        if (reply := (yield from self._queue.next_reply()))[:1] != b"-":
+            tracking.record(request, target)
+            tracking.confirm(self._link.now)
+        return self._queue.complete(reply)
+
+    def _change_state(self, request: Request) -> Steps[None]:
+        name, state = ascii_lower(request[0]), self._state
+        is_login = name in {"auth", "reset"} or (name == "hello" and "auth" in map(ascii_lower, request[2:]))
+        if is_login and self._writer.session is not None:
+            yield from self._writer.close()  # it belongs to the present user
+        self._link.send((request,))
+        reply = yield from self._queue.next_reply()
+        if name == "watch" and state.transaction is None:
+            state.is_watching = True
+        elif reply[:1] != b"-":
+            state.record(request)
+            self._node.is_authenticated |= is_login
+        if name == "client" and reply[:1] == b":":
+            state.tracking.note_id(int(reply[1:]))
+        self._queue.complete(reply)
+        if name == "reset":
+            yield from self._node.update_position()
+        if is_login and reply[:1] != b"-":
+            yield from self._node.check_after_login()
+        elif is_login and name == "hello":
+            self._node.detach()  # it may have logged in before it failed
+
+    def _subscribe(self, request: Request) -> Steps[None]:
+        self._queue.output.append((yield from self._node.subscribe(request)))
+        self._queue.complete(b"")
+
+    def _send_run(self) -> Steps[None]:
+        queue = self._queue
+        run, may_write = queue.leading(self._run_max)
+        self._run_max = min(2 * self._run_max, RUN_COMMANDS_MAX)
+        if may_write:
+            if (outcome := (yield from self._writer.write(run, "write"))) is not None:
+                if outcome[1] < len(run) and self._writer.session is not None:
+                    self._run_max = min(2 * outcome[1] + _RUN_COMMANDS_MIN, RUN_COMMANDS_MAX)
+                queue.complete(*outcome)
+            return
+        self._link.send(run)
+        for _ in run:
+            queue.in_flight = "read"
+            queue.complete((yield from queue.next_reply()))
+
+    def _enqueue(self) -> Steps[None]:
+        queue = self._queue
+        run, _ = queue.leading(RUN_COMMANDS_MAX, are_queued=True)
+        self._link.send(run)
+        for request in run:
+            queue.in_flight = "read"
+            reply = yield from queue.next_reply()
+            self._state.enqueue(request, is_rejected=reply[:1] == b"-")
+            queue.complete(reply)
+
+    def _execute_transaction(self, request: Request) -> Steps[None]:
+        state, queue = self._state, self._queue
+        if state.transaction is not None and state.has_lost_watch and not state.is_aborted and len(request) == 1:
+            yield from self._node.call(["DISCARD"])
+            reply = state.null_array
+        elif state.is_aborted or all(kind_of(each) in {"read", "feed"} for each in state.transaction or ()):
+            queue.in_flight = "read"
+            self._link.send((request,))
+            reply = yield from queue.next_reply()
+        elif (outcome := (yield from self._writer.write([request], "exec"))) is not None:
+            reply = outcome[0]
+        else:
+            return
+        if state.transaction is not None:
+            state.record_exec(reply)
+        queue.complete(reply)

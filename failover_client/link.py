@@ -1,0 +1,236 @@
+"""One connection to one node, without its socket: requests out, replies in, and the detection of its failure.
+
+The client's logic is written as generators. A `yield` waits for the next event or for `Link.deadline`.
+"""
+
+import math
+from collections import deque
+from collections.abc import Callable, Generator, Iterable
+from typing import Final, Literal, Protocol, TypeAlias, TypeVar
+
+from failover_client.frames import ReplySplitter, encode, text_of
+from failover_client.nodes import NodeList, SocketAddress
+from failover_client.tracking import PUSH
+from failover_client.witnesses import Ask, next_question_at
+from kvstore.resp import notices
+from kvstore.resp.parser import Request
+
+T = TypeVar("T")
+Steps: TypeAlias = Generator[None, None, T]
+
+SILENCE_S: Final = 2.5 * notices.ALIVE_INTERVAL_S
+"""Seconds without a byte after which a node counts as frozen. A running node sends notices while a request waits."""
+
+SLOWEST_BYTES_PER_S: Final = 2_000_000
+"""The rate at which a node is assumed to receive and parse a request. It sends no notice before that is done."""
+
+UNTRUSTED: Final = "its TLS certificate was rejected"
+"""The start of a driver's reason for a failed connection. If it holds for every node, waiting does not help."""
+
+_NOTICE: Final = notices.PREFIX.encode()
+_OUTAGES: Final = (b"-UNAVAILABLE", b"-UNKNOWN", b"-LOADING", b"-ERR max number of clients", b"-ERR this node speaks")
+MESSAGES: Final = tuple(
+    kind + rest
+    for kind in (b"*", b">")
+    for rest in (b"3\r\n$7\r\nmessage\r\n", b"4\r\n$8\r\npmessage\r\n", b"3\r\n$8\r\nsmessage\r\n")
+)
+
+
+class Transport(Protocol):
+    """The sockets of a resumable connection: one to the application, and at most one to a node. No method blocks."""
+
+    def connect(self, address: SocketAddress, /) -> None:
+        """Start connecting to a node. A failure is reported to `ResumableConnection.disconnected`."""
+
+    def send(self, data: bytes, /) -> None:
+        """Send bytes to the node, as soon as the connection is established."""
+
+    def disconnect(self) -> None:
+        """Drop the connection to the node. Nothing of it may be reported afterwards."""
+
+    def deliver(self, data: bytes, /) -> None:
+        """Send replies or pub/sub messages to the application."""
+
+    def close(self, reason: str, /) -> None:
+        """Close the application's connection after the delivered data. `reason` is empty unless something failed."""
+
+
+Cause: TypeAlias = Literal["broken", "silent", "refused", "unknown", "moved"]
+
+
+class NodeLostError(Exception):
+    """The end of a link. With the cause `refused`, the request in flight is known not to have executed."""
+
+    def __init__(self, cause: Cause, text: str) -> None:
+        super().__init__(text)
+        self.cause: Final = cause
+
+
+class Link:
+    """The connection to the current node. Notices are handled here, and pub/sub messages go to `on_message`."""
+
+    def __init__(self, transport: Transport, nodes: NodeList, now: float, ask: Ask | None = None) -> None:
+        self._ask: Final = ask
+        self._transport: Final = transport
+        self._nodes: Final = nodes
+        self.now = self.heard_at = self.sent_at = now
+        self.deadline = math.inf
+        """The time at which the waiting generator must run again, even without an event."""
+        self.fails_at = math.inf
+        """The time at which the latest wait for a reply ends with a failure, unless the node sends something."""
+        self.address: SocketAddress | None = None
+        """The node's address; None while the link is closed."""
+        self.has_notices = False
+        """False if the node has rejected `SESSION ATTACH`, as releases before 0.3.0 do."""
+        self.was_killed = self.is_paused = False
+        self.heeds_kill = True
+        """False if the connection is resumed after `CLIENT KILL` too, because it belongs to no single client."""
+        self.is_waiting = False
+        """True while a reply is awaited."""
+        self.on_message: Callable[[bytes], None] | None = None
+        self.on_invalidation: Callable[[bytes], None] | None = None
+        self.on_replay: Callable[[], None] = lambda: None
+        self.on_other_notice: Callable[[str], None] = lambda _: None
+        self.is_resp3: Callable[[], bool] = lambda: False
+        """In RESP3, only a push is a message. An array that looks like one is a reply, such as that to LRANGE."""
+        self._splitter = ReplySplitter()
+        self._frames: Final[deque[bytes]] = deque()
+        self._failure: NodeLostError | None = None
+        self._sending_s = 0.0
+
+    @property
+    def buffered_bytes(self) -> int:
+        """The size of an incomplete reply."""
+        return len(self._splitter.buffer)
+
+    @property
+    def has_unread(self) -> bool:
+        """True if bytes have arrived that `poll` has not handled."""
+        return bool(self._frames or self._splitter.buffer)
+
+    @property
+    def has_unread_kill(self) -> bool:
+        """True if `poll` will find the notice that the connection was killed."""
+        return notices.KILLED.encode() in self._frames
+
+    def open(self, address: SocketAddress) -> None:
+        """Connect to a node."""
+        self.close()
+        self.address, self.has_notices = address, True
+        self._transport.connect(address)
+
+    def close(self) -> None:
+        """Drop the connection, and all that it has received."""
+        if self.address is not None:
+            self.address, self._failure, self._splitter = None, None, ReplySplitter()
+            self._frames.clear()
+            self.is_waiting = False
+            self._transport.disconnect()
+
+    def feed(self, data: bytes) -> None:
+        """Take bytes from the node."""
+        self.heard_at = self.now
+        try:
+            self._frames.extend(self._splitter.feed(data))
+        except ValueError as error:
+            self.fail("broken", f"it does not speak the Redis protocol: {error}")
+
+    def fail(self, cause: Cause, text: str) -> None:
+        """End the link once the replies that have arrived are consumed."""
+        if self.address is not None and self._failure is None:
+            self._failure = NodeLostError(cause, text)
+
+    def send(self, requests: Iterable[Request]) -> None:
+        """Send requests."""
+        data = b"".join(map(encode, requests))
+        self.heard_at = self.sent_at = self.now
+        self._sending_s = len(data) / SLOWEST_BYTES_PER_S
+        self._transport.send(data)
+
+    def poll(self) -> bytes | None:
+        """Return the next reply, or None if it has not arrived. Raises `NodeLostError` if it never will."""
+        frames = self._frames
+        while frames:
+            frame = frames.popleft()
+            if self.has_notices and frame.startswith(_NOTICE):
+                self._on_notice(frame.decode("latin-1"))
+            elif self.on_message is not None and frame.startswith(MESSAGES) and not self._is_resp3_array(frame):
+                self.on_message(frame)
+            elif self.on_invalidation is not None and frame.startswith(PUSH):
+                self.on_invalidation(frame)
+            else:
+                return frame
+        if self._failure is not None:
+            raise self._failure
+        return None
+
+    def _is_resp3_array(self, frame: bytes) -> bool:
+        return frame[:1] == b"*" and self.is_resp3()
+
+    def _on_notice(self, notice: str) -> None:
+        if notice == notices.MOVE:
+            raise NodeLostError("moved", "it is stopping, or has lost its majority")
+        if notice == notices.KILLED:
+            self.was_killed = self.heeds_kill
+        elif notice == notices.REPLAY:
+            self.on_replay()
+        elif notice.startswith(notices.NODES):
+            self._nodes.learn(notice.removeprefix(notices.NODES))
+        else:
+            self.on_other_notice(notice)
+
+    def next_frame(self, silence_s: float, until: float = math.inf, *, may_block: bool = False) -> Steps[bytes]:
+        """Wait for the next reply, at most `until` that time, and while the node is silent for under `silence_s`.
+
+        The wait also ends if a witness says that the node is down. A command that `may_block` is expected to take long,
+        so for it only silence is a reason to ask.
+        """
+        began_at = asked_at = self.now
+        while (frame := self.poll()) is None:
+            self.is_waiting = True
+            self.fails_at = math.inf if self.is_paused else min(self.heard_at + silence_s + self._sending_s, until)
+            self.deadline = self.fails_at
+            if self.now >= self.deadline:
+                cause: Cause = "silent" if self.now < until else "unknown"
+                raise NodeLostError(cause, "no reply in time")
+            if self._may_leave_early:
+                asked_at = self._consult_witness(began_at, asked_at, may_block=may_block)
+            yield
+        self.is_waiting = False
+        return frame
+
+    @property
+    def _may_leave_early(self) -> bool:
+        """True if a write in flight has a session, so that leaving a node that might recover costs no error."""
+        has_sessions = self.has_notices and self.now >= self._nodes.has_no_sessions_until
+        return self._ask is not None and has_sessions and not self.is_paused
+
+    def _consult_witness(self, began_at: float, asked_at: float, *, may_block: bool) -> float:
+        """Raise `NodeLostError` if the node is down, and ask if that is due. Return the time of the latest question."""
+        assert self.address is not None
+        assert self._ask is not None
+        witnesses, now = self._nodes.witnesses, self.now
+        if witnesses.is_down(self.address, began_at, now):
+            raise NodeLostError("silent", "no reply, and another node cannot reach it")
+        due_since = math.inf if may_block else began_at
+        due = next_question_at(due_since, self.heard_at, asked_at)
+        if now >= due:
+            asked_at, due = now, next_question_at(due_since, self.heard_at, now)
+            if (question := witnesses.question(self.address, self._nodes.candidates(now), now)) is not None:
+                self._ask(question)
+        self.deadline = min(self.deadline, due)
+        return asked_at
+
+    def sleep(self, seconds: float) -> Steps[None]:
+        """Wait for a time."""
+        until = self.now + seconds
+        while self.now < until:
+            self.deadline = until
+            yield
+
+
+def check_outage(frame: bytes) -> bytes:
+    """Return a reply, or raise `NodeLostError` if it is an error that another node or a later attempt may avoid."""
+    if frame.startswith(_OUTAGES):
+        raise NodeLostError("unknown" if frame.startswith(b"-UNKNOWN") else "refused", text_of(frame).partition(" ")[2])
+    return frame

@@ -1,0 +1,139 @@
+"""The choice of a node, which all connections of one client or proxy share."""
+
+import math
+from collections.abc import Iterable
+from itertools import count
+from typing import Final, TypeAlias
+
+from failover_client.identity import ClusterIdentity, KnownCluster, Sighting
+from failover_client.tracking import ClientIds
+from failover_client.witnesses import Witnesses
+
+SocketAddress: TypeAlias = tuple[str, int]
+
+AVOID_S: Final = 10.0
+"""Seconds after its failure for which a node is tried last."""
+SKIP_S: Final = 2.0
+"""Seconds for which a silent node is not tried. Waiting for it again would outlast the others' election."""
+SURVEY_S: Final = 0.5
+"""Maximum seconds for which the first connection waits to learn the cluster of another given address."""
+
+
+def address_text(address: SocketAddress) -> str:
+    """Return `host:port`, with an IPv6 host in brackets."""
+    host, port = address
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+def _parse(reported: str) -> list[SocketAddress]:
+    parts = (each.rpartition(":") for each in reported.split())
+    return [(host.strip("[]"), int(port)) for host, _, port in parts if port.isdecimal()]
+
+
+class NodeList:
+    """The addresses that the user gave, and those that nodes reported. All connections use `current` until it fails.
+
+    Given addresses are preferred, because a reported one may be unreachable from here. Threads may share the list.
+    """
+
+    def __init__(self, given: Iterable[SocketAddress]) -> None:
+        self.given: Final = tuple(dict.fromkeys(given))
+        self.addresses = self.given
+        self.current = self.given[0]
+        self.leader: SocketAddress | None = None
+        """The given address at which the leader was last found, unless it has failed since."""
+        self._failed_at: Final[dict[SocketAddress, float]] = {}
+        self._failure_numbers: Final[dict[SocketAddress, int]] = {}
+        """The order of the failures. Their times can be equal, and a dead node could then stay `current`."""
+        self._failure_count: Final = count(1)
+        self._failed_since_contact: Final[set[SocketAddress]] = set()
+        self.cluster: Final = KnownCluster()
+        self.client_ids: ClientIds | None = {}
+        """The targets for `CLIENT TRACKING ... REDIRECT`; None if the connections are used by several threads."""
+        self.witnesses: Final = Witnesses()
+        self._surveyed: Final[dict[SocketAddress, str]] = {}
+        """The cluster ID at a given address; empty if it did not tell, or is an abandoned relative."""
+        self._silent_at: Final[dict[SocketAddress, float]] = {}
+        self.has_no_sessions_until = -math.inf
+        """The time before which no session is requested, because the cluster's data version had none."""
+
+    def learn(self, reported: str) -> None:
+        """Adopt the members' addresses, given as `host:port` and separated by spaces."""
+        self.addresses = tuple(dict.fromkeys((*self.given, *_parse(reported))))
+
+    def note_advertised(self, address: SocketAddress, members: str) -> None:
+        """Note the advertised address of the node at `address`, which is the last in its own list of `members`."""
+        for advertised in _parse(members)[-1:]:
+            self.witnesses.advertised[address] = advertised
+
+    def to_survey(self, address: SocketAddress, identity: ClusterIdentity, members: str) -> list[SocketAddress]:
+        """Return the given addresses to ask for their cluster, before that of the node at `address` becomes the first.
+
+        Usually there are none, because the node lists them all among its `members`.
+        """
+        if self.cluster.id:
+            return []
+        known = {address, *_parse(members)}
+        return [each for each in self.given if each not in known and self._surveyed.get(each) not in {"", identity.id}]
+
+    def note_survey(self, other: SocketAddress, found: Sighting | None, expected: ClusterIdentity) -> str:
+        """Note the cluster at a given address, if any. Return the conflict with `expected`, if any.
+
+        A node without a majority counts too, because the real cluster may be restarting beside an empty one. It is
+        ignored only if its cluster is related to `expected`: a restore or a recovery has then left it behind.
+        """
+        is_ignored = found is None or (not found.serves and found.cluster.is_related_to(expected))
+        seen = self._surveyed[other] = "" if found is None or is_ignored else found.cluster.id
+        if seen in {"", expected.id}:
+            return ""
+        return f"it belongs to cluster {expected.id[:8]}, but {address_text(other)} to cluster {seen[:8]}"
+
+    def admit(self, address: SocketAddress, identity: ClusterIdentity) -> str:
+        """Adopt the cluster of the node at `address`, or return the reason why that node must not be used.
+
+        A restored copy may run beside the original, so it replaces that only after all other addresses have failed.
+        """
+        cluster = self.cluster
+        if objection := cluster.objection(identity):
+            return objection
+        if cluster.id not in {"", identity.id}:
+            if not {address, *self._failed_since_contact}.issuperset(self.addresses):
+                return f"it belongs to cluster {identity.id[:8]}, a restored or recovered copy of {cluster.id[:8]}"
+            self.current, self.leader = address, None
+        self._failed_since_contact.clear()
+        cluster.adopt(identity)
+        return ""
+
+    def leave(self, address: SocketAddress, now: float) -> None:
+        """Note the failure of a node, and move on if it is the current one."""
+        self._failed_at[address], self._failure_numbers[address] = now, next(self._failure_count)
+        self._failed_since_contact.add(address)
+        if address == self.leader:
+            self.leader = None
+        if address == self.current:
+            self.current = self._ranked(now)[0]
+
+    def note_silence(self, address: SocketAddress, now: float) -> None:
+        """Note that a node seems to be frozen. Call `leave` next."""
+        self._silent_at[address] = now
+
+    def candidates(self, now: float, *, prefers_leader: bool = False) -> list[SocketAddress]:
+        """Return the addresses in the order in which to try them."""
+        first = (prefers_leader and self.leader) or self.current
+        return list(dict.fromkeys((first, self.current, *self._ranked(now))))
+
+    def successor(self, now: float) -> SocketAddress | None:
+        """Return the address that shared connections would try if their node failed."""
+        return next(iter(self.candidates(now, prefers_leader=True)[1:]), None)
+
+    def has_failed_recently(self, address: SocketAddress, now: float) -> bool:
+        """Return True while a node is tried last."""
+        return now < self._failed_at.get(address, -math.inf) + AVOID_S
+
+    def _ranked(self, now: float) -> list[SocketAddress]:
+        def rank(address: SocketAddress) -> tuple[int, int]:
+            group = 2 if self.has_failed_recently(address, now) else int(address not in self.given)
+            return group, self._failure_numbers.get(address, 0)
+
+        others = [each for each in self.addresses if now >= self._silent_at.get(each, -math.inf) + SKIP_S]
+        return sorted(others or self.addresses, key=rank)

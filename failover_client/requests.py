@@ -1,0 +1,143 @@
+"""The requests of one application connection that have no reply yet, and the history of their attempts."""
+
+from collections import deque
+from dataclasses import dataclass, field
+from itertools import islice
+from typing import Final, NamedTuple
+
+from failover_client.attachment import Attachment
+from failover_client.commands import NOT_QUEUED, Kind, kind_of
+from failover_client.frames import error_reply
+from failover_client.link import NodeLostError, Steps, check_outage
+from failover_client.nodes import SocketAddress
+from kvstore.resp import errors
+from kvstore.resp.parser import Request
+from kvstore.resp.text import ascii_lower
+
+RUN_COMMANDS_MAX: Final = 500
+RUN_CHARACTERS_MAX: Final = 500_000
+
+SUSPECTED_MAX: Final = 2
+"""Number of nodes that may fail while a request is in flight before it is no longer sent: it may be the cause."""
+SENDS_MAX: Final = 8
+"""Number of times that a request is sent to a node that stays up and drops its connection."""
+
+_NOT_RETRIED: Final = errors.NOT_RETRIED.partition(" ")[2]
+
+
+class Failure(NamedTuple):
+    """The reason why a connection gave up, and the numbers of its requests that are unanswered, and in doubt."""
+
+    reason: str
+    unanswered: int
+    in_doubt: int
+
+
+@dataclass(slots=True)
+class Attempts:
+    """The history of the requests at the head of the queue."""
+
+    breaks: int = 0
+    suspected: set[object] = field(default_factory=set)
+    is_retry: bool = False
+    blocks_until: float | None = None
+    unblocked: str = ""
+    """The node's notice, if `CLIENT UNBLOCK` has ended the wait."""
+
+    @property
+    def are_exhausted(self) -> bool:
+        """True if the requests must not be sent again."""
+        return len(self.suspected) >= SUSPECTED_MAX or self.breaks >= SENDS_MAX
+
+    def note_loss(self, kind: Kind, lost: NodeLostError, address: SocketAddress | None) -> None:
+        """Note that the node at `address` was lost with these requests in flight."""
+        self.is_retry = True
+        if kind != "blocking" and lost.cause == "broken":
+            self.breaks += 1
+            self.suspected.add(address)
+        elif kind != "blocking" and (lost.cause == "unknown" or str(lost).startswith(_NOT_RETRIED)):
+            self.suspected.add(len(self.suspected))  # a leader
+
+
+class RequestQueue:
+    """The requests in `waiting`, in order. Their replies are appended to `output`."""
+
+    def __init__(self, node: Attachment, output: list[bytes]) -> None:
+        self._node: Final = node
+        self._state: Final = node.state
+        self.output: Final = output
+        self.waiting: Final[deque[Request]] = deque()
+        self.in_flight: Kind | None = None
+        self.in_doubt = 0
+        """The number of leading requests that may have executed."""
+        self.attempts: Attempts | None = None
+        """None until the requests at the head have a history."""
+        self.is_ended = False
+        """True if no further requests are accepted."""
+        self.last_error = ""
+        """An error that follows the last reply."""
+
+    def history(self) -> Attempts:
+        """Return the history of the requests at the head."""
+        self.attempts = self.attempts or Attempts()
+        return self.attempts
+
+    def leading(self, most: int, *, are_queued: bool = False) -> tuple[list[Request], bool]:
+        """Return up to `most` requests for the next run, and True if any of them may write."""
+        run: list[Request] = []
+        characters, may_write = 0, False
+        for request in islice(self.waiting, 1 if self._state.reply_mode == "skip" else most):
+            kind = kind_of(request)
+            if not run and kind in {"feed", "discovery"} and not are_queued:
+                return [request], False
+            if run:
+                characters += sum(map(len, request))
+                fits = ascii_lower(request[0]) not in NOT_QUEUED and kind not in {"local", "discovery"}
+                if characters > RUN_CHARACTERS_MAX or not (fits if are_queued else kind in {"read", "write"}):
+                    break
+            elif len(self.waiting) > 1:
+                characters = sum(map(len, request))
+            run.append(request)
+            may_write = may_write or kind == "write"
+        return run, may_write
+
+    def next_reply(self, blocks_s: float = 0.0, *, may_be_outage: bool = True) -> Steps[bytes]:
+        """Wait for the node's next reply. A monitor's lines before it are delivered."""
+        while True:
+            frame = yield from self._node.reply(blocks_s, may_block=self.in_flight == "blocking")
+            if not (self._state.is_monitoring and frame[:1] == b"+" and frame[1:2].isdigit()):
+                return check_outage(frame) if may_be_outage else frame
+            self.output.append(frame)
+
+    def complete(self, reply: bytes, count: int = 1) -> None:
+        """Deliver the replies to the first `count` requests."""
+        state = self._state
+        if state.reply_mode == "on":
+            self.output.append(reply)
+        elif state.reply_mode == "skip":
+            state.reply_mode = "on"
+        for _ in range(count):
+            request = self.waiting.popleft()
+            if state.tracking.is_on:
+                state.tracking.note_reply(request, self._node.link.now, is_in_transaction=state.transaction is not None)
+        self.in_flight, self.in_doubt, self.attempts = None, 0, None
+        self._node.end_outage()
+
+    def drop_all(self) -> None:
+        """End the input, and drop the requests without replies."""
+        self.waiting.clear()
+        self.is_ended, self.last_error = True, ""
+
+    def fail_all(self, reason: str, *, was_killed: bool) -> None:
+        """Reply to all requests with errors. A killed connection gets only those about requests in doubt."""
+        for position in range(len(self.waiting) if self._state.reply_mode == "on" else 0):
+            if position < self.in_doubt:
+                self.output.append(unknown_outcome(reason))
+            elif not was_killed:
+                self.output.append(error_reply(f"UNAVAILABLE {reason}; the command was not executed"))
+        self.drop_all()
+
+
+def unknown_outcome(reason: str) -> bytes:
+    """Return the reply to a request that may have executed."""
+    return error_reply(f"UNKNOWN {reason}; the command may have executed or may still execute")

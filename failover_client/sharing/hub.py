@@ -1,0 +1,113 @@
+"""All that the clients of one proxy share."""
+
+from dataclasses import replace
+from functools import partial
+from typing import Final
+
+from failover_client.connection import FailoverCounts
+from failover_client.driver import Application, Driver
+from failover_client.nodes import NodeList
+from failover_client.session import SESSION_USE_S, ClientSession
+from failover_client.sharing.pool import READS, WRITES, Pool
+from failover_client.sharing.proxied import ProxiedConnection, ProxiedDriver
+from failover_client.sharing.shared import SharedConnection
+from failover_client.sharing.spares import SpareSockets
+from failover_client.sharing.streams import Carriers, Surroundings
+from failover_client.state import Profile
+from failover_client.turns import Turns
+
+IDLE_S: Final = 60.0
+"""Seconds without a request after which a shared connection and its session are closed."""
+POOLS_MAX: Final = 64
+"""Maximum number of pools. Clients with further logins or databases send their commands on their own streams."""
+
+
+class Hub:
+    """The factory of a proxy's client connections. Call `maintain` once a second."""
+
+    def __init__(self, surroundings: Surroundings, nodes: NodeList, timeout_s: float) -> None:
+        self._spares: Final = SpareSockets(surroundings.loop, surroundings.dial)
+        self.surroundings = replace(surroundings, dial=self._spares)
+        self.nodes = nodes
+        self.timeout_s = timeout_s
+        self.carriers = Carriers(self.surroundings)
+        self.spare_sessions: list[ClientSession] = []
+        """The sessions that closed connections have left for the writes that cannot be shared, such as EXEC."""
+        self.with_sockets: dict[ProxiedConnection, None] = {}
+        self.last_client: ProxiedConnection | None = None
+        """The client that last had replies from a shared connection."""
+        self.is_closing = False
+        self.counts: Final = FailoverCounts()
+        self._turns: Final = Turns()
+        self._pools: Final[dict[tuple[Profile, bool], Pool]] = {}
+        self._monitors: Final[dict[ProxiedConnection, None]] = {}
+        self._replacements = nodes.cluster.replacements
+
+    @property
+    def shared_connections(self) -> int:
+        """The number of shared connections. Any thread may read it."""
+        return sum(pool.connections for pool in tuple(self._pools.values()))
+
+    def connect(self, application: Application) -> ProxiedDriver:
+        """Return the driver for a new client."""
+        driver = ProxiedDriver(application, self)
+        driver.core.turns, driver.core.counts = (self._turns, driver.wake), self.counts
+        return driver
+
+    def pool(self, profile: Profile, may_write: bool, connected_at: float, now: float) -> Pool | None:
+        """Return the pool for a client's next requests; None if it must send them itself.
+
+        Reads have pools of their own, so that they do not wait for the disk. Nothing is shared while a client monitors:
+        it must see the commands at its own node, with their clients' addresses.
+        """
+        if self._monitors or (may_write and now < self.nodes.has_no_sessions_until):
+            return None
+        pool = self._pools.get((profile, may_write))
+        if pool is None and len(self._pools) < POOLS_MAX:
+            connect = partial(self._connect_shared, profile)
+            pool = self._pools[profile, may_write] = Pool(self.surroundings, connect, WRITES if may_write else READS)
+        return pool if pool is not None and pool.admits(connected_at, now) else None
+
+    def _connect_shared(self, profile: Profile, application: Application) -> Driver[SharedConnection]:
+        loop = self.surroundings.loop
+
+        def create(driver: Driver[SharedConnection]) -> SharedConnection:
+            return SharedConnection(driver, self.nodes, loop.time(), profile, self.timeout_s)
+
+        driver = Driver(application, loop, self._spares, self.nodes, create)
+        driver.core.counts = self.counts
+        return driver
+
+    def note_monitor(self, connection: ProxiedConnection) -> None:
+        """Note that a client has sent MONITOR."""
+        self._monitors[connection] = None
+
+    def maintain(self) -> None:
+        """Close what is no longer used, keep spare connections ready, and update the subscribers' position."""
+        now, nodes = self.surroundings.loop.time(), self.nodes
+        if self._replacements != nodes.cluster.replacements:
+            self._replacements = nodes.cluster.replacements
+            self.carriers.close("the cluster was replaced")
+        for connection in [each for each in self._monitors if not each.is_monitoring]:
+            del self._monitors[connection]
+        for connection in [each for each in self.with_sockets if each.release_socket(now)]:
+            del self.with_sockets[connection]
+        for key, pool in tuple(self._pools.items()):
+            pool.close_idle(IDLE_S)
+            if pool.is_unused:
+                del self._pools[key]
+        self.spare_sessions[:] = [each for each in self.spare_sessions if now < each.used_at + SESSION_USE_S]
+        self.carriers.maintain(nodes.current)
+        self._spares.keep_ready(nodes.successor(now) if self._pools and not self.is_closing else None)
+
+    def close_shared(self) -> None:
+        """Close the idle shared connections and their sessions."""
+        for pool in tuple(self._pools.values()):
+            pool.close_idle(0.0)
+
+    def abandon(self) -> None:
+        """Drop all connections that clients share. Their sessions expire."""
+        for pool in tuple(self._pools.values()):
+            pool.abandon()
+        self.carriers.close("the proxy is stopping")
+        self._spares.keep_ready(None)

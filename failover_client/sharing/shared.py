@@ -1,0 +1,185 @@
+"""A connection that executes the simple commands of many clients, as one pipeline with one session."""
+
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from itertools import zip_longest
+from typing import Final, NamedTuple
+
+from failover_client.attachment import GiveUpError
+from failover_client.commands import SCRIPTS, Kind, shared_kind
+from failover_client.connection import ResumableConnection
+from failover_client.driver import Driver
+from failover_client.frames import ReplySplitter
+from failover_client.link import Steps
+from failover_client.nodes import NodeList
+from failover_client.requests import Attempts
+from failover_client.state import Profile
+from kvstore.resp.parser import Request
+from kvstore.resp.text import ascii_lower
+
+NAME: Final = "typed-raft-shared"
+"""The name of a shared connection in `CLIENT LIST`."""
+
+LARGE_REPLIES_BYTES: Final = 64 * 1024
+"""Size of a client's replies from which its further requests need a socket of its own, which can be paused."""
+
+REPLIES_TOO_LONG: Final = b"-ERR the answers before this one are too long"
+"""The start of a node's error for a read that follows 64 MiB of replies, which here may be those of other clients."""
+_REJECTED: Final = (b"-NOPERM", b"-ERR unknown", b"-ERR wrong number")
+
+
+class Handback(NamedTuple):
+    """The reason why a client gets its remaining requests back, with their history.
+
+    The first `in_doubt` of them may have executed. `is_outage` is True if no node was available in time.
+    """
+
+    reason: str = ""
+    in_doubt: int = 0
+    attempts: Attempts | None = None
+    is_outage: bool = False
+
+
+@dataclass(slots=True, eq=False)
+class Share:
+    """One client's requests on their way through a shared connection. `wake` is called once `is_done` is set."""
+
+    requests: list[Request]
+    characters: int
+    wake: Callable[[], None]
+    replacements: int
+    """The number of times that the cluster had been replaced when the client gave the requests."""
+    replies: list[bytes] = field(default_factory=list)
+    reply_bytes: int = 0
+    is_done: bool = False
+    was_rejected: bool = False
+    """True if a reply is an error that the node gives without the leader."""
+    is_withdrawn: bool = False
+    """Set by the client if its requests must not be sent any more."""
+    handback: Handback | None = None
+
+
+class SharedConnection(ResumableConnection):
+    """A connection with the login, database and protocol of a `Profile`. It has one set of shares at a time.
+
+    It fails over like any other connection. Whatever it cannot do, it hands back to the clients, each of which then
+    tries on its own connection.
+    """
+
+    def __init__(
+        self, driver: "Driver[SharedConnection]", nodes: NodeList, now: float, profile: Profile, timeout_s: float
+    ) -> None:
+        super().__init__(driver, nodes, now, timeout_s=timeout_s, ask=driver.ask)
+        self._owners: deque[Share] = deque()
+        """The share of each request whose reply was not distributed yet."""
+        self._splitter: Final = ReplySplitter()
+        self._drops_replies = False
+        """True once large replies are on their way only to be dropped. No client's further reads wait for those."""
+        self.finished: list[Share] = []
+        """The shares that are done, and whose clients the pool has to wake."""
+        self.was_refused = False
+        """True if it gave up although a node was available, so that another shared connection would fare no better."""
+        self._node.prefers_leader, self._link.heeds_kill, self._writer.waits_while_full = True, False, False
+        for request in profile.requests(NAME):
+            self._state.record(request)
+
+    def interleave(self, shares: list[Share]) -> list[Request]:
+        """Take these shares, and return their requests for `submit`.
+
+        Each client's first request comes before any client's second, because a node may stop after a slow command.
+        """
+        self._drops_replies = False
+        if len(shares) == 1:
+            self._owners = deque(shares * len(shares[0].requests))
+            return shares[0].requests
+        if all(len(share.requests) == 1 for share in shares):
+            self._owners = deque(shares)
+            return [share.requests[0] for share in shares]
+        rounds = zip_longest(*([(share, request) for request in share.requests] for share in shares))
+        pairs = [pair for each in rounds for pair in each if pair is not None]
+        self._owners = deque(share for share, _ in pairs)
+        return [request for _, request in pairs]
+
+    def _attach(self) -> Steps[None]:
+        self._node.is_authenticated = False  # the password may have changed since the last login
+        return super()._attach()
+
+    def _dispatch(self, request: Request, kind: Kind) -> Steps[None]:
+        """Send the next run, without the requests that must not be sent again together with the others.
+
+        A run that has broken its connection twice is split up, because its replies may exceed a node's output limit.
+        """
+        if not self.is_authenticated:
+            raise GiveUpError("the cluster requires a login now")
+        self._flush()
+        attempts = self._queue.attempts
+        is_suspected = attempts is not None and bool(attempts.suspected)
+        keeps_breaking = attempts is not None and attempts.breaks > 1
+        is_whole = True
+        replacements = self._nodes.cluster.replacements
+        for share in self._owners:
+            is_unwanted = share.is_withdrawn or share.replacements != replacements
+            must_leave = is_unwanted or share.was_rejected or share.reply_bytes >= LARGE_REPLIES_BYTES
+            if not share.is_done and (must_leave or keeps_breaking or (is_suspected and _has_script(share))):
+                self._hand_back(share, Handback(attempts=attempts))
+            is_whole = is_whole and not share.is_done
+        if is_whole:
+            return self._dispatcher.dispatch(request, kind)
+        kept = [pair for pair in zip(self._owners, self.requests, strict=True) if not pair[0].is_done]
+        self._owners = deque(share for share, _ in kept)
+        self.requests.clear()
+        self.requests.extend(request for _, request in kept)
+        if not kept:
+            self._queue.complete(b"", 0)
+        return self._link.sleep(0)
+
+    def _flush(self) -> None:
+        """Distribute the replies to the shares."""
+        if not self._output:
+            return
+        data = b"".join(self._output)
+        self._output.clear()
+        for reply in self._splitter.feed(data) if self.failure is None else ():
+            share = self._owners.popleft()
+            if share.is_done:
+                continue
+            if reply[:1] == b"-":
+                if reply.startswith(REPLIES_TOO_LONG) and _has_only_reads_left(share):
+                    self._hand_back(share, Handback())
+                    continue
+                share.was_rejected |= reply.startswith(_REJECTED)
+            share.replies.append(reply)
+            share.reply_bytes += len(reply)
+            if len(share.replies) == len(share.requests):
+                share.is_done = True
+                self.finished.append(share)
+            elif (self._drops_replies or share.reply_bytes >= LARGE_REPLIES_BYTES) and _has_only_reads_left(share):
+                self._drops_replies = True
+                self._hand_back(share, Handback())
+
+    def _give_up(self, reason: str) -> None:
+        self._flush()
+        in_doubt = list(self._owners)[: self._queue.in_doubt]
+        is_outage = self._link.now >= self._node.gives_up_at
+        attempts = self._queue.attempts
+        self.was_refused = not (is_outage or (attempts is not None and attempts.are_exhausted))
+        for share in self._owners:
+            if not share.is_done:
+                self._hand_back(share, Handback(reason, in_doubt.count(share), attempts, is_outage))
+        super()._give_up(reason)
+
+    def _hand_back(self, share: Share, handback: Handback) -> None:
+        if (attempts := handback.attempts) is not None:
+            handback = handback._replace(attempts=replace(attempts, suspected=set(attempts.suspected)))
+        share.is_done, share.handback = True, handback
+        self.finished.append(share)
+
+
+def _has_only_reads_left(share: Share) -> bool:
+    return all(shared_kind(request) == "read" for request in share.requests[len(share.replies) :])
+
+
+def _has_script(share: Share) -> bool:
+    """Return True if a share runs code, and so is the most likely cause if a node fails."""
+    return any(ascii_lower(request[0]) in SCRIPTS for request in share.requests)

@@ -1,0 +1,215 @@
+"""Client-side caching on a resumable connection: passes on invalidations, and drops the cache if any may be missing.
+
+A node tracks keys for one connection. So the application is told to drop its whole cache whenever that connection ends,
+and also when the node is silent, because a frozen node sends no invalidations.
+"""
+
+import math
+from collections.abc import Callable
+from typing import Final, Protocol, TypeAlias
+
+from failover_client.frames import ReplySplitter, split_array
+from kvstore.resp import invalidations
+from kvstore.resp.errors import NO_REDIRECT_TARGET
+from kvstore.resp.parser import Request
+from kvstore.resp.text import ascii_lower, integer
+
+PING: Final[Request] = ["SESSION", "INVALIDATIONS"]
+"""The request that precedes `CLIENT TRACKING`. It also serves as a ping, because a node accepts it in every state."""
+PING_INTERVAL_S: Final = 0.4
+PING_TIMEOUT_S: Final = 0.5
+TRUSTED_S: Final = PING_INTERVAL_S + PING_TIMEOUT_S
+"""Seconds for which a cache is trusted after the latest sign that its node was running."""
+
+PUSH: Final = invalidations.PUSH.encode()
+_DROP_ALL: Final = invalidations.encode(None, 3).encode()
+_NO_REDIRECT: Final = "ERR REDIRECT needs the proxy or a plain connection to a node"
+_AMBIGUOUS_REDIRECT: Final = (
+    "ERR different nodes gave this client ID to several clients of the proxy; reconnect the target of REDIRECT"
+)
+
+
+class Receiver(Protocol):
+    """The state of a connection that decides which invalidations it can receive."""
+
+    @property
+    def user(self) -> str:
+        """The name of the user that has logged in."""
+
+    @property
+    def is_subscribed(self) -> bool:
+        """True if the connection has any subscription."""
+
+    def is_resp3(self) -> bool:
+        """Return True after HELLO 3."""
+
+
+ClientIds: TypeAlias = dict[int, list["Tracking"]]
+"""The connections by the number that `CLIENT ID` gave them last. Only the numbers of streams differ between nodes."""
+
+
+class Tracking:
+    """The tracking options of one application connection, and its part as the target of a `REDIRECT`."""
+
+    def __init__(self, receiver: Receiver) -> None:
+        self._receiver: Final = receiver
+        self.deliver: Callable[[bytes], None] = lambda _: None
+        """The function that sends data to the application, after the replies so far."""
+        self.on_redirected: Callable[[], None] = lambda: None
+        """The function to call after another connection has given `deliver` an invalidation."""
+        self.client_ids: ClientIds | None = None
+        """The possible targets of a `REDIRECT`; None if connections cannot reach each other."""
+        self._id: int | None = None
+        self._is_closed = False
+        self.is_on = False
+        self._flags: list[str] = []
+        self._prefixes: Final[dict[str, None]] = {}
+        self._redirect: tuple[int, Tracking] | None = None
+        self._is_known_to_node = False
+        self._has_cached = False
+        """True if the application has had a reply since it last dropped its cache."""
+        self._confirmed_at = 0.0
+        """The latest time at which the node is known to have been running, or the cache was dropped."""
+        self.may_lack_caching = False
+        """True if the node may have applied the application's `CLIENT CACHING` to another request, or to none."""
+
+    # --- commands ----------------------------------------------------------------------------------------------
+
+    def note_id(self, number: int | None) -> None:
+        """Take note of the reply to `CLIENT ID`; None if the connection no longer has an ID."""
+        if (ids := self.client_ids) is None:
+            return
+        if self._id is not None:
+            ids[self._id].remove(self)
+            if not ids[self._id]:
+                del ids[self._id]
+        self._id = number
+        if number is not None:
+            ids.setdefault(number, []).append(self)
+
+    def target_of(self, request: Request) -> "tuple[int, Tracking] | None":
+        """Return the target of the `REDIRECT` in `CLIENT TRACKING`, if any.
+
+        Raise `LookupError`, with the error for the application, unless exactly one connection has that ID.
+        """
+        number = integer(dict(_options(request)).get("redirect", ""))
+        if number is None:
+            return None
+        if self.client_ids is None:
+            raise LookupError(_NO_REDIRECT)
+        found = self.client_ids.get(number, [])
+        if len(found) != 1:
+            raise LookupError(_AMBIGUOUS_REDIRECT if found else NO_REDIRECT_TARGET)
+        return number, found[0]
+
+    def record(self, request: Request, target: "tuple[int, Tracking] | None") -> None:
+        """Take note of a `CLIENT TRACKING` that the node has accepted."""
+        if ascii_lower(request[2]) == "off":
+            return self.stop()
+        options = _options(request)
+        self.is_on = self._is_known_to_node = True
+        self._flags, self._redirect = [name for name, _ in options if name not in {"prefix", "redirect"}], target
+        if self.is_broadcast:
+            self._prefixes.update(dict.fromkeys([value for name, value in options if name == "prefix"] or [""]))
+        return None
+
+    def stop(self) -> None:
+        """Turn tracking off."""
+        self.is_on = self._is_known_to_node = self._has_cached = self.may_lack_caching = False
+        self._flags, self._redirect = [], None
+        self._prefixes.clear()
+
+    def close(self) -> None:
+        """Note the end of the application's connection."""
+        self.stop()
+        self.note_id(None)
+        self._is_closed = True
+
+    def request(self) -> Request:
+        """Return the request that restores the options on another node."""
+        prefixes = [word for each in self._prefixes if "" not in self._prefixes for word in ("PREFIX", each)]
+        redirect = [] if self._redirect is None else ["REDIRECT", str(self._redirect[0])]
+        return ["CLIENT", "TRACKING", "ON", *self._flags, *prefixes, *redirect]
+
+    @property
+    def is_broadcast(self) -> bool:
+        """True in the mode BCAST. The cache may then be filled through other connections, at any time."""
+        return "bcast" in self._flags
+
+    # --- invalidations -----------------------------------------------------------------------------------------
+
+    def forward(self, push: bytes) -> None:
+        """Pass an invalidation from the node to the application, or to the target of its `REDIRECT`."""
+        target = self if self._redirect is None else self._redirect[1]
+        if target._is_closed:
+            if self._redirect is not None and self._receiver.is_resp3():
+                self.deliver(invalidations.broken_redirect(self._redirect[0]).encode())
+            return
+        if target._receiver.user != self._receiver.user:  # that user may have no permission for the keys
+            push = _DROP_ALL
+        if target._receiver.is_resp3():
+            target.deliver(push)
+        elif self._redirect is not None and target._receiver.is_subscribed:
+            in_resp2 = invalidations.MESSAGE.encode() + push.removeprefix(PUSH)
+            target.deliver(invalidations.encode(None, 2).encode() if push == _DROP_ALL else in_resp2)
+        if target is not self:
+            target.on_redirected()
+
+    def drop_cache(self, now: float) -> None:
+        """Tell the application to drop its whole cache, if it is tracking."""
+        if self.is_on:
+            self._has_cached, self._confirmed_at = False, now
+            self.forward(_DROP_ALL)
+
+    def note_reply(self, request: Request, now: float, *, is_in_transaction: bool) -> None:
+        """Take note that the application has the reply to a request, and may cache it."""
+        self._has_cached = True
+        if self.may_lack_caching and not is_in_transaction and ascii_lower(request[0]) != "client":
+            self.may_lack_caching = False
+            self.drop_cache(now)
+
+    def doubt_caching(self) -> None:
+        """Drop the cache after the next command, because the node may be wrong about whether to track its keys."""
+        self.may_lack_caching = "optin" in self._flags or "optout" in self._flags
+
+    def note_detached(self, now: float) -> None:
+        """Take note that the connection to the node has ended."""
+        if self._is_known_to_node:
+            self._is_known_to_node = False
+            self.drop_cache(now)
+            self.doubt_caching()
+
+    def note_restored(self, now: float) -> None:
+        """Take note that another node has accepted the options."""
+        self._is_known_to_node = True
+        if self.is_broadcast:
+            self.drop_cache(now)
+
+    # --- silence -----------------------------------------------------------------------------------------------
+
+    def confirm(self, at: float) -> None:
+        """Take note that the node was running at a time."""
+        if self._is_known_to_node:
+            self._confirmed_at = max(self._confirmed_at, at)
+
+    @property
+    def ping_due(self) -> float:
+        """The time at which an idle connection must ask its node for a sign of life."""
+        return self._confirmed_at + PING_INTERVAL_S if self._has_cached or self.is_broadcast else math.inf
+
+    @property
+    def trusted_until(self) -> float:
+        """The time until which the cache may be used without a further sign of life."""
+        return self.ping_due + PING_TIMEOUT_S
+
+
+def keys_in(push: bytes) -> list[bytes] | None:
+    """Return the keys that an invalidation names; None for all keys."""
+    count, items = split_array(push.removeprefix(PUSH))
+    return None if count < 0 else [each.partition(b"\r\n")[2][:-2] for each in ReplySplitter().feed(items)]
+
+
+def _options(request: Request) -> list[tuple[str, str]]:
+    """Return the options of `CLIENT TRACKING` in lower case, each with its argument if it has one."""
+    words = iter(request[3:])
+    return [(name, next(words, "") if name in {"prefix", "redirect"} else "") for name in map(ascii_lower, words)]

@@ -1,0 +1,76 @@
+"""A second opinion on a node that is slow to reply: another node, the witness, says whether it is down.
+
+A client alone cannot tell a frozen node from a busy one in less than `SILENCE_S`. The nodes can, because a separate
+thread of each sends reports to the others ten times a second.
+"""
+
+import math
+from collections.abc import Callable, Iterable
+from typing import Final, NamedTuple, TypeAlias
+
+from failover_client.frames import encode
+from kvstore.resp.notices import ALIVE_INTERVAL_S
+
+_Address: TypeAlias = tuple[str, int]
+
+AFTER_REQUEST_S: Final = (0.5, 0.65, 0.8)
+"""Seconds without a reply after which a witness is asked. It needs 0.4 to 0.6 s to notice that a node is down."""
+AFTER_SILENCE_S: Final = (ALIVE_INTERVAL_S + 0.2, ALIVE_INTERVAL_S + 0.35)
+"""Seconds without even a notice after which a witness is asked, also during a blocking or a long command."""
+
+QUESTION_INTERVAL_S: Final = 0.1
+"""Minimum seconds between the questions of all connections that share a `Witnesses`."""
+ANSWER_VALID_S: Final = 0.4
+"""Seconds for which the answer that a node is down applies to the other waiting connections too."""
+
+
+class Question(NamedTuple):
+    """A request about the node at `suspect`, to be sent to `witness` on a new connection. It needs no login."""
+
+    suspect: _Address
+    witness: _Address
+    request: bytes
+
+
+Ask: TypeAlias = Callable[[Question], None]
+"""A driver's function that sends a question. The driver later calls `Witnesses.note_reply`, and the core's `tick`."""
+
+
+def next_question_at(began_at: float, heard_at: float, after: float) -> float:
+    """Return the first time later than `after` at which a wait that began at `began_at` calls for a question."""
+    times = (*(began_at + each for each in AFTER_REQUEST_S), *(heard_at + each for each in AFTER_SILENCE_S))
+    return min((each for each in times if each > after), default=math.inf)
+
+
+class Witnesses:
+    """The questions and answers that all connections of one client or proxy share. Threads may share it."""
+
+    def __init__(self) -> None:
+        self.advertised: Final[dict[_Address, _Address]] = {}
+        """For each address that was used, the address under which the other nodes know that node."""
+        self._asked_at = -math.inf
+        self._down_at: Final[dict[_Address, float]] = {}
+        self._unanswered_at: Final[dict[_Address, float]] = {}
+
+    def question(self, suspect: _Address, candidates: Iterable[_Address], now: float) -> Question | None:
+        """Return a question to the first candidate that is another node; None if there is none, or it is too soon."""
+        advertised = self.advertised.get(suspect)
+        if advertised is None or now < self._asked_at + QUESTION_INTERVAL_S:
+            return None
+        others = [each for each in candidates if self.advertised.get(each, each) != advertised]
+        if not others:
+            return None
+        self._asked_at = now
+        witness = min(others, key=lambda each: self._unanswered_at.get(each, -math.inf))
+        return Question(suspect, witness, encode(["SESSION", "DOWN", advertised[0], str(advertised[1])]))
+
+    def note_reply(self, question: Question, reply: bytes, now: float) -> None:
+        """Take the witness's reply, which is empty if there was none in time. An older release replies an error."""
+        if reply == b":1\r\n":
+            self._down_at[question.suspect] = now
+        elif reply != b":0\r\n":
+            self._unanswered_at[question.witness] = now
+
+    def is_down(self, suspect: _Address, since: float, now: float) -> bool:
+        """Return True if a witness has recently said, and not before `since`, that the node is down."""
+        return self._down_at.get(suspect, -math.inf) >= max(since, now - ANSWER_VALID_S)
