@@ -25,6 +25,7 @@ from storage.schema import VERSION_OF_CLUSTERS, data_files
 from typed_raft.cli.start import check_stopped
 from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
+from util.ownership import keeping_owner
 from util.program_name import quoted
 
 _DELETIONS_PER_ENTRY: Final = 1000
@@ -48,7 +49,8 @@ def main(arguments: list[str]) -> int:
         "--yes", action="store_true", help="recover; without it, only show the last log entry and exit with 1"
     )
     parsed = parser.parse_args(arguments)
-    return exit_code_of(lambda: _recover(parsed.directory, is_sure=parsed.yes), ClusterError, StorageError)
+    with keeping_owner(parsed.directory):
+        return exit_code_of(lambda: _recover(parsed.directory, is_sure=parsed.yes), ClusterError, StorageError)
 
 
 def _recover(directory: Path, *, is_sure: bool) -> int:

@@ -24,6 +24,7 @@ from typed_raft.archive.times import Target, parse_target
 from typed_raft.cli.progress import ProgressBar
 from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
+from util.ownership import keeping_owner
 from util.program_name import quoted
 from util.text_files import STANDARD_STREAM
 
@@ -59,7 +60,7 @@ def main(arguments: list[str]) -> int:
     check_until(parser, parsed.file, parsed.until)
 
     def do() -> int:
-        with ProgressBar() as progress:
+        with keeping_owner(parsed.directory, *parsed.old), ProgressBar() as progress:
             summary = _restore(parsed, progress)
         sys.stdout.write(f"{summary}\n")
         return 0
