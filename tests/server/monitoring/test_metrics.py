@@ -105,3 +105,10 @@ def test_metrics_show_a_killed_leader_its_successor_and_its_lag(nodes) -> None:
     for node in nodes.all:
         node.wait_until_serving()
     until(lambda: http_get(metrics_of(alone), "/readyz")[0] == 200)
+
+
+def test_info_all_has_only_numbers_in_the_fields_that_redis_exporter_takes_for_metrics(nodes) -> None:
+    with nodes.all[0].endpoint.connect() as client:
+        exported = {name: value for name, value in client.info("all").items() if name.startswith("cluster_")}
+        assert {type(value) for value in exported.values()} == {int}
+        assert "cluster_member_healthy" in client.info()
