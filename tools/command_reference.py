@@ -142,8 +142,8 @@ DIFFERENCES: Final = {
     "Scripts": (
         "A script that ends in an error changes nothing, even if it returns the error itself.",
         "A script that exceeds a limit is aborted. While a script runs, other clients wait instead of getting `BUSY`.",
-        "When the script cache is full, `SCRIPT LOAD` is refused. Scripts that `EVAL` has cached are evicted, oldest "
-        "first.",
+        "A full script cache evicts the least recently used script, even one from `SCRIPT LOAD`. `SCRIPT EXISTS` "
+        "counts as a use.",
         "If a script calls an unknown command, the error names that command. An error in a tail call has no line "
         "number.",
         "`INFO`, `COMMAND`, `READONLY` and `READWRITE` are not allowed in scripts, because they concern only one node.",

@@ -147,7 +147,7 @@ class Overlay:
 
     def scripts(self) -> dict[str, str]:
         """Return the records of all cached scripts, by record name."""
-        return self._with_changes(self.keyspace.scripts, SCRIPT)
+        return self._with_changes(self.keyspace.scripts.records, SCRIPT)
 
     def functions(self) -> dict[str, str]:
         """Return the records of all function libraries and their functions, by record name."""

@@ -23,6 +23,7 @@ from kvstore.keyspace.records import (
     member_of,
     runs,
 )
+from kvstore.keyspace.script_table import ScriptTable
 from kvstore.keyspace.session_table import SessionTable
 from kvstore.keyspace.timer_index import TimerIndex
 from messages.snapshot import Change
@@ -50,8 +51,7 @@ class Keyspace:
         self.timers: dict[int, TimerIndex] = {}
         """The index of each database in which a replicated object has timers, by database number."""
         self.garbage: Final = GarbageQueue()
-        self.scripts: Final[dict[str, str]] = {}
-        """The records of the script cache, by record name; there are few."""
+        self.scripts: Final = ScriptTable()
         self.functions: Final[dict[str, str]] = {}
         """The records of the function libraries and their functions, by record name."""
         self._functions_bytes = 0
@@ -93,8 +93,10 @@ class Keyspace:
             self.sessions.put(name, content)
         elif name.startswith(GENERATION):
             self._begin_generation(int(name.removeprefix(GENERATION)), int(content or 0))
-        elif name.startswith((SCRIPT, SETTING)):
-            self._put_plain(self.scripts if name.startswith(SCRIPT) else self.settings, name, content)
+        elif name.startswith(SCRIPT):
+            self.scripts.put(name, content)
+        elif name.startswith(SETTING):
+            self._put_plain(self.settings, name, content)
         elif name.startswith(FUNCTIONS):
             self._functions_bytes += len(content or "") - len(self.functions.get(name, ""))
             self._put_plain(self.functions, name, content)
@@ -141,7 +143,7 @@ class Keyspace:
         if name.startswith(SESSION):
             return self.sessions.records.get(name)
         if name.startswith((SCRIPT, SETTING)):
-            return self.scripts.get(name) or self.settings.get(name)
+            return self.scripts.records.get(name) or self.settings.get(name)
         if name.startswith((FUNCTIONS, USER)):
             return self.functions.get(name) if name.startswith(FUNCTIONS) else self.users.get(name.removeprefix(USER))
         for each in self._databases:
@@ -164,7 +166,7 @@ class Keyspace:
 
     def records(self) -> Iterator[tuple[str, str]]:
         """Iterate over all records that a snapshot needs, unordered. The keyspace must not change meanwhile."""
-        yield from self.scripts.items()
+        yield from self.scripts.records.items()
         yield from self.functions.items()
         yield from self.settings.items()
         yield from self.sessions.records.items()

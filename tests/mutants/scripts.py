@@ -59,8 +59,7 @@ SCRIPTS: Final = (
     Mutant(
         name="eval-does-not-cache-the-script",
         file=_KNOWN,
-        right="    return [] if evictions is None else "
-        '[*evictions, (SCRIPT + digest, f"{_RUN}{context.index}:{text}")]\n',
+        right='    return [] if _use(context, digest) else _add(context, digest, f"{_RUN}{context.index}:{text}")\n',
         wrong="    return []\n",
         bug="EVAL does not add its script to the cache.",
         shows="A client runs it with EVALSHA, and gets NOSCRIPT.",
@@ -68,7 +67,7 @@ SCRIPTS: Final = (
     Mutant(
         name="script-cache-holds-one-script",
         file=_KNOWN,
-        right="SCRIPTS_MAX: Final = 1000\n",
+        right="SCRIPTS_MAX: Final = 10_000\n",
         wrong="SCRIPTS_MAX: Final = 1\n",
         bug="A script is evicted as soon as another one is run.",
         shows="Clients use two scripts, and get NOSCRIPT for one.",
@@ -76,7 +75,7 @@ SCRIPTS: Final = (
     Mutant(
         name="snapshot-without-scripts",
         file="kvstore/keyspace/keyspace.py",
-        right="            return self.scripts.get(name) or self.settings.get(name)\n",
+        right="            return self.scripts.records.get(name) or self.settings.get(name)\n",
         wrong="            return self.settings.get(name)\n",
         bug="Scripts are left out of snapshots.",
         shows="A restarted node lacks them, and may become leader.",

@@ -1,74 +1,61 @@
-"""The replicated script cache: script sources by SHA-1 digest, bounded in count and total size."""
+"""The replicated script cache: script sources by SHA-1 digest. When full, it evicts the least recently used ones."""
 
-from typing import Final, NamedTuple
+from typing import Final
 
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import CommandError
 from kvstore.keyspace.records import SCRIPT
 from messages.snapshot import Change
 
-SCRIPTS_MAX: Final = 1000
-SCRIPTS_BYTES_MAX: Final = 4_000_000
+SCRIPTS_MAX: Final = 10_000
+SCRIPTS_BYTES_MAX: Final = 16_000_000
+"""The limits are high because a client may load many scripts before it calls the first, while others load theirs."""
 
 _LOADED: Final = "l"
 _RUN: Final = "r"
-
-
-class _CachedScript(NamedTuple):
-    """A decoded script record: its origin (`SCRIPT LOAD` or `EVAL`), the log index of its caching, its source."""
-
-    origin: str
-    entry: int
-    text: str
-
-
-def _decode(content: str) -> _CachedScript:
-    head, _, text = content.partition(":")
-    return _CachedScript(origin=head[0], entry=int(head[1:]), text=text)
+"""A record is the script's origin (`SCRIPT LOAD` or `EVAL`), a log index, a colon and the source. Only a leader of
+release 0.4.0 or older uses the first two: it evicts the oldest script from `EVAL`.
+"""
 
 
 def text_of(context: ExecutionContext, digest: str) -> str | None:
-    """Return the source of the cached script with this digest, or None."""
-    content = context.record(SCRIPT + digest)
-    return None if content is None else _decode(content).text
+    """Return the source of the cached script with this digest, or None. This counts as a use."""
+    content = _use(context, digest)
+    return None if content is None else content.partition(":")[2]
 
 
 def load(context: ExecutionContext, digest: str, text: str) -> list[Change]:
-    """Return the changes that cache a script until `SCRIPT FLUSH`. Raise `CommandError` if the cache is full."""
-    content = context.record(SCRIPT + digest)
-    if content is not None and _decode(content).origin == _LOADED:
-        return []
-    evictions = _evictions(context, digest, text)
-    if evictions is None:
-        raise CommandError(
-            f"ERR script cache is full (maximum {SCRIPTS_MAX} scripts or {SCRIPTS_BYTES_MAX} bytes); "
-            "use SCRIPT FLUSH to empty it"
-        )
-    return [*evictions, (SCRIPT + digest, f"{_LOADED}{context.index}:{text}")]
+    """Return the changes that cache a script from `SCRIPT LOAD`."""
+    content, record = _use(context, digest), f"{_LOADED}{context.index}:{text}"
+    if content is None:
+        return _add(context, digest, record)
+    return [] if content.startswith(_LOADED) else [(SCRIPT + digest, record)]
 
 
 def cache_evaluated(context: ExecutionContext, digest: str, text: str) -> list[Change]:
-    """Return the changes that cache a script from `EVAL`, if it fits. Only such scripts may be evicted."""
-    if context.record(SCRIPT + digest) is not None:
-        return []
-    evictions = _evictions(context, digest, text)
-    return [] if evictions is None else [*evictions, (SCRIPT + digest, f"{_RUN}{context.index}:{text}")]
+    """Return the changes that cache a script from `EVAL`."""
+    return [] if _use(context, digest) else _add(context, digest, f"{_RUN}{context.index}:{text}")
 
 
-def _evictions(context: ExecutionContext, digest: str, text: str) -> list[Change] | None:
-    """Return the deletions of the oldest `EVAL` scripts that free enough space for this one; None if none suffice."""
-    cached = {name: content for name, content in context.overlay.scripts().items() if name != SCRIPT + digest}
-    count, size = len(cached) + 1, len(text) + sum(map(len, cached.values()))
-    if count <= SCRIPTS_MAX and size <= SCRIPTS_BYTES_MAX:
-        return []
-    evicted: list[Change] = []
-    for name, content in sorted(cached.items(), key=lambda each: (_decode(each[1]).entry, each[0])):
-        if _decode(content).origin == _RUN:
-            evicted.append((name, None))
-            count, size = count - 1, size - len(content)
-            if count <= SCRIPTS_MAX and size <= SCRIPTS_BYTES_MAX:
-                return evicted
-    return None
+def _use(context: ExecutionContext, digest: str) -> str | None:
+    context.overlay.keyspace.scripts.touch(SCRIPT + digest)
+    return context.record(SCRIPT + digest)
+
+
+def _add(context: ExecutionContext, digest: str, record: str) -> list[Change]:
+    """Return the evictions and the new record. Scripts of the same batch stay, so one batch may exceed the limits."""
+    table = context.overlay.keyspace.scripts
+    evicted: dict[str, None] = {}
+    count, size = context.script_growth
+    count, size = count + 1, size + len(record)
+    while len(table.records) + count > SCRIPTS_MAX or table.bytes + size > SCRIPTS_BYTES_MAX:
+        name = table.least_recently_used()
+        if name is None or name in evicted or name in context.overlay.changed:
+            break
+        table.touch(name)  # it stays in the table until the batch is committed
+        evicted[name] = None
+        count, size = count - 1, size - len(table.records[name])
+    context.script_growth = count, size
+    return [*evicted.items(), (SCRIPT + digest, record)]
 
 
 def flush(context: ExecutionContext) -> list[Change]:

@@ -2,37 +2,15 @@
 
 import pytest
 
-from kvstore.commands.scripting import script_cache
 from kvstore.execution.errors import OUT_OF_MEMORY
 from kvstore.executor import BatchExecutor
-from kvstore.keyspace.keyspace import Keyspace
 from kvstore.lua.engine import sha1hex
 from messages.call import Call, Transaction
 from messages.leadership import Usable
 from messages.versions import NEWEST
+from tests.kvstore.commands.batches import NOW_MS, Store
 
-NOW_MS = 1_000_000
 WRITE = "redis.call('set', KEYS[1], ARGV[1]) "
-
-
-class Store:
-    """A keyspace that executes each batch as one log entry."""
-
-    def __init__(self) -> None:
-        self.keyspace = Keyspace()
-        self.index = 0
-
-    def __call__(self, *calls: tuple[str, ...], **options) -> list[str]:
-        self.index += 1
-        batch = BatchExecutor(self.keyspace, index=self.index, now_ms=NOW_MS, **options)
-        answers = [batch.execute(Call(db=0, protocol=2, arguments=words)) for words in calls]
-        assert batch.failures == []
-        self.keyspace.apply(batch.changes)
-        self.changes = batch.changes
-        return answers
-
-    def ask(self, *words: str) -> str:
-        return self(words)[0]
 
 
 @pytest.fixture
@@ -139,21 +117,6 @@ def test_running_a_cached_read_only_script_changes_no_record(store) -> None:
     assert len(store.changes) == 1
     store(("EVAL", "return 1", "0"), ("EVALSHA", sha1hex("return 1"), "0"))
     assert store.changes == ()
-
-
-def test_full_script_cache_evicts_scripts_from_eval_and_keeps_loaded_ones(store, monkeypatch) -> None:
-    monkeypatch.setattr(script_cache, "SCRIPTS_MAX", 3)
-    texts = [f"return {number}" for number in range(9)]
-    store.ask("SCRIPT", "LOAD", texts[0])
-    for text in texts[1:5]:
-        store.ask("EVAL", text, "0")
-    known = store.ask("SCRIPT", "EXISTS", *map(sha1hex, texts[:5]))
-    assert known == "*5\r\n:1\r\n:0\r\n:0\r\n:1\r\n:1\r\n"
-    store(("SCRIPT", "LOAD", texts[5]), ("SCRIPT", "LOAD", texts[6]))
-    assert store.ask("SCRIPT", "LOAD", texts[7]).startswith("-ERR script cache is full (maximum 3 scripts")
-    assert store.ask("EVAL", texts[8], "0") == ":8\r\n"
-    known = store.ask("SCRIPT", "EXISTS", *map(sha1hex, texts[3:]))
-    assert known == "*6\r\n:0\r\n:0\r\n:1\r\n:1\r\n:0\r\n:0\r\n"
 
 
 @pytest.mark.parametrize(
