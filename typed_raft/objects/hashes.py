@@ -29,7 +29,7 @@ class Hash:
         self.is_cleared = False
         self._label: Final = label
         self._reader: Final = read
-        self._stored: Final[dict[str, str | None]] = {} if ahead is None or ahead.count is None else ahead.entries
+        self._stored: dict[str, str | None] = {} if ahead is None or ahead.count is None else ahead.entries
         self._count: int | None = None
 
     def _read(self, names: tuple[str, ...] = (), cursor: int | Span | None = None) -> Found:
@@ -84,8 +84,7 @@ class Hash:
 
     def clear(self) -> None:
         """Delete all entries without reading them."""
-        self.is_cleared, self._count = True, 0
-        self._stored.clear()
+        self.is_cleared, self._count, self._stored = True, 0, {}
 
     def has_changes(self) -> bool:
         """Return True if there is something to write."""

@@ -112,6 +112,20 @@ class OrderIndex:
         self._changed[member := self._member(name)] = None
         del self._members[bisect_left(self._members, member) : bisect_right(self._members, member)]
 
+    def undo_for(self, name: str, *, exists: bool) -> Callable[[], None]:
+        """Return a function that undoes the next `remove` of an entry that exists, or the `add` of one that doesn't."""
+        member, changed = self._member(name), self._changed
+        was_changed, was_added = member in changed, member in self._added
+
+        def undo() -> None:
+            (self.add if exists else self.remove)(name)
+            if not was_changed and self._changed is changed:  # a rebuilt index is written as a whole
+                del changed[member]
+            if not was_added:
+                self._added.pop(member, None)
+
+        return undo
+
     def restore(self, name: str) -> None:
         """Write the member of a stored entry, which the index may lack."""
         self._changed[self._member(name)] = _SCORE

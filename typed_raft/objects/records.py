@@ -5,6 +5,7 @@ import typing
 from collections.abc import Callable, Mapping
 from decimal import Decimal
 from functools import cache
+from types import MemberDescriptorType
 from typing import Any, Final, NamedTuple, TypeVar
 
 import msgspec
@@ -59,6 +60,12 @@ def _attributes_of(cls: type) -> Mapping[str, str] | None:
         return {name: name for name in cls.__pydantic_fields__}  # type: ignore[attr-defined]  # pydantic is optional
     fields = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else getattr(cls, "__attrs_attrs__", None)
     return None if fields is None else {each.name: each.name for each in fields}
+
+
+def slots_of(cls: type) -> dict[str, MemberDescriptorType]:
+    """Return the slots of a class and of its bases, by name."""
+    members = (each for base in reversed(cls.__mro__) for each in vars(base).items())
+    return {name: each for name, each in members if isinstance(each, MemberDescriptorType) and name != "__weakref__"}
 
 
 def members_of(annotation: object) -> list[Member] | None:

@@ -44,10 +44,12 @@ class BoundMethod(Generic[P, R_co]):
         self._owner: Final = owner
 
     def __call__(self, *arguments: P.args, **keywords: P.kwargs) -> R_co:
-        """Run the method on the leader. Inside another method of the object, this is an ordinary call."""
+        """Run the method on the leader. Inside another method of the object, it runs as part of that call."""
         access = self._owner._replicated_access
         if isinstance(access, State):
-            return self._method.function(self._owner, *arguments, **keywords)
+            if self._method.is_query:
+                return self._method.function(self._owner, *arguments, **keywords)
+            return access.run_nested(self._method.function, self._owner, arguments, keywords)
         return cast("R_co", access.call(self._method.name, arguments, keywords))
 
     async def aio(self, *arguments: P.args, **keywords: P.kwargs) -> R_co:

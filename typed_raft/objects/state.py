@@ -1,9 +1,11 @@
 """The state of an object during one call: values are read on first use, and the changed ones become the writes."""
 
-from collections.abc import Iterator, Mapping
+import sys
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 from itertools import chain
-from typing import Final
+from typing import Final, TypeVar
 
 import msgspec
 
@@ -12,11 +14,13 @@ from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.hashes import Hash, HashWithBacklog
 from typed_raft.objects.map import Map, SortedMap
 from typed_raft.objects.order_index import OrderIndex
+from typed_raft.objects.savepoints import Savepoint, may_catch
 from typed_raft.objects.schema import Form, Schema
 from typed_raft.objects.schema_record import RECORD, Placement, Plan, plan_for, stamped
 from typed_raft.objects.stored_values import Loaded, load
 from typed_raft.objects.unknown import UnknownFields, added_keys, contains
 
+_T = TypeVar("_T")
 _ABSENT: Final = object()
 _UNREAD: Final = object()
 
@@ -36,6 +40,11 @@ class Entry:
 
 class State:
     """The fields of one object for the duration of one call. `ahead` has entries that were read in advance."""
+
+    savepoint: Savepoint | None = None
+    """The savepoint of the innermost running command that has one."""
+    _failed_command = ""
+    """The name of a command that has raised without a savepoint."""
 
     def __init__(
         self, schema: Schema, call: MethodCall, read: Reader, ahead: Mapping[str, Found], *, is_query: bool
@@ -62,6 +71,44 @@ class State:
             self.hashes[field] = Hash(self.schema.label, field, self._read, self._ahead.get(field))
             self.entries[field] = {}
         return self.hashes[field]
+
+    def run_nested(
+        self, command: Callable[..., _T], owner: object, arguments: tuple[object, ...], keywords: Mapping[str, object]
+    ) -> _T:
+        """Run a command that another method calls. If it raises, it has changed nothing."""
+        if not may_catch(sys._getframe(1)):
+            try:
+                return command(owner, *arguments, **keywords)
+            except BaseException:
+                self._failed_command = command.__name__
+                raise
+        savepoint = self.savepoint = Savepoint(self.savepoint)
+        self.keep(self, "_failed_command")
+        try:
+            savepoint.watch((vars(owner), *arguments, *keywords.values()))  # a `cached_property` may hold a value
+            result = command(owner, *arguments, **keywords)
+        except BaseException:
+            savepoint.roll_back()
+            raise
+        finally:
+            self.savepoint = savepoint.outer
+        savepoint.release()
+        return result
+
+    def keep(self, holder: object, *names: str) -> None:
+        """Have the savepoint restore the present values of some attributes."""
+        assert self.savepoint is not None
+        self.savepoint.undo.extend([partial(setattr, holder, name, getattr(holder, name)) for name in names])
+
+    def change(self, hash_: Hash, entries: Mapping[str, str | None]) -> None:
+        """Write entries of a hash that holds no field."""
+        changed = hash_.changed
+        if self.savepoint is not None:
+            self.savepoint.undo.extend(
+                partial(changed.__setitem__, name, changed[name]) if name in changed else partial(changed.pop, name)
+                for name in entries
+            )
+        changed.update(entries)
 
     def timer_keys(self) -> dict[str, Hash]:
         """Return the keys that hold the object's timers, by field."""
@@ -137,6 +184,8 @@ class State:
             entry.must_save = loaded.is_generated or (loaded.is_converted and not self._is_query)
             if entry.placement.field.values.records and (entry.must_save or not self._is_query):
                 self._collect_unknown(entry, loaded)
+        if self.savepoint is not None:
+            self.savepoint.watch((entry.value,))
         return entry.value
 
     def save_if_outdated(self, entry: Entry) -> bool:
@@ -158,6 +207,8 @@ class State:
         """Replace the value of an entry."""
         if entry.value is _UNREAD and entry.text is not None and entry.placement.field.values.records:
             self._protect_newer_fields(entry)
+        if self.savepoint is not None:
+            self.keep(entry, "value", "is_assigned")
         entry.value, entry.is_assigned = value, True
 
     def _protect_newer_fields(self, entry: Entry) -> None:
@@ -170,7 +221,7 @@ class State:
             found = UnknownFields()
             found.collect(loaded.value, msgspec.json.decode(loaded.known), msgspec.json.decode(loaded.stored))
             if found.names() - entry.placement.removed:
-                self._collect_unknown(entry, loaded)
+                self.value_of(entry)
 
     def key_suffixes(self) -> list[str]:
         """Return the suffixes of the keys that this object has, and that any object of the class is likely to have."""
@@ -185,6 +236,8 @@ class State:
     def delete(self) -> None:
         """Delete the object when the call ends."""
         self.check_writable()
+        if self.savepoint is not None:
+            self.keep(self, "is_running", "_is_deleted")
         self._is_deleted, self.is_running = True, False
 
     def check_running(self) -> None:
@@ -202,16 +255,14 @@ class State:
 
     def writes(self) -> tuple[Write, ...]:
         """Return the call's changes. Raises TypeError or ObjectError if one cannot be saved without loss."""
+        if self._failed_command and not self._is_query:
+            raise ObjectError(
+                f"{self.schema.label}.{self._failed_command} raised an exception that a built-in function such as "
+                "hasattr() or map() has suppressed, so its changes cannot be undone: catch it with a try statement."
+            )
         if self._is_deleted:
             return tuple(Write(field, {}, is_cleared=True) for field in (PLAIN_FIELDS, TIMERS, DUE, *self.plan.hashes))
-        for field, entries in self.entries.items():
-            changed = self.hashes[field].changed
-            for name, entry in entries.items():
-                if entry.value is _ABSENT:
-                    if entry.text is not None:
-                        changed[name] = None
-                elif entry.value is not _UNREAD and (text := self._text_to_save(entry)) is not None:
-                    changed[name] = text
+        self._save_entries()
         indexes = [write for each in self._indexes.values() if (write := each.write()) is not None]
         if not (indexes or any(each.has_changes() for each in self.hashes.values())):
             return ()
@@ -223,6 +274,16 @@ class State:
         if self._plan is not None and self._plan.new_record is not None:
             self._save_record(self._plan)
         return *indexes, *(write for each in reversed(self.hashes.values()) if (write := each.write()) is not None)
+
+    def _save_entries(self) -> None:
+        for field, entries in self.entries.items():
+            changed = self.hashes[field].changed
+            for name, entry in entries.items():
+                if entry.value is _ABSENT:
+                    if entry.text is not None:
+                        changed[name] = None
+                elif entry.value is not _UNREAD and (text := self._text_to_save(entry)) is not None:
+                    changed[name] = text
 
     def _save_record(self, plan: Plan) -> None:
         self.plain.changed[RECORD] = plan.new_record
@@ -290,15 +351,26 @@ class _CallMap(Map[object, object]):
 
     def _add(self, key: object, entry: Entry) -> None:
         self._keys.name_of(key, is_new=True)
+        if self._state.savepoint is not None:
+            self._keep_presence(self._state.savepoint, entry)
         if self._index is not None:
             self._index.add(entry.name)
         self._growth += 1
+
+    def _keep_presence(self, savepoint: Savepoint, entry: Entry) -> None:
+        """Have the savepoint undo the addition or deletion of an entry."""
+        self._state.keep(self, "_growth")
+        self._state.keep(entry, "value", "place")
+        if self._index is not None:
+            savepoint.undo.append(self._index.undo_for(entry.name, exists=entry.value is not _ABSENT))
 
     def __delitem__(self, key: object) -> None:
         self._state.check_writable()
         entry = self._entry(key)
         if entry.value is _ABSENT:
             raise KeyError(key)
+        if self._state.savepoint is not None:
+            self._keep_presence(self._state.savepoint, entry)
         if self._index is not None:
             self._index.remove(entry.name)
         entry.value, entry.place = _ABSENT, None
@@ -322,6 +394,11 @@ class _CallMap(Map[object, object]):
     def clear(self) -> None:
         """Delete all entries without reading them."""
         self._state.check_writable()
+        if (savepoint := self._state.savepoint) is not None:
+            for holder in filter(None, (self._hash, self._index)):  # their `clear` only assigns attributes
+                self._state.keep(holder, *vars(holder))
+            self._state.keep(self, "_growth")
+            savepoint.undo.extend((partial(self._entries.update, dict(self._entries)), self._entries.clear))
         self._hash.clear()
         self._entries.clear()
         self._growth = 0

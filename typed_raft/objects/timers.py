@@ -130,7 +130,7 @@ class CallTimers:
 
     def _write(self, writes: tuple[Write, ...]) -> None:
         for write in writes:
-            self._keys[write.field].changed.update(write.entries)
+            self._state.change(self._keys[write.field], write.entries)
 
 
 def _name_of(timer: Timer) -> str:
