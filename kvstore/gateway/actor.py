@@ -11,6 +11,7 @@ from actors.runtime.alarm import Alarm
 from kvstore.execution.subscriber_counts import REPORT_INTERVAL_S
 from kvstore.gateway.attached import AttachedClients
 from kvstore.gateway.auth_delay import AuthDelay
+from kvstore.gateway.circuits import Circuits
 from kvstore.gateway.deadlines import Deadlines
 from kvstore.gateway.failover import ClientFailover
 from kvstore.gateway.forwarder import Forwarder
@@ -29,7 +30,6 @@ from kvstore.gateway.ports import Connections
 from kvstore.gateway.sessions import SessionFactory
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION, StaleReads
 from kvstore.gateway.stats import ClientStats
-from kvstore.gateway.streams import Streams
 from kvstore.gateway.subscribers import ZERO_REPLY, Subscribers
 from kvstore.gateway.subscription_reports import SubscriptionReports
 from kvstore.resp import replies
@@ -102,7 +102,7 @@ class Gateway(Actor):
         self._store: Final = store
         self._me: Final = me
         self._sessions: Final[dict[int, Session]] = {}
-        self._connections: Final = Streams(connections, self._sessions, process)
+        self._connections: Final = Circuits(connections, self._sessions, process)
         self._alarm: Final = Alarm(timer)
         self._node: Final = node
         self.users: Final = Users(password)
@@ -192,7 +192,7 @@ class Gateway(Actor):
         self._clock_lag_s = 0.0
         self._advance(touched)
         self._clock_lag_s = TICK_S
-        self._subscribers.ask_position_for_streams()
+        self._subscribers.ask_position_for_circuits()
 
     def _disconnect(self, event: Disconnected, touched: dict[int, None]) -> None:
         if not event.half_closed:

@@ -5,9 +5,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from kvstore.gateway.circuits import Circuits
 from kvstore.gateway.pending import PendingRequests
 from kvstore.gateway.stale_reads import StaleReads
-from kvstore.gateway.streams import Streams
 from kvstore.session.session import Session
 from messages.ids import LogIndex
 
@@ -29,11 +29,11 @@ class ClientStats:
     """Statistics over a gateway's sessions, including closed ones. They must be read on the gateway's thread."""
 
     def __init__(
-        self, sessions: Mapping[int, Session], requests: PendingRequests, stale_reads: StaleReads, streams: Streams
+        self, sessions: Mapping[int, Session], requests: PendingRequests, stale_reads: StaleReads, circuits: Circuits
     ) -> None:
-        self._streams: Final = streams
-        self.multiplexed: Final = streams.multiplexed
-        """The sockets that carry streams."""
+        self._circuits: Final = circuits
+        self.multiplexed: Final = circuits.multiplexed
+        """The sockets that carry circuits."""
         self._sessions: Final = sessions
         self._requests: Final = requests
         self._stale_reads: Final = stale_reads
@@ -59,26 +59,26 @@ class ClientStats:
 
     def is_blocked(self, connection: int) -> bool:
         """Return True if the client waits in a blocking command. Any thread may call this."""
-        session = self._sessions.get(self._streams.connection_at(connection))
+        session = self._sessions.get(self._circuits.connection_at(connection))
         return session is not None and session.is_blocked
 
     def is_no_evict(self, connection: int) -> bool:
         """Return True if the client has sent CLIENT NO-EVICT ON. Any thread may call this."""
-        session = self._sessions.get(self._streams.connection_at(connection))
+        session = self._sessions.get(self._circuits.connection_at(connection))
         return session is not None and session.is_no_evict
 
     def is_authenticated(self, connection: int) -> bool:
         """Return True if the client has a session, and has logged in or needs no login."""
-        session = self._sessions.get(self._streams.connection_at(connection))
-        return self._streams.has_login(connection) if session is None else session.is_authenticated
+        session = self._sessions.get(self._circuits.connection_at(connection))
+        return self._circuits.has_login(connection) if session is None else session.is_authenticated
 
     def is_multiplexed(self, connection: int) -> bool:
-        """Return True if a socket carries streams, and the client of one has logged in. Any thread may call this."""
-        return self._streams.has_login(connection)
+        """Return True if a socket carries circuits, and the client of one has logged in. Any thread may call this."""
+        return self._circuits.has_login(connection)
 
     def socket_of(self, connection: int) -> int:
         """Return the number of a client's socket. The methods above take such a number."""
-        return self._streams.socket_of(connection)
+        return self._circuits.socket_of(connection)
 
     @property
     def newest(self) -> LogIndex:

@@ -9,9 +9,9 @@ from typing import Final
 from msgspec import UNSET, UnsetType
 
 from kvstore.commands.changes import parse_changes, parse_message_position
+from kvstore.gateway.circuits import Circuits
 from kvstore.gateway.pending import NO_OP, PendingRequest
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
-from kvstore.gateway.streams import Streams
 from kvstore.resp import notices, replies
 from kvstore.resp.text import ascii_lower
 from kvstore.session.session import Session
@@ -56,9 +56,9 @@ class Subscribers:
     """
 
     def __init__(
-        self, store: Address[Follow], sessions: Mapping[int, Session], streams: Streams, wait_scale: float = 1.0
+        self, store: Address[Follow], sessions: Mapping[int, Session], circuits: Circuits, wait_scale: float = 1.0
     ) -> None:
-        self._streams: Final = streams
+        self._circuits: Final = circuits
         self._store: Final = store
         self._current_within_s: Final = CURRENT_WITHIN_S * wait_scale
         self._sessions: Final = sessions
@@ -183,15 +183,15 @@ class Subscribers:
         self._sessions[message.connection].answer(message.number, message.answer)
         return (message.connection,)
 
-    def ask_position_for_streams(self) -> None:
+    def ask_position_for_circuits(self) -> None:
         """Ask the store for the log position, if a multiplexed connection needs it for its subscribers."""
-        if self._streams.needs_position:
-            self._streams.needs_position = False
+        if self._circuits.needs_position:
+            self._circuits.needs_position = False
             self._store.tell(_POSITION_QUERY)
 
     def _tell_position(self, position: str) -> list[int]:
-        """Send the position to streams and blocked subscribers. The store has sent it after the messages up to it."""
-        self._streams.report_position(position.rstrip(), self.subscriptions.unconfirmed)
+        """Send the position to circuits and blocked subscribers. The store has sent it after the messages up to it."""
+        self._circuits.report_position(position.rstrip(), self.subscriptions.unconfirmed)
         if not self._blocked_need_position:
             return []
         self._blocked_need_position = False

@@ -1,4 +1,4 @@
-"""The frames of a multiplexed connection, which carries many clients' connections as streams (`docs/sessions.md`)."""
+"""The frames of a multiplexed connection, which carries many clients' connections as circuits (`docs/sessions.md`)."""
 
 import struct
 from collections.abc import Iterable, Iterator
@@ -8,7 +8,7 @@ ACCEPTED: Final = "+MULTIPLEXED\r\n"
 """The reply to `SESSION MULTIPLEX`, and to `SESSION TAKE`. It is the last reply of the connection's own."""
 
 DATA_BYTES_MAX: Final = 16 * 1024
-"""Maximum bytes that a client sends on a stream before it waits for a reply. More need a socket of its own."""
+"""Maximum bytes that a client sends on a circuit before it waits for a reply. More need a socket of its own."""
 
 OPEN, DATA, CLOSE, REFUSED, MOVED, RETURN, POSITION = b"ODCXMRP"
 """The kinds of frames."""
@@ -17,19 +17,19 @@ _HEADER: Final = struct.Struct("!BQI")
 _COUNT: Final = struct.Struct("!Qq")
 
 
-def frame(kind: int, stream: int, payload: bytes = b"") -> bytes:
+def frame(kind: int, circuit: int, payload: bytes = b"") -> bytes:
     """Encode a frame."""
-    return _HEADER.pack(kind, stream, len(payload)) + payload
+    return _HEADER.pack(kind, circuit, len(payload)) + payload
 
 
 def split_frame(start: bytes) -> tuple[int, int, bytes]:
-    """Return the kind, the stream and the start of the payload from the start of one frame."""
-    kind, stream, _ = _HEADER.unpack_from(start)
-    return kind, stream, start[_HEADER.size :]
+    """Return the kind, the circuit and the start of the payload from the start of one frame."""
+    kind, circuit, _ = _HEADER.unpack_from(start)
+    return kind, circuit, start[_HEADER.size :]
 
 
 def position_frame(position: str, counts: Iterable[tuple[int, int]]) -> bytes:
-    """Encode a log position, and for some streams the number of bytes that precede it."""
+    """Encode a log position, and for some circuits the number of bytes that precede it."""
     return frame(POSITION, 0, f"{position}\n".encode() + b"".join(_COUNT.pack(*each) for each in counts))
 
 
@@ -52,16 +52,16 @@ class FrameParser:
         return bool(self._buffer)
 
     def feed(self, data: bytes) -> list[tuple[int, int, bytes]]:
-        """Return the kind, stream and payload of each frame that is complete. Raises ValueError at a long payload."""
+        """Return the kind, circuit and payload of each frame that is complete. Raises ValueError at a long payload."""
         buffer, frames, at = self._buffer, [], 0
         buffer += data
         while (start := at + _HEADER.size) <= len(buffer):
-            kind, stream, length = _HEADER.unpack_from(buffer, at)
+            kind, circuit, length = _HEADER.unpack_from(buffer, at)
             if length > self._payload_max:
                 raise ValueError(f"a frame has {length} bytes")
             if start + length > len(buffer):
                 break
             at = start + length
-            frames.append((kind, stream, bytes(buffer[start:at])))
+            frames.append((kind, circuit, bytes(buffer[start:at])))
         del buffer[:at]
         return frames

@@ -6,16 +6,16 @@ from typing import Final, Literal, NamedTuple, Protocol
 from kvstore.session.diagnostics.monitor import monitor_line
 from kvstore.session.tracking.table import TrackingTable
 
-FIRST_STREAM_ID: Final = 2**40
-"""The lowest connection number of a stream (`kvstore.gateway.streams`). Those of sockets are lower."""
+FIRST_CIRCUIT_ID: Final = 2**40
+"""The lowest connection number of a circuit (`kvstore.gateway.circuits`). Those of sockets are lower."""
 
 
 class Handover(NamedTuple):
-    """A connection whose socket is to carry streams, or with `stream` to become that stream's own."""
+    """A connection whose socket is to carry circuits, or with `circuit` to become that circuit's own."""
 
     connection: int
     token: str
-    stream: int | None
+    circuit: int | None
     address: str
     local_address: str
 

@@ -2,10 +2,10 @@
 
 from types import SimpleNamespace
 
+from kvstore.gateway.circuits import Circuits
 from kvstore.gateway.pending import PendingRequests
 from kvstore.gateway.stale_reads import StaleReads
 from kvstore.gateway.stats import ClientStats
-from kvstore.gateway.streams import Streams
 from kvstore.store.state import AppliedState
 from messages.ids import NodeId
 from server.net.address import HostPort
@@ -20,7 +20,7 @@ def test_info_reports_keys_per_database_and_the_other_nodes(monkeypatch) -> None
     identity = Identity(cluster="c", node=me, members={me: address}, disks={me: "d"})
     facts = NodeInfo(identity, address, None, SETTINGS)
     store = SimpleNamespace(records=records, leads=(1, me), last_applied=1)
-    stats = ClientStats({}, PendingRequests(), StaleReads(), Streams(None, {}, "0001.1"))
+    stats = ClientStats({}, PendingRequests(), StaleReads(), Circuits(None, {}, "0001.1"))
     facts.serving = SimpleNamespace(store=store, gateway=SimpleNamespace(stats=stats))
     facts.monitor = SimpleNamespace(info=dict)
     facts.administration = SimpleNamespace(missing=lambda: "too few")

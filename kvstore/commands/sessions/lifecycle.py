@@ -178,7 +178,7 @@ _SUBCOMMANDS: Final = (
         usage="<id> <number> [RETRY] <count> <word> ... [<count> <word> ...] ...",
     ),
     Command(
-        "session|take", 4, f"{_FLAGS} no_auth", "7.0.0", "Move a stream to this connection", usage="<token> <stream>"
+        "session|take", 4, f"{_FLAGS} no_auth", "7.0.0", "Move a circuit to this connection", usage="<token> <circuit>"
     ),
 )
 SESSION_COMMAND: Final = Command("session", -2, "", "7.0.0", "Execute requests exactly once", subcommands=_SUBCOMMANDS)

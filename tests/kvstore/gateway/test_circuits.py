@@ -1,9 +1,9 @@
-"""Multiplexed connections at a node: each stream is a client of its own, within limits."""
+"""Multiplexed connections at a node: each circuit is a client of its own, within limits."""
 
 import pytest
 
 from failover_client.frames import encode
-from kvstore.gateway import streams
+from kvstore.gateway import circuits
 from kvstore.resp import notices
 from kvstore.resp.streams import (
     ACCEPTED,
@@ -71,7 +71,7 @@ def stage():
     return SessionStage()
 
 
-def test_streams_have_their_own_names_and_ids_and_are_killed_singly(stage) -> None:
+def test_circuits_have_their_own_names_and_ids_and_are_killed_singly(stage) -> None:
     carrier, operator = Carrier(stage, 1, 2), Socket(stage)
     carrier.on(1, "CLIENT SETNAME one")
     assert carrier.on(2, "CLIENT GETNAME") == [(DATA, 2, b"$-1\r\n")]
@@ -80,14 +80,14 @@ def test_streams_have_their_own_names_and_ids_and_are_killed_singly(stage) -> No
     assert (carrier.frames(), carrier.on(2, "PING")) == ([(CLOSE, 1, b"")], [(DATA, 2, b"+PONG\r\n")])
 
 
-def test_login_of_one_stream_does_not_apply_to_another(stage) -> None:
+def test_login_of_one_circuit_does_not_apply_to_another(stage) -> None:
     Socket(stage).call("ACL SETUSER default >secret")
     carrier = Carrier(stage, 1, 2)
     assert carrier.on(1, "AUTH secret") == [(DATA, 1, b"+OK\r\n")]
     assert carrier.on(2, "GET a")[0][2].startswith(b"-NOAUTH")
 
 
-def test_stream_keeps_its_id_on_a_socket_of_its_own_and_after_returning_it(stage) -> None:
+def test_circuit_keeps_its_id_on_a_socket_of_its_own_and_after_returning_it(stage) -> None:
     carrier = Carrier(stage, 1)
     ((_, _, own_id),) = carrier.on(1, "CLIENT ID")
     socket = carrier.take(1)
@@ -96,26 +96,26 @@ def test_stream_keeps_its_id_on_a_socket_of_its_own_and_after_returning_it(stage
     assert (socket.is_closed, carrier.on(1, "CLIENT ID")) == (True, [(DATA, 1, own_id)])
 
 
-def test_stream_cannot_be_taken_with_another_token_or_twice(stage) -> None:
+def test_circuit_cannot_be_taken_with_another_token_or_twice(stage) -> None:
     carrier = Carrier(stage, 1)
     assert [carrier.take(1, token).is_closed for token in ("x" * 32, TOKEN, TOKEN)] == [True, False, True]
 
 
-def test_lost_carrier_ends_only_the_streams_without_sockets(stage) -> None:
+def test_lost_carrier_ends_only_the_circuits_without_sockets(stage) -> None:
     carrier = Carrier(stage, 1, 2)
     socket = carrier.take(2)
     stage.disconnect(carrier.connection)
     assert socket.call("CLIENT LIST").count(b"\nid=") == 1
 
 
-def test_stream_that_sends_too_much_without_a_reply_is_closed_alone(stage) -> None:
+def test_circuit_that_sends_too_much_without_a_reply_is_closed_alone(stage) -> None:
     carrier = Carrier(stage, 1, 2)
     start = b"*2\r\n$3\r\nGET\r\n$100000\r\n"
     assert carrier.frames(frame(DATA, 1, start) + frame(DATA, 1, b"x" * DATA_BYTES_MAX)) == [(CLOSE, 1, b"")]
     assert carrier.on(2, "PING") == [(DATA, 2, b"+PONG\r\n")]
 
 
-def test_stream_cannot_pile_up_requests_behind_a_blocked_one(stage) -> None:
+def test_circuit_cannot_pile_up_requests_behind_a_blocked_one(stage) -> None:
     carrier, pings = Carrier(stage, 1), b"PING\r\n" * (DATA_BYTES_MAX // 10)
     carrier.on(1, "SESSION ATTACH")
     carrier.frames(frame(DATA, 1, b"BLPOP none 0\r\n" + pings))
@@ -130,9 +130,9 @@ def test_frame_above_the_limit_closes_the_carrier(stage) -> None:
     assert (carrier.is_closed, Socket(stage).call("CLIENT LIST").count(b"\nid=")) == (True, 1)
 
 
-def test_streams_are_limited_until_a_client_of_their_carrier_has_logged_in(stage, monkeypatch) -> None:
-    monkeypatch.setattr(streams, "ANONYMOUS_STREAMS_MAX", 2)
-    monkeypatch.setattr(streams, "STREAMS_MAX", 3)
+def test_circuits_are_limited_until_a_client_of_their_carrier_has_logged_in(stage, monkeypatch) -> None:
+    monkeypatch.setattr(circuits, "ANONYMOUS_CIRCUITS_MAX", 2)
+    monkeypatch.setattr(circuits, "CIRCUITS_MAX", 3)
     Socket(stage).call("ACL SETUSER default >secret")
     carrier = Carrier(stage, 1, 2, 3)
     assert carrier.refused == [(REFUSED, 3, b"")]
