@@ -247,6 +247,11 @@ class BatchExecutor:
         """The units of work that the batch has done so far."""
         return self._work + WORK.units + self._context.overlay.bytes // BYTES_PER_UNIT
 
+    @property
+    def methods_s(self) -> float:
+        """The longest time that the methods of replicated objects have taken in one request of the batch."""
+        return self._context.slowest_request_us / 1e6
+
     def ready(self, awaited: Container[tuple[int, str]]) -> Iterator[tuple[int, str]]:
         """Yield those of the `awaited` (database, key) pairs that the last call has changed or deleted."""
         for db, key in tuple(self._context.overlay.touched()):

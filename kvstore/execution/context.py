@@ -74,6 +74,8 @@ class ExecutionContext:
         self.objects: MethodHost
         self.methods_us = 0
         """The time that the methods of replicated objects have taken in the current request."""
+        self.slowest_request_us = 0
+        """The most that `methods_us` has been in this batch."""
         self.script_growth = 0, 0
         """The number and the bytes of the scripts that this batch has cached, less those that it has evicted."""
         self.usable: Usable

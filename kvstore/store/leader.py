@@ -10,6 +10,7 @@ from structlog.typing import FilteringBoundLogger
 from actors.ports import Datagrams
 from actors.runtime.interruptible import interruptible
 from kvstore.batch_wait import BatchWait
+from kvstore.commands.scripting.objects import calls_method
 from kvstore.commands.table import may_change
 from kvstore.execution.blocking import REPLICAS, BlockedCommand
 from kvstore.execution.missing_keys import MissingKeys
@@ -120,7 +121,7 @@ class LeaderState:
         """Accept forwarded requests that arrived at `at`, in each gateway's sequence order, and start to run them."""
         self._now = (at, unix_ms, uncertainty_ms)
         reads: list[AcceptedRequest] = []
-        busy, holds_reads = self._waiting.busy, self._turns.holds_reads
+        busy, holds_reads = self._waiting.busy, self._turns.holds_reads or at < self._turns.defers_methods_until
         busy_before = len(busy)
         for forward in forwards:
             if forward.term != self.term:
@@ -223,6 +224,7 @@ class LeaderState:
             done.append((request, execute_request(request, batch, reply_sizes)))
             if batch.work >= BATCH_WORK:
                 break
+        self._turns.note_methods(self._now[0], batch.methods_s)
         if left := requests if batch.has_changes else requests[len(done) :]:
             self._waiting.put_back(left)  # any waiting requests of the same clients arrived later
         if not batch.has_changes:
@@ -244,6 +246,7 @@ class LeaderState:
 
     def _execute_batch(self, queue: deque[AcceptedRequest] | Backlogs) -> None:
         """Execute the first requests of `queue` as one batch, and propose its entry or have its reads confirmed."""
+        has_deferred = queue is self._waiting.arrivals and self._defer_methods()
         batch, characters = self._batch(), 0
         reply_sizes = self._waiting.reply_sizes()
         done: list[Executed] = []
@@ -283,13 +286,14 @@ class LeaderState:
         is_spent = batch.work >= BATCH_WORK
         self._was_batch_full = batch.bytes + reply_bytes >= BATCH_BYTES
         self._timers.run(batch, *self._now[:2], BATCH_BYTES - reply_bytes)
+        self._turns.note_methods(self._now[0], batch.methods_s)
         if batch.has_changes:
             self._propose(batch, done)
         else:
             self._waiting.release(done)
             if done:
                 self._confirm(done, batch)
-        if queue is self._waiting.arrivals and (queue or is_spent):
+        if queue is self._waiting.arrivals and (queue or is_spent or has_deferred):
             self._yield_after(done)
         if is_spent or queue is self._waiting.backlogs:
             self._waiting.carry_reply_sizes(taken, reply_sizes if is_spent else {})
@@ -298,10 +302,21 @@ class LeaderState:
 
     def _yield_after(self, done: list[Executed]) -> None:
         """Let other clients go first after a full batch: move its clients' remaining requests to their backlogs."""
-        blocked = {request.client for request in self._blocked.requests.values()}  # their cancellations stay in order
-        self._waiting.defer({request.client for request, _ in done} - blocked)
+        self._defer({request.client for request, _ in done})
         if self._waiting.backlogs or self._in_flight is None or self._turns.holds_reads:
             self._turns.pause(self._now[0], self._confirmations)
+
+    def _defer_methods(self) -> bool:
+        """After a slow method, move the clients that call methods to the backlogs. Return True if there were any."""
+        if self._now[0] >= self._turns.defers_methods_until:
+            return False
+        callers = {request.client for request in self._waiting.arrivals if calls_method(request.asked.call)}
+        self._defer(callers)
+        return bool(callers)
+
+    def _defer(self, clients: set[Client]) -> None:
+        blocked = {request.client for request in self._blocked.requests.values()}  # their cancellations stay in order
+        self._waiting.defer(clients - blocked)
 
     @property
     def is_paused(self) -> bool:

@@ -1,5 +1,6 @@
 """Fairness between clients: the pause after a full batch, and the alternation between backlogs and new requests."""
 
+import math
 from collections.abc import Callable
 from typing import Final
 
@@ -7,6 +8,9 @@ from messages.ids import Instant
 
 PAUSE_S: Final = 0.001
 """Pause after a full batch, in seconds, in which the requests that arrived meanwhile reach the store."""
+
+SLOW_METHOD_S: Final = 0.25
+"""Duration of a method of a replicated object from which other requests go before the calls of methods."""
 
 
 class Turns:
@@ -21,6 +25,13 @@ class Turns:
         """The number of the last leadership confirmation that was requested before the pause."""
         self._ends_at: Instant | None = None
         self._was_backlogs_turn = True
+        self.defers_methods_until = Instant(-math.inf)
+        """The time until which the calls of methods wait in the backlogs. The next may be as slow as the last."""
+
+    def note_methods(self, began_at: Instant, duration_s: float) -> None:
+        """Defer the calls of methods after a slow one, for twice as long as it took."""
+        if duration_s >= SLOW_METHOD_S:
+            self.defers_methods_until = max(self.defers_methods_until, Instant(began_at + 3 * duration_s))
 
     def pause(self, now: Instant, last_confirmation: int) -> None:
         """Hold the next batch back until the replies so far are sent and waiting messages are handled."""

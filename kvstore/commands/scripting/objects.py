@@ -34,6 +34,7 @@ from kvstore.resp import replies
 from kvstore.resp.replies import TooLargeError
 from kvstore.resp.text import ascii_lower
 from kvstore.work import WORK
+from messages.call import Call
 from messages.versions import OBJECT_TIMERS, SORTED_MAPS
 
 _PAGE_ENTRIES: Final = 200
@@ -55,6 +56,13 @@ def ocall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     return replies.bulk(call_method(context, key, call)), UNCHANGED
 
 
+def calls_method(call: Call) -> bool:
+    """Return True if a call is `OCALL` or `OCALL_RO`, or is a transaction or pipeline that has one."""
+    if call.transaction is not None:
+        return any(calls_method(each) for each in call.transaction.calls if isinstance(each, Call))
+    return ascii_lower(call.arguments[0]) in {"ocall", "ocall_ro"}
+
+
 def call_method(context: ExecutionContext, key: str, call: MethodCall, with_timer: Savepoint | None = None) -> str:
     """Run a method of the object `key`, apply its writes, and return its result. Raises CommandError.
 
@@ -63,6 +71,7 @@ def call_method(context: ExecutionContext, key: str, call: MethodCall, with_time
     call = structs.replace(call, now_ms=context.now_ms, uncertainty_ms=context.uncertainty_ms)
     result = context.objects.call(call, partial(read_object, context, key), context.methods_us)
     context.methods_us += result.elapsed_us
+    context.slowest_request_us = max(context.slowest_request_us, context.methods_us)
     WORK.units += result.elapsed_us // _US_PER_UNIT
     if result.is_error:
         raise CommandError(result.reply)

@@ -4,6 +4,7 @@ import hiredis
 import pytest
 
 from kvstore.executor import BATCH_WORK
+from kvstore.objects import MethodHost, MethodResult
 from kvstore.work import BYTES_PER_UNIT
 from messages.gateway import Received
 from messages.leadership import Confirm
@@ -48,6 +49,30 @@ def test_client_waits_for_only_one_command_of_another_clients_pipeline(filled: L
     assert [number for number in order if number != first + 6] == list(range(first, first + 6))
     assert len(before) == 2
     assert order.index(first + 6) <= 3
+
+
+class SlowMethods(MethodHost):
+    """A host whose calls take five seconds each, and change nothing."""
+
+    def __init__(self):
+        self.calls = 0
+
+    def call(self, _call, _read, _used_us, /):
+        self.calls += 1
+        return MethodResult(reply="null", elapsed_us=5_000_000)
+
+
+@pytest.mark.parametrize("other", [call("GET", "a"), call("SET", "a", "1")], ids=["read", "write"])
+@pytest.mark.parametrize("command", ["OCALL", "ocall_ro"])
+@pytest.mark.parametrize("callers", [2, 4, 9])
+def test_client_waits_for_only_one_slow_method_of_several_callers(callers, command, other) -> None:
+    leader = Leader(objects=(host := SlowMethods()))
+    for connection in range(callers):
+        leader.take(call(command, "object:Report:main", f"method{connection}"), connection=connection)
+    leader.take(other, connection=99)
+    order = served(leader)
+    assert order.index(callers + 1) == 1
+    assert (sorted(order), host.calls) == (list(range(1, callers + 2)), callers)
 
 
 def test_expensive_pipelines_of_two_clients_are_executed_alternately() -> None:
