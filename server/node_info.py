@@ -15,6 +15,7 @@ from actors.runtime.standby import DetachableActor
 from actors.settings import Settings
 from kvstore.execution.notifications import EVENTS
 from kvstore.keyspace.ancestry import ANCESTORS
+from kvstore.keyspace.idle_timeout import idle_timeout_s
 from kvstore.keyspace.memory_limit import limit_of
 from kvstore.keyspace.records import DATABASES
 from kvstore.session.node_port import SocketState
@@ -219,7 +220,7 @@ class NodeInfo:
             "save": "",
             "appendonly": "yes",
             "appendfsync": "always",
-            "timeout": "0",
+            "timeout": str(idle_timeout_s(self.serving.store.records.keyspace)),
             "busy-reply-threshold": str(self.serving.script_time_limit_ms),
             "lua-time-limit": str(self.serving.script_time_limit_ms),
         }
@@ -258,6 +259,10 @@ class NodeInfo:
     def is_multiplexed(self, connection: int) -> bool:
         """Return True if a socket carries the streams of a proxy's clients, one of which has logged in."""
         return self.gateway is not None and self.serving.gateway.stats.is_multiplexed(connection)
+
+    def idle_timeout_s(self) -> int:
+        """Return the cluster's setting `timeout`."""
+        return idle_timeout_s(self.serving.store.records.keyspace)
 
     def is_no_evict(self, connection: int) -> bool:
         """Return True if the client has sent `CLIENT NO-EVICT ON`."""

@@ -42,8 +42,8 @@ DIFFERENCES: Final = {
         "`READONLY` enables [stale reads](clients.md#stale-reads) without cluster mode; writes still work.",
         "`CONFIG GET` knows only the few settings that clients ask for. A user that may run `CLUSTER NODES` may also "
         "run `CONFIG GET databases`.",
-        "`CONFIG SET` changes `maxmemory` and `notify-keyspace-events` on all nodes, and the change survives a "
-        "restart.",
+        "`CONFIG SET` changes `maxmemory`, `timeout` and `notify-keyspace-events` on all nodes, and the change "
+        "survives a restart.",
         "`CONFIG SET` changes the two `slowlog-*` settings and `tracking-table-max-keys` on one node only, until that "
         "node restarts. Do not combine them with other settings in one command.",
         "Above the memory limit, `LMOVE` and its variants still work, and so does a `SET` that only changes a TTL. "

@@ -62,6 +62,14 @@ class ClientStats:
         session = self._sessions.get(self._circuits.connection_at(connection))
         return session is not None and session.is_blocked
 
+    def expects_output(self, connection: int) -> bool:
+        """Return True if the client waits for a reply, is a subscriber or a monitor, or carries a proxy's clients."""
+        session = self._sessions.get(self._circuits.connection_at(connection))
+        if session is None:
+            return self._circuits.has_login(connection)
+        state = session.connection
+        return session.is_waiting or session.is_subscribed or state.id in state.clients.monitors
+
     def is_no_evict(self, connection: int) -> bool:
         """Return True if the client has sent CLIENT NO-EVICT ON. Any thread may call this."""
         session = self._sessions.get(self._circuits.connection_at(connection))

@@ -1,6 +1,7 @@
 """Client connections, polled on the core thread: socket I/O, buffer limits and backpressure."""
 
 import contextlib
+import math
 import socket
 import ssl
 from collections import deque
@@ -17,6 +18,7 @@ from messages.gateway import Connected, Disconnected, Received
 from messages.ids import Instant
 from server.net.hello import MAGIC, TLS_FIRST_BYTE
 from server.net.poller import READ, WRITE, Poller, poller
+from server.net.resp_connection import ADMIN_PREFIX
 from server.net.streams import SLICE_BYTES, WOULD_BLOCK, Outbox, local_address, remote_address
 from util.log_message import LogMessage
 
@@ -24,6 +26,12 @@ UNIDENTIFIED_MAX: Final = 64
 """Maximum number of connections accepted beyond the client limit. Peers share the port with clients, and can be told
 apart only by their first bytes.
 """
+
+ADMIN_CLIENTS_MAX: Final = 16
+"""Maximum number of those connections that the administrative commands may keep (see `ADMIN_PREFIX`)."""
+
+REFUSING_S: Final = 5.0
+"""Seconds after a refused client for which the node counts as being at its client limit."""
 
 RESERVED_FILES: Final = UNIDENTIFIED_MAX + 128
 """File descriptors that clients cannot use up: they are reserved for the node's own files and for peer connections."""
@@ -86,8 +94,6 @@ class ClientLimits:
     unanswered_total_bytes_max: int = 512 * 1024 * 1024
     backlog_total_bytes_max: int = 256 * 1024 * 1024
     unauthenticated_total_bytes_max: int = 64 * 1024 * 1024
-    idle_s: float = 0.0
-    """Idle timeout in seconds, after which a client is disconnected; 0 disables it."""
 
     def affordable_clients(self) -> int:
         """Return `clients_max`, lowered to fit the open-file limit, so that peers can always connect."""
@@ -105,6 +111,7 @@ class ClientConnection:
     __slots__ = (
         "backlog",
         "backlog_bytes",
+        "idle_since",
         "is_authenticated",
         "is_closing",
         "is_half_closed",
@@ -123,6 +130,8 @@ class ClientConnection:
     def __init__(self, stream: socket.socket, at: Instant) -> None:
         self.stream: Final = stream
         self.last_active = at
+        self.idle_since = at, 0
+        """The time of the last sweep that found the client waiting or newly served, and its `sent` then."""
         self.number = 0
         self.outbox: Outbox | None = None
         self.backlog: deque[bytes] | None = None
@@ -173,6 +182,13 @@ class ClientConnections:
         """A predicate for the connections that carry the streams of a proxy's clients, one of which has logged in."""
         self.is_authenticated: Callable[[int], bool] = lambda _: True
         """A predicate for the connections that have logged in, or need no login."""
+        self.idle_timeout_s: Callable[[], float] = lambda: 0
+        """Returns the seconds after which an idle client is disconnected, or 0 if it stays connected."""
+        self.expects_output: Callable[[int], bool] = lambda _: False
+        """A predicate for the connections that are not idle although they send nothing."""
+        self.is_at_limit = False
+        """True if the last sweep found no slot left for a client, or one was refused within `REFUSING_S`."""
+        self._refused_at = Instant(-math.inf)
         self._unauthenticated: Final[dict[ClientConnection, int]] = {}
         """The estimated memory for the input of each client that has not logged in."""
         self._unauthenticated_bytes = self._backlog_bytes = self._logged = 0
@@ -189,6 +205,10 @@ class ClientConnections:
         self._by_number: Final[dict[int, ClientConnection]] = {}
         self._unidentified: Final[dict[int, ClientConnection]] = {}
         """Connections that have sent nothing yet, by file descriptor, oldest first."""
+        self._refused: Final[dict[int, ClientConnection]] = {}
+        """Connections that were refused at the client limit and are still closing, by file descriptor."""
+        self._admins: Final[set[int]] = set()
+        """The connections of administrative commands. They have no idle timeout."""
         self._buffer: Final = bytearray(RECEIVE_BYTES)
         self._view: Final = memoryview(self._buffer)
 
@@ -198,12 +218,12 @@ class ClientConnections:
         return self.clients_max + UNIDENTIFIED_MAX - len(self._by_fd)
 
     def add(self, stream: socket.socket, at: Instant) -> None:
-        """Register a new connection. At the connection limit, evict the oldest one that has sent nothing, if any."""
+        """Register a new connection. At the connection limit, evict one that was refused or has sent nothing."""
         if self.free_slots <= 0:
-            if not self._unidentified:
+            if not (spare := self._refused or self._unidentified):
                 stream.close()
                 return
-            self._drop(next(iter(self._unidentified.values())))
+            self._drop(next(iter(spare.values())))
         fd = stream.fileno()
         self._by_fd[fd] = self._unidentified[fd] = ClientConnection(stream, at)
         self.poller.register(fd, READ)
@@ -254,6 +274,7 @@ class ClientConnections:
     def close(self, connection: int) -> None:
         """Close the connection once its buffered output has been sent."""
         client = self._by_number.pop(connection, None)
+        self._admins.discard(connection)
         if client is not None and client.successor is not None and client.outbox is None:
             self._unanswered_bytes -= client.unanswered
             self._unauthenticated_bytes -= self._unauthenticated.pop(client, 0)
@@ -314,16 +335,27 @@ class ClientConnections:
 
     def sweep(self, at: Instant) -> None:
         """Drop connections that have exceeded the idle timeout, `LINGER_S` or `STALLED_S`."""
-        idle_s, self._logged = self._limits.idle_s or float("inf"), 0
+        idle_s, self._logged = self.idle_timeout_s(), 0
+        clients = len(self._by_number) - len(self._admins)
+        self.is_at_limit = clients >= self.clients_max or at - self._refused_at < REFUSING_S
         if self._backlog_bytes >= self._limits.backlog_total_bytes_max:
             stalled = [each for each in self._by_fd.values() if each.backlog and at - each.last_active > STALLED_S]
             if (most := max(stalled, key=lambda each: each.backlog_bytes, default=None)) is not None:
                 self._drop_over_limit(most, "pipeline", most.backlog_bytes)
         for client in tuple(self._by_fd.values()):
-            if at - client.last_active > (LINGER_S if client.is_closing and not client.is_half_closed else idle_s):
+            is_lingering = client.is_closing and not client.is_half_closed
+            if (is_lingering and at - client.last_active > LINGER_S) or (
+                idle_s and self._idle_for(client, at) > idle_s
+            ):
                 self._drop(client)
             elif not client.is_reading and client.outbox is not None:
                 self._update_polling(client)  # other clients may have made room for its backlog
+
+    def _idle_for(self, client: ClientConnection, at: Instant) -> float:
+        """Return the seconds for which a client has neither sent, received nor waited for anything."""
+        if client.sent != client.idle_since[1] or client.number in self._admins or self.expects_output(client.number):
+            client.idle_since = at, client.sent
+        return at - max(client.last_active, client.idle_since[0])
 
     def close_all(self) -> None:
         """Close all connections at once, and the poller."""
@@ -458,8 +490,11 @@ class ClientConnections:
             self._hand_over(client.stream, data, at)
             return
         client.number = next(self._numbers)
-        if len(self._by_number) >= self.clients_max:
+        if data.startswith(ADMIN_PREFIX) and len(self._admins) < ADMIN_CLIENTS_MAX:
+            self._admins.add(client.number)
+        elif len(self._by_number) - len(self._admins) >= self.clients_max:
             self._rejected += 1
+            self._refused[fd], self._refused_at = client, at
             self._send_now(client, TOO_MANY_CLIENTS)
             self._begin_close(client)
             return
@@ -556,6 +591,8 @@ class ClientConnections:
         if self._by_fd.pop(fd, None) is None:
             return
         self._unidentified.pop(fd, None)
+        self._refused.pop(fd, None)
+        self._admins.discard(client.number)
         if client.outbox is not None:
             self._unread_bytes -= client.outbox.size
         self._unanswered_bytes -= client.unanswered

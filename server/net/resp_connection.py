@@ -11,6 +11,11 @@ from server.net.address import HostPort
 CHUNK_BYTES: Final = 256 * 1024
 """Maximum bytes in one call of the socket. Its timeout applies to each call, so a slow transfer does not fail."""
 
+ADMIN_PREFIX: Final = b"*0\r\n"
+"""The first bytes from `typed-raft status` and the other commands, for which a node at its client limit has reserved
+connections. They are an empty request, which Redis and every release of a node ignore.
+"""
+
 
 class ConnectionClosedError(ConnectionResetError):
     """The server closed the connection before the end of a reply."""
@@ -43,8 +48,10 @@ class RespConnection:
     `hiredis.ReplyError`.
     """
 
-    def __init__(self, stream: socket.socket) -> None:
+    def __init__(self, stream: socket.socket, prefix: bytes = b"") -> None:
+        """`prefix` is sent with the first request."""
         self._stream: Final = stream
+        self._prefix = prefix
         self._encoding = "latin-1"
         self._reader: Final = hiredis.Reader(encoding=self._encoding)
 
@@ -55,7 +62,8 @@ class RespConnection:
 
     def exchange(self, commands: Sequence[Sequence[str | int]]) -> Iterator[object]:
         """Send commands as a pipeline, and yield the replies one at a time, since they may be large."""
-        request = memoryview(encode_commands(commands, self._encoding))
+        request = memoryview(self._prefix + encode_commands(commands, self._encoding))
+        self._prefix = b""
         for start in range(0, len(request), CHUNK_BYTES):
             self._stream.sendall(request[start : start + CHUNK_BYTES])
         for _ in commands:

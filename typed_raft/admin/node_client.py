@@ -15,8 +15,9 @@ from failover_client.identity import ASK_IDENTITY, ASK_INFO, parse_info
 from kvstore.commands.admin.acl_users import DEFAULT, UNCONFIRMED
 from server.monitoring.report import RAFT
 from server.net.address import HostPort
+from server.net.clients import TOO_MANY_CLIENTS
 from server.net.errors import ClusterError
-from server.net.resp_connection import ConnectionClosedError, RespConnection, open_stream
+from server.net.resp_connection import ADMIN_PREFIX, ConnectionClosedError, RespConnection, open_stream
 from server.net.tls import describe_tls_error
 from server.net.tls_handshake import ONLY_TLS
 
@@ -68,7 +69,7 @@ class NodeClient(RespConnection):
         self._access: Final = access
         self._context: Final = None if access.authority is None else tls_context(access.authority)
         try:
-            super().__init__(self._connect(timeout_s or TIMEOUT_S))
+            super().__init__(self._connect(timeout_s or TIMEOUT_S), ADMIN_PREFIX)
         except OSError as error:
             is_tls = isinstance(error, ssl.SSLError) and not isinstance(error, ssl.SSLEOFError)
             raise (AccessError if is_tls else ClusterError)(_reason(address, error)) from None
@@ -138,6 +139,8 @@ class NodeClient(RespConnection):
             raise AccessError(self._locked_out())
         if error.endswith(ONLY_TLS):
             raise AccessError(f"{self._address} requires TLS: use --tls with the cluster's authority.pem.")
+        if error == TOO_MANY_CLIENTS[1:].decode().strip():
+            raise ClusterError(f"{self._address} has reached its limit of client connections.")
         if error.startswith(LOADING):
             raise ClusterError(f"{self._address} is not ready: {error.removeprefix(LOADING)}.")
         if error.startswith(UNCONFIRMED):

@@ -12,9 +12,11 @@ from kvstore.execution.errors import TOO_NEW, CommandError, wrong_arity
 from kvstore.execution.notifications import normalize_flags
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.execution.subscriber_counts import SHARD, pubsub_reply
+from kvstore.keyspace.idle_timeout import TIMEOUT_S_MAX
 from kvstore.keyspace.records import SETTING
 from kvstore.resp.replies import OK, integer
 from kvstore.resp.text import INTEGER_MAX, ascii_lower
+from kvstore.resp.text import integer as integer_of
 from messages.call import OLD_MAX_S
 from messages.versions import MEMORY_SETTING, STREAMS
 
@@ -195,10 +197,20 @@ def _parse(context: ExecutionContext, name: str, value: str) -> str | None:
             if ascii_lower(value) != "noeviction":
                 raise CommandError(f"{failed}only noeviction is supported, because no acknowledged write may be lost")
             return None
+        case "timeout":
+            return _parse_timeout(value, failed)
         case "slowlog-log-slower-than" | "slowlog-max-len":
             raise CommandError(f"{failed}this setting is per node: set it without settings of the whole cluster")
         case _:
             raise CommandError(f"{failed}this setting cannot be changed")
+
+
+def _parse_timeout(value: str, failed: str) -> str | None:
+    if (seconds := integer_of(value)) is None:
+        raise CommandError(f"{failed}argument couldn't be parsed into an integer")
+    if not 0 <= seconds <= TIMEOUT_S_MAX:
+        raise CommandError(f"{failed}argument must be between 0 and {TIMEOUT_S_MAX} inclusive")
+    return str(seconds) if seconds else None
 
 
 _CONFIG: Final = (
@@ -209,7 +221,7 @@ _CONFIG: Final = (
         -4,
         _ADMIN,
         "2.0.0",
-        "Set the memory limit, keyspace notifications or the slow log",
+        "Set the memory limit, the idle timeout, keyspace notifications or the slow log",
         config_set,
         may_write=True,
         usage="<name> <value> ...",

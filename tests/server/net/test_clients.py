@@ -11,10 +11,21 @@ import pytest
 
 from actors.runtime.clock import now
 from kvstore.session.backpressure import UNREAD_MAX
+from kvstore.session.node_port import SocketState
 from messages.gateway import Connected, Disconnected, Received
 from messages.ids import Instant
-from server.net.clients import LINGER_S, LOGIN_SLICE_BYTES, STALLED_S, TOO_MANY_CLIENTS, UNIDENTIFIED_MAX, ClientLimits
+from server.net.clients import (
+    ADMIN_CLIENTS_MAX,
+    LINGER_S,
+    LOGIN_SLICE_BYTES,
+    REFUSING_S,
+    STALLED_S,
+    TOO_MANY_CLIENTS,
+    UNIDENTIFIED_MAX,
+    ClientLimits,
+)
 from server.net.hello import MAGIC, BootstrapRequest, encode_hello
+from server.net.resp_connection import ADMIN_PREFIX
 from server.peers.inbound import PENDING_HELLOS_MAX
 from tests.server.stage import Node, Stage
 
@@ -217,6 +228,51 @@ def test_client_limit_rejects_a_client_but_admits_peers(stage: Stage) -> None:
     assert connected(node) == [1, 2]
 
 
+def test_client_limit_is_reported_and_admits_administrative_commands(stage: Stage) -> None:
+    node = stage.alone(ClientLimits(clients_max=1))
+    connections = node.network.connections
+    client(stage, node, ADMIN_PREFIX + b"PING\r\n")
+    stage.until(lambda: connected(node) == [1])
+    connections.sweep(now())
+    assert not connections.is_at_limit
+    holder = client(stage, node)
+    stage.until(lambda: connected(node) == [1, 2])
+    for count in range(1, 2 * UNIDENTIFIED_MAX):  # refused clients that never close must not use up the reserve
+        client(stage, node)
+        stage.until(lambda count=count: connections.totals()["rejected_connections"] == count)
+    for count in range(3, ADMIN_CLIENTS_MAX + 2):
+        client(stage, node, ADMIN_PREFIX + b"PING\r\n")
+        stage.until(partial(has_seen, node, connected, count))
+    assert read_all_meanwhile(stage, client(stage, node, ADMIN_PREFIX + b"PING\r\n")) == TOO_MANY_CLIENTS
+    connections.sweep(Instant(now() + REFUSING_S))
+    assert connections.is_at_limit
+    holder.close()
+    stage.until(lambda: gone(node) == [2])
+    connections.close(2)
+    connections.sweep(Instant(now() + REFUSING_S))
+    assert not connections.is_at_limit
+
+
+def test_idle_timeout_counts_from_the_end_of_a_wait_and_from_the_last_reply(stage: Stage) -> None:
+    node, waiting = stage.alone(), {1}
+    connections = node.network.connections
+    connections.idle_timeout_s, connections.expects_output = lambda: 60, waiting.__contains__
+    client(stage, node)
+    stage.until(lambda: connected(node))
+
+    def is_open_after(seconds: float) -> bool:
+        connections.sweep(Instant(now() + seconds))
+        return connections.state(1) != SocketState()
+
+    assert is_open_after(1000)
+    waiting.clear()
+    assert is_open_after(1030)
+    connections.send(1, b"+OK\r\n")
+    assert is_open_after(1070)
+    assert is_open_after(1100)
+    assert not is_open_after(1131)
+
+
 def read_all_meanwhile(stage: Stage, stream: socket.socket) -> bytes:
     with ThreadPoolExecutor(1) as thread:
         read = thread.submit(read_all, stream)
@@ -225,7 +281,8 @@ def read_all_meanwhile(stage: Stage, stream: socket.socket) -> bytes:
 
 
 def test_idle_client_is_closed_after_the_timeout(stage: Stage) -> None:
-    node = stage.alone(ClientLimits(idle_s=60))
+    node = stage.alone()
+    node.network.connections.idle_timeout_s = lambda: 60
     stream = client(stage, node)
     stage.until(lambda: connected(node))
     node.network.connections.sweep(Instant(now() + 59))
