@@ -39,6 +39,13 @@ ABORTED: Final = "ABORTED"
 RELOADING: Final = f"{ABORTED} RELOADING"
 """The first words of the reply while the node replaces its worker process. The call can be sent again."""
 
+VERSION_MARK_LENGTH: Final = 33
+VERSION_MARK: Final = re.compile(rf"\A\{{[ \t]{{{VERSION_MARK_LENGTH - 1}}}")
+"""The start of the arguments of a Python caller: a brace, and the digest of its class's version as whitespace."""
+
+UNKNOWN_VERSION: Final = f"{ABORTED} VERSION"
+"""The first words of the reply to a call with an unknown digest. The caller sends it again with its whole version."""
+
 SMALL_VALUE_MAX: Final = 2048
 """Maximum length in bytes of a value that is passed to a method before the method asks for it."""
 
@@ -81,6 +88,8 @@ class MethodCall(msgspec.Struct, frozen=True, array_like=True):
     """Cluster time, and the milliseconds by which the true time may be later."""
     attempt: int = 0
     """The number of a timer's attempt, from 1; 0 for the call of a client."""
+    version: str = ""
+    """For a timer, the `version` of its record."""
 
 
 class Span(msgspec.Struct, frozen=True, array_like=True):

@@ -24,6 +24,7 @@ _FIRST_DELAY_MS: Final = 1000
 _ERROR_MAX: Final = 500
 _SHORT_ERROR_MAX: Final = 80
 _TRACEBACK_MAX: Final = 2000
+_NO_VERSION: Final = msgspec.Raw()
 
 
 class TimerRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -32,6 +33,8 @@ class TimerRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     method: str
     arguments: msgspec.Raw
     due_ms: int
+    version: msgspec.Raw = _NO_VERSION
+    """The version of the class that set the timer (`typed_raft.objects.call_version`). Release 0.4.0 wrote none."""
     attempts: int = 0
     error: str = ""
     traceback: str = ""

@@ -10,6 +10,8 @@ from kvstore.objects import (
     KEY_PREFIX,
     NO_METHOD,
     RELOADING,
+    UNKNOWN_VERSION,
+    VERSION_MARK,
     MethodCall,
     MethodHost,
     MethodResult,
@@ -54,7 +56,7 @@ class MonitoredHost(MethodHost):
     def call(self, call: MethodCall, read: Reader, used_us: int, /) -> MethodResult:
         """Run and count a call."""
         result = self._host.call(call, read, used_us)
-        if result.is_error and result.reply.startswith(RELOADING):  # the call has not run, and is repeated
+        if result.is_error and result.reply.startswith((RELOADING, UNKNOWN_VERSION)):  # it has not run, and is repeated
             return result
         method, seconds = f"{call.class_name}.{call.method}", result.elapsed_us / 1e6
         label = _text(method)
@@ -67,7 +69,7 @@ class MonitoredHost(MethodHost):
         counts.errors += result.is_error
         counts.seconds += seconds
         if seconds >= self.slow_log.threshold_s:
-            words = method, f"{KEY_PREFIX}{call.class_name}:{call.name}", call.arguments
+            words = method, f"{KEY_PREFIX}{call.class_name}:{call.name}", VERSION_MARK.sub("{", call.arguments)
             name = "timer" if call.attempt else "method"
             self.slow_log.add(words, seconds=seconds, unix_s=time.time(), address="", name=name, others=0)
         if result.is_error and call.attempt:

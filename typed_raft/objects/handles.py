@@ -19,6 +19,7 @@ from kvstore.objects import (
     NAME_SEPARATOR,
     ORDER_SUFFIX,
     RELOADING,
+    UNKNOWN_VERSION,
     Found,
     MethodCall,
     MethodResult,
@@ -29,17 +30,15 @@ from kvstore.objects import (
     object_of,
 )
 from kvstore.timers import TimerRecord
+from typed_raft.objects.call_version import VERSION_KEY, VersionError
 from typed_raft.objects.copies import forget_copies, note_copy
 from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, decode_error
 from typed_raft.objects.exchanges import Connection, Exchange, unless_exception
 from typed_raft.objects.local_clock import LocalClock
 from typed_raft.objects.map_view import MapView, SortedMapView
-from typed_raft.objects.schema import Schema, Signature
+from typed_raft.objects.schema import MIGRATE, Schema, Signature
 from typed_raft.objects.watching import LocalFeed, Watch
 from typed_raft.objects.zones import WITH_ZONES
-
-MIGRATE: Final = "__migrate__"
-"""The command of every object that runs one batch of a migration."""
 
 _RELOAD_PAUSE_S: Final = 0.1
 """Seconds between attempts of a call while the leader imports its classes again, which the node limits."""
@@ -117,23 +116,37 @@ class Handle:
     def _decode(self, name: str, reply: bytes | Exception) -> object:
         if isinstance(reply, Exception):
             return decode_error(str(reply), self._class.__module__) or reply
-        return self._schema.methods[name].result.decode(reply)
+        method = self._schema.methods[name]
+        try:
+            return method.result.decode(reply)
+        except TypeError as error:  # the leader compares types, but not constraints or validators
+            remedy = "The leader's class differs from the caller's: deploy the newer code to the side that lacks it."
+            if method.is_query:
+                return VersionError(f"{error}. {remedy}")
+            return TypeError(f"{error}. The command has taken effect. {remedy}")
 
     def _send(self, name: str, arguments: bytes) -> Exchange[bytes | Exception]:
         method = self._schema.methods[name]
         command = "OCALL_RO" if method.is_query else "OCALL"
         if method.result.has_times:
             arguments += WITH_ZONES.encode()
-        while isinstance(reply := (yield command, self._key, name.encode(), arguments), Exception):
+        stated = self._schema.stated(name)
+        sent = marked = stated.mark.encode() + arguments[1:]
+        while isinstance(reply := (yield command, self._key, name.encode(), sent), Exception):
             if str(reply).startswith(RELOADING):
                 yield _RELOAD_PAUSE_S
             elif str(reply).startswith(NEEDS_WRITE) and command != "OCALL":
                 command = "OCALL"
+            elif str(reply).startswith(UNKNOWN_VERSION) and sent is marked:
+                version = b'"%s":%s' % (VERSION_KEY.encode(), stated.encoded)
+                sent = stated.mark.encode() + version + b"," * (not arguments.startswith(b"{}")) + arguments[1:]
+            elif sent is not marked and f"has no parameter '{VERSION_KEY}'" in str(reply):  # 0.4.0 leads by now
+                sent = marked
             else:
                 break
         return cast("bytes | Exception", reply)
 
-    def _call_built_in(self, name: str, *arguments: object) -> Exchange[Any]:
+    def _call_built_in(self, name: str, **arguments: object) -> Exchange[Any]:
         return unless_exception((yield from self._call(name, msgspec.json.encode(arguments))))
 
     def delete(self) -> Exchange[None]:
@@ -146,7 +159,7 @@ class Handle:
         total = 0
         while True:
             began = time.monotonic()
-            count, is_done = yield from self._call_built_in(MIGRATE, len(self._schema.steps))
+            count, is_done = yield from self._call_built_in(MIGRATE, migrations=len(self._schema.steps))
             total += int(count)
             if is_done:
                 return total
@@ -204,13 +217,17 @@ class Memory:
         """Move the clock and run the timers that become due. Yield the error reply of each attempt that fails."""
 
         def run(timer: TimerRecord) -> MethodResult:
-            return self._run(timer.method.encode().decode("latin-1"), bytes(timer.arguments).decode("latin-1"))
+            words = timer.method.encode(), bytes(timer.arguments), bytes(timer.version)
+            method, arguments, version = (each.decode("latin-1") for each in words)
+            return self._run(method, arguments, attempt=timer.attempts + 1, version=version)
 
         with self._lock:
             yield from self.clock.advance(duration_ms, self.hashes, run, self._write)
 
-    def _run(self, method: str, arguments: str, *, is_read_only: bool = False) -> MethodResult:
-        call = MethodCall("", method, arguments, is_read_only, self._name, self.clock.now_ms)
+    def _run(
+        self, method: str, arguments: str, *, is_read_only: bool = False, attempt: int = 0, version: str = ""
+    ) -> MethodResult:
+        call = MethodCall("", method, arguments, is_read_only, self._name, self.clock.now_ms, 0, attempt, version)
         return self._execute(call, self._read, {})
 
     def _write(self, writes: tuple[Write, ...]) -> None:

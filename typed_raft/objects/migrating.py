@@ -1,11 +1,13 @@
 """One batch of `migrate_object`: a command that converts and saves the next values, and notes how far it came."""
 
 import time
+from contextlib import suppress
 from typing import Final
 
 import msgspec
 
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
+from typed_raft.objects.codec import KeyCodec
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.hashes import Hash, HashWithBacklog
 from typed_raft.objects.schema_record import RECORD, Placement, split_stamp
@@ -44,6 +46,10 @@ def migrate_batch(state: State, migrations: int) -> tuple[int, bool]:
         if state.plain.get(RECORD) is None and not any(state.plan.probes.values()):
             return 0, True
         state.plain.changed[RECORD] = state.plan.new_record
+    if (record := state.plan.with_indexes(_to_be_sorted(state))) is not None:
+        # A changed plan saves its own record instead, and then the next batch gets here again.
+        state.plain.changed.update({RECORD: record} | ({} if stored is None else {PROGRESS: None}))
+        return 0, False
     for name in (each for each in names if each >= progress.field):
         cursor = batch.convert(state.placement(name), progress.cursor if name == progress.field else 0)
         if cursor is not None:
@@ -53,6 +59,17 @@ def migrate_batch(state: State, migrations: int) -> tuple[int, bool]:
     if stored is not None:
         state.plain.changed[PROGRESS] = None
     return batch.count, True
+
+
+def _to_be_sorted(state: State) -> list[str]:
+    """Return the Maps that a newer caller declares as SortedMaps, so that their indexes precede its deployment."""
+    found = []
+    for name in state.caller_version.sorted_maps if state.caller_version else ():
+        if (field := state.schema.fields.get(name)) is not None and field.keys is not None:
+            with suppress(TypeError):  # its keys have no order yet
+                KeyCodec(field.keys.type.annotation, name, is_sorted=True)
+                found.append(name)
+    return found
 
 
 class _Batch:

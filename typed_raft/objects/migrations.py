@@ -3,15 +3,16 @@
 import inspect
 import re
 import typing
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property
+from types import GenericAlias
 from typing import Any, Final, NamedTuple
 
 import msgspec
 
 from typed_raft.objects import shapes
 from typed_raft.objects.codec import Codec
-from typed_raft.objects.json_types import EACH, UNSET_KEY, class_of_json
+from typed_raft.objects.json_types import EACH, KEY, UNSET_KEY, JsonType, class_of_json
 from typed_raft.objects.shapes import Shape
 from typed_raft.objects.signatures import signature_of
 from typed_raft.objects.unknown import Json
@@ -26,6 +27,11 @@ class Step(msgspec.Struct, frozen=True, array_like=True):
 
     def __str__(self) -> str:
         return f"{self.kind}({', '.join(repr(each) for each in (self.path, self.new_name) if each)})"
+
+
+def _is_name(segment: str) -> bool:
+    """Return False for the parts of a path that stand for values, keys or a class of a union."""
+    return segment not in {EACH, KEY} and not segment.startswith("<")
 
 
 class Migration:
@@ -48,11 +54,14 @@ class Migration:
 
 
 class Rename(Migration):
-    """A migration that gives the field at `path` the name `new_name`, and keeps its data."""
+    """A migration that gives the field at `path` the name `new_name`, and keeps its data.
+
+    If `path` is the name of a method, its pending timers and the calls of other versions reach the renamed method.
+    """
 
     def __init__(self, path: str, new_name: str) -> None:
         super().__init__(path, new_name)
-        if not new_name or "." in new_name or path.endswith(EACH):
+        if not new_name or "." in new_name or not (_is_name(new_name) and _is_name(path.rpartition(".")[2])):
             raise TypeError(
                 f"{self} needs the path of a field and its new name, as in Rename('orders.*.sum', 'total')."
             )
@@ -63,7 +72,7 @@ class Remove(Migration):
 
     def __init__(self, path: str) -> None:
         super().__init__(path)
-        if path.endswith(EACH):
+        if not _is_name(path.rpartition(".")[2]):
             raise TypeError(f"{self} needs the path of a field, as in Remove('orders.*.fax').")
 
 
@@ -91,12 +100,19 @@ class Convert(Migration):
         function = self._function
         hints = typing.get_type_hints(function, include_extras=True) if inspect.isfunction(function) else {}
         names = list(signature_of(function).parameters) if hints else []
-        if len(names) != 1 or hints.keys() != {*names, "return"}:
+        is_lazy = inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function)
+        if len(names) != 1 or hints.keys() != {*names, "return"} or is_lazy:
             raise TypeError(
-                f"{self} needs a function with one parameter and annotations, like 'def f(old: str) -> int'."
+                f"{self} needs a plain function with one parameter and annotations, like 'def f(old: str) -> int'."
             )
         name = function.__name__
         return Codec(hints[names[0]], f"The argument of {name}"), Codec(hints["return"], f"The result of {name}")
+
+    @cached_property
+    def _key_codecs(self) -> tuple[Codec, Codec]:
+        """The codecs of dicts with the old and the new type as keys, which JSON writes as strings."""
+        old, new = (Codec(GenericAlias(dict, (each.type.annotation, None)), each.label) for each in self._codecs)
+        return old, new
 
 
 class Change(NamedTuple):
@@ -110,7 +126,7 @@ class Change(NamedTuple):
     @property
     def is_of_whole_field(self) -> bool:
         """True if the migration cannot be applied to the entries of a dict one by one."""
-        return not self.migration._inside
+        return self.migration._inside in {"", f".{KEY}"}
 
     def reshape(self, shape: Shape) -> Shape:
         """Return the shape of values after this change."""
@@ -168,6 +184,8 @@ class Change(NamedTuple):
             for start, loop in self.loops:
                 if start == segments[:depth]:
                     part = _at(part, loop, lambda inner: descend(inner, depth))
+            if segments[depth:] == [KEY]:
+                return self._convert_keys(part) if isinstance(part, dict) else part
             if depth == len(segments) - 1 and not isinstance(self.migration, Convert):
                 return self._move(part, segments[-1])
             return _at(part, segments[depth : depth + 1], lambda inner: descend(inner, depth + 1))
@@ -181,6 +199,16 @@ class Change(NamedTuple):
         if stored_class not in old.json_classes and (value is None or stored_class in new.json_classes):
             return value  # None, or a value of the new type that the class wrote before it had this migration
         return msgspec.json.decode(new.encode_checked(self.migration._function(old.decode_whole(encoded))))
+
+    def _convert_keys(self, entries: dict[str, Json]) -> dict[str, Json]:
+        assert isinstance(self.migration, Convert)
+        (old, new), sources = self.migration._key_codecs, dict[str, str]()
+        for name in entries:
+            (key,) = typing.cast("dict[object, None]", old.decode(msgspec.json.encode({name: None})))
+            (new_name,) = msgspec.json.decode(new.encode_checked({self.migration._function(key): None}))
+            if sources.setdefault(new_name, name) != name:
+                raise ValueError(f"the keys {sources[new_name]!r:.100} and {name!r:.100} both become {new_name!r:.100}")
+        return {new_name: entries[name] for new_name, name in sources.items()}
 
     def _move(self, parent: Json, name: str) -> Json:
         if isinstance(parent, dict) and name in parent:
@@ -243,6 +271,35 @@ def final_name(field: str, steps: Sequence[Step]) -> str | None:
     return field
 
 
+def former_names(name: str, steps: Sequence[Step]) -> list[tuple[int, str]]:
+    """Return the number of each step that named a field or method, newest first, and its name before; '' for none."""
+    found = []
+    for number, step in reversed(list(enumerate(steps, 1))):
+        if step.new_name == name and "." not in step.path:
+            found.append((number, name := step.path))
+        elif step.path == name and step.kind in {"Rename", "Remove"}:
+            return [*found, (number, "")]
+    return found
+
+
+def changed_records(changes: Sequence[Change], types: Sequence[tuple[str, JsonType]]) -> Iterator[tuple[type, int]]:
+    """Yield the record classes among a field's `types` whose values a change alters, each with the change's number."""
+    records = [(path, each.cls) for path, each in types if each.kind in {"record", "namedtuple"}]
+    for index, (number, migration, _) in enumerate(changes):
+        path = migration._inside if isinstance(migration, Convert) else migration._inside.rpartition(".")[0]
+        for later in (each.migration for each in changes[index + 1 :]):
+            if isinstance(later, Rename) and shapes.is_within(path, later._inside):
+                path = _renamed(later) + path.removeprefix(later._inside)
+        around = [(at, cls) for at, cls in records if shapes.is_within(path, at)]
+        found = [] if not around else [max(around, key=lambda each: len(each[0]))]
+        if not isinstance(migration, Convert):
+            found = [(at, cls) for at, cls in records if re.fullmatch(rf"{re.escape(path)}\.<[^.]*>", at)] or found
+        elif migration._codecs[0].records:
+            inside = [(at, cls) for at, cls in records if shapes.is_within(at, path)]
+            found += [(at, cls) for at, cls in inside if not any(at.startswith(f"{other}.") for other, _ in inside)]
+        yield from ((cls, number) for _, cls in found)
+
+
 class Target(NamedTuple):
     """A declared field, with the classes of the records in its values."""
 
@@ -251,17 +308,28 @@ class Target(NamedTuple):
     records: Sequence[type]
 
 
-def check_migrations(owner: str, migrations: Sequence[Migration], fields: Mapping[str, Target]) -> None:
-    """Raise TypeError unless the migrations lead to the declared fields."""
+def check_migrations(
+    owner: str, migrations: Sequence[Migration], fields: Mapping[str, Target], methods: Collection[str]
+) -> None:
+    """Raise TypeError unless the migrations lead to the declared fields and methods."""
     steps = steps_of(migrations)
     for index, migration in enumerate(migrations):
         is_removal = isinstance(migration, Remove) and not migration._inside
         if is_removal or (name := final_name(migration._field, steps[index:])) is None:
             continue
+        if name not in fields and name in methods:
+            if isinstance(migration, Rename) and not migration._inside:
+                continue
+            raise TypeError(f"The migration {migration} leads to {owner}.{name}, a method: only its name can change.")
         if name not in fields:
             raise TypeError(f"The migration {migration} leads to the field {name!r}, which {owner} does not declare.")
         if isinstance(migration, ToMap) and not fields[name].is_map:
             raise TypeError(f"The migration {migration} needs {owner}.{name} to be a Map.")
+    _check_changes(owner, migrations, fields)
+
+
+def _check_changes(owner: str, migrations: Sequence[Migration], fields: Mapping[str, Target]) -> None:
+    steps = steps_of(migrations)
     for name, (shape, is_map, records) in fields.items():
         changes = changes_of(name, migrations)
         to_map = [
@@ -271,6 +339,8 @@ def check_migrations(owner: str, migrations: Sequence[Migration], fields: Mappin
             problem = _problem_of(change, changes[index + 1 :], name, shape, records)
             if is_map and change.number > max(to_map, default=0) and change.migration._inside[:2] != f".{EACH}":
                 problem = f"must name the values of the Map, as in '{change.migration._field}.{EACH}'"
+                if change.migration._segments == [KEY]:
+                    problem = "cannot change the keys of a Map: copy its entries to a new field with a command"
             if problem:
                 raise TypeError(f"The migration {change.migration} of {owner} {problem}.")
 
@@ -291,12 +361,27 @@ def _problem_of(change: Change, later: Sequence[Change], field: str, current: Sh
                 return ""
             path = _renamed(each.migration) + path.removeprefix(each.migration._inside)
     if path not in current:
-        is_opaque = any("any" in kinds and shapes.is_within(path, each) for each, kinds in current.items())
+        leaves = (each for each in current if not any(other.startswith(f"{each}.") for other in current))
+        is_opaque = any("any" in current[each] and shapes.is_within(path, each) for each in leaves)
         return "" if is_opaque else f"leads to {field}{path}, which is not declared"
-    holder = path if isinstance(migration, Remove) else path.rpartition(".")[0]
-    if path and "namedtuple" in current[holder]:
-        return "cannot reach into a record that is stored as an array: convert the whole record"
+    if problem := _unreachable(migration, path, current):
+        return problem
     return _result_problem(migration, later, field, current) if isinstance(migration, Convert) else ""
+
+
+def _unreachable(migration: Migration, path: str, current: Shape) -> str:
+    """Describe why a migration would find nothing in stored values. For a `Remove`, `path` is that of the record."""
+    holder = path if isinstance(migration, Remove) else path.rpartition(".")[0]
+    if migration._inside and any("namedtuple" in current[each] for each in current if shapes.is_within(holder, each)):
+        return "cannot reach into a record that is stored as an array: convert the whole record"
+    if shapes.is_position(current, path) or path.rpartition(".")[2].startswith("$up"):
+        return "names no stored value: to change the members of an Enum, add a Convert of the Enum's own path"
+    holders = {"record", "variant", "any"}
+    if isinstance(migration, Remove) and "record" not in current.get(f"{holder}.{EACH}", ()):
+        holders.add("dict")  # it deletes a key
+    if not isinstance(migration, Convert) and not holders & {*current[holder]}:
+        return f"names no field of a record: write '{EACH}' for each value of a list or dict, or use a Convert"
+    return ""
 
 
 def _result_problem(migration: Convert, later: Sequence[Change], field: str, current: Shape) -> str:

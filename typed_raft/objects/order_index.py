@@ -18,8 +18,9 @@ FIRST_PAGE: Final = 16
 PAGE_MAX: Final = 1024
 """The number of keys in the first read of a range, which doubles with each further read, and its maximum."""
 
+SORTED_MAX: Final = 100_000
 REBUILT_MAX: Final = 1000
-"""Maximum number of entries that a call sorts by itself if their index is incomplete."""
+"""Maximum number of entries that a call sorts by itself if their index is incomplete, and for which it saves that."""
 
 _SCORE: Final = "0"
 
@@ -84,12 +85,12 @@ class OrderIndex:
         self._loaded[first:last] = [low] * (first % 2 == 0) + [high] * (last % 2 == 0)
 
     def _rebuild(self) -> None:
-        if self._hash.count() > REBUILT_MAX:
+        if self._hash.count() > SORTED_MAX:
             raise ObjectError(f"The index of {self._label} is incomplete: run migrate_object() to build it.")
         members = dict.fromkeys(map(self._member, self._hash.names(self._check)), _SCORE) | self._changed
         self._members, self._loaded = sorted(each for each, score in members.items() if score), ["", AFTER]
         self._is_checked = True
-        if not self._is_query:
+        if not self._is_query and self._hash.count() <= REBUILT_MAX:
             self._changed, self._is_cleared = dict.fromkeys(self._members, _SCORE), True
 
     def is_complete(self) -> bool:

@@ -1,5 +1,6 @@
 """`Replicated`, `command` and `query`: the declaration of a class, and the execution of one call of it."""
 
+import copy
 import inspect
 import typing
 from collections import Counter
@@ -11,14 +12,15 @@ from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Final, Generic, Pa
 
 import msgspec
 
-from kvstore.objects import KEYS_METHOD, NO_METHOD, Found, MethodCall, MethodResult, Reader
+from kvstore.objects import KEYS_METHOD, NO_METHOD, UNKNOWN_VERSION, Found, MethodCall, MethodResult, Reader
+from typed_raft.objects.callers import OtherCaller, UnknownVersionError, identify, own_name, remedy
 from typed_raft.objects.copies import checked
 from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, decode_error, encode_error
 from typed_raft.objects.exchanges import Client, Connection, Operation
-from typed_raft.objects.handles import MIGRATE, Handle, Memory, list_names
+from typed_raft.objects.handles import Handle, Memory, list_names
 from typed_raft.objects.migrating import migrate_batch
 from typed_raft.objects.migrations import Migration, changes_of, steps_of
-from typed_raft.objects.schema import Field, Schema, Signature, check_function, field_of
+from typed_raft.objects.schema import MIGRATE, Field, Schema, Signature, check_function, field_of
 from typed_raft.objects.signatures import annotations_of
 from typed_raft.objects.state import State
 from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, unix_ms
@@ -76,9 +78,13 @@ class Method(Generic[P, R_co]):
         self.function: Final = function
         self.is_query: Final = is_query
         self.name = function.__name__
+        self._is_named = False
 
-    def __set_name__(self, _owner: type, name: str) -> None:
-        self.name = name
+    def __set_name__(self, owner: type, name: str) -> None:
+        method = self
+        if self._is_named:  # an alias must not change the name under which the original is called and scheduled
+            setattr(owner, name, method := copy.copy(self))
+        method.name, method._is_named = name, True
 
     def __call__(self, owner: "Replicated", /, *arguments: P.args, **keywords: P.kwargs) -> R_co:
         """Call the method through its class, as in `Base.method(self)`."""
@@ -157,7 +163,8 @@ class _Deletion(Operation[None]):
 class Replicated:
     """The base of a class whose annotated fields are stored in the cluster, and whose methods run on the leader.
 
-    The class statement takes two keywords. `migrations` lists the changes to its fields, oldest first, and is
+    The class statement takes three keywords. `migrations` lists the changes to its fields and methods, oldest first.
+    `version` is a number that marks the class as newer than those with the same migrations and a lower one. Both are
     inherited. `stored_as` is the name under which its objects are stored, for a class that was renamed.
     """
 
@@ -165,6 +172,7 @@ class Replicated:
     _replicated_schema: ClassVar[Schema | None] = None
     _replicated_migrations: ClassVar[Sequence[Migration]] = ()
     _replicated_stored_as: ClassVar[str] = ""
+    _replicated_version: ClassVar[int] = 0
 
     list_objects = ObjectLister()
     """`Bank.list_objects(store, prefix="")` returns the sorted names of the class's objects that hold data."""
@@ -174,7 +182,12 @@ class Replicated:
         raise TypeError(f"Use {name}.open(store, name) for an object in a cluster, or {name}.local() in a unit test.")
 
     def __init_subclass__(
-        cls, *, migrations: Sequence[Migration] | None = None, stored_as: str | None = None, **keywords: object
+        cls,
+        *,
+        migrations: Sequence[Migration] | None = None,
+        stored_as: str | None = None,
+        version: int | None = None,
+        **keywords: object,
     ) -> None:
         super().__init_subclass__(**keywords)
         _check_attributes(cls)
@@ -186,6 +199,12 @@ class Replicated:
                 )
             cls._replicated_migrations = tuple(migrations)
         _check_inherited_migrations(cls)
+        if version is not None:
+            if type(version) is not int or not 0 <= version < 2**63:
+                raise TypeError(
+                    f"The version of {cls.__name__} must be an integer from 0 to 2**63 - 1, not {version!r}."
+                )
+            cls._replicated_version = version
         if stored_as is not None and not str.isidentifier(stored_as):
             raise TypeError(f"stored_as must be the former name of the class {cls.__name__}, not {stored_as!r}.")
         cls._replicated_stored_as = stored_as or cls.__name__
@@ -434,7 +453,7 @@ def _build_schema(cls: type[Replicated]) -> Schema:
     for name, method in inspect.getmembers_static(cls, lambda each: isinstance(each, Method)):
         hints = typing.get_type_hints(method.function, include_extras=True)
         methods[name] = Signature(method.function, f"{cls.__name__}.{name}", hints, is_query=method.is_query)
-    schema = Schema(cls.__name__, fields, methods, cls._replicated_migrations)
+    schema = Schema(cls.__name__, fields, methods, cls._replicated_migrations, cls._replicated_version)
     for name in fields:
         setattr(cls, name, _FieldAccess(name, defaults[name]))
     return schema
@@ -460,16 +479,34 @@ def execute(
 ) -> MethodResult:
     """Run one call against the state that `read` provides. `place` names the node in a refusal."""
     schema, name = schema_of(cls), call.method.encode("latin-1").decode("utf-8", "replace")
-    method = schema.methods.get(name)
-    if method is None:
-        remedy = "check the name, or restart every node with the code that has it"
-        return refusal(f"the class {cls.__name__} of {place} has no command, query or field {name!r}: {remedy}")
+    try:
+        version, arguments = identify(schema, name, call)
+    except UnknownVersionError:
+        return MethodResult(reply=f"{UNKNOWN_VERSION} send the call again with its whole version", is_error=True)
+    except TypeError as error:
+        return refusal(str(error))
+    own = own_name(schema, name, version, is_timer=call.attempt > 0)
+    if (method := schema.methods.get(own)) is None:
+        advice = "check the name, or restart every node with the code that has it"
+        if version is not None:
+            advice = remedy(schema, version, call, is_caller_ahead=not call.attempt)
+        return refusal(f"the class {cls.__name__} of {place} has no command, query or field {name!r}: {advice}")
     if call.is_read_only and not method.is_query:
         return refusal(f"{cls.__name__}.{name} is a command on {place}: use OCALL, or upgrade the caller's code")
     state = State(schema, call, read, ahead, is_query=method.is_query)
+    state.caller_version = version
+    return _run(cls, state, own, arguments.encode("latin-1"))
+
+
+def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> MethodResult:
+    method, call, version = state.schema.methods[name], state.call, state.caller_version
+    caller = None if version is None else OtherCaller(state, name, version)
     try:
-        returned = method.function(_instance(cls, state), **method.decode_arguments(call.arguments.encode("latin-1")))
-        reply, writes = method.result.encode_checked(returned).decode("latin-1"), state.writes()
+        returned = method.function(_instance(cls, state), **(caller or method).decode_arguments(arguments))
+        encoded, writes = method.result.encode_checked(returned), state.writes()
+        if caller is not None:
+            caller.check_result(encoded, writes)
+        reply = encoded.decode("latin-1")
         if method.result.has_times and not call.arguments.endswith(WITH_ZONES):
             reply = method.result.encode(returned, zones=False).decode("latin-1")
         if call.is_read_only and writes:
@@ -479,6 +516,7 @@ def execute(
     except BaseException as error:
         if isinstance(error, KeyboardInterrupt):
             raise
-        return MethodResult(reply=encode_error(error, cls.__module__).decode("latin-1"), is_error=True)
+        sent = error if caller is None else caller.screen_error(error)
+        return MethodResult(reply=encode_error(sent, cls.__module__).decode("latin-1"), is_error=True)
     finally:
         state.is_running = False

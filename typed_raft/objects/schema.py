@@ -11,13 +11,28 @@ from typing import ClassVar, Final, Literal, NamedTuple, TypeAlias, TypeVar
 
 import msgspec
 
+from typed_raft.objects.call_version import CallVersion, mark_of, part_of
 from typed_raft.objects.codec import Codec, KeyCodec
-from typed_raft.objects.json_types import EACH, KEY
+from typed_raft.objects.json_types import EACH, KEY, JsonType
 from typed_raft.objects.map import Map, SortedMap
-from typed_raft.objects.migrations import Change, Migration, Target, check_migrations, steps_of
+from typed_raft.objects.migrations import (
+    Change,
+    Migration,
+    Target,
+    changed_records,
+    check_migrations,
+    former_names,
+    steps_of,
+)
 from typed_raft.objects.records import is_constant
-from typed_raft.objects.shapes import Shape, shape_of
+from typed_raft.objects.shapes import Shape, shape_of, types_in
 from typed_raft.objects.signatures import signature_of
+
+MIGRATE: Final = "__migrate__"
+"""The command of every object that runs one batch of a migration."""
+
+_VALUE_QUERIES: Final = frozenset({"", "get", "items", "peek"})
+"""The queries of a field whose results have its values. That of a plain field has no name of its own."""
 
 _T = TypeVar("_T")
 _arguments: Final = msgspec.json.Decoder(list[msgspec.Raw] | dict[str, msgspec.Raw])
@@ -38,6 +53,8 @@ class Field(NamedTuple):
     shape: Shape
     changes: Sequence[Change]
     """The migrations of its values."""
+    types: Sequence[tuple[str, JsonType]]
+    """The types in its values, by their paths."""
     keys: KeyCodec | None = None
     default: bytes = b""
     factory: Callable[[], object] | None = None
@@ -74,7 +91,8 @@ def field_of(owner: str, name: str, annotation: object, default: object, changes
         keys = KeyCodec(key, f"A key of {label}", is_sorted=origin is SortedMap)
         values = Codec(value, f"A value of {label}")
         shape = {"": ["dict"], **shape_of(keys.type, f".{KEY}"), **shape_of(values.type, f".{EACH}")}
-        return Field(name, label, values, _map_queries(label, name, key, value, keys.is_sorted), shape, changes, keys)
+        queries = _map_queries(label, name, key, value, keys.is_sorted)
+        return Field(name, label, values, queries, shape, changes, list(types_in(values.type, f".{EACH}")), keys)
     codec, factory = Codec(annotation, label), None
     if isinstance(default, dataclasses.Field | type(msgspec.field())):
         factory = default.default_factory if callable(default.default_factory) else None
@@ -85,7 +103,8 @@ def field_of(owner: str, name: str, annotation: object, default: object, changes
         raise TypeError(f"{label} needs a default, which is its value until a command assigns one.")
     read = Signature(lambda self: getattr(self, name), label, {"return": annotation}, is_query=True)
     encoded = b"" if factory else Codec(annotation, f"The default of {label}").encode_checked(default)
-    return Field(name, label, codec, {name: read}, shape_of(codec.type), changes, default=encoded, factory=factory)
+    shape, types = shape_of(codec.type), list(types_in(codec.type))
+    return Field(name, label, codec, {name: read}, shape, changes, types, default=encoded, factory=factory)
 
 
 def _map_queries(
@@ -145,11 +164,11 @@ class Signature:
         self.is_query: Final = is_query
         self._label: Final = label
         parameters = list(signature_of(function).parameters.values())[1:]
-        self._codecs: Final = {
+        self.parameters: Final = {
             p.name: Codec(hints[p.name], f"Argument {p.name!r} of {self._label}") for p in parameters
         }
         self._positional: Final = [each.name for each in parameters if each.kind is each.POSITIONAL_OR_KEYWORD]
-        self._required: Final = [each.name for each in parameters if each.default is each.empty]
+        self.required: Final = [each.name for each in parameters if each.default is each.empty]
         self.result: Final = Codec(hints["return"], f"The result of {self._label}")
 
     def encode_arguments(self, positional: tuple[object, ...], keywords: Mapping[str, object]) -> bytes:
@@ -164,17 +183,20 @@ class Signature:
     def check_complete(self, positional: tuple[object, ...], keywords: Mapping[str, object]) -> None:
         """Raise TypeError if a call lacks an argument that has no default."""
         given = {*self._by_name(positional), *keywords}
-        if missing := [name for name in self._required if name not in given]:
+        if missing := [name for name in self.required if name not in given]:
             raise TypeError(f"{self._label} needs the argument {missing[0]!r}")
 
     def decode_arguments(self, encoded: bytes) -> dict[str, object]:
         """Decode and validate a JSON array or object of arguments. A field that the code lacks is refused."""
+        return {name: self._codec(name).decode_whole(raw) for name, raw in self.split_arguments(encoded).items()}
+
+    def split_arguments(self, encoded: bytes) -> dict[str, msgspec.Raw]:
+        """Return the JSON of each argument by name."""
         try:
             given = _arguments.decode(encoded)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             raise TypeError(f"The arguments of {self._label} must be a JSON array or object: {error}") from None
-        named = given if isinstance(given, dict) else self._by_name(given)
-        return {name: self._codec(name).decode_whole(raw) for name, raw in named.items()}
+        return given if isinstance(given, dict) else self._by_name(given)
 
     def _by_name(self, positional: Sequence[_T]) -> dict[str, _T]:
         if len(positional) > len(self._positional):
@@ -182,23 +204,39 @@ class Signature:
         return dict(zip(self._positional, positional, strict=False))
 
     def _codec(self, name: str) -> Codec:
-        if name not in self._codecs:
+        if name not in self.parameters:
             raise TypeError(f"{self._label} has no parameter {name!r:.100}")
-        return self._codecs[name]
+        return self.parameters[name]
+
+
+class StatedVersion(NamedTuple):
+    """The version of a class for one method, and the forms in which calls and timers state it."""
+
+    version: CallVersion
+    encoded: bytes
+    mark: str
+    for_timer: bytes
 
 
 class Schema:
     """The fields and the methods of a class, by name. The methods include the queries of the fields."""
 
     def __init__(
-        self, label: str, fields: Mapping[str, Field], methods: Mapping[str, Signature], migrations: Sequence[Migration]
+        self,
+        label: str,
+        fields: Mapping[str, Field],
+        methods: Mapping[str, Signature],
+        migrations: Sequence[Migration],
+        version: int,
     ) -> None:
         targets = {name: Target(each.shape, each.form == "map", each.values.records) for name, each in fields.items()}
-        check_migrations(label, migrations, targets)
+        check_migrations(label, migrations, targets, methods)
         self.label: Final = label
         self.fields: Final = fields
         self.methods: Final = methods
         self.steps: Final = steps_of(migrations)
+        self.rank: Final = len(migrations), version
+        """The age of this version, as the class states it: a greater rank is newer."""
         described = msgspec.json.encode(
             [self.steps, {name: each[:2] for name, each in targets.items()}], order="sorted"
         )
@@ -206,3 +244,28 @@ class Schema:
         """The identity of this version of the class, as far as its data is concerned."""
         self.plans: Final[dict[str | None, object]] = {}
         """The cache of `schema_record.plan_for`."""
+        self.other_versions: Final[dict[tuple[str, str], CallVersion]] = {}
+        """The versions that callers have stated, by method name and mark."""
+        self._stated: Final[dict[str, StatedVersion]] = {}
+
+    def stated(self, name: str) -> StatedVersion:
+        """Return the version that a call of a method states."""
+        if name not in self._stated:
+            encoded = msgspec.json.encode(version := self._version_for(name), order="sorted")
+            for_timer = msgspec.structs.replace(version, result=None, records={})
+            self._stated[name] = StatedVersion(version, encoded, mark_of(encoded), msgspec.json.encode(for_timer))
+        return self._stated[name]
+
+    def _version_for(self, name: str) -> CallVersion:
+        found = (each for field in self.fields.values() for each in changed_records(field.changes, field.types))
+        migrated, method = dict(sorted(found, key=lambda each: each[1])), self.methods[name]
+        base, _, query = name.partition(".")
+        migration = self.fields[base].version if base in self.fields and query in _VALUE_QUERIES else 0
+        return CallVersion(
+            *self.rank,
+            {parameter: part_of(codec.type, migrated) for parameter, codec in method.parameters.items()},
+            former_names(base, self.steps),
+            part_of(method.result.type, migrated, migration, is_result=True),
+            {cls.__name__: number for cls, number in migrated.items()},
+            [field.name for field in self.fields.values() if field.is_sorted and name == MIGRATE],
+        )

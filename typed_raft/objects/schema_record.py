@@ -4,8 +4,10 @@ The record has the migrations that were applied, and for each field its place an
 was written after a migration of its field carries a stamp, so each value is converted once, whenever it is next used.
 """
 
+import copy
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Mapping, Sequence, Set
 from functools import cached_property
 from itertools import count
 from typing import Final, NamedTuple, TypeAlias
@@ -15,7 +17,7 @@ import msgspec
 from kvstore.objects import ORDER_SUFFIX
 from typed_raft.objects import shapes
 from typed_raft.objects.errors import ObjectError
-from typed_raft.objects.json_types import KEY
+from typed_raft.objects.json_types import EACH, KEY
 from typed_raft.objects.migrations import Change, Step, final_name
 from typed_raft.objects.schema import Field, Form, Schema
 from typed_raft.objects.shapes import Shape
@@ -45,13 +47,21 @@ class _StoredField(msgspec.Struct, omit_defaults=True):
     """True after `ToMap`: the plain entry holds the entries that have not yet moved to the hash."""
     has_index: bool = False
     """True once a class has declared a SortedMap. One that declares a Map then keeps the index up to date too."""
+    removed: list[str] = []
+    """The paths inside the values that a class of a higher rank no longer declares. Their data is kept."""
 
 
 class _Record(msgspec.Struct, omit_defaults=True):
     fields: dict[str, _StoredField] = {}
     migrations: list[Step] = []
     classes: list[str] = []
-    """Digests of the versions of the class that have written the object, in the order of their first writes."""
+    """Digests of the classes that have written the object, for release 0.4.0, which takes the last for the newest."""
+    version: int | None = None
+    """The `version` of the class of the highest rank that has written the object; None if 0.4.0 wrote the record."""
+
+
+def _encode(record: _Record) -> str:
+    return msgspec.json.encode(record, order="deterministic").decode("latin-1")
 
 
 def split_stamp(text: bytes) -> tuple[str, bytes]:
@@ -89,8 +99,12 @@ class Placement:
         self.problem: Final = problem
         self.stamp = ""
         """The stamp of the values that this class writes."""
-        self.removed: frozenset[str] = frozenset()
-        """Names inside the values that earlier classes declared, if no later class is known."""
+        others = {path: kinds for each in stored.shapes.values() for path, kinds in each.items()}
+        self.undeclared: Set[str] = shapes.names_beyond(others, field.shape)
+        """The names inside the values that only other versions of the class declare."""
+        maybe_newer = {path: kinds for path, kinds in others.items() if path not in stored.removed}
+        self.removed: Set[str] = self.undeclared - shapes.names_beyond(maybe_newer, field.shape)
+        """Those of them that only older versions declare."""
         self._stored: Final = stored
         self._readings: Final[dict[str, Reading]] = {}
 
@@ -99,6 +113,54 @@ class Placement:
         if stamp not in self._readings:
             self._readings[stamp] = _project(self.field, self._stored, stamp)[0]
         return self._readings[stamp]
+
+    def undeclared_in(self, text: str) -> list[str]:
+        """Return the fields that another version has added to a value which this class cannot read."""
+        stamp, encoded = split_stamp(text.encode("latin-1"))
+        (changes, _), stored = _project(self.field, self._stored, stamp)
+        declared = self.field.shape
+        if changes or not self.undeclared or any(each.isidentifier() for each in shapes.names_beyond(declared, stored)):
+            return []  # the value is from an older class, or one with other fields
+        try:
+            value = msgspec.json.decode(encoded)
+        except (msgspec.DecodeError, UnicodeDecodeError):
+            return []
+        found = set()
+        for path, part in shapes.parts_in(value, declared, "" if self.field.keys is None else f".{EACH}"):
+            names: Set[str] = set()
+            if isinstance(part, dict) and shapes.is_record(declared, path):
+                names = part.keys() - shapes.fields_in(declared, path)
+            elif isinstance(part, list) and path in stored and (known := shapes.positions_in(declared, path)):
+                names = {name for at, name in shapes.positions_in(stored, path).items() if len(known) <= at < len(part)}
+            found |= {f"{self.field.name}{path}.{name}" for name in names & self.undeclared}
+        return sorted(found)
+
+    def check_opaque(self, stored: bytes, known: bytes) -> None:
+        """Raise ObjectError if a record that only pydantic decodes has lost one field and gained another.
+
+        Shapes show that too, but releases up to 0.4.0 recorded none for such records.
+        """
+        shape, prefix = self.field.shape, "" if self.field.keys is None else f".{EACH}"
+        if not (opaque := self._opaque_records):
+            return
+        before, now = (defaultdict[str, set[str]](set) for _ in range(2))
+        for names, encoded in (before, stored), (now, known):
+            for path, part in shapes.parts_in(msgspec.json.decode(encoded), shape, prefix):
+                if isinstance(part, dict) and path in opaque:
+                    names[path].update(part)
+        for path in before:
+            if (gone := before[path] - now[path]) and (new := now[path] - before[path]):
+                raise ObjectError(shapes.possible_rename(f"{self.field.name}{path}.{min(gone)}", min(new)))
+
+    @cached_property
+    def _opaque_records(self) -> set[str]:
+        shape = self.field.shape
+        roots = [path for path, kinds in shape.items() if "any" in kinds]
+        return {
+            each
+            for each in shape
+            if any(shapes.is_within(each, root) for root in roots) and shapes.is_record(shape, each)
+        }
 
 
 def _project(field: Field, stored: _StoredField, stamp: str) -> tuple[Reading, Shape]:
@@ -134,12 +196,22 @@ class Plan:
         self._probe: Probe | None = probe
         self._text: Final = text
         self._record: Final = self._decode(text)
+        stored_rank, is_from_040 = (
+            (len(self._record.migrations), self._record.version or 0),
+            self._record.version is None,
+        )
         self._migrate()
         self._later: Final = self._record.migrations[len(schema.steps) :]
         self._names: Final = {name: final_name(name, self._later) for name in schema.fields}
         """The name of each declared field in the record, which a newer class may have changed."""
         if schema.digest not in self._record.classes and not self._later:
             self._record.classes = [*self._record.classes[1 - _CLASSES_MAX :], schema.digest]
+        self._is_newest: Final = schema.rank >= stored_rank
+        self._is_newer: Final = schema.rank > stored_rank or (
+            is_from_040 and self._record.classes[-1:] == [schema.digest]
+        )
+        """True if the class is newer than all that have written: by its rank, or once by the rule of 0.4.0."""
+        self._record.version = max(schema.rank, stored_rank)[1]
         self.placements: Final = {name: self._place(field) for name, field in schema.fields.items()}
         self._probe = None  # a cached plan must not keep its first call alive
 
@@ -151,8 +223,7 @@ class Plan:
     @cached_property
     def new_record(self) -> str | None:
         """The record as Latin-1 text, if it differs from the stored one."""
-        text = msgspec.json.encode(self._record, order="deterministic").decode("latin-1")
-        return None if text == self._text else text
+        return None if (text := _encode(self._record)) == self._text else text
 
     @property
     def hashes(self) -> list[str]:
@@ -240,12 +311,23 @@ class Plan:
         elif _stamp_for(field, stored) not in {*stored.shapes, str(field.version or "")} and not self._has_data(stored):
             stored.shapes.clear()
         stored.has_index |= field.is_sorted
-        placement = Placement(field, stored)
-        placement.stamp = stamp = _stamp_for(field, stored)
+        stamp = _stamp_for(field, stored)
         stored.shapes[stamp] = shapes.merged(stored.shapes.get(stamp, {}), field.shape)
-        if self._record.classes[-1:] == [self._schema.digest]:
-            placement.removed = frozenset(path.rpartition(".")[2] for each in stored.shapes.values() for path in each)
+        if self._is_newer:
+            stored.removed = sorted({path for each in stored.shapes.values() for path in each})
+        if self._is_newest:
+            stored.removed = [path for path in stored.removed if path not in field.shape]
+        placement = Placement(field, stored)
+        placement.stamp = stamp
         return placement
+
+    def with_indexes(self, names: Sequence[str]) -> str | None:
+        """Return the record in which these declared Maps have an index; None if they all have one."""
+        slots = {each.slot for name in names if not (each := self.placements[name]).has_index and not each.problem}
+        record = copy.deepcopy(self._record)
+        for stored in record.fields.values():
+            stored.has_index |= stored.slot.encode().decode("latin-1") in slots
+        return _encode(record) if slots else None
 
     def _free_slot(self, name: str) -> str:
         taken = {each.slot for each in (*self._record.fields.values(), *self.dropped)} | self._vacated()

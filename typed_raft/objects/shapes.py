@@ -3,11 +3,13 @@
 A shape lists the kinds of type at each path inside a value, as in `{"": ["list"], ".*": ["int", "null"]}`.
 """
 
+import re
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Final, TypeAlias
 
-from typed_raft.objects.json_types import JsonType, Union, json_class
+from typed_raft.objects.json_types import EACH, KEY, JsonType, Union, json_class
+from typed_raft.objects.outlines import outline_of
 
 Shape: TypeAlias = dict[str, list[str]]
 
@@ -18,30 +20,96 @@ _REPEATS: Final = "$up"
 """The mark of a recursive type: `.children.*.$up2` says that `.children.*` has the type of the path two steps above."""
 
 _PLAIN_JSON: Final = frozenset({"null", "bool", "int", "float", "str", "list", "dict", "any"})
+_ANY: Final = JsonType(None, "any")
+_VARIANT: Final = JsonType(None, "variant")
+
+
+def types_in(root: JsonType, prefix: str = "") -> Iterator[tuple[str, JsonType]]:
+    """Yield the types inside a type with their paths. A recursive type ends where it would repeat."""
+    outlines: dict[object, JsonType] = {}
+
+    def walk(each: JsonType, path: str, outer: dict[JsonType, str]) -> Iterator[tuple[str, JsonType]]:
+        if each.kind == "union":
+            tags = {record: tag for tag, record in each.variants.items()} if isinstance(each, Union) else {}
+            for member in each.children.values():
+                if member in tags:
+                    yield path, _VARIANT
+                yield from walk(member, f"{path}.<{tags[member]}>" if member in tags else path, outer)
+            return
+        yield path, each
+        if each in outer:
+            yield f"{path}.{_REPEATS}{path.count('.') - outer[each].count('.')}", _ANY
+        elif each.kind == "any" and each.is_extension:  # releases up to 0.4.0 expect only `any` at its own path
+            inner = walk(outline_of(each.annotation, outlines), path, outer)
+            yield from (found for found in inner if found[0] != path)
+        else:
+            for name, child in each.children.items():
+                yield from walk(child, f"{path}.{name}", outer | {each: path})
+            for name, position in each.positions.items():
+                yield f"{path}.{name}", JsonType(None, f"{_POSITION}{position!r}")
+
+    return walk(root, prefix, {})
 
 
 def shape_of(root: JsonType, prefix: str = "") -> Shape:
-    """Return the shape of a type at the path `prefix`. A recursive type ends where it would repeat."""
+    """Return the shape of a type at the path `prefix`."""
     found: defaultdict[str, set[str]] = defaultdict(set)
-
-    def add(each: JsonType, path: str, outer: dict[JsonType, str]) -> None:
-        if isinstance(each, Union):
-            tags = {record: tag for tag, record in each.variants.items()}
-            for member in each.children.values():
-                found[path].update(["variant"] if member in tags else [])
-                add(member, f"{path}.<{tags[member]}>" if member in tags else path, outer)
-            return
+    for path, each in types_in(root, prefix):
         found[path].add(each.kind)
-        if each in outer:
-            found[f"{path}.{_REPEATS}{path.count('.') - outer[each].count('.')}"].add("any")
-        else:
-            for name, position in each.positions.items():
-                found[f"{path}.{name}"].add(f"{_POSITION}{position!r}")
-            for name, child in each.children.items():
-                add(child, f"{path}.{name}", outer | {each: path})
-
-    add(root, prefix, {})
     return {path: sorted(kinds) for path, kinds in found.items()}
+
+
+def parts_in(value: object, shape: Shape, prefix: str = "") -> Iterator[tuple[str, object]]:
+    """Yield decoded JSON at the path `prefix`, and each of its parts that the shape describes, with their paths."""
+    repeated = {".".join(["", *start, *loop]): ".".join(["", *start]) for start, loop in loops_in(shape)}
+    pending = [(prefix, value)]
+    while pending:
+        path, part = pending.pop()
+        yield (path := repeated.get(path, path)), part
+        children: Iterable[tuple[object, object]] = ()
+        if isinstance(part, dict) and "variant" in shape[path]:  # a tag is the first entry of its object
+            children = [(f"<{next(iter(part.values()), '')}>", part)]
+        elif isinstance(part, dict) and f"{path}.{KEY}" in shape:
+            children = [*((KEY, key) for key in part), *((EACH, each) for each in part.values())]
+        elif isinstance(part, dict):
+            children = part.items()
+        elif isinstance(part, list) and f"{path}.{EACH}" in shape:
+            children = ((EACH, each) for each in part)
+        elif isinstance(part, list):
+            names = positions_in(shape, path)
+            children = ((names.get(index, index), each) for index, each in enumerate(part))
+        pending += [(f"{path}.{name}", each) for name, each in children if f"{path}.{name}" in shape]
+
+
+def positions_in(shape: Shape, path: str) -> dict[int, str]:
+    """Return the names of the parts of a tuple, or of a record that is stored as an array, by their indexes."""
+    if "namedtuple" not in shape[path]:
+        return {int(name): name for name in fields_in(shape, path) if name.isdigit()}
+    inner = {
+        each.rpartition(".")[2]: kinds for each, kinds in shape.items() if each and each.rpartition(".")[0] == path
+    }
+    return {
+        int(kind[1:]): name
+        for name, kinds in inner.items()
+        for kind in kinds
+        if re.fullmatch(f"{_POSITION}[0-9]+", kind)
+    }
+
+
+def is_record(shape: Shape, path: str) -> bool:
+    """Return True if the value at a path may be a JSON object with declared fields."""
+    kinds = shape.get(path, ())
+    return "record" in kinds or ("any" in kinds and bool(fields_in(shape, path)))
+
+
+def is_position(shape: Shape, path: str) -> bool:
+    """Return True if a path names no value, but the member of an Enum or the tag of a Struct."""
+    return not any(map(_is_kind, shape[path]))
+
+
+def names_beyond(shape: Shape, other: Shape) -> frozenset[str]:
+    """Return the last segments of the paths of values that `shape` has and `other` lacks."""
+    return frozenset(path.rpartition(".")[2] for path in shape if path not in other and not is_position(shape, path))
 
 
 def loops_in(shape: Shape) -> Iterator[tuple[list[str], list[str]]]:
@@ -99,8 +167,8 @@ def _conflicts(stored: Shape, current: Shape, field: str, *, of_keys: bool) -> I
                 else:
                     change = f"{field}{path} was stored as {old} and is now {' | '.join(filter(_is_kind, kinds))}"
                 yield change if of_keys else f"{change}: add Convert({field + path!r}, function) to the migrations"
-        if "record" in kinds and "record" in stored.get(path, ()):
-            before, now = _fields(stored, path), _fields(current, path)
+        if is_record(current, path) and is_record(stored, path):
+            before, now = fields_in(stored, path), fields_in(current, path)
             if (gone := before - now) and (new := now - before):
                 yield possible_rename(f"{field}{path}.{min(gone)}", min(new))
 
@@ -130,10 +198,9 @@ def _is_misread(old: str, kinds: list[str], *, of_keys: bool) -> bool:
     return of_keys or accepts(kinds, json_class(old))
 
 
-def _fields(shape: Shape, path: str) -> set[str]:
+def fields_in(shape: Shape, path: str) -> set[str]:
+    """Return the names of the fields of the record at a path."""
     names = (each.removeprefix(f"{path}.") for each in shape if each.startswith(f"{path}."))
     return {
-        name
-        for name in names
-        if "." not in name and name[0] not in "*$<" and any(map(_is_kind, shape[f"{path}.{name}"]))
+        name for name in names if "." not in name and name[0] not in "*$<" and not is_position(shape, f"{path}.{name}")
     }

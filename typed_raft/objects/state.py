@@ -10,6 +10,7 @@ from typing import Final, TypeVar
 import msgspec
 
 from kvstore.objects import DUE, MAP_SEPARATOR, ORDER_SUFFIX, PLAIN_FIELDS, TIMERS, Found, MethodCall, Reader, Write
+from typed_raft.objects.call_version import CallVersion
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.hashes import Hash, HashWithBacklog
 from typed_raft.objects.map import Map, SortedMap
@@ -18,7 +19,7 @@ from typed_raft.objects.savepoints import Savepoint, may_catch
 from typed_raft.objects.schema import Form, Schema
 from typed_raft.objects.schema_record import RECORD, Placement, Plan, plan_for, stamped
 from typed_raft.objects.stored_values import Loaded, load
-from typed_raft.objects.unknown import UnknownFields, added_keys, contains
+from typed_raft.objects.unknown import UnknownFields, added_keys, contains, loss_of
 
 _T = TypeVar("_T")
 _ABSENT: Final = object()
@@ -43,6 +44,8 @@ class State:
 
     savepoint: Savepoint | None = None
     """The savepoint of the innermost running command that has one."""
+    caller_version: CallVersion | None = None
+    """The version of the caller's class, if it has stated another than this one."""
     _failed_command = ""
     """The name of a command that has raised without a savepoint."""
 
@@ -201,7 +204,7 @@ class State:
         entry.place = (object(),)
         known = msgspec.json.decode(loaded.known)
         stored = known if loaded.stored == loaded.known else msgspec.json.decode(loaded.stored)
-        self._unknown.collect(loaded.value, known, stored, entry.place, entry.placement.removed)
+        self._unknown.collect(loaded.value, known, stored, entry.place, entry.placement)
 
     def assign(self, entry: Entry, value: object) -> None:
         """Replace the value of an entry."""
@@ -212,15 +215,22 @@ class State:
         entry.value, entry.is_assigned = value, True
 
     def _protect_newer_fields(self, entry: Entry) -> None:
-        """Look at a value that is replaced unread, because it may have fields that a newer class has written."""
+        """Look at a value that is replaced unread, because it may have fields that another class has written."""
+        assert entry.text is not None
         try:
             loaded = load(entry.placement, entry.name, entry.text, self.name, is_query=False)
         except ObjectError:
+            if names := entry.placement.undeclared_in(entry.text):
+                raise ObjectError(loss_of(", ".join(names), self.schema.label)) from None
             return
-        if loaded.stored != loaded.known:
-            found = UnknownFields()
-            found.collect(loaded.value, msgspec.json.decode(loaded.known), msgspec.json.decode(loaded.stored))
-            if found.names() - entry.placement.removed:
+        if loaded.stored != loaded.known or entry.placement.undeclared:
+            found, known, stored = (
+                UnknownFields(),
+                msgspec.json.decode(loaded.known),
+                msgspec.json.decode(loaded.stored),
+            )
+            found.collect(loaded.value, known, stored, None, entry.placement)
+            if found:
                 self.value_of(entry)
 
     def key_suffixes(self) -> list[str]:
@@ -267,10 +277,7 @@ class State:
         if not (indexes or any(each.has_changes() for each in self.hashes.values())):
             return ()
         if self._unknown and (lost := self._unknown.describe(only_lost=True)):
-            raise ObjectError(
-                f"The call could lose {lost}, which the node's code of {self.schema.label} lacks. If newer code wrote "
-                "that, upgrade the node, or change the value in place. If it was removed, add Remove to the migrations."
-            )
+            raise ObjectError(loss_of(lost, self.schema.label))
         if self._plan is not None and self._plan.new_record is not None:
             self._save_record(self._plan)
         return *indexes, *(write for each in reversed(self.hashes.values()) if (write := each.write()) is not None)

@@ -42,6 +42,7 @@ def load(placement: Placement, name: str, text: str | None, owner: str, *, is_qu
         known = codec.encode(value := _decode(placement, stored))
         if known == stored and not (changes and is_query):
             return Loaded(value, known, stored, bool(changes))
+        placement.check_opaque(stored, known)
         added = added_keys(msgspec.json.decode(known), msgspec.json.decode(stored)) if codec.records else set()
         is_generated = bool(added & codec.generated)
         if not is_generated and (added or (changes and is_query)):

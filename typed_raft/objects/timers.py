@@ -2,6 +2,7 @@
 
 import itertools
 import secrets
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final
@@ -11,7 +12,10 @@ import msgspec
 from kvstore import timers
 from kvstore.objects import DUE, TIMERS, Read, Write
 from kvstore.timers import DAMAGED, FAILED, TimerRecord, decode_timer
+from typed_raft.objects.call_version import CallVersion
+from typed_raft.objects.callers import own_name
 from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.schema import Schema
 from typed_raft.objects.state import State
 
 ARGUMENTS_BYTES_MAX: Final = 64 * 1024
@@ -90,7 +94,8 @@ class CallTimers:
         if (due_ms := max(due_ms, 0)) > _RANGE_MS[-1]:
             raise OverflowError("The time of a timer must be before the year 10000.")
         timer = f"{self._state.call.now_ms:011x}-{next(_numbers):09x}-{_PROCESS}"
-        record = TimerRecord(method=method, arguments=msgspec.Raw(arguments), due_ms=due_ms)
+        version = msgspec.Raw(self._state.schema.stated(method).for_timer)
+        record = TimerRecord(method=method, arguments=msgspec.Raw(arguments), due_ms=due_ms, version=version)
         self._write(timers.schedule(timer, record, str(due_ms)))
         return Timer(timer)
 
@@ -109,7 +114,7 @@ class CallTimers:
             return False
         if (record := decode_timer(self._get(TIMERS, name))) is DAMAGED:
             raise ObjectError(f"{record.error} Cancel the timer.")
-        fresh = TimerRecord(method=record.method, arguments=record.arguments, due_ms=record.due_ms)
+        fresh = msgspec.structs.replace(record, attempts=0, error="", traceback="")
         self._write(timers.schedule(name, fresh, str(max(record.due_ms, self._state.call.now_ms))))
         return True
 
@@ -122,7 +127,8 @@ class CallTimers:
         chosen = [(float(score), name) for name, score in scores if score and (score == FAILED) == failed]
         chosen = sorted(chosen, reverse=failed)[:limit]
         texts = self._keys[TIMERS].current(Read(TIMERS, tuple(name for _, name in chosen)))
-        return [_info(name, decode_timer(texts.get(name)), None if failed else score) for score, name in chosen]
+        schema = self._state.schema
+        return [_info(schema, name, decode_timer(texts.get(name)), None if failed else score) for score, name in chosen]
 
     def _get(self, field: str, name: str) -> str | None:
         key = self._keys[field]
@@ -140,11 +146,13 @@ def _name_of(timer: Timer) -> str:
     return timer.id.encode().decode("latin-1")
 
 
-def _info(name: str, record: TimerRecord, next_ms: float | None) -> TimerInfo:
-    arguments = msgspec.json.decode(record.arguments)
+def _info(schema: Schema, name: str, record: TimerRecord, next_ms: float | None) -> TimerInfo:
+    arguments, version = msgspec.json.decode(record.arguments), None
+    with suppress(msgspec.DecodeError):
+        version = msgspec.json.decode(record.version, type=CallVersion)
     return TimerInfo(
         timer=Timer(name.encode("latin-1").decode("utf-8", "replace")),
-        method=record.method,
+        method=own_name(schema, record.method, version, is_timer=True) or record.method,
         arguments=arguments if isinstance(arguments, dict) else {},
         due=time_of(record.due_ms),
         next_attempt=None if next_ms is None else time_of(next_ms),

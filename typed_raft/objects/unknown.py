@@ -1,7 +1,7 @@
 """Fields inside stored values that the running code does not declare. They are kept, or the call is refused."""
 
 from collections.abc import Iterator, Set
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, Protocol, TypeAlias
 
 import msgspec
 
@@ -15,6 +15,23 @@ Place: TypeAlias = tuple[object, ...] | None
 """A stored value and the keys that lead to a part of it; None inside a list, whose elements may change places."""
 
 _MARKS: Final = frozenset({TYPE_KEY, UNSET_KEY})
+
+
+class History(Protocol):
+    """The names inside a field's values that other versions of the class have declared."""
+
+    undeclared: Set[str]
+    removed: Set[str]
+    """Those of them that only older versions have declared."""
+
+
+def loss_of(fields: str, owner: str) -> str:
+    """Return the message for a call that would drop fields which its class does not declare."""
+    return (
+        f"The call could lose {fields}, which the node's code of {owner} lacks. If newer code wrote that, upgrade the "
+        "node, or change the value in place. If it was removed, add Remove to the migrations, or raise the class's "
+        "version to keep the data."
+    )
 
 
 def added_keys(known: Json, stored: Json) -> set[str]:
@@ -35,6 +52,10 @@ def contains(whole: Json, stored: Json) -> bool:
     if isinstance(whole, list) and isinstance(stored, list):
         return all(contains(*pair) for pair in zip(whole, stored, strict=False))
     return bool(whole == stored)
+
+
+def _extras_of(value: object) -> dict[str, object]:
+    return getattr(value, "__pydantic_extra__", None) or {}
 
 
 def _below(place: Place, key: object) -> Place:
@@ -64,7 +85,7 @@ class UnknownFields:
     """The fields inside one call's values that another version of the code has written.
 
     They belong to the Python object that was decoded around them, and follow it when it is moved or changed in place.
-    A field that the running code has removed also passes to a new object in the same place, as `replace` makes one.
+    A field that only older versions declare also passes to a new object in the same place, as `replace` makes one.
     """
 
     def __init__(self) -> None:
@@ -80,29 +101,29 @@ class UnknownFields:
         return bool(self._fields or self._unplaced)
 
     def collect(
-        self, value: object, known: Json, stored: Json, place: Place = None, removed: Set[str] = frozenset()
+        self, value: object, known: Json, stored: Json, place: Place = None, history: History | None = None
     ) -> None:
-        """Note the parts of the JSON `stored` that are missing in `known`, which is the JSON of its decoded `value`.
-
-        `removed` has the names of the fields that an earlier version of the class declared.
-        """
+        """Note the parts of the JSON `stored` that are missing in `known`, which is the JSON of its decoded `value`."""
         if not isinstance(known, dict | list) or type(known) is not type(stored):
             return
         self._decoded[id(value)] = value
-        if isinstance(stored, dict):
-            if unknown := {key: each for key, each in stored.items() if key not in known and key not in _MARKS}:
-                self._fields[id(value)] = value, unknown
-                if place and unknown.keys() <= removed:
+        if isinstance(stored, dict) and isinstance(known, dict):
+            names = stored.keys() - known.keys() - _MARKS
+            if history is not None:  # a model with `extra="allow"` holds the fields of other versions as extras
+                names |= _extras_of(value).keys() & stored.keys() & history.undeclared
+            if names:
+                self._fields[id(value)] = value, {key: each for key, each in stored.items() if key in names}
+                if place and history is not None and names <= history.removed:
                     self._inherited[place, type(value)] = id(value)
-        elif not isinstance(value, list | tuple) and (
-            _paths(stored) - _paths(known) or (isinstance(value, msgspec.Struct) and len(stored) > len(known))
+        elif (len(stored) > len(known) and (isinstance(value, msgspec.Struct) or hasattr(value, "_fields"))) or (
+            not isinstance(value, list | tuple) and _paths(stored) - _paths(known)
         ):
             self._unplaced.append(f"fields inside a {type(value).__name__}")
         for key, child in _children(value, known):
             if isinstance(known[key], dict | list) and key in (
                 stored if isinstance(stored, dict) else range(len(stored))
             ):
-                self.collect(child, known[key], stored[key], _below(place, key), removed)
+                self.collect(child, known[key], stored[key], _below(place, key), history)
 
     def restore(self, value: object, encoded: Json, place: Place) -> Json:
         """Add the unknown fields of the objects in `value` to its JSON, and return that."""
@@ -115,11 +136,9 @@ class UnknownFields:
                 encoded |= {key: each for key, each in self._fields[source][1].items() if key not in encoded}
             elif isinstance(encoded, dict) and id(value) not in self._decoded:
                 self._created.add(type(value))
+                if _extras_of(value):  # `model_copy` copies them
+                    self._kept.update(key for key, (_, fields) in self._fields.items() if contains(encoded, fields))
         return encoded
-
-    def names(self) -> set[str]:
-        """Return the names of the unknown fields, with a description for those that cannot follow an object."""
-        return {name for _, fields in self._fields.values() for name in fields}.union(self._unplaced)
 
     def describe(self, *, only_lost: bool) -> str:
         """Name the unknown fields, or only those that `restore` may have missed.

@@ -33,7 +33,8 @@ def run_timer(context: ExecutionContext, key: str) -> Attempt:
     record = timers.decode_timer(read_object(context, key, Read(TIMERS, (timer,))).entries.get(timer))
     _, class_name, name = key.split(":", 2)
     method, arguments = record.method.encode().decode("latin-1"), bytes(record.arguments).decode("latin-1")
-    call = MethodCall(class_name, method, arguments, is_read_only=False, name=name, attempt=record.attempts + 1)
+    attempt, version = record.attempts + 1, bytes(record.version).decode("latin-1")
+    call = MethodCall(class_name, method, arguments, is_read_only=False, name=name, attempt=attempt, version=version)
     before, error = context.overlay.savepoint(), record.error if record is timers.DAMAGED else ""
     if error:
         context.objects.note_refusal(call, error)

@@ -17,7 +17,7 @@ from typed_raft.objects import handles, migrating
 SCOPE = Enum, UUID, uuid4, field, replace, Convert, Map, Remove, Rename, Replicated, ToMap, command
 """The names that only the source texts below use."""
 CLASS = """
-class Shop(Replicated, migrations=[{migrations}]):
+class Shop(Replicated, migrations=[{migrations}], version={number}):
 {fields}
     @command
     def do(self, code: str) -> None:
@@ -39,9 +39,11 @@ def decoded(old: bytes) -> str:
     return old.decode()
 
 
-def version(fields, migrations="", *, row=None, of=None, frozen=False):
+def version(fields, migrations="", *, row=None, of=None, frozen=False, number=0):
     """Return a local object of a class with these fields, which shares its data with the object `of`."""
-    source = CLASS.format(fields=textwrap.indent(fields.replace("; ", "\n"), "    "), migrations=migrations)
+    source = CLASS.format(
+        fields=textwrap.indent(fields.replace("; ", "\n"), "    "), migrations=migrations, number=number
+    )
     if row:
         source = f"@dataclass(frozen={frozen})\nclass Row: {row}\n{source}"
     exec(source, names := dict(globals()))
@@ -198,7 +200,10 @@ def test_query_with_a_constant_default_of_a_new_field_writes_nothing():
 
 def test_removed_field_does_not_block_updates_and_stays_for_the_old_code_until_its_removal_is_declared():
     (old := version("rows: Map[int, Row]", row="a: int; fax: str")).do("self.rows[1] = Row(1, 'f')")
-    version("rows: Map[int, Row]", row="a: int", of=old, frozen=True).do("self.rows[1] = replace(self.rows[1], a=2)")
+    update = "self.rows[1] = replace(self.rows[1], a=2)"
+    with pytest.raises(ObjectError, match=r"could lose Row\.fax.*raise the class's version"):  # it may be the older one
+        version("rows: Map[int, Row]", row="a: int", of=old, frozen=True).do(update)
+    version("rows: Map[int, Row]", row="a: int", of=old, frozen=True, number=2).do(update)
     assert vars(old.rows[1]) == {"a": 2, "fax": "f"}
     version("rows: Map[int, Row]", "Remove('rows.*.fax')", row="a: int", of=old).migrate_object()
     assert json.loads(hashes(old)["rows"]["1"]) == ["v1", {"a": 2}]

@@ -234,7 +234,25 @@ def test_key_type_without_an_order_is_refused(key):
         table(SortedMap[key, int])
 
 
-def test_large_map_refuses_ranges_until_it_is_migrated_and_can_be_changed_meanwhile():
+def test_map_without_an_index_is_sorted_by_each_call_which_saves_only_its_own_changes():
+    new = table(SortedMap[int, int], filled(Map[int, int], 3000))
+    new.do(lambda rows: (rows.popitem(0), rows.update({-5: 1}), rows.popitem()))
+    assert (list(new.rows), len(hashes_of(new)["rows/$order"])) == ([-5, *range(1, 2999)], 1)
+    new.migrate_object()
+    assert len(hashes_of(new)["rows/$order"]) == 2999
+
+
+def test_caller_with_a_sorted_map_builds_the_index_while_the_leader_still_has_a_map(monkeypatch):
+    monkeypatch.setattr(order_index, "SORTED_MAX", order_index.REBUILT_MAX)
+    old = filled(Map[int, int], 1100)
+    new = table(SortedMap[int, int], old)
+    type(new).open(old._replicated_access.connection.store, "local").migrate_object()
+    old.do(lambda rows: (rows.pop(0), rows.update({-4: 1})))
+    assert list(new.rows) == [-4, *range(1, 1100)]
+
+
+def test_large_map_refuses_ranges_until_it_is_migrated_and_can_be_changed_meanwhile(monkeypatch):
+    monkeypatch.setattr(order_index, "SORTED_MAX", order_index.REBUILT_MAX)
     old = filled(Map[int, int], order_index.REBUILT_MAX + 100)
     new = table(SortedMap[int, int], old)
     new.do(lambda rows: (rows.pop(0), rows.update({-5: 1})))
@@ -253,7 +271,8 @@ def test_small_map_is_sorted_at_once_and_gets_its_index_before_it_grows_large():
 
 
 @pytest.mark.parametrize("count", [20, order_index.REBUILT_MAX + 1])
-def test_index_is_repaired_after_direct_writes_to_the_hash(count):
+def test_index_is_repaired_after_direct_writes_to_the_hash(count, monkeypatch):
+    monkeypatch.setattr(order_index, "SORTED_MAX", order_index.REBUILT_MAX)
     rows = filled(SortedMap[int, int], count)
     hashes_of(rows)["rows"]["-1"] = hashes_of(rows)["rows"].pop("0")
     if count > order_index.REBUILT_MAX:

@@ -179,7 +179,7 @@ def test_result_that_the_callers_class_cannot_read_does_not_hide_the_next_one():
     balances = Older.open(Unreliable(bank, lambda: None), "local").balance.watch("ann")
     assert next(balances) == 0
     bank.deposit("ann", 1)
-    with pytest.raises(TypeError, match="does not match its annotation"):
+    with pytest.raises(ObjectError, match="the result is 1, which the caller does not declare"):
         balances.next(0)
     bank.deposit("ann", 1)
     assert balances.next(0) == 2

@@ -1,0 +1,246 @@
+"""Calls and timers from another version of the class than the leader's: each means the same to both, or is refused."""
+
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import Any, Final
+
+import msgspec
+
+from kvstore.objects import VERSION_MARK, VERSION_MARK_LENGTH, MethodCall, Write
+from typed_raft.objects import shapes
+from typed_raft.objects.call_version import VERSION_KEY, CallVersion, Part, VersionError, mark_of
+from typed_raft.objects.json_types import KEY, TYPE_KEY, UNSET_KEY, class_of_json, json_type
+from typed_raft.objects.migrations import final_name
+from typed_raft.objects.records import attributes_of
+from typed_raft.objects.schema import Schema
+from typed_raft.objects.shapes import Shape
+from typed_raft.objects.state import State
+from typed_raft.objects.unknown import Json, added_keys
+
+_VERSIONS_MAX: Final = 1000
+"""Maximum number of other versions of methods that a worker keeps for a class."""
+
+_STATED: Final = f'"{VERSION_KEY}":'
+_named: Final = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
+_version: Final = msgspec.json.Decoder(CallVersion).decode
+
+
+class UnknownVersionError(Exception):
+    """A call has the digest of a version that no earlier call has stated."""
+
+
+def identify(schema: Schema, name: str, call: MethodCall) -> tuple[CallVersion | None, str]:
+    """Return the version of a call, unless it is the class's own or absent, and its arguments without the version.
+
+    Raises UnknownVersionError, or TypeError for a malformed version.
+    """
+    arguments = call.arguments
+    if name in schema.methods and arguments.startswith(schema.stated(name).mark):
+        if not arguments.startswith(_STATED, VERSION_MARK_LENGTH):
+            return None, arguments
+    elif not call.version and not VERSION_MARK.match(arguments):
+        return None, arguments
+    known = schema.other_versions
+    try:
+        if call.version:
+            return _version(call.version.encode("latin-1")), arguments
+        if arguments.startswith(_STATED, VERSION_MARK_LENGTH):
+            encoded = bytes((named := _named(arguments.encode("latin-1"))).pop(VERSION_KEY))
+            if len(known) >= _VERSIONS_MAX:
+                known.clear()
+            known[name, mark_of(encoded)] = version = _version(encoded)
+            return version, msgspec.json.encode(named).decode("latin-1")
+    except (msgspec.DecodeError, UnicodeDecodeError) as error:
+        raise TypeError(f"The version in a call of {schema.label}.{name} is malformed: {error}") from None
+    if (found := known.get((name, arguments[:VERSION_MARK_LENGTH]))) is None:
+        raise UnknownVersionError
+    return found, arguments
+
+
+def own_name(schema: Schema, name: str, version: CallVersion | None, *, is_timer: bool) -> str:
+    """Return the name that this class has for a method or field query of another version; '' if it has none."""
+    if version is None and name in schema.methods and not is_timer:
+        return name
+    base, dot, query = name.partition(".")
+    found = final_name(base, schema.steps[version.migrations if version else 0 :])
+    for number, former in version.former_names if version else ():
+        found = former if number > len(schema.steps) else found
+    if version is None:  # it may be older or newer than the migrations, and its types are unknown
+        return found if found and found in schema.methods and found not in schema.fields else name
+    return "" if not found else renamed if (renamed := found + dot + query) in schema.methods else name
+
+
+def remedy(schema: Schema, version: CallVersion, call: MethodCall, *, is_caller_ahead: bool | None = None) -> str:
+    """Say which side needs the other's code. `is_caller_ahead` is a guess for versions of equal rank."""
+    if is_certain := version.rank != schema.rank:
+        is_caller_ahead = version.rank > schema.rank
+    if call.attempt:
+        if is_caller_ahead:
+            return "newer code has set the timer, so deploy that code to the nodes"
+        return "keep the method with its old parameters until its timers have run; a new name needs a Rename"
+    if is_caller_ahead is None:
+        return "deploy the newer code to the side that lacks it, the caller or the nodes"
+    verb = "is" if is_certain else "seems to be"
+    if is_caller_ahead:
+        return f"the leader's code {verb} older, so deploy the caller's code to the nodes"
+    return f"the caller's code {verb} older, so deploy the nodes' code to the caller"
+
+
+class OtherCaller:
+    """The checks of one call from another version. Each raises VersionError before the call has changed anything."""
+
+    def __init__(self, state: State, name: str, version: CallVersion) -> None:
+        self._state: Final = state
+        self._name: Final = name
+        self._method: Final = state.schema.methods[name]
+        self._theirs: Final = version
+        self._ours: Final = state.schema.stated(name).version
+        self._shared: Final = min(version.migrations, self._ours.migrations)
+        """The number of migrations that both sides have."""
+        self._defaults: Final[dict[str, list[Json]]] = {}
+        """The values that were filled in for fields of arguments that the caller does not know, by name."""
+
+    def _refusal(self, problem: str, *, is_caller_ahead: bool | None = None) -> VersionError:
+        schema, call = self._state.schema, self._state.call
+        side = "timer" if call.attempt else "caller"
+        return VersionError(
+            f"{schema.label}.{self._name} differs between the {side} and the leader ({problem}): "
+            f"{remedy(schema, self._theirs, call, is_caller_ahead=is_caller_ahead)}."
+        )
+
+    def _compare(self, label: str, sent: Part, expected: Part) -> None:
+        """Refuse a value that the receiving side would decode with another meaning."""
+        if (number := max(sent.migration, expected.migration)) > self._shared:
+            steps = self._state.schema.steps
+            raise self._refusal(
+                f"migration {number}{f', {steps[number - 1]},' if number <= len(steps) else ''} changes {label}"
+            )
+        if sent.shape != expected.shape and (problem := _misreading(sent.shape, expected.shape, label)):
+            raise self._refusal(problem)
+
+    def decode_arguments(self, encoded: bytes) -> dict[str, object]:
+        """Check the types of the call's arguments and result, and decode the arguments."""
+        if self._theirs.result is not None and self._ours.result is not None:
+            self._compare("the result", self._ours.result, self._theirs.result)
+        given, ours, theirs = self._method.split_arguments(encoded), self._ours.parameters, self._theirs.parameters
+        if unknown := given.keys() - ours.keys():
+            raise self._refusal(f"the leader lacks the parameter {min(unknown)!r}", is_caller_ahead=True)
+        if missing := set(self._method.required) - theirs.keys():
+            raise self._refusal(f"the leader needs the parameter {min(missing)!r}", is_caller_ahead=False)
+        changed = [name for name in given if name in theirs and theirs[name] != ours[name]]
+        for name in changed:
+            self._compare(name, theirs[name], ours[name])
+        try:
+            arguments = self._method.decode_arguments(encoded)
+        except (TypeError, ValueError) as error:
+            if not changed:
+                raise
+            raise self._refusal(str(error)) from None
+        for name in changed:
+            self._note_defaults(name, arguments[name], msgspec.json.decode(given[name]))
+        return arguments
+
+    def _note_defaults(self, name: str, value: object, given: Json) -> None:
+        lacking = shapes.names_beyond(self._ours.parameters[name].shape, self._theirs.parameters[name].shape)
+        if lacking and not self._method.is_query:
+            known = msgspec.json.decode(self._method.parameters[name].encode(value))
+            added = added_keys(known, given)
+            if any(map(str.isdigit, added)):  # without names, `check_result` could not find them in stored values
+                raise self._refusal(f"{name} has a tuple with more fields on the leader", is_caller_ahead=False)
+            self._defaults.update((each, list(_values_of(known, each))) for each in added & lacking)
+
+    def check_result(self, encoded: bytes, writes: tuple[Write, ...]) -> None:
+        """Refuse a result that the caller cannot read in full, and writes that reset fields which it does not know."""
+        ours, theirs = self._ours.result, self._theirs.result
+        if ours is not None and theirs is not None and ours != theirs:
+            for path, part in shapes.parts_in(msgspec.json.decode(encoded), ours.shape):
+                if path in theirs.shape:
+                    self._check_part(path, part, ours, theirs)
+        for write in writes if self._defaults else ():
+            for name, text in write.entries.items():
+                entry = self._state.entries.get(write.field, {}).get(name)
+                if text is not None and entry is not None and entry.text is not None:
+                    self._check_kept(entry.text, text)
+
+    def _check_part(self, path: str, part: object, ours: Part, theirs: Part) -> None:
+        kinds, label = theirs.shape[path], f"the result{path}"
+        if not (path.endswith(KEY) or shapes.accepts(kinds, class_of_json(msgspec.json.encode(part)))):
+            raise self._refusal(f"{label} has a type that the caller does not declare", is_caller_ahead=False)
+        if part is not None and path in theirs.choices and str(part) not in map(str, theirs.choices[path]):
+            raise self._refusal(f"{label} is {part!r:.100}, which the caller does not declare", is_caller_ahead=False)
+        if isinstance(part, dict) and "variant" in kinds:
+            if "variant" not in ours.shape[path] or f"{path}.<{next(iter(part.values()), '')}>" not in theirs.shape:
+                raise self._refusal(f"{label} is of a class that the caller's union lacks")
+        elif isinstance(part, dict | list):
+            sent, expected = shapes.fields_in(ours.shape, path), shapes.fields_in(theirs.shape, path)
+            unknown = (sent if isinstance(part, list) else sent & part.keys() - {TYPE_KEY, UNSET_KEY}) - expected
+            if unknown and (path in theirs.closed or (isinstance(part, list) and expected)):
+                raise self._refusal(f"the caller lacks {label}.{min(unknown)}", is_caller_ahead=False)
+            for name in sorted(expected - sent if sent or "record" in ours.shape[path] else ()):
+                if isinstance(part, list) or f"{path}.{name}" in theirs.required or not self._is_unwritten(path, name):
+                    raise self._refusal(f"the leader lacks {label}.{name}", is_caller_ahead=True)
+
+    def _is_unwritten(self, path: str, name: str) -> bool:
+        """Return True if the caller's default is right for a field: its record is stored, and has never had it."""
+        schema = self._state.schema
+        classes = {each.cls for at, each in shapes.types_in(self._method.result.type) if at == path}
+        fields = [field.name for field in schema.fields.values() if classes & set(field.values.records)]
+        return bool(fields) and not any(name in self._state.plan.placements[each].undeclared for each in fields)
+
+    def _check_kept(self, old_text: str, new_text: str) -> None:
+        """Refuse a stored value in which a default has taken the place of data, as after a read and a write back."""
+        try:
+            old, new = (msgspec.json.decode(each.encode("latin-1")) for each in (old_text, new_text))
+        except (msgspec.DecodeError, UnicodeDecodeError):
+            return
+        for name, defaults in self._defaults.items():
+            before, after = list(_values_of(old, name)), list(_values_of(new, name))
+            is_lost = any(each not in defaults and after.count(each) < before.count(each) for each in before)
+            if is_lost and any(after.count(each) > before.count(each) for each in defaults):
+                raise self._refusal(
+                    f"the call would reset the field {name}, which the caller lacks", is_caller_ahead=False
+                )
+
+    def screen_error(self, error: BaseException) -> BaseException:
+        """Return an exception of the method, or a refusal if it holds a record that only one side has migrated."""
+        if self._theirs.migrations != self._ours.migrations and not self._state.call.attempt:
+            for name in _record_names([error.args, vars(error)]):
+                if max(self._ours.records.get(name, 0), self._theirs.records.get(name, 0)) > self._shared:
+                    return self._refusal(f"it raised {type(error).__name__} with a {name}, which a migration changes")
+        return error
+
+
+def _misreading(sent: Shape, expected: Shape, label: str) -> str:
+    """Describe why a value of one shape would decode without an error as another, and mean something else."""
+    found = [shapes.conflict(sent, expected, label)]
+    for path, kinds in expected.items():
+        if path.endswith(KEY):  # all keys are strings in JSON
+            found.append(shapes.conflict(shapes.part_of(sent, path), expected, label, of_keys=True))
+        union = path.rpartition(".")[0]
+        is_new_union = path.endswith(">") and "record" in kinds and "record" in sent.get(union, ())
+        if is_new_union and shapes.fields_in(sent, union) <= shapes.fields_in(expected, path):
+            found.append(shapes.conflict(shapes.part_of(sent, union, path), expected, label))
+    problem = next(filter(None, found), "").partition(": add")[0]
+    return (
+        problem.replace("was stored as", "is sent as")
+        .replace("and is now", "and read as")
+        .replace("is stored but no longer declared", "is sent but not expected")
+    )
+
+
+def _values_of(value: Json, name: str) -> Iterator[Json]:
+    """Yield the value of each field with this name in decoded JSON."""
+    if isinstance(value, dict) and name in value:
+        yield value[name]
+    for each in value.values() if isinstance(value, dict) else value if isinstance(value, list) else ():
+        yield from _values_of(each, name)
+
+
+def _record_names(value: Any, depth: int = 20) -> Iterator[str]:  # noqa: ANN401  # any value
+    """Yield the names of the record classes that a value may contain. It may be cyclic."""
+    if attributes_of(type(value)) is not None or hasattr(value, "_fields"):
+        with suppress(TypeError, NameError):  # then it is not sent
+            yield from (each.cls.__name__ for _, each in shapes.types_in(json_type(type(value))))
+    elif depth and isinstance(value, Mapping | list | tuple | set | frozenset):
+        for each in value.items() if isinstance(value, Mapping) else value:
+            yield from _record_names(each, depth - 1)
