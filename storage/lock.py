@@ -8,6 +8,7 @@ from typing import Final
 from storage.errors import WrongDirectoryError
 from storage.permissions import PRIVATE_FILE
 from storage.schema import LOCK
+from util.systems import full_sync
 
 _CONTENT_BYTES_MAX: Final = 100
 
@@ -28,13 +29,19 @@ class Lock:
             raise WrongDirectoryError(
                 f"{directory} is in use by {holder or 'another process'}", "stop it first, or use another {}"
             ) from None
-        self._write_owner(owner)
+        self._content: Final = f"process {os.getpid()}, {owner}\n".encode()
+        self._write_owner()
 
-    def _write_owner(self, owner: str) -> None:
+    def _write_owner(self) -> None:
         """Write the process id and the owner into the lock file, for error messages. The lock holds if this fails."""
         with contextlib.suppress(OSError):
             os.ftruncate(self._descriptor, 0)
-            os.pwrite(self._descriptor, f"process {os.getpid()}, {owner}\n".encode(), 0)
+            os.pwrite(self._descriptor, self._content, 0)
+
+    def sync(self) -> None:
+        """Write the lock file again and sync it, as a test of the disk. Raises OSError."""
+        os.pwrite(self._descriptor, self._content, 0)
+        full_sync(self._descriptor)
 
     def release(self) -> None:
         """Release the lock, so that another process can open the directory."""

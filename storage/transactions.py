@@ -2,7 +2,7 @@
 
 import sqlite3
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from pathlib import Path
 from typing import Final, NoReturn, TypeAlias
 
@@ -36,6 +36,8 @@ class Transactions:
         self._connection: Final = place.connection
         self.durable: State = place.state
         self.commits = 0
+        self.checkpointing: Callable[[], AbstractContextManager[None]] = nullcontext
+        """Returns the context in which each checkpoint runs."""
         self._failure: str | None = None
         self._version = version_of(place.connection)
         self._needed = VERSION_OF_CLUSTERS if self._version in VERSIONS_OF_CLUSTERS else self._version
@@ -134,8 +136,9 @@ class Transactions:
     def checkpoint(self) -> None:
         """Checkpoint the write-ahead log, unless the disk is full. Raises StorageError."""
         try:
-            if checkpoint(self._connection, self._place.disk_full):
-                self._bytes_since_checkpoint = 0
+            with self.checkpointing():
+                if checkpoint(self._connection, self._place.disk_full):
+                    self._bytes_since_checkpoint = 0
         except sqlite3.Error as error:
             self._fail(error)
 

@@ -453,6 +453,11 @@ class Store(Actor):
         return self._snapshot_writer.is_in_time(at)
 
     @property
+    def staged_bytes(self) -> int:
+        """The size of the data in the snapshot chunks received so far, for monitoring."""
+        return self._staged.keyspace.bytes
+
+    @property
     def records(self) -> AppliedState:
         """The current applied state."""
         return self._records

@@ -13,7 +13,10 @@ import msgspec
 
 from actors.consensus.quorum import majority
 from messages.ids import NodeId
-from server.monitoring.report import NodeReport, State, Usage
+from server.monitoring.report import CatchUp, NodeReport, State, Usage
+from server.monitoring.tolerance import Pair, failure_tolerance
+from server.net.hello import ELECTION_TIMEOUT_MS
+from server.peers.relay import LinkState
 
 SILENT_S: Final = 1.0
 """Seconds without a message after which a member counts as unreachable although its connection is open."""
@@ -34,15 +37,16 @@ DISK_RESERVE_BYTES: Final = 10**9
 """Free disk space that a node should have in addition to twice the size of its data."""
 
 TIMEOUT_PER_SYNC: Final = 4
+TIMEOUT_PER_ROUND_TRIP: Final = 10
 ELECTION_TIMEOUT_MAX_S: Final = 10
-"""The election timeout that is advised for a slow disk, as a multiple of a sync; and the largest that can be set."""
+"""The election timeout that is advised, as a multiple of a slow sync or round trip; and the largest that can be set."""
 
 ARCHIVE_AGE_MAX_S: Final = 60
 """Maximum age in seconds of an archive that counts as up to date."""
 
 
 class Shortage(StrEnum):
-    """A problem with the archive, or with a member's resources or code, that does not keep the member from voting."""
+    """A problem with a link, the archive, or a member's resources or code, that keeps no member from voting."""
 
     DISK_LOW = "disk_low"
     SLOW_DISK = "slow_disk"
@@ -52,6 +56,9 @@ class Shortage(StrEnum):
     CERTIFICATE_EXPIRED = "certificate_expired"
     ARCHIVE_BEHIND = "archive_behind"
     CLASSES_DIFFER = "classes_differ"
+    BROKEN_LINK = "broken_link"
+    SLOW_LINK = "slow_link"
+    TIMERS_FAILED = "timers_failed"
 
 
 class Problem(msgspec.Struct, frozen=True, kw_only=True):
@@ -60,6 +67,17 @@ class Problem(msgspec.Struct, frozen=True, kw_only=True):
     kind: str
     node: str
     text: str
+    peer: str = ""
+    """The other end, if the problem is with a link."""
+
+
+class LinkHealth(msgspec.Struct, frozen=True, kw_only=True):
+    """The link between two reachable members. `state` is a `LinkState`, and `round_trip_ms` is None if unknown."""
+
+    node: str
+    peer: str
+    state: str
+    round_trip_ms: int | None
 
 
 class MemberHealth(msgspec.Struct, frozen=True, kw_only=True):
@@ -78,6 +96,7 @@ class MemberHealth(msgspec.Struct, frozen=True, kw_only=True):
     leader_priority: int = 0
     slow_sync_ms: int = 0
     """The duration of the disk's latest syncs if they are too slow for the election timeout; otherwise 0."""
+    catch_up: CatchUp | None = None
 
 
 class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
@@ -93,13 +112,14 @@ class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
     voters: int
     healthy_voters: int
     failure_tolerance: int
-    """Number of further voters that can fail without stopping or delaying writes; 0 while unavailable."""
+    """Number of further nodes, whichever they are, that can fail without stopping or delaying writes."""
     summary: str
     """A sentence on the healthy voters and the failure tolerance."""
     archive_age_s: int | None = None
     """Seconds since the latest moment that an archive can restore; None if no archiver is known."""
     members: tuple[MemberHealth, ...]
     problems: tuple[Problem, ...]
+    links: tuple[LinkHealth, ...] = ()
 
     def member(self, node: str) -> MemberHealth | None:
         """Return the member with this ID, if there is one."""
@@ -126,6 +146,17 @@ class Observed:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ObservedLink:
+    """This node's view of the link between two members."""
+
+    ends: Pair
+    state: str
+    round_trip_ms: int | None = None
+    is_confirmed: bool = False
+    """True if the link has not been direct for so long that no pause or restart of either end explains it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterView:
     """The input of `assess`. `leader` is the leader with which this node is in contact, if any."""
 
@@ -134,6 +165,10 @@ class ClusterView:
     term: int
     leader: NodeId | None
     members: Sequence[Observed]
+    links: Sequence[ObservedLink] = ()
+    has_committed: bool = True
+    """True if this node has applied an entry of `term`, which shows that the leader has had a majority."""
+    election_timeout_ms: int = ELECTION_TIMEOUT_MS
     missing: str = ""
     """The loss of quorum, as `MembershipAdmin.missing` describes it."""
     wait_scale: float = 1.0
@@ -142,13 +177,20 @@ class ClusterView:
 
 
 _ROLES: Final = {"voter": "follower", "newcomer": "joining", "learner": "learner"}
-DISK_TROUBLE: Final[Mapping[str, str]] = {State.DISK_FULL: "full", State.DISK_STALLED: "stalled"}
+DISK_TROUBLE: Final[Mapping[str, str]] = {
+    State.DISK_FULL: "the disk of node {} is full",
+    State.DISK_STALLED: "the disk of node {} is stalled",
+    State.STORAGE_LOST: "the data files of node {} were deleted or replaced",
+}
+_NOT_LEADING: Final = frozenset({State.NO_LEADER, State.CATCHING_UP})
 _CANNOT_STORE: Final = frozenset({State.UNREACHABLE, *DISK_TROUBLE})
 _STATE_TEXTS: Final[Mapping[str, str]] = {
     State.CATCHING_UP: "Node {} is catching up with the leader.",
     State.NO_LEADER: "Node {} has no contact with the leader.",
     State.DISK_FULL: "The disk of node {} is full, so it stores no writes. Free some space; it resumes by itself.",
     State.DISK_STALLED: "The disk of node {} does not respond, so it stores no writes.",
+    State.STORAGE_LOST: "The data files of node {} were deleted or replaced, so it stores no writes. A restart would "
+    "lose its data: take a backup first.",
     State.STOPPING: "Node {} is shutting down.",
 }
 
@@ -162,9 +204,17 @@ def assess(view: ClusterView) -> ClusterHealth:
         _member(each, each.node in reachable, leader, report.lags if report else {}) for each in view.members
     )
     voters = [member for member, each in zip(members, view.members, strict=True) if each.standing == "voter"]
-    reason = view.missing or _outage(voters, has_leader=leader is not None)
+    links = [each for each in view.links if all(node in reachable for node in each.ends)]
+    slow = [each for each in links if _is_slow(each, view)]
+    reason = view.missing or _outage(voters, slow, has_leader=leader is not None)
     healthy = sum(each.state == State.HEALTHY for each in voters)
-    spare = healthy - majority(len(voters))
+    tolerance = failure_tolerance(
+        majority(len(voters)),
+        frozenset(each.node for each in voters if each.state == State.HEALTHY and not each.slow_sync_ms),
+        frozenset(each.node for each in members if each.state not in {State.UNREACHABLE, State.STOPPING}),
+        frozenset(each.ends for each in links if each.state != LinkState.DIRECT),
+        frozenset(each.ends for each in slow),
+    )
     return ClusterHealth(
         cluster=view.cluster,
         node=view.node,
@@ -174,12 +224,25 @@ def assess(view: ClusterView) -> ClusterHealth:
         reason=reason,
         voters=len(voters),
         healthy_voters=healthy,
-        failure_tolerance=0 if reason else max(0, spare),
-        summary=_summary(voters, healthy, spare, is_available=not reason),
+        failure_tolerance=0 if reason else tolerance,
+        summary=_summary(voters, tolerance, slow, is_available=not reason),
         archive_age_s=view.archive_age_s,
         members=members,
-        problems=(*_problems(view, members, has_leader=leader is not None), *_class_differences(reachable, leader)),
+        problems=(
+            *_problems(view, members, has_leader=leader is not None),
+            *_link_problems(links, slow),
+            *_class_differences(reachable, leader),
+        ),
+        links=tuple(
+            LinkHealth(node=each.ends[0], peer=each.ends[1], state=each.state, round_trip_ms=each.round_trip_ms)
+            for each in links
+        ),
     )
+
+
+def _is_slow(link: ObservedLink, view: ClusterView) -> bool:
+    """Return True if the two round trips of an election take longer than the election timeout."""
+    return link.state == LinkState.DIRECT and 2 * (link.round_trip_ms or 0) >= view.election_timeout_ms
 
 
 def _is_unreachable(member: Observed, view: ClusterView) -> bool:
@@ -190,10 +253,13 @@ def _is_unreachable(member: Observed, view: ClusterView) -> bool:
 
 
 def _leader(view: ClusterView, reachable: Mapping[NodeId, Observed]) -> tuple[int, NodeId | None]:
-    """Return the term and the leader. A node that follows no leader, such as one with a full disk, goes by reports."""
-    if view.leader in reachable:
+    """Return the term and the leader. A node that follows no leader, such as one with a full disk, goes by reports.
+
+    A leader counts only once it has committed an entry. On a slow network, many are elected that never do.
+    """
+    if view.leader in reachable and (view.has_committed or not reachable[view.leader].sends_reports):
         return view.term, view.leader
-    reports = (each.report for each in reachable.values() if each.report is not None)
+    reports = (each.report for each in reachable.values() if each.report and each.report.state not in _NOT_LEADING)
     claims = ((each.term, NodeId(each.node)) for each in reports if each.is_leader and each.term >= view.term)
     return max(claims, default=(view.term, None))
 
@@ -205,7 +271,8 @@ def _member(seen: Observed, is_reachable: bool, leader: NodeId | None, lags: Map
     if not is_reachable:
         state = State.UNREACHABLE
     elif report is not None:
-        state = report.state
+        is_outdated = seen.node == leader and report.state in _NOT_LEADING  # it was sent during the election
+        state = State.HEALTHY if is_outdated else report.state
     elif leader is None:
         state = State.NO_LEADER
     else:
@@ -222,45 +289,52 @@ def _member(seen: Observed, is_reachable: bool, leader: NodeId | None, lags: Map
         usage=None if report is None else report.usage,
         leader_priority=seen.report.leader_priority if seen.report else 0,
         slow_sync_ms=0 if report is None else report.slow_sync_ms,
+        catch_up=report.catch_up if report and state == State.CATCHING_UP else None,
     )
 
 
-def _outage(voters: Sequence[MemberHealth], *, has_leader: bool) -> str:
+def _outage(voters: Sequence[MemberHealth], slow_links: Sequence[ObservedLink], *, has_leader: bool) -> str:
     """Return the reason why no write can be committed; empty if one can."""
     if sum(each.state not in _CANNOT_STORE for each in voters) >= majority(len(voters)):
         slow = " and ".join(f"node {each.node}" for each in voters if each.slow_sync_ms)
-        return "" if has_leader else f"no leader is elected yet{slow and f'; the disk is too slow on {slow}'}"
+        suspects = (slow and f"the disk is too slow on {slow}", "the network is too slow" if slow_links else "")
+        return "" if has_leader else "; ".join(filter(None, ("no leader is elected yet", *suspects)))
     causes = [
-        f"the disk of node {each.node} is {DISK_TROUBLE[each.state]}"
-        if each.state in DISK_TROUBLE
-        else f"node {each.node} is unreachable"
+        DISK_TROUBLE.get(each.state, "node {} is unreachable").format(each.node)
         for each in voters
         if each.state in _CANNOT_STORE
     ]
     return " and ".join(causes)
 
 
-def _summary(voters: Sequence[MemberHealth], healthy: int, spare: int, *, is_available: bool) -> str:
+def _summary(
+    voters: Sequence[MemberHealth], tolerance: int, slow_links: Sequence[ObservedLink], *, is_available: bool
+) -> str:
     if not is_available:
         able = sum(each.state not in _CANNOT_STORE for each in voters)
         slow = sum(each.state not in _CANNOT_STORE and each.slow_sync_ms > 0 for each in voters)
         counted = f"{able - slow} of {len(voters)}" + (f", and {slow} too slowly" if slow else "")
         return f"Voters that can store writes: {counted}; needed: {majority(len(voters))}."
+    healthy = sum(each.state == State.HEALTHY for each in voters)
     counted = f"{healthy} of {len(voters)} voters healthy" if len(voters) > 1 else "One voter"
+    spare = healthy - majority(len(voters))
     if spare < 0:
         return f"{counted}: writes may be delayed until {majority(len(voters))} are."
-    if spare == 0:
+    if tolerance < spare:
+        part = "disk" if any(each.slow_sync_ms for each in voters) else "link" if slow_links else ""
+        counted += f", but a {part} is slow" if part else ", but not all reach each other directly"
+    if tolerance == 0:
         return f"{counted}: the cluster cannot lose {'another' if healthy < len(voters) else 'any'} node."
-    return f"{counted}: the cluster can lose {spare} more node{'s' if spare > 1 else ''}."
+    return f"{counted}: the cluster can lose {tolerance} more node{'s' if tolerance > 1 else ''}."
 
 
 def _problems(view: ClusterView, members: Sequence[MemberHealth], *, has_leader: bool) -> Iterator[Problem]:
     for seen, member in zip(view.members, members, strict=True):
         if member.state == State.UNREACHABLE:
             yield Problem(kind=member.state, node=member.node, text=_describe_unreachable(seen))
-        elif member.state != State.HEALTHY and (has_leader or member.state != State.NO_LEADER):
+        elif member.state != State.HEALTHY and (has_leader or member.state not in _NOT_LEADING):
             text = _STATE_TEXTS.get(member.state, "Node {} is not healthy.").format(member.node)
-            yield Problem(kind=member.state, node=member.node, text=text)
+            yield Problem(kind=member.state, node=member.node, text=text + _describe_catch_up(member.catch_up))
     for member in members:
         if member.slow_sync_ms:
             yield Problem(kind=Shortage.SLOW_DISK, node=member.node, text=_describe_slow_disk(member))
@@ -270,6 +344,22 @@ def _problems(view: ClusterView, members: Sequence[MemberHealth], *, has_leader:
     if view.archive_age_s is not None and view.archive_age_s > ARCHIVE_AGE_MAX_S:
         text = f"The archive is {duration_text(view.archive_age_s)} behind: check 'typed-raft archive' and its disk."
         yield Problem(kind=Shortage.ARCHIVE_BEHIND, node=view.node, text=text)
+
+
+def _link_problems(links: Sequence[ObservedLink], slow: Sequence[ObservedLink]) -> Iterator[Problem]:
+    for link in links:
+        node, peer = link.ends
+        if link.is_confirmed:
+            route = "another node relays" if link.state == LinkState.RELAYED else "no other node can relay"
+            text = f"The link between nodes {node} and {peer} is broken, and {route} their messages. Check the network."
+            yield Problem(kind=Shortage.BROKEN_LINK, node=node, peer=peer, text=text)
+        elif link in slow:
+            time_ms = link.round_trip_ms or 0
+            text = (
+                f"The round trip between nodes {node} and {peer} takes {time_ms / 1000:.1f} s, which can cause "
+                f"elections. Use a faster network{_timeout_advice(time_ms, TIMEOUT_PER_ROUND_TRIP)}."
+            )
+            yield Problem(kind=Shortage.SLOW_LINK, node=node, peer=peer, text=text)
 
 
 def _class_differences(reachable: Mapping[NodeId, Observed], leader: NodeId | None) -> Iterator[Problem]:
@@ -294,15 +384,26 @@ def _class_differences(reachable: Mapping[NodeId, Observed], leader: NodeId | No
             yield Problem(kind=Shortage.CLASSES_DIFFER, node=node, text=text)
 
 
+def _describe_catch_up(estimate: CatchUp | None) -> str:
+    if estimate is None:
+        return ""
+    duration = "" if estimate.seconds_left is None else f", which takes about {duration_text(estimate.seconds_left)}"
+    return f" It has about {size_text(estimate.bytes_left)} left to receive{duration}."
+
+
 def _describe_slow_disk(member: MemberHealth) -> str:
-    timeout_s = math.ceil(TIMEOUT_PER_SYNC * member.slow_sync_ms / 1000)
-    setting = (
-        f", or start all nodes with --election-timeout {timeout_s}s" if timeout_s <= ELECTION_TIMEOUT_MAX_S else ""
-    )
     return (
         f"The disk of node {member.node} takes {member.slow_sync_ms / 1000:.1f} s to sync, which can cause elections. "
-        f"Use a faster disk{setting}."
+        f"Use a faster disk{_timeout_advice(member.slow_sync_ms, TIMEOUT_PER_SYNC)}."
     )
+
+
+def _timeout_advice(delay_ms: int, factor: int) -> str:
+    """Return a clause with the election timeout that suits a delay; empty if even the largest is too short."""
+    if TIMEOUT_PER_SYNC * delay_ms > 1000 * ELECTION_TIMEOUT_MAX_S:
+        return ""
+    timeout_s = min(math.ceil(factor * delay_ms / 1000), ELECTION_TIMEOUT_MAX_S)
+    return f", or start all nodes with --election-timeout {timeout_s}s"
 
 
 def _describe_unreachable(member: Observed) -> str:
@@ -323,6 +424,9 @@ def _shortages(member: MemberHealth, usage: Usage) -> Iterator[tuple[Shortage, s
         yield Shortage.CERTIFICATE_EXPIRING, f"The certificate of node {node} expires in {duration_text(left_s)}."
     if member.state != State.DISK_FULL and usage.disk_free_bytes < 2 * usage.disk_data_bytes + DISK_RESERVE_BYTES:
         yield Shortage.DISK_LOW, f"Node {node} has only {size_text(usage.disk_free_bytes)} of free disk space."
+    if member.role == "leader" and (count := usage.failed_timers):
+        text = f"{count:,} of the replicated objects' timers {'has' if count == 1 else 'have'} failed for good."
+        yield Shortage.TIMERS_FAILED, f"{text} Find the cause in the log or the console, then retry or cancel."
     if member.role == "leader" and usage.memory_max_bytes:  # all nodes have the same data, and this limit applies
         share, limit = usage.memory_bytes / usage.memory_max_bytes, size_text(usage.memory_max_bytes)
         if share >= MEMORY_FULL:

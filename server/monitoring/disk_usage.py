@@ -4,6 +4,7 @@ import contextlib
 import os
 import shutil
 import threading
+from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
@@ -11,9 +12,13 @@ EVERY_S: Final = 1.0
 
 
 class DiskUsage:
-    """Measures a directory's size and the free space of its file system, once at creation and then every `EVERY_S`."""
+    """Measures a directory's size and the free space of its file system, once at creation and then every `EVERY_S`.
 
-    def __init__(self, directory: Path) -> None:
+    `check` is called on the same thread, at the same interval.
+    """
+
+    def __init__(self, directory: Path, check: Callable[[], None] = lambda: None) -> None:
+        self._check: Final = check
         self.data_bytes = 0
         self.free_bytes = 0
         self.total_bytes = 0
@@ -29,6 +34,7 @@ class DiskUsage:
     def _run(self) -> None:
         while not self._is_over.wait(EVERY_S):
             self._measure()
+            self._check()
 
     def _measure(self) -> None:
         """Update the values. A file that was deleted meanwhile counts as 0; on other errors the old values stay."""

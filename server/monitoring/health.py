@@ -22,6 +22,9 @@ SETTLE_S: Final = 0.2
 first.
 """
 
+STALLED_S: Final = 3.0
+"""Seconds after which a sync that makes no progress counts as a stalled disk."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckResult:
@@ -43,6 +46,10 @@ class NodeSample:
     applied: LogIndex
     durable: LogIndex
     is_disk_full: bool = False
+    disk_waiting_since: Instant | None = None
+    """The time since which a running sync has made no progress."""
+    storage_loss: str = ""
+    """The description of a data file that was deleted or replaced."""
     is_stopping: bool = False
     certificate_left_s: int | None = None
 
@@ -69,7 +76,7 @@ class NodeChecker:
         self._wait_scale: Final = wait_scale
         self._targets: Final[deque[tuple[Instant, LogIndex]]] = deque()
         """Recent commit indexes of the leader that this node has not reached, with the times at which it saw them."""
-        self._reached_at = self._settled_at = -math.inf
+        self._reached_at = self._settled_at = self._resumed_at = -math.inf
         self._sampled_at = math.inf
         self._has_caught_up = False
 
@@ -78,9 +85,10 @@ class NodeChecker:
         reached = min(sample.applied, sample.durable)
         lag = max(0, sample.raft.leader_commit_index - reached)
         self._track(sample, reached)
-        leader, log, disk = self._leader(sample), self._log(sample, lag), _disk(sample)
+        leader, log, disk = self._leader(sample), self._log(sample, lag), self._disk(sample)
         causes = (
             (sample.is_stopping, State.STOPPING),
+            (bool(sample.storage_loss), State.STORAGE_LOST),
             (sample.is_disk_full, State.DISK_FULL),
             (not disk.holds, State.DISK_STALLED),
             (not leader.holds, State.NO_LEADER),
@@ -101,6 +109,8 @@ class NodeChecker:
         if at - raft.heard_at > self._leader_timeout_s or at - self._sampled_at > behind_s:
             targets.clear()
             self._reached_at, self._settled_at = -math.inf, at + SETTLE_S * self._wait_scale
+        if at - self._sampled_at > behind_s:
+            self._resumed_at = at
         self._sampled_at = at
         if at >= self._settled_at and raft.leader is not None and raft.leader_commit_index:
             targets.append((at, raft.leader_commit_index))
@@ -130,13 +140,15 @@ class NodeChecker:
         verdict = "up to date" if self._has_caught_up else "catching up"
         return CheckResult(name="log", holds=self._has_caught_up, seen=f"{verdict}, {lag} entries behind the leader")
 
-
-def _disk(sample: NodeSample) -> CheckResult:
-    if sample.is_disk_full:
-        return CheckResult(name="disk", holds=False, seen="the disk is full")
-    if sample.raft.disk_stands_still:
-        return CheckResult(name="disk", holds=False, seen="writes are stalled: the disk does not respond")
-    return CheckResult(name="disk", holds=True, seen="accepting writes")
+    def _disk(self, sample: NodeSample) -> CheckResult:
+        if sample.storage_loss:
+            return CheckResult(name="disk", holds=False, seen="a data file was deleted or replaced")
+        if sample.is_disk_full:
+            return CheckResult(name="disk", holds=False, seen="the disk is full")
+        since = sample.at if sample.disk_waiting_since is None else max(sample.disk_waiting_since, self._resumed_at)
+        if sample.raft.disk_stands_still or sample.at - since >= STALLED_S * self._wait_scale:
+            return CheckResult(name="disk", holds=False, seen="writes are stalled: the disk does not respond")
+        return CheckResult(name="disk", holds=True, seen="accepting writes")
 
 
 def liveness(ask: Callable[[], float], stuck: str = "") -> tuple[CheckResult, ...]:

@@ -5,6 +5,7 @@ import math
 import threading
 import time
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Final, Never
 
 import msgspec
@@ -15,17 +16,18 @@ from actors.settings import Settings
 from kvstore.keyspace.memory_limit import limit_of
 from kvstore.keyspace.records import DATABASES
 from messages.ids import Instant, NodeId
-from messages.members import Configuration, Member
+from messages.members import Configuration
 from server.backup.archivers import Archivers
-from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, ClusterView, Observed, assess
+from server.monitoring.catch_up import CatchUpEstimator, Progress
+from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, ClusterView, assess
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.health import NodeChecker, NodeHealth, NodeSample
 from server.monitoring.history import History
 from server.monitoring.journal import Journal
 from server.monitoring.leader_priority import LeaderPriority
 from server.monitoring.metrics import MetricSources
-from server.monitoring.report import REPORT_INTERVAL_S, NodeReport, State, Traffic, Usage, decode_report
-from server.net.hello import HEALTH, PeerInfo
+from server.monitoring.observer import Observer
+from server.monitoring.report import REPORT_INTERVAL_S, CatchUp, NodeReport, State, Traffic, Usage, decode_report
 from server.peers.transport import Network
 from util.log_message import LogMessage
 from util.version import VERSION
@@ -71,8 +73,10 @@ class HealthService:
         self._started_at: Final = now()
         self._leader_timeout_s: Final = (settings.election_timeout_max_ms + settings.heartbeat_ms) / 1000
         self._checker: Final = NodeChecker(self._leader_timeout_s, settings.wait_scale)
-        self._reports: Final[dict[NodeId, NodeReport]] = {}
-        self._contact_at: Final[dict[NodeId, Instant]] = {}
+        self._election_timeout_ms: Final = settings.election_timeout_min_ms
+        self._observer: Final = Observer(network.router, settings.wait_scale)
+        self._reports: Final = self._observer.reports
+        self._catch_up: Final = CatchUpEstimator()
         self.journal: Final = Journal(log)
         self.history: Final = History(self._started_at)
         self.console_url = ""
@@ -113,9 +117,7 @@ class HealthService:
         self._record(health, now())
         self._prefer_leader(health)
         self._sources.requests.discard_blocked(self._sources.serving.gateway.stats.is_blocked)
-        for node in [node for node in self._contact_at if health.member(node) is None]:
-            del self._contact_at[node]
-            self._reports.pop(node, None)
+        self._observer.retain({each.node for each in health.members})
 
     def _prefer_leader(self, health: ClusterHealth) -> None:
         if (successor := self._preference.successor(health, self._reports, now())) is not None:
@@ -146,6 +148,11 @@ class HealthService:
         met, members = self._network.met(), self._configuration().members
         unlinked = {each.node for each in members}.difference(self._network.linked(), [me])  # not committed yet
         silent = unlinked.union(self._network.silent())
+        addresses = self._network.registry.identity.members
+        observed = [
+            replace(each, address=str(addresses.get(each.node, each.address)))
+            for each in self._observer.members(members, met, silent, sample.at)
+        ]
         archived_at = self._heard_archived_at
         return assess(
             ClusterView(
@@ -153,7 +160,10 @@ class HealthService:
                 node=me,
                 term=sample.raft.term,
                 leader=sample.raft.leader if sample.at - sample.raft.heard_at <= self._leader_timeout_s else None,
-                members=[self._observe(each, met, sample.at, is_silent=each.node in silent) for each in members],
+                members=observed,
+                links=self._observer.links(observed, sample.at),
+                has_committed=sample.serves == sample.raft.term,
+                election_timeout_ms=self._election_timeout_ms,
                 missing=self._missing(),
                 wait_scale=self._wait_scale,
                 archive_age_s=None if archived_at is None else max(0, round(sample.at - archived_at)),
@@ -169,8 +179,8 @@ class HealthService:
     def _store(self, report: NodeReport, at: Instant) -> None:
         node = NodeId(report.node)
         if node in self._reports:
-            self.history.count(self._reports[node], self._contact_at[node], report, at)
-        self._reports[node], self._contact_at[node] = report, at
+            self.history.count(self._reports[node], self._observer.contact_at[node], report, at)
+        self._observer.store(report, at)
         self._store_archive(report, at)
 
     def _store_archive(self, report: NodeReport, at: Instant) -> None:
@@ -185,25 +195,6 @@ class HealthService:
             archived_at = at - report.archive_age_s
             self._heard_archived_at = max(archived_at, self._heard_archived_at or archived_at)
 
-    def _observe(self, member: Member, met: Mapping[NodeId, PeerInfo], at: Instant, *, is_silent: bool) -> Observed:
-        node = NodeId(member.node)
-        peer, report = met.get(node), self._reports.get(node)
-        if peer is not None and report is not None and report.process != peer.process:
-            report = None  # the member has restarted since
-        if report is None and not is_silent:
-            self._contact_at[node] = at
-        return Observed(
-            node=node,
-            address=str(self._network.registry.identity.members.get(node, member.address)),
-            standing=member.standing,
-            release="" if peer is None else peer.release,
-            is_connected=peer is not None,
-            is_silent=is_silent,
-            sends_reports=peer is not None and HEALTH in peer.features,
-            report=report,
-            contact_s=at - self._contact_at[node] if node in self._contact_at else None,
-        )
-
     def _sample(self) -> NodeSample:
         sources, store = self._sources, self._sources.serving.store
         validity = sources.certificate()
@@ -214,16 +205,32 @@ class HealthService:
             applied=store.last_applied,
             durable=sources.storage.durable_index,
             is_disk_full=sources.storage.is_full,
+            disk_waiting_since=sources.storage.waiting_since,
+            storage_loss=sources.storage.loss,
             is_stopping=self._is_stopping,
             certificate_left_s=None if validity is None else int(validity.expires_at - time.time()),
         )
+
+    def _estimate_catch_up(self, sample: NodeSample, health: NodeHealth) -> CatchUp | None:
+        leader = None if sample.raft.leader is None else self._reports.get(sample.raft.leader)
+        if health.state != State.CATCHING_UP or leader is None:
+            self._catch_up.reset()
+            return None
+        progress = Progress(
+            at=sample.at,
+            received_bytes=self._network.received_bytes,
+            applied=sample.applied,
+            lag=health.lag,
+            snapshot_bytes=self._sources.serving.store.staged_bytes,
+        )
+        return self._catch_up.estimate(progress, leader.usage.memory_bytes)
 
     def _own_report(self, sample: NodeSample) -> NodeReport:
         sources, health = self._sources, self._checker.check(sample)
         keyspace, counts = sources.serving.store.records.keyspace, sources.serving.gateway.stats.counts()
         archivers = None if self.archivers is None else self.archivers.table  # before the age, which it may void
         validity, archived_at = sources.certificate(), self.archived_at()
-        sync_s = sources.storage.recent_wait_s(sample.at)
+        sync_s = sources.storage.recent_wait_s
         return NodeReport(
             node=self._me.node,
             process=self._me.process,
@@ -239,6 +246,8 @@ class HealthService:
             classes=dict(self.classes()),
             leader_priority=self._leader_priority,
             slow_sync_ms=round(sync_s * 1000) if sync_s >= self._slow_sync_s else 0,
+            links=self._observer.links_of(NodeId(self._me.node)),
+            catch_up=self._estimate_catch_up(sample, health),
             usage=Usage(
                 keys=sum(keyspace.database(db).count for db in range(DATABASES)),
                 clients=counts.clients,
@@ -250,6 +259,7 @@ class HealthService:
                 disk_total_bytes=sources.space.total_bytes,
                 certificate_left_s=sample.certificate_left_s,
                 certificate_is_due=validity is not None and time.time() >= validity.due_at,
+                failed_timers=sum(each.failed for each in keyspace.timers.values()),
             ),
             traffic=Traffic(
                 requests=counts.answered,

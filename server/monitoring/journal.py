@@ -8,7 +8,7 @@ from typing import Final, Literal, TypeAlias
 import msgspec
 
 from messages.ids import Instant
-from server.monitoring.cluster_health import ClusterHealth, MemberHealth, Problem, Shortage
+from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, MemberHealth, Problem, Shortage
 from server.monitoring.report import State
 from util.log_message import Level, LogMessage
 
@@ -22,7 +22,7 @@ EVENTS_MAX: Final = 200
 
 Kind: TypeAlias = Literal["election", "membership", "problem", "recovery", "outage"]
 
-_ERRORS: Final = frozenset({State.DISK_FULL, State.DISK_STALLED, Shortage.CERTIFICATE_EXPIRED, Shortage.MEMORY_FULL})
+_ERRORS: Final = frozenset({*DISK_TROUBLE, Shortage.CERTIFICATE_EXPIRED, Shortage.MEMORY_FULL})
 _RESOLVED: Final[Mapping[str, str]] = {
     Shortage.DISK_LOW: "Node {} has enough free disk space again.",
     Shortage.SLOW_DISK: "The disk of node {} is no longer slow.",
@@ -32,12 +32,16 @@ _RESOLVED: Final[Mapping[str, str]] = {
     Shortage.CLASSES_DIFFER: "Node {} has the same replicated classes as the leader.",
     Shortage.CERTIFICATE_EXPIRING: "The certificate of node {} was renewed.",
     Shortage.CERTIFICATE_EXPIRED: "The certificate of node {} was renewed.",
+    Shortage.BROKEN_LINK: "The link between nodes {} and {} works again.",
+    Shortage.SLOW_LINK: "The link between nodes {} and {} is no longer slow.",
+    Shortage.TIMERS_FAILED: "No failed timers are left.",
 }
 _CAUSES: Final[Mapping[str, str]] = {
     State.UNREACHABLE: "became unreachable",
     State.STOPPING: "was shut down",
     State.DISK_FULL: "stepped down because its disk is full",
     State.DISK_STALLED: "stepped down because its disk stalled",
+    State.STORAGE_LOST: "stepped down because its data files were deleted or replaced",
 }
 _ROLES: Final = {"leader": "a voter", "follower": "a voter", "learner": "a learner", "joining": "a future voter"}
 
@@ -61,6 +65,17 @@ class _Open:
     logged_at: float = 0.0
 
 
+@dataclass(slots=True, kw_only=True)
+class _Outage:
+    """An outage, which includes moments of availability that are shorter than `CONFIRM_S`."""
+
+    since: Instant
+    available_since: Instant | None = None
+    available_s: float = 0.0
+    """The total duration of the earlier such moments."""
+    is_logged: bool = False
+
+
 class Journal:
     """Compares successive assessments, and keeps the latest `events`. Problems and outages are also logged."""
 
@@ -68,9 +83,8 @@ class Journal:
         self.events: Final[deque[Event]] = deque(maxlen=EVENTS_MAX)
         self._log: Final = log
         self._open: Final[dict[tuple[str, str], _Open]] = {}
-        """The recent problems by node and subject. A member has one subject for its state, and one per resource."""
-        self._outage_since: Instant | None = None
-        self._outage_reason = ""
+        """The recent problems by node and subject. A member has one for its state, and one per resource and link."""
+        self._outage: _Outage | None = None
         self._roles: Mapping[str, str] | None = None
         self._led = 0, ""
         """The term and the ID of the latest leader."""
@@ -126,7 +140,7 @@ class Journal:
 
     def _record_problems(self, health: ClusterHealth, at: Instant) -> None:
         for problem in health.problems:
-            key = problem.node, problem.kind.partition("_")[0] if problem.kind in _RESOLVED else "state"
+            key = problem.node, problem.peer or (problem.kind.partition("_")[0] if problem.kind in _RESOLVED else "")
             known = self._open.setdefault(key, _Open(problem=problem, since=at, seen_at=at))
             if known.problem.kind != problem.kind:
                 known.since = at
@@ -148,43 +162,50 @@ class Journal:
         A problem also disappears when it cannot be seen, such as a shortage of an unreachable member.
         """
         problem, member = known.logged, health.member(known.problem.node)
-        if problem is None or member is None:
+        other = health.member(known.problem.peer or known.problem.node)
+        if problem is None or member is None or other is None:
             return True
-        if problem.kind.startswith("memory") and health.leader not in {"", member.node}:
+        if problem.kind.startswith(("memory", "timers")) and health.leader not in {"", member.node}:
             return True  # it is now the new leader's problem
-        if member.state != State.HEALTHY:
+        if {member.state, other.state} != {State.HEALTHY}:
             known.seen_at = at
         if at - known.seen_at < CONFIRM_S:
             return False
-        text = _RESOLVED.get(problem.kind, "Node {} is healthy again.").format(problem.node)
+        text = _RESOLVED.get(problem.kind, "Node {} is healthy again.").format(problem.node, problem.peer)
         self._add(known.seen_at, "recovery", text)
         self._say("info", "health.resolved", text, problem, health)
         return True
 
     def _say(self, level: Level, event: str, text: str, problem: Problem, health: ClusterHealth) -> None:
-        """Log a problem or its end. Each node logs the states of all members, but only its own shortages."""
-        if problem.kind not in _RESOLVED:
+        """Log a problem or its end. Each node logs all members' states and links, but only its own shortages."""
+        if problem.kind not in _RESOLVED or problem.peer:
             text = f"{text} {health.summary}"
         elif problem.node != health.node:
             return
         fields = {"problem": problem.kind, "member": problem.node, "failure_tolerance": health.failure_tolerance}
-        self._log(LogMessage(level, event, text, **fields))
+        self._log(LogMessage(level, event, text, **fields, **({"peer": problem.peer} if problem.peer else {})))
 
     def _record_outage(self, health: ClusterHealth, at: Instant) -> None:
-        since = self._outage_since
-        if health.available:
-            if since is not None and self._outage_reason:
-                text = f"The cluster is available again after {at - since:.0f} s."
-                self._add(at, "recovery", text)
-                self._log(LogMessage("info", "cluster.available", text))
-            self._outage_since, self._outage_reason = None, ""
-        elif since is None:
-            self._outage_since = at if self._led[1] else None  # a node that starts has not seen a leader yet
-        elif at - since >= CONFIRM_S and not self._outage_reason:
-            self._outage_reason = health.reason
-            text = f"The cluster is unavailable through this node: {health.reason}."
-            self._add(since, "outage", text)
-            self._log(LogMessage("error", "cluster.unavailable", text, reason=health.reason))
+        outage = self._outage
+        if outage is None:
+            if not health.available and self._led[1]:  # a node that starts has not seen a leader yet
+                self._outage = _Outage(since=at)
+        elif health.available:
+            ended_at = outage.available_since = outage.available_since or at
+            if at - ended_at >= CONFIRM_S:
+                self._outage = None
+                if outage.is_logged:
+                    text = f"The cluster is available again after {ended_at - outage.since:.0f} s."
+                    self._add(ended_at, "recovery", text)
+                    self._log(LogMessage("info", "cluster.available", text))
+        else:
+            outage.available_s += at - (outage.available_since or at)
+            outage.available_since = None
+            if at - outage.since - outage.available_s >= CONFIRM_S and not outage.is_logged:
+                outage.is_logged = True
+                text = f"The cluster is unavailable through this node: {health.reason}."
+                self._add(outage.since, "outage", text)
+                self._log(LogMessage("error", "cluster.unavailable", text, reason=health.reason))
 
     def _add(self, at: float, kind: Kind, text: str) -> Event:
         event = Event(at=at, kind=kind, text=text)

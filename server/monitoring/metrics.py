@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final, Literal, TypeAlias
 
 from actors.consensus.role import Role
@@ -15,7 +15,8 @@ from server.monitoring.cluster_health import ClusterHealth, Shortage
 from server.monitoring.disk_usage import DiskUsage
 from server.monitoring.histogram import Histogram
 from server.monitoring.methods import MonitoredHost
-from server.monitoring.probes import CommitProbe, RequestProbe, TimedStorage
+from server.monitoring.monitored_storage import TimedStorage
+from server.monitoring.probes import CommitProbe, RequestProbe
 from server.monitoring.report import State
 from server.net.certificate_validity import Validity
 
@@ -60,6 +61,7 @@ class MetricSources:
     memory_max: int
     log_lines_dropped: Callable[[], int] = lambda: 0
     certificate: Callable[[], Validity | None] = lambda: None
+    clocks_ahead_ms: Mapping[NodeId, int] = field(default_factory=dict)
 
 
 def collect_metrics(sources: MetricSources, health: ClusterHealth) -> tuple[NodeMetric, ...]:
@@ -130,7 +132,9 @@ def _of_consensus(sources: MetricSources) -> tuple[NodeMetric, ...]:
 
 def _of_health(sources: MetricSources, health: ClusterHealth) -> tuple[NodeMetric, ...]:
     unreachable = {each.node for each in health.members if each.state == State.UNREACHABLE}
-    own = {each.kind for each in health.problems if each.node == health.node}
+    own = {each.kind for each in health.problems if health.node in {each.node, each.peer}}
+    links = {each.peer: each for each in health.links if each.node == health.node}
+    links |= {each.node: each for each in health.links if each.peer == health.node}
     kinds = (each.value for each in (*State, *Shortage) if each not in {State.HEALTHY, State.UNREACHABLE})
     validity = sources.certificate()
     return (
@@ -141,7 +145,7 @@ def _of_health(sources: MetricSources, health: ClusterHealth) -> tuple[NodeMetri
         ),
         NodeMetric(
             name="cluster_failure_tolerance",
-            help="Number of further voters that can fail without stopping or delaying writes",
+            help="Number of further nodes that can fail without stopping or delaying writes",
             value=health.failure_tolerance,
         ),
         NodeMetric(
@@ -160,6 +164,18 @@ def _of_health(sources: MetricSources, health: ClusterHealth) -> tuple[NodeMetri
             name="network_peer_connected",
             help="1 if this node is connected to the member and the member responds, else 0",
             value={node: is_up and node not in unreachable for node, is_up in sources.linked().items()},
+            label="member",
+        ),
+        NodeMetric(
+            name="network_peer_round_trip_seconds",
+            help="Round-trip time to the member; absent while it is unknown",
+            value={node: each.round_trip_ms / 1000 for node, each in links.items() if each.round_trip_ms is not None},
+            label="member",
+        ),
+        NodeMetric(
+            name="network_peer_clock_ahead_seconds",
+            help="How far the member's clock is ahead of this node's; 0 if they differ by a second or less",
+            value={node: sources.clocks_ahead_ms.get(NodeId(node), 0) / 1000 for node in links},
             label="member",
         ),
         NodeMetric(

@@ -1,16 +1,14 @@
-"""Instrumentation wrappers that measure commit latency, client request latency and disk sync time.
+"""Instrumentation wrappers that measure commit latency and client request latency.
 
-The wrapped components are unaware of them. The first two run on the core thread.
+The wrapped components are unaware of them. They run on the core thread.
 """
 
-import time
 from collections import defaultdict
 from collections.abc import Callable, Container
 from contextlib import suppress
 from copy import copy
 from typing import Final
 
-from actors.ports import DiskFullError
 from actors.runtime.clock import now
 from actors.runtime.threads import Runtime
 from actors.wiring import Addresses, Application, Replica
@@ -25,8 +23,7 @@ from messages.leadership import Leadership, Propose
 from messages.state_machine import Apply
 from messages.store import StoreMessage
 from server.monitoring.histogram import Histogram
-from storage import SqliteStorage
-from storage.opening import OpenDirectory
+from server.monitoring.monitored_storage import TimedStorage as TimedStorage  # noqa: PLC0414  # for server.process
 
 _ALIVE: Final = notices.ALIVE.encode()
 _FRAME_START_BYTES: Final = 64
@@ -206,40 +203,3 @@ class RequestProbe:
     def set_paused(self, connection: int, paused: bool, /) -> None:
         """Pause or resume reading from the connection (backpressure); nothing is measured."""
         self._connections.set_paused(connection, paused)
-
-
-RECENT_SYNCS: Final = 3
-RECENT_SYNC_S: Final = 60.0
-
-
-class TimedStorage(SqliteStorage):
-    """SQLite storage that records the duration of each successful sync in a histogram."""
-
-    def __init__(self, place: OpenDirectory) -> None:
-        super().__init__(place)
-        self.durations: Final = Histogram()
-        self.is_full = False
-        """True if the last sync failed because the disk is full."""
-        self.durable_index = self.last_index()
-        """The index of the last entry at the last successful sync. Any thread may read it."""
-        self._waits_s = (0.0,) * RECENT_SYNCS
-        self._synced_at = now()
-
-    def recent_wait_s(self, at: Instant) -> float:
-        """Return the time that each of the latest syncs has at least waited for the disk; 0 if none is recent."""
-        return min(self._waits_s) if at - self._synced_at < RECENT_SYNC_S else 0.0
-
-    def sync(self) -> None:
-        """Commit the pending writes, and record how long that took."""
-        begun, cpu_s, writes = now(), time.thread_time(), self.needs_sync()
-        try:
-            super().sync()
-        except DiskFullError:
-            self.is_full = True
-            raise
-        self.is_full = False
-        self.durable_index = self.last_index()
-        self.durations.observe(now() - begun)
-        if writes:
-            self._synced_at = now()
-            self._waits_s = (*self._waits_s[1:], self._synced_at - begun - (time.thread_time() - cpu_s))

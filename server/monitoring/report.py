@@ -27,6 +27,7 @@ class State(StrEnum):
     NO_LEADER = "no_leader"
     DISK_FULL = "disk_full"
     DISK_STALLED = "disk_stalled"
+    STORAGE_LOST = "storage_lost"
     STOPPING = "stopping"
     UNREACHABLE = "unreachable"
     """The verdict of another node; no node reports this of itself."""
@@ -48,6 +49,22 @@ class Usage(msgspec.Struct, frozen=True, kw_only=True):
     """Seconds until the node's certificate or one of its issuers expires; None without TLS."""
     certificate_is_due: bool = False
     """True if the certificate should have been renewed by now."""
+    failed_timers: Count = 0
+    """Number of timers of replicated objects that have failed for good."""
+
+
+class Link(msgspec.Struct, frozen=True, kw_only=True):
+    """A node's link to one peer. `state` is a `LinkState`, and `round_trip_ms` is None if it is unknown."""
+
+    state: str
+    round_trip_ms: Count | None = None
+
+
+class CatchUp(msgspec.Struct, frozen=True, kw_only=True):
+    """An estimate of what a node still has to receive. `seconds_left` is None unless it is gaining on the leader."""
+
+    bytes_left: Count
+    seconds_left: Count | None = None
 
 
 class Traffic(msgspec.Struct, frozen=True, kw_only=True):
@@ -85,6 +102,9 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     leader_priority: Count = 0
     slow_sync_ms: Count = 0
     """The duration of the disk's latest syncs if they are too slow for the election timeout; otherwise 0."""
+    links: dict[WireNodeId, Link] = {}
+    """The node's link to each peer; empty from releases up to 0.4.0."""
+    catch_up: CatchUp | None = None
     usage: Usage = Usage()
     traffic: Traffic = Traffic()
 

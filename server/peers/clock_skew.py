@@ -3,6 +3,7 @@
 import threading
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Final
 
 from structlog.typing import FilteringBoundLogger
@@ -19,6 +20,9 @@ SAMPLES: Final = 30
 """Number of a peer's clock reports per skew estimate. The largest offset among them is used, since network delay makes
 the peer's clock seem behind.
 """
+
+SAMPLE_GAP_MS: Final = 50
+"""Reports that arrive within this many milliseconds count as one, such as those that were queued during a pause."""
 
 
 def wall_ms() -> int:
@@ -94,25 +98,43 @@ def _voters(configuration: Configuration) -> list[NodeId]:
     return [NodeId(member.node) for member in configuration.members if member.standing == "voter"]
 
 
+@dataclass(slots=True)
+class _Estimate:
+    """The bounds on how far a peer's clock is ahead, in milliseconds, from `count` reports."""
+
+    least_ms: int
+    most_ms: int
+    counted_at_ms: int
+    count: int = 1
+
+
 class ClockSkewDetector:
     """Compares the wall clocks that peers report with the local one, and logs a warning once when one is skewed."""
 
     def __init__(self, audit: FilteringBoundLogger, log: Callable[[str], None]) -> None:
         self._audit: Final = audit
         self._log: Final = log
-        self._samples: Final[dict[NodeId, list[int]]] = {}
+        self._estimates: Final[dict[NodeId, _Estimate]] = {}
         self.ahead_ms: Final[dict[NodeId, int]] = {}
         """Milliseconds by which each peer's clock is ahead (negative: behind), if by more than one second."""
 
-    def sample(self, node: NodeId, theirs_ms: int, ours_ms: int) -> None:
-        """Record the wall clock `theirs_ms` that `node` reported, received at local time `ours_ms`; 0 is ignored."""
+    def sample(self, node: NodeId, theirs_ms: int, ours_ms: int, delay_max_ms: int | None = None) -> None:
+        """Record the wall clock `theirs_ms` that `node` reported, received at local time `ours_ms`; 0 is ignored.
+
+        `delay_max_ms` is an upper bound on the report's delay, if one is known.
+        """
         if not theirs_ms:
             return
-        samples = self._samples.setdefault(node, [])
-        samples.append(theirs_ms - ours_ms)
-        if len(samples) == SAMPLES:
-            self._evaluate(node, max(samples))
-            samples.clear()
+        least_ms = theirs_ms - ours_ms
+        most_ms = least_ms + (delay_max_ms or 0)
+        known = self._estimates.setdefault(node, _Estimate(least_ms, most_ms, ours_ms))
+        if least_ms > known.least_ms:
+            known.least_ms, known.most_ms = least_ms, most_ms
+        if abs(ours_ms - known.counted_at_ms) >= SAMPLE_GAP_MS:
+            known.count, known.counted_at_ms = known.count + 1, ours_ms
+        if known.count == SAMPLES:
+            del self._estimates[node]
+            self._evaluate(node, known.least_ms if known.least_ms > 0 else min(0, known.most_ms))
 
     def _evaluate(self, node: NodeId, ahead_ms: int) -> None:
         if abs(ahead_ms) <= SKEW_WARNING_MS:

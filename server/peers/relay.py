@@ -10,11 +10,13 @@ that node.
 """
 
 from collections.abc import Iterable, Mapping
+from enum import StrEnum
 from typing import Annotated, Final, TypeAlias
 
 import msgspec
 
 from messages.ids import Instant, NodeId, WireNodeId
+from server.peers.round_trip import RoundTrips, timestamp_ms
 
 RELAY_FEATURE: Final = "detours"
 
@@ -30,6 +32,14 @@ because the other nodes notice its silence at different times.
 """
 
 _Milliseconds: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**53), le=2**53)]
+
+
+class LinkState(StrEnum):
+    """The route between two nodes. A link that works in one direction only is not direct."""
+
+    DIRECT = "direct"
+    RELAYED = "relayed"
+    DOWN = "down"
 
 
 class Nomination(msgspec.Struct, frozen=True, kw_only=True):
@@ -64,6 +74,10 @@ class ReachabilityReport(msgspec.Struct, frozen=True, kw_only=True):
     """The newest nomination that the sender knows; None from older releases."""
     is_candidate: bool | None = None
     """True if the sender may be nominated; None from older releases."""
+    sent_ms: _Milliseconds = 0
+    """The sender's monotonic clock; 0 from older releases."""
+    echoes_ms: Mapping[WireNodeId, _Milliseconds] = {}
+    """Each peer's latest `sent_ms`, plus the time for which the sender has held it."""
 
 
 _decode: Final = msgspec.json.Decoder(ReachabilityReport).decode
@@ -98,6 +112,9 @@ class RelayRouter:
         """
         self.heard: Mapping[NodeId, ReachabilityReport] = {}
         """The latest report of each peer that was directly reachable at the latest update."""
+        self._known: Mapping[NodeId, tuple[NodeId, ...]] = {}
+        """The nodes whose reports reach each node, as far as the latest update knew."""
+        self.round_trips: Final = RoundTrips()
         self.nomination: Nomination | None = None
         self.is_candidate = False
         """This and `nomination` are set by the failover service, for this node's next report."""
@@ -115,6 +132,7 @@ class RelayRouter:
         if report.node not in self._reports:
             return None
         self._reports[NodeId(report.node)] = at, report
+        self.round_trips.receive(report.node, report.sent_ms, report.echoes_ms.get(self._me), at)
         return report
 
     def may_be_paused(self, node: NodeId) -> bool:
@@ -138,6 +156,7 @@ class RelayRouter:
         }
         hears = {node: report.hears.get(node, ()) for node, report in heard.items()} | {self._me: tuple(heard)}
         known = {other: entry for report in heard.values() for other, entry in report.hears.items()} | hears
+        self._known = known
         self.via = {node: via for node in self._reports if (via := self._choose_relay(node, known)) is not None}
         self._via_updates = {route: self._via_updates.get(route, 0) + 1 for route in self.via.items()}
         cut_off = {node for node in heard if hears[node] and self._me not in hears[node] and node not in self.via}
@@ -152,8 +171,31 @@ class RelayRouter:
                 may_pause=may_pause,
                 nomination=self.nomination,
                 is_candidate=self.is_candidate,
+                sent_ms=timestamp_ms(at),
+                echoes_ms={node: echo_ms for node, echo_ms in self.round_trips.echoes(at).items() if node in heard},
             )
         )
+
+    def links_of(self, node: NodeId) -> dict[NodeId, LinkState]:
+        """Return the state of a node's link to each other node; nothing if it is unknown which nodes it hears."""
+        known = self._known
+        if node not in known:
+            return {}
+
+        def is_direct(one: NodeId, other: NodeId) -> bool:
+            return other in known.get(one, ()) and one in known.get(other, (one,))
+
+        def state(peer: NodeId) -> LinkState:
+            if is_direct(node, peer):
+                return LinkState.DIRECT
+            has_relay = any(is_direct(node, via) and is_direct(via, peer) for via in known[node])
+            return LinkState.RELAYED if has_relay else LinkState.DOWN
+
+        return {peer: state(peer) for peer in (self._me, *self._reports) if peer != node}
+
+    def round_trip_ms(self, node: NodeId, peer: NodeId) -> int | None:
+        """Return the round-trip time between two nodes. It is known only from this node to a peer that it hears."""
+        return self.round_trips.estimate_ms(peer) if node == self._me and peer in self.heard else None
 
     @property
     def newly_relayed(self) -> list[NodeId]:

@@ -146,6 +146,8 @@ class Network:
         self._listener.is_gateway_busy = callbacks.is_gateway_busy
         self._listener.inbound.on_request = callbacks.on_request
         self._is_started = False
+        self.received_bytes = 0
+        """The total size of the messages that peers have sent to this node's actors."""
         self.advertised: Mapping[NodeId, str] = {identity.node: str(address)}
         """The addresses that nodes have advertised in their hellos since this process started."""
         self._link_to(identity.members)
@@ -383,6 +385,7 @@ class Network:
         """Deliver the input that was read: first peer messages to `read`, then client events to the gateway."""
         if payloads := tuple(self._messages()):
             assert self.read is not None, "a message arrived before the socket reader was started"
+            self.received_bytes += sum(map(len, payloads))
             stamps = tuple(map(stamp_of, payloads))
             self._clock.heard(stamps)
             self.read(Datagrams(payloads=payloads, at=now(), stamps=stamps))
@@ -399,7 +402,8 @@ class Network:
         for payload in self._listener.inbound.payloads:
             if payload.startswith(REPORT_PREFIX):
                 if (report := self.router.receive(payload, now())) is not None:
-                    self.clocks.sample(report.node, report.unix_ms, wall_ms())
+                    delay_max_ms = self.router.round_trips.latest_ms[report.node]
+                    self.clocks.sample(report.node, report.unix_ms, wall_ms(), delay_max_ms)
                     self.timekeeper.receive(report.node, report.unix_ms, report.cluster_ms)
                     self.activity.reported(report, now())
                     if self.router.is_new(report):

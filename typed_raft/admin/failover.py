@@ -1,7 +1,7 @@
 """The order in which a tool tries the nodes of a cluster."""
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, as_completed, wait
 from contextlib import closing, suppress
 from functools import partial
@@ -79,11 +79,15 @@ def choose_node(addresses: Sequence[HostPort], access: Access) -> HostPort:
     replies = {address: each.result() for address, each in probes.items() if each.done() and not each.exception()}
     if not replies:
         raise ClusterError("\n".join(str(each.exception()) for each in probes.values()))
-    named = {address: cluster for address, cluster in replies.items() if cluster}
-    if len(set(named.values())) > 1:
-        places = ", ".join(f"{address} to {cluster[:8]}" for address, cluster in named.items())
-        raise ClusterError(f"The addresses belong to different clusters: {places}.")
+    check_one_cluster({address: cluster for address, cluster in replies.items() if cluster})
     return max(replies, key=lambda address: replies[address] is not None)
+
+
+def check_one_cluster(clusters: Mapping[HostPort, str]) -> None:
+    """Raise ClusterError unless the same cluster ID was found at all addresses."""
+    if len(set(clusters.values())) > 1:
+        places = ", ".join(f"{address} to {cluster[:8]}" for address, cluster in clusters.items())
+        raise ClusterError(f"The addresses belong to different clusters: {places}.")
 
 
 def _available_cluster(address: HostPort, access: Access) -> str | None:

@@ -1,10 +1,11 @@
 """The status of a cluster, collected from each of its members."""
 
-import threading
 import time
-from collections.abc import Mapping
-from contextlib import closing
+from collections.abc import Mapping, Sequence
+from concurrent.futures import Future, wait
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Final
 
 import hiredis
@@ -14,10 +15,23 @@ from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.report import State
 from server.net.address import HostPort
 from server.net.errors import ClusterError
+from server.net.hello import ELECTION_TIMEOUT_MS
+from typed_raft.admin.failover import PROBE_WAIT_S, check_one_cluster, in_background
 from typed_raft.admin.node_client import Access, NodeClient, UnconfirmedError, members_in, node_info
+
+REPLY_WAIT_S: Final = 2.0
+"""Maximum wait in seconds for a node's reply.
+
+For the read, it grows in proportion to the election timeout, as long as the node sees an available cluster.
+"""
+
+READ_WAIT_S: Final = 1.5
+"""Maximum wait in seconds for the read at a node that sees an outage. It is long enough for an election."""
 
 UNREACHABLE_WAIT_S: Final = 1.0
 """Maximum wait in seconds for the reply of a member that the cluster itself cannot reach."""
+
+POLL_S: Final = 0.1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,43 +62,24 @@ class ClusterStatus:
     serves: bool
     nodes: tuple[NodeStatus, ...]
     missing: str = ""
-    """Description of the loss of quorum as seen by the queried node; empty if it can reach a majority."""
+    """The reason why the cluster is unavailable through the queried node, such as a loss of quorum."""
     clocks_ahead_ms: Mapping[str, int] = field(default_factory=dict)
     """Milliseconds by which other nodes' clocks are ahead of the queried node's; only offsets above one second."""
     health: ClusterHealth | None = None
     """The queried node's assessment of the cluster; None if its release gives none."""
 
 
-def status_of(address: HostPort, access: Access) -> ClusterStatus:
-    """Get the member list from one node, then query every member. Raises ClusterError if the first cannot be
-    queried.
+def status_of(address: HostPort, access: Access, others: Sequence[HostPort] = ()) -> ClusterStatus:
+    """Return the status as the first node sees it at which the cluster is available, or else the first that replies.
+
+    Raises ClusterError if no node can be queried, or if two clusters are available.
     """
-    try:
-        with closing(NodeClient(address, access)) as client:
-            is_proxy, size = client.is_proxy(), client.ask("DBSIZE")
-            try:
-                facts = node_info(client)  # after the read, so that a lost leader has been detected
-            except ClusterError:  # a node that has just lost its majority closes its connections once
-                with closing(NodeClient(address, access)) as again:
-                    facts = node_info(again)
-    except UnconfirmedError as error:
-        only = NodeStatus(node="", address=str(address), trouble=str(error), is_unconfirmed=True)
-        return ClusterStatus(cluster="", leader="", serves=False, nodes=(only,), missing=error.missing)
-    # A user that may not read is refused only after its login was confirmed, which takes a majority, too.
-    serves = not isinstance(size, hiredis.ReplyError) or (str(size).startswith("NOPERM") and not facts.get("missing"))
-    places = {node: str(member) for node, member in members_in(facts).items()}
-    if not is_proxy:
-        places[facts["node"]] = str(address)
-    health = health_in(facts)
-    return ClusterStatus(
-        cluster=facts["cluster"],
-        leader=facts["leader"],
-        serves=serves,
-        nodes=_nodes(facts["cluster"], places, access, health),
-        missing="" if serves else facts.get("missing", ""),
-        clocks_ahead_ms=_clocks(facts.get("clocks_ahead_ms", "")),
-        health=health,
-    )
+    return _choose((address, *others), access).status()
+
+
+def responding_address(addresses: Sequence[HostPort], access: Access) -> HostPort:
+    """Return the address of the node that `status_of` would choose. Raises ClusterError."""
+    return _choose(addresses, access).address
 
 
 def health_in(facts: Mapping[str, str]) -> ClusterHealth | None:
@@ -92,26 +87,154 @@ def health_in(facts: Mapping[str, str]) -> ClusterHealth | None:
     return msgspec.json.decode(facts["report"], type=ClusterHealth) if "report" in facts else None
 
 
-def _nodes(
-    cluster: str, places: Mapping[str, str], access: Access, health: ClusterHealth | None
-) -> tuple[NodeStatus, ...]:
-    """Query all members at once, so that a frozen one delays no other."""
-    found: dict[str, NodeStatus] = {}
+class _Members:
+    """Concurrent queries of the members at `places`, so that a frozen one delays no other."""
 
-    def query(node: str) -> None:
-        found[node] = _node(cluster, node, places[node], access)
+    def __init__(self, cluster: str, places: Mapping[str, str], access: Access) -> None:
+        self._places: Final = places
+        self._began_at: Final = time.monotonic()
+        self._queries: Final = {
+            node: in_background(partial(_node, cluster, node, place, access)) for node, place in places.items()
+        }
 
-    threads = {node: threading.Thread(target=query, args=(node,), daemon=True) for node in sorted(places)}
-    for thread in threads.values():
-        thread.start()
-    lost = {each.node for each in (health.members if health else ()) if each.state == State.UNREACHABLE}
-    deadline = time.monotonic() + UNREACHABLE_WAIT_S
-    for node, thread in threads.items():
-        thread.join(max(0.0, deadline - time.monotonic()) if node in lost else None)
-    return tuple(
-        found.get(node) or NodeStatus(node=node, address=places[node], trouble=f"No reply from {places[node]}.")
-        for node in threads
-    )
+    def results(self, health: ClusterHealth | None, until: float) -> list[NodeStatus]:
+        """Wait for the replies until the time `until` at most, and less for members that `health` calls unreachable."""
+        lost = {each.node for each in (health.members if health else ()) if each.state == State.UNREACHABLE}
+        for node, query in self._queries.items():
+            end = min(until, self._began_at + UNREACHABLE_WAIT_S) if node in lost else until
+            wait([query], max(0.0, end - time.monotonic()))
+        return [
+            query.result()
+            if query.done()
+            else NodeStatus(node=node, address=self._places[node], trouble=f"No reply from {self._places[node]}.")
+            for node, query in self._queries.items()
+        ]
+
+
+class _Query:
+    """A read at one node, and that node's `INFO` on another connection, since a read waits during an outage.
+
+    Both run in the background. `outcome` is True if the read has succeeded.
+    """
+
+    def __init__(self, address: HostPort, access: Access) -> None:
+        self.address: Final = address
+        self._access: Final = access
+        self._began_at: Final = time.monotonic()
+        self.replied_at = self._began_at
+        self.facts: Mapping[str, str] = {}
+        self._is_proxy = False
+        self._unconfirmed: UnconfirmedError | None = None
+        self._early: _Members | None = None
+        """The members' replies, requested while the read is waiting, for the case that it fails."""
+        self._read: Final = in_background(self._complete_read)
+        self.outcome: Final[Future[bool]] = in_background(self._run)
+
+    @property
+    def serves(self) -> bool:
+        """True if the cluster is known to be available through this node."""
+        return self.outcome.done() and self.outcome.exception() is None and self.outcome.result()
+
+    @property
+    def is_pending(self) -> bool:
+        """True while there is no outcome, unless the node has stopped replying."""
+        return not self.outcome.done() and time.monotonic() < self.replied_at + REPLY_WAIT_S
+
+    @property
+    def trouble(self) -> str:
+        """The reason why the node could not be queried; empty if it could."""
+        return str(self.outcome.exception() or "") if self.outcome.done() else f"No reply from {self.address}."
+
+    def _complete_read(self) -> object:
+        with closing(NodeClient(self.address, self._access)) as client:
+            self._is_proxy = client.is_proxy()
+            return client.ask("DBSIZE")
+
+    def _run(self) -> bool:
+        try:
+            try:
+                return self._await_read()
+            except UnconfirmedError:
+                raise
+            except ClusterError:  # a node that has just lost its majority closes its connections once
+                return self._await_read()
+        except UnconfirmedError as error:
+            self._unconfirmed = error
+            return False
+
+    def _await_read(self) -> bool:
+        with closing(NodeClient(self.address, self._access)) as client:
+            while True:
+                is_done = bool(wait([self._read], POLL_S).done)
+                self.facts = node_info(client)  # after the read, so that a lost leader has been detected
+                self.replied_at = time.monotonic()
+                if is_done or self.replied_at >= self._began_at + self._read_wait_s():
+                    return is_done and self._has_read()
+                self._early = self._early or self._query_members()
+
+    def _read_wait_s(self) -> float:
+        health = health_in(self.facts)
+        if self.facts.get("missing") or not (health.available if health else self.facts["leader"]):
+            return READ_WAIT_S
+        return REPLY_WAIT_S * int(self.facts.get("election_timeout_ms", ELECTION_TIMEOUT_MS)) / ELECTION_TIMEOUT_MS
+
+    def _has_read(self) -> bool:
+        """Return True if the finished read shows that the cluster is available."""
+        health = health_in(self.facts)
+        if health and not health.available and any(each.state == State.STORAGE_LOST for each in health.members):
+            return False  # the leader serves reads until the next write
+        with suppress(ClusterError):
+            size = self._read.result()
+            # A user that may not read is refused only after its login was confirmed, which takes a majority, too.
+            is_refused = str(size).startswith("NOPERM") and not self.facts.get("missing")
+            return is_refused or not isinstance(size, hiredis.ReplyError)
+        return False
+
+    def _query_members(self) -> _Members:
+        places = {node: str(member) for node, member in members_in(self.facts).items() if node != self.facts["node"]}
+        return _Members(self.facts["cluster"], places, self._access)
+
+    def status(self) -> ClusterStatus:
+        """Query the other members too, and return the status. Call it only without `trouble`."""
+        if (error := self._unconfirmed) is not None:
+            only = NodeStatus(node="", address=str(self.address), trouble=str(error), is_unconfirmed=True)
+            return ClusterStatus(cluster="", leader="", serves=False, nodes=(only,), missing=error.missing)
+        facts, health, until = self.facts, health_in(self.facts), self._began_at + REPLY_WAIT_S
+        if self.serves or self._early is None:
+            others = self._query_members().results(health, max(until, time.monotonic() + UNREACHABLE_WAIT_S))
+        else:
+            others = self._early.results(health, until)
+        place = members_in(facts).get(facts["node"], self.address) if self._is_proxy else self.address
+        return ClusterStatus(
+            cluster=facts["cluster"],
+            leader=facts["leader"],
+            serves=self.serves,
+            nodes=tuple(sorted((_status_in(facts["node"], str(place), facts), *others), key=lambda each: each.node)),
+            missing="" if self.serves else facts.get("missing", "") or self._other_reason(health),
+            clocks_ahead_ms=_clocks(facts.get("clocks_ahead_ms", "")),
+            health=health,
+        )
+
+    def _other_reason(self, health: ClusterHealth | None) -> str:
+        """Return the reason why the read has not succeeded, although the node reaches a majority."""
+        if health is not None and health.reason:
+            return health.reason
+        return "" if self._read.done() else f"a read did not complete within {self.replied_at - self._began_at:.0f} s"
+
+
+def _choose(addresses: Sequence[HostPort], access: Access) -> _Query:
+    """Query all addresses at once. Once the cluster is available at one, wait only briefly for the others."""
+    brief_until = time.monotonic() + PROBE_WAIT_S
+    queries = [_Query(address, access) for address in addresses]
+    while pending := [each.outcome for each in queries if each.is_pending]:
+        if time.monotonic() >= brief_until and any(each.serves for each in queries):
+            break
+        wait(pending, POLL_S / 2)
+    check_one_cluster({each.address: each.facts["cluster"] for each in queries if each.serves})
+    troubles = {each: each.trouble for each in queries}
+    if all(troubles.values()):
+        raise ClusterError("\n".join(troubles.values()))
+    return max((each for each in queries if not troubles[each]), key=lambda each: (each.serves, bool(each.facts)))
 
 
 def _clocks(reply: str) -> Mapping[str, int]:
@@ -129,6 +252,10 @@ def _node(cluster: str, node: str, place: str, access: Access) -> NodeStatus:
     if (other := facts["cluster"]) != cluster:
         trouble = f"{place} belongs to cluster {other[:8]}, not to cluster {cluster[:8]}."
         return NodeStatus(node=node, address=place, trouble=trouble, other_cluster=other)
+    return _status_in(node, place, facts)
+
+
+def _status_in(node: str, place: str, facts: Mapping[str, str]) -> NodeStatus:
     return NodeStatus(
         node=node,
         address=place,

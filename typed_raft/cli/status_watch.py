@@ -82,7 +82,7 @@ def _screen() -> Iterator[Callable[[Poller], object]]:
         text = Text(overview_text(poller.latest, poller.notes, is_stale=poller.is_stale))
         text.highlight_regex(r"\AAvailable|(?<=  )healthy", "green")
         text.highlight_regex(r"(?<=  )(catching up|no leader|stopping)", "yellow")
-        text.highlight_regex(r"\AUn\w+|(?<=  )(unreachable|disk full|disk stalled|expired)", "red")
+        text.highlight_regex(r"\AUn\w+|(?<=  )(unreachable|disk full|disk stalled|storage lost|expired)", "red")
         text.highlight_regex(r"\A.*", "bold")
         live.update(text, refresh=True)
 

@@ -43,11 +43,19 @@ def test_health_log_does_not_call_a_member_healthy_while_it_catches_up() -> None
 
 
 def test_cluster_outage_is_logged_with_its_cause_and_its_duration() -> None:
-    log, _ = play((10, health_of(member(1, State.DISK_FULL), member(2, State.DISK_FULL), leader=None)), (1, HEALTHY))
+    log, _ = play((10, health_of(member(1, State.DISK_FULL), member(2, State.DISK_FULL), leader=None)), (3, HEALTHY))
     assert [line for line in log if "cluster." in line] == [
         "error cluster.unavailable: The cluster is unavailable through this node: the disk of node 0001 is full and "
         "the disk of node 0002 is full.",
         "info cluster.available: The cluster is available again after 10 s.",
+    ]
+
+
+def test_outage_with_moments_of_availability_is_logged_as_one() -> None:
+    log, _ = play(*[(1.5, health_of(leader=None)), (0.5, HEALTHY)] * 7, (3, HEALTHY))
+    assert log == [
+        "error cluster.unavailable: The cluster is unavailable through this node: no leader is elected yet.",
+        "info cluster.available: The cluster is available again after 14 s.",
     ]
 
 

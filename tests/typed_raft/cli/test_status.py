@@ -17,16 +17,16 @@ class Node:
     foreign: str | None = None
     more = ""
     refuses = False
+    waited = False
 
     def __init__(self, address, _) -> None:
         self.node = next(node for node, place in NODES.items() if place == str(address))
         if self.node == self.killed:
             raise ClusterError("it cannot be reached")
-        self.waited = False
 
     def ask(self, *words: str) -> object:
         if words[0] == "DBSIZE":
-            self.waited = True
+            type(self).waited = True
             return 7 if self.serves else hiredis.ReplyError("UNAVAILABLE nobody leads")
         if self.refuses:
             return hiredis.ReplyError("NOPERM this user has no permissions to run the 'info' command")

@@ -1,0 +1,166 @@
+"""A node's storage with its monitoring: the duration of syncs, a disk that does not respond, and lost files."""
+
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from threading import get_native_id
+from typing import Final
+
+from actors.ports import DiskFullError
+from actors.runtime.clock import now
+from messages.ids import Instant
+from server.monitoring.histogram import Histogram
+from storage import SqliteStorage, StorageError
+from storage.open_files import OpenFiles
+from storage.opening import OpenDirectory
+from util.log_message import LogMessage
+
+RECENT_SYNCS: Final = 3
+
+SUSPECT_S: Final = 0.1
+"""Duration of a sync after which the next one is measured without waits for a CPU, which is too costly for each."""
+
+IDLE_S: Final = 2.0
+"""Seconds without a sync after which `check` makes one, so that an idle node notices a failing disk too."""
+
+FILES_CHECKED_S: Final = 0.1
+"""Maximum age in seconds, at a sync, of the latest check that the data files are still in place."""
+
+
+class TimedStorage(SqliteStorage):
+    """SQLite storage that measures its syncs. After `watch_files`, it stores nothing while its files are lost."""
+
+    def __init__(self, place: OpenDirectory) -> None:
+        super().__init__(place)
+        self.durations: Final = Histogram()
+        self.is_full = False
+        """True if the last sync failed because the disk is full."""
+        self.loss = ""
+        """The description of a deleted or replaced data file; empty while all are in place."""
+        self.durable_index = self.last_index()
+        """The index of the last entry at the last successful sync. Any thread may read it."""
+        self._waits_s = (0.0,) * RECENT_SYNCS
+        self._is_suspect = False
+        self._synced_at = self._checked_at = self._progress_at = now()
+        self._running: Final[dict[str, Instant]] = {}
+        """The start of each operation that is waiting for the disk."""
+        self._files: OpenFiles | None = None
+        self._say: Callable[[str], None] = lambda _: None
+
+    def watch_files(self, required: Sequence[Path], log: Callable[[str], None]) -> None:
+        """Begin to check that the data files stay in place, and that the files `required` exist."""
+        self._files, self._say = OpenFiles(self._place.directory, required), log
+        self._transactions.checkpointing = self._files.checkpointing
+
+    @property
+    def recent_wait_s(self) -> float:
+        """The time that each of the latest syncs has at least waited for the disk."""
+        return min(self._waits_s)
+
+    @property
+    def waiting_since(self) -> Instant | None:
+        """The time since which a running operation has made no progress; None if none is running."""
+        began = min(self._running.copy().values(), default=None)
+        return None if began is None else max(began, self._progress_at)
+
+    def note_progress(self, at: Instant) -> None:
+        """Record that a long sync was using the CPU at `at`, so that it was not waiting for the disk."""
+        self._progress_at = at
+
+    def sync(self) -> None:
+        """Commit the pending writes, and record how long that took. Lost files count as a full disk, so that nothing
+        is acknowledged, and a leader steps down.
+        """
+        begun = now()
+        if not self.needs_sync():
+            super().sync()
+            return
+        with self._timed("sync"):
+            if begun - self._checked_at >= FILES_CHECKED_S:
+                self._check_files()
+            if self.loss:
+                raise DiskFullError(f"{self.loss}; writes wait until it is back.")
+            try:
+                super().sync()
+            except DiskFullError:
+                self.is_full = True
+                raise
+            except StorageError:
+                if self._check_files():
+                    raise DiskFullError(f"{self.loss}; writes wait until it is back.") from None
+                raise
+        self.is_full = False
+        self.durable_index = self.last_index()
+        self.durations.observe(now() - begun)
+
+    def reclaim_space(self) -> bool:
+        """Return disk space as `SqliteStorage` does, unless the files are lost."""
+        return not self._check_files() and super().reclaim_space()
+
+    def check(self) -> None:
+        """Sync a small file if nothing else is being written. Call it periodically, on a thread that may block."""
+        is_due = now() - self._synced_at >= (SUSPECT_S if self._is_suspect else IDLE_S)
+        if is_due and not self._running and not self.loss:
+            with suppress(OSError), self._timed("check"):  # the next real write reports the error
+                self._place.lock.sync()
+
+    def _check_files(self) -> bool:
+        """Update `loss`, log a change, and return True if files are lost."""
+        if self._files is None:
+            return False
+        with self._lock:
+            before, self.loss, self._checked_at = self.loss, self._files.loss(), now()
+            if self.loss and not before:
+                text = (
+                    f"{self.loss}. This node stores no more writes, and a restart would lose its data. Move the "
+                    "original back if it still exists. Otherwise run 'typed-raft backup' before you stop the node."
+                )
+                self._say(LogMessage("critical", "storage.lost", text, reason=self.loss))
+            elif before and not self.loss:
+                self._say(LogMessage("info", "storage.found", "The data files are back in place."))
+            return bool(self.loss)
+
+    def copy_files_to(self, directory: Path) -> None:
+        """Copy the open data files, which may have been deleted, into an empty directory. Raises OSError."""
+        assert self._files is not None, "the files are not watched"
+        with self._lock:
+            self._files.copy_to(directory)
+
+    def close(self) -> None:
+        """Close the database and release the directory."""
+        super().close()
+        if self._files is not None:
+            self._files.close()
+
+    @contextmanager
+    def _timed(self, operation: str) -> Iterator[None]:
+        """Record how long an operation waits for the disk, unless it fails."""
+        delays = _run_delays_s() if self._is_suspect else None
+        begun = self._running[operation] = now()
+        cpu_s = time.thread_time()
+        try:
+            yield
+        finally:
+            del self._running[operation]
+        self._synced_at = now()
+        wait_s = self._synced_at - begun - (time.thread_time() - cpu_s)
+        self._is_suspect = wait_s >= SUSPECT_S
+        if delays is not None:
+            wait_s -= _cpu_wait_s(delays, _run_delays_s())
+        self._waits_s = (*self._waits_s[1:], wait_s)
+
+
+def _run_delays_s() -> dict[int, float]:
+    """Return the total time that each thread has waited for a CPU; nothing on a system without Linux's `/proc`."""
+    delays = {}
+    for path in Path("/proc/self/task").glob("*/schedstat"):
+        with suppress(OSError):  # the thread has ended
+            delays[int(path.parent.name)] = int(path.read_bytes().split()[1]) / 1e9
+    return delays
+
+
+def _cpu_wait_s(before: Mapping[int, float], after: Mapping[int, float]) -> float:
+    """Return this thread's wait for a CPU, plus the longest of another thread, which may have held the GIL."""
+    waits = {thread: delay - before.get(thread, 0.0) for thread, delay in after.items()}
+    return waits.pop(get_native_id(), 0.0) + max(waits.values(), default=0.0)

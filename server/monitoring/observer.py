@@ -1,0 +1,114 @@
+"""This node's record of the members' reports, and the view of members and links that follows. It does no I/O."""
+
+from collections.abc import Collection, Container, Mapping, Sequence
+from dataclasses import replace
+from itertools import combinations
+from typing import Final
+
+from messages.ids import Instant, NodeId
+from messages.members import Member
+from server.monitoring.cluster_health import SILENT_S, Observed, ObservedLink
+from server.monitoring.report import Link, NodeReport
+from server.monitoring.tolerance import Pair, pair_of
+from server.net.hello import HEALTH, PeerInfo
+from server.peers.relay import LinkState, RelayRouter
+
+BROKEN_S: Final = 1.5
+"""Seconds for which both ends must report while their link carries nothing, before it counts as broken. The links of a
+node that pauses look broken for a shorter time.
+"""
+
+_WORST_FIRST: Final = (LinkState.DOWN, LinkState.RELAYED, LinkState.DIRECT)
+
+
+class Observer:
+    """Keeps each member's latest report. `router` supplies the links of members whose release reports none."""
+
+    def __init__(self, router: RelayRouter, wait_scale: float = 1.0) -> None:
+        self._router: Final = router
+        self._wait_scale: Final = wait_scale
+        self.reports: Final[dict[NodeId, NodeReport]] = {}
+        self.contact_at: Final[dict[NodeId, Instant]] = {}
+        self._working: Final[set[Pair]] = set()
+        """The links that were direct since both ends became reachable, and have not been found broken since."""
+        self._failing_since: Final[dict[Pair, Instant]] = {}
+        self._looked_at = Instant(0.0)
+
+    def store(self, report: NodeReport, at: Instant) -> None:
+        """Record a report of this node or a peer."""
+        self.reports[NodeId(report.node)], self.contact_at[NodeId(report.node)] = report, at
+
+    def retain(self, members: Container[str]) -> None:
+        """Forget the nodes that are no longer members."""
+        for node in [node for node in self.contact_at if node not in members]:
+            del self.contact_at[node]
+            self.reports.pop(node, None)
+
+    def links_of(self, node: NodeId) -> dict[NodeId, Link]:
+        """Return a node's links, as far as this node's reachability reports show them."""
+        router = self._router
+        return {
+            peer: Link(state=state, round_trip_ms=router.round_trip_ms(node, peer))
+            for peer, state in router.links_of(node).items()
+        }
+
+    def members(
+        self, members: Sequence[Member], met: Mapping[NodeId, PeerInfo], silent: Collection[NodeId], at: Instant
+    ) -> list[Observed]:
+        """Return the view of each member. `met` has the connected peers, and `silent` those that nobody hears."""
+        return [self._member(each, met.get(NodeId(each.node)), at, is_silent=each.node in silent) for each in members]
+
+    def _member(self, member: Member, peer: PeerInfo | None, at: Instant, *, is_silent: bool) -> Observed:
+        node = NodeId(member.node)
+        report = self.reports.get(node)
+        if peer is not None and report is not None and report.process != peer.process:
+            report = None  # the member has restarted since
+        if report is None and not is_silent:
+            self.contact_at[node] = at
+        return Observed(
+            node=node,
+            address=member.address,
+            standing=member.standing,
+            release="" if peer is None else peer.release,
+            is_connected=peer is not None,
+            is_silent=is_silent,
+            sends_reports=peer is not None and HEALTH in peer.features,
+            report=report,
+            contact_s=at - self.contact_at[node] if node in self.contact_at else None,
+        )
+
+    def links(self, members: Sequence[Observed], at: Instant) -> list[ObservedLink]:
+        """Return the view of each link of which either end has told something."""
+        if at - self._looked_at >= SILENT_S * self._wait_scale:  # this node was paused
+            self._failing_since.clear()
+        self._looked_at = at
+        told = {each.node: (each.report and each.report.links) or self.links_of(each.node) for each in members}
+        found = []
+        for one, other in combinations(members, 2):
+            ends = [link for link in (told[one.node].get(other.node), told[other.node].get(one.node)) if link]
+            if ends:
+                times_ms = [each.round_trip_ms for each in ends if each.round_trip_ms is not None]
+                link = ObservedLink(
+                    ends=pair_of(one.node, other.node),
+                    state=next((state for state in _WORST_FIRST if any(each.state == state for each in ends)), ""),
+                    round_trip_ms=min(times_ms, default=None),
+                )
+                found.append(self._confirm(link, (one, other), at))
+        return found
+
+    def _confirm(self, link: ObservedLink, ends: Sequence[Observed], at: Instant) -> ObservedLink:
+        """Hide a brief failure of a working link, and mark a lasting one as confirmed."""
+        pair, scale = link.ends, self._wait_scale
+        is_late = any(each.contact_s is None or each.contact_s >= SILENT_S * scale for each in ends)
+        if link.state == LinkState.DIRECT:
+            self._working.add(pair)
+            self._failing_since.pop(pair, None)
+            return link
+        if is_late:
+            self._working.discard(pair)
+            self._failing_since.pop(pair, None)
+            return link
+        if at - self._failing_since.setdefault(pair, at) >= BROKEN_S * scale:
+            self._working.discard(pair)
+            return replace(link, is_confirmed=True)
+        return replace(link, state=LinkState.DIRECT) if pair in self._working else link

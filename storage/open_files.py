@@ -1,0 +1,83 @@
+"""Detection of data files that were deleted, moved or replaced while a node has them open."""
+
+import errno
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+
+from storage.errors import StorageError
+from storage.permissions import PRIVATE_FILE
+from storage.schema import ACKNOWLEDGED, DATABASE, PAGE_BYTES, WAL
+
+_GONE: Final = frozenset({errno.ENOENT, errno.ENOTDIR, errno.ESTALE})
+_HEAD_BYTES: Final = 8 * PAGE_BYTES
+"""The start of the database, which has the `state` row and so differs after every checkpoint."""
+
+_COPY_BYTES: Final = 1024 * 1024
+
+
+class OpenFiles:
+    """Keeps a descriptor of each data file, to compare it with the file at its path, and to read it after a deletion.
+
+    The files `required` need only exist. Closing a descriptor would release SQLite's locks on that file, so `close`
+    must follow the close of the connection. The caller keeps transactions from running during any call.
+    """
+
+    def __init__(self, directory: Path, required: Sequence[Path] = ()) -> None:
+        self._directory: Final = directory
+        self._required: Final = required
+        self._descriptors: Final = {
+            name: os.open(directory / name, os.O_RDONLY) for name in (DATABASE, WAL, ACKNOWLEDGED)
+        }
+        self._opened: Final = {directory / name: os.fstat(each) for name, each in self._descriptors.items()}
+        self._head = self._read_head()
+
+    def loss(self) -> str:
+        """Return why a restart would not find what is written now, such as `PATH was deleted`; empty if it would."""
+        for path in (*self._opened, *self._required):
+            try:
+                found = path.stat()
+            except OSError as error:
+                if error.errno in _GONE:
+                    return f"{path} was deleted or moved"
+            else:
+                if not os.path.samestat(found, self._opened.get(path, found)):
+                    return f"{path} was replaced by another file"
+        return f"{self._directory / DATABASE} was overwritten by another program" if self._is_overwritten() else ""
+
+    @contextmanager
+    def checkpointing(self) -> Iterator[None]:
+        """Allow the database file to change. Only a checkpoint writes to it."""
+        is_intact = not self._is_overwritten()
+        try:
+            yield
+        finally:
+            if is_intact:
+                self._head = self._read_head()
+
+    def _is_overwritten(self) -> bool:
+        head = self._read_head()
+        return None not in {head, self._head} and head != self._head
+
+    def _read_head(self) -> bytes | None:
+        try:
+            return os.pread(self._descriptors[DATABASE], _HEAD_BYTES, 0)
+        except OSError:
+            return None  # SQLite reports a failing disk
+
+    def copy_to(self, directory: Path) -> None:
+        """Copy the open files into an empty directory. Raises OSError."""
+        if self._is_overwritten():
+            raise StorageError(f"{self._directory / DATABASE} was overwritten, so it no longer has the node's data")
+        for name, descriptor in self._descriptors.items():
+            (directory / name).touch(PRIVATE_FILE)
+            with (directory / name).open("wb") as copy:
+                while data := os.pread(descriptor, _COPY_BYTES, copy.tell()):
+                    copy.write(data)
+
+    def close(self) -> None:
+        """Close the descriptors."""
+        for descriptor in self._descriptors.values():
+            os.close(descriptor)
