@@ -31,6 +31,11 @@ _DIAGNOSTIC: Final = frozenset(
 They reveal no data, and the RAFT commands among them take effect only on a leader.
 """
 
+_WAITS_BRIEFLY: Final = "acl|cat"
+"""The command that waits no longer than a diagnostic one even if no users are known yet, and is then rejected. With
+it, `typed-raft status` learns promptly why a restarted node does not reply.
+"""
+
 _ABOUT_OTHER_CLIENTS: Final = frozenset({"client|kill", "client|list", "client|tracking", "client|unblock"})
 
 
@@ -75,7 +80,7 @@ class LoginGate:
         users = connection.users
         is_diagnostic = users.are_known and _is_diagnostic(connection, command)
         if position > self._covered and not (is_diagnostic and users.is_leader_unreachable):
-            self.pending = Pending(position, received, is_diagnostic)
+            self.pending = Pending(position, received, is_diagnostic or command.name == _WAITS_BRIEFLY)
             raise PendingError
         if not is_diagnostic:
             connection.is_closing = connection.is_closing or command.name in SETS_MODE

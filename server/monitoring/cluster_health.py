@@ -257,7 +257,8 @@ def _leader(view: ClusterView, reachable: Mapping[NodeId, Observed]) -> tuple[in
 
     A leader counts only once it has committed an entry. On a slow network, many are elected that never do.
     """
-    if view.leader in reachable and (view.has_committed or not reachable[view.leader].sends_reports):
+    followed = None if view.leader is None else reachable.get(view.leader)
+    if followed is not None and (view.has_committed or not followed.sends_reports):
         return view.term, view.leader
     reports = (each.report for each in reachable.values() if each.report and each.report.state not in _NOT_LEADING)
     claims = ((each.term, NodeId(each.node)) for each in reports if each.is_leader and each.term >= view.term)

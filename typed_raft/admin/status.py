@@ -1,7 +1,7 @@
 """The status of a cluster, collected from each of its members."""
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future, wait
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
@@ -30,6 +30,9 @@ READ_WAIT_S: Final = 1.5
 
 UNREACHABLE_WAIT_S: Final = 1.0
 """Maximum wait in seconds for the reply of a member that the cluster itself cannot reach."""
+
+LOGIN_WAIT_S: Final = 0.8
+"""Seconds without a first reply after which a node is asked whether it is still confirming its users."""
 
 POLL_S: Final = 0.1
 
@@ -123,7 +126,7 @@ class _Query:
         self._began_at: Final = time.monotonic()
         self.replied_at = self._began_at
         self.facts: Mapping[str, str] = {}
-        self._is_proxy = False
+        self._is_proxy = self._is_running = False
         self._unconfirmed: UnconfirmedError | None = None
         self._early: _Members | None = None
         """The members' replies, requested while the read is waiting, for the case that it fails."""
@@ -138,7 +141,8 @@ class _Query:
     @property
     def is_pending(self) -> bool:
         """True while there is no outcome, unless the node has stopped replying."""
-        return not self.outcome.done() and time.monotonic() < self.replied_at + REPLY_WAIT_S
+        is_logging_in = self._is_running and not self.facts
+        return not self.outcome.done() and (is_logging_in or time.monotonic() < self.replied_at + REPLY_WAIT_S)
 
     @property
     def trouble(self) -> str:
@@ -151,16 +155,26 @@ class _Query:
             return client.ask("DBSIZE")
 
     def _run(self) -> bool:
+        query = in_background(self._await_read_twice)
         try:
-            try:
-                return self._await_read()
-            except UnconfirmedError:
-                raise
-            except ClusterError:  # a node that has just lost its majority closes its connections once
-                return self._await_read()
+            if not wait([query], LOGIN_WAIT_S).done and not self.facts:
+                _check_users_known(self.address, self._access, self._note_running)
+            return query.result()
         except UnconfirmedError as error:
             self._unconfirmed = error
             return False
+
+    def _note_running(self) -> None:
+        self._is_running = True
+
+    def _await_read_twice(self) -> bool:
+        """Try again after a failure: a node that has just lost its majority closes its connections once."""
+        try:
+            return self._await_read()
+        except UnconfirmedError:
+            raise
+        except ClusterError:
+            return self._await_read()
 
     def _await_read(self) -> bool:
         with closing(NodeClient(self.address, self._access)) as client:
@@ -237,14 +251,36 @@ def _choose(addresses: Sequence[HostPort], access: Access) -> _Query:
     return max((each for each in queries if not troubles[each]), key=lambda each: (each.serves, bool(each.facts)))
 
 
+def _check_users_known(address: HostPort, access: Access, on_running: Callable[[], None] = lambda: None) -> None:
+    """Raise UnconfirmedError if a node has not confirmed its users since it started. Other commands wait much longer.
+
+    `on_running` is called if the process replies at all, since releases up to 0.4.0 delay this error too.
+    """
+    try:
+        with closing(NodeClient(address, Access(authority=access.authority), timeout_s=REPLY_WAIT_S)) as client:
+            client.ask("ECHO")  # the missing argument is reported before any login is checked
+            on_running()
+            client.ask("ACL", "CAT")
+    except UnconfirmedError:
+        raise
+    except ClusterError:
+        pass  # the query that is waiting reports the failure
+
+
 def _clocks(reply: str) -> Mapping[str, int]:
     return {node: int(ahead_ms) for node, ahead_ms in (each.split("=") for each in reply.split(",") if each)}
 
 
 def _node(cluster: str, node: str, place: str, access: Access) -> NodeStatus:
-    try:
+    def ask() -> Mapping[str, str]:
         with closing(NodeClient(HostPort.parse(place), access)) as client:
-            facts: Mapping[str, str] = node_info(client)
+            return node_info(client)
+
+    query = in_background(ask)
+    try:
+        if not wait([query], LOGIN_WAIT_S).done:
+            _check_users_known(HostPort.parse(place), access)
+        facts = query.result()
     except ClusterError as error:
         return NodeStatus(
             node=node, address=place, trouble=str(error), is_unconfirmed=isinstance(error, UnconfirmedError)
