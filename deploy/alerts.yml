@@ -66,6 +66,15 @@ groups:
         expr: sum by (job, instance) (typed_raft_server_problem{problem=~"certificate_.+"}) > 0
         labels: {severity: warning}
         annotations: {summary: "The certificate of {{ $labels.instance }} expires soon, or has expired."}
+      - alert: ClientLimitReached
+        expr: typed_raft_server_problem{problem="client_limit"} == 1
+        for: 15s
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} has reached its limit of connections, and refuses new clients."}
+      - alert: MethodIsSuspended
+        expr: max_over_time(typed_raft_server_problem{problem="method_suspended"}[5m]) == 1
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} has refused a method that hung or kept crashing."}
       - alert: TimersFail
         expr: max by (job) (typed_raft_objects_timers{state="failed"}) > 0
         labels: {severity: warning}

@@ -59,6 +59,8 @@ class Shortage(StrEnum):
     BROKEN_LINK = "broken_link"
     SLOW_LINK = "slow_link"
     TIMERS_FAILED = "timers_failed"
+    METHOD_SUSPENDED = "method_suspended"
+    CLIENT_LIMIT = "client_limit"
 
 
 class Problem(msgspec.Struct, frozen=True, kw_only=True):
@@ -340,7 +342,7 @@ def _problems(view: ClusterView, members: Sequence[MemberHealth], *, has_leader:
         if member.slow_sync_ms:
             yield Problem(kind=Shortage.SLOW_DISK, node=member.node, text=_describe_slow_disk(member))
         if member.usage is not None:
-            for kind, text in _shortages(member, member.usage):
+            for kind, text in (*_shortages(member, member.usage), *_refusals(member.node, member.usage)):
                 yield Problem(kind=kind, node=member.node, text=text)
     if view.archive_age_s is not None and view.archive_age_s > ARCHIVE_AGE_MAX_S:
         text = f"The archive is {duration_text(view.archive_age_s)} behind: check 'typed-raft archive' and its disk."
@@ -434,6 +436,18 @@ def _shortages(member: MemberHealth, usage: Usage) -> Iterator[tuple[Shortage, s
             yield Shortage.MEMORY_FULL, f"The data has reached the memory limit of {limit}: writes fail with OOM."
         elif share > MEMORY_LOW:
             yield Shortage.MEMORY_LOW, f"The data uses {share:.0%} of the memory limit of {limit}."
+
+
+def _refusals(node: str, usage: Usage) -> Iterator[tuple[Shortage, str]]:
+    if limit := usage.reached_client_limit:
+        yield (
+            Shortage.CLIENT_LIMIT,
+            f"Node {node} has reached its limit of {limit:,} client connections, and refuses new clients. "
+            "Close idle connections, for example with CONFIG SET timeout 300.",
+        )
+    if usage.suspended_methods:
+        methods = ", ".join(f"{name} for {duration_text(left_s)}" for name, left_s in usage.suspended_methods.items())
+        yield Shortage.METHOD_SUSPENDED, f"Node {node} refuses calls of {methods}, after calls that hung or crashed."
 
 
 def size_text(size: int) -> str:

@@ -230,7 +230,7 @@ class HealthService:
         keyspace, counts = sources.serving.store.records.keyspace, sources.serving.gateway.stats.counts()
         archivers = None if self.archivers is None else self.archivers.table  # before the age, which it may void
         validity, archived_at = sources.certificate(), self.archived_at()
-        sync_s = sources.storage.recent_wait_s
+        sync_s, connections = sources.storage.recent_wait_s, self._network.connections
         return NodeReport(
             node=self._me.node,
             process=self._me.process,
@@ -260,6 +260,8 @@ class HealthService:
                 certificate_left_s=sample.certificate_left_s,
                 certificate_is_due=validity is not None and time.time() >= validity.due_at,
                 failed_timers=sum(each.failed for each in keyspace.timers.values()),
+                suspended_methods=sources.methods.suspended(),
+                reached_client_limit=connections.clients_max if connections.is_at_limit else 0,
             ),
             traffic=Traffic(
                 requests=counts.answered,

@@ -22,7 +22,7 @@ EVENTS_MAX: Final = 200
 
 Kind: TypeAlias = Literal["election", "membership", "problem", "recovery", "outage"]
 
-_ERRORS: Final = frozenset({*DISK_TROUBLE, Shortage.CERTIFICATE_EXPIRED, Shortage.MEMORY_FULL})
+_ERRORS: Final = frozenset({*DISK_TROUBLE, Shortage.CERTIFICATE_EXPIRED, Shortage.MEMORY_FULL, Shortage.CLIENT_LIMIT})
 _RESOLVED: Final[Mapping[str, str]] = {
     Shortage.DISK_LOW: "Node {} has enough free disk space again.",
     Shortage.SLOW_DISK: "The disk of node {} is no longer slow.",
@@ -35,6 +35,8 @@ _RESOLVED: Final[Mapping[str, str]] = {
     Shortage.BROKEN_LINK: "The link between nodes {} and {} works again.",
     Shortage.SLOW_LINK: "The link between nodes {} and {} is no longer slow.",
     Shortage.TIMERS_FAILED: "No failed timers are left.",
+    Shortage.METHOD_SUSPENDED: "Node {} accepts calls of all methods again.",
+    Shortage.CLIENT_LIMIT: "Node {} accepts new clients again.",
 }
 _CAUSES: Final[Mapping[str, str]] = {
     State.UNREACHABLE: "became unreachable",

@@ -45,7 +45,11 @@ class MethodCounts:
 class MonitoredHost(MethodHost):
     """A `MethodHost` that observes the calls of another. `slow_log` is set once the gateway exists."""
 
-    def __init__(self, host: MethodHost, say: Callable[[str], None]) -> None:
+    def __init__(
+        self, host: MethodHost, say: Callable[[str], None], suspended: Callable[[], dict[str, int]] = dict
+    ) -> None:
+        self.suspended: Final = suspended
+        """Returns the seconds for which each suspended method is still refused."""
         self.counts: Final[dict[str, MethodCounts]] = {}
         """The totals by `Class.method`. Another thread must copy the dictionary before it iterates."""
         self.slow_log = SlowLog()

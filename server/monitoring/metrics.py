@@ -248,6 +248,12 @@ def _of_objects(sources: MetricSources) -> tuple[NodeMetric, ...]:
             label="method",
         ),
         NodeMetric(
+            name="objects_suspended_seconds",
+            help="Time for which this node still refuses each method that hung or kept crashing",
+            value=sources.methods.suspended(),
+            label="method",
+        ),
+        NodeMetric(
             name="objects_timers",
             help="Timers of replicated objects that are pending, and that have failed for good",
             value={"pending": sum(each.pending for each in indexes), "failed": sum(each.failed for each in indexes)},

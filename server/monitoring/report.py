@@ -51,6 +51,10 @@ class Usage(msgspec.Struct, frozen=True, kw_only=True):
     """True if the certificate should have been renewed by now."""
     failed_timers: Count = 0
     """Number of timers of replicated objects that have failed for good."""
+    suspended_methods: dict[str, Count] = {}
+    """The methods whose calls the node refuses, as `Class.method`, each with the seconds that are left."""
+    reached_client_limit: Count = 0
+    """The node's limit of client connections while it refuses new clients; otherwise 0."""
 
 
 class Link(msgspec.Struct, frozen=True, kw_only=True):

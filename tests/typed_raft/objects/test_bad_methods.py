@@ -17,7 +17,7 @@ pytestmark = pytest.mark.processes
 TIME_LIMIT = "exceeded the time limit of 1 s"
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def limited():
     """A node for the methods that are meant to exceed the time limit. A slow machine could abort any other, too."""
     with LocalCluster(1, objects=[Lab], options=["--script-time-limit", "1s"]) as running:
