@@ -6,26 +6,25 @@ from typing import Final
 
 from failover_client.frames import text_of
 from failover_client.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, Sighting, identity_in, identity_in_info
-from failover_client.link import MESSAGES, SILENCE_S, UNTRUSTED, Cause, Link, NodeLostError, Steps, check_outage
+from failover_client.link import (
+    SILENCE_S,
+    UNTRUSTED,
+    Cause,
+    GiveUpError,
+    Link,
+    NextReply,
+    NodeLostError,
+    Steps,
+    check_outage,
+)
 from failover_client.nodes import SURVEY_S, NodeList, SocketAddress, address_text
 from failover_client.state import REQUIRED, ConnectionState
+from failover_client.subscriber import MISSED, GapError, Subscriber
 from failover_client.tracking import PING
 from kvstore.resp.parser import Request
 
 RETRY_PAUSE_S: Final = 0.1
-POSITION_INTERVAL_S: Final = 1.0
-"""Seconds between a subscriber's requests for its log position. They also reveal a frozen node."""
-
 NONE_TRUSTED: Final = "no node's TLS certificate could be verified"
-_MISSED: Final = "pub/sub messages may have been missed"
-
-
-class GiveUpError(Exception):
-    """The application's connection cannot be continued."""
-
-
-class _GapError(Exception):
-    """A node does not have the messages after a subscriber's position."""
 
 
 class _SurveyError(Exception):
@@ -45,27 +44,34 @@ def _require_majority(role: bytes) -> None:
 class Attachment:
     """The link of one application connection, together with that connection's state.
 
-    An outage may last `timeout_s`. A node without notices gets `reply_timeout_s` for each reply.
+    An outage may last `timeout_s`. A node without notices gets `reply_timeout_s` for each reply. With `prefers_leader`,
+    the leader's node is tried first, instead of the one that the other connections use.
     """
 
     def __init__(
-        self, link: Link, nodes: NodeList, deliver: Callable[[bytes], None], timeout_s: float, reply_timeout_s: float
+        self,
+        link: Link,
+        nodes: NodeList,
+        state: ConnectionState,
+        deliver: Callable[[bytes], None],
+        timeout_s: float,
+        reply_timeout_s: float,
+        *,
+        prefers_leader: bool,
     ) -> None:
         self.link: Final = link
         self.nodes: Final = nodes
-        self._deliver: Final = deliver
+        self.state: Final = state
+        self.subscriber: Final = Subscriber(link, state.subscriptions, deliver)
         self._timeout_s: Final = timeout_s
         self._reply_timeout_s: Final = reply_timeout_s
-        self.state: Final = ConnectionState()
-        link.is_resp3 = self.state.is_resp3
+        self._prefers_leader: Final = prefers_leader
         self.is_authenticated = False
-        self.prefers_leader = False
-        """True if the leader's node is tried first, instead of the one that the other connections use."""
+        """True if a node has accepted the login, or needs none."""
         self.gives_up_at = math.inf
         """The end of the time for the current outage; infinite if there is none."""
-        self.silence_s = SILENCE_S
+        self._silence_s = SILENCE_S
         """The limit on a node's silence during a request. It doubles whenever it is reached, for slow machines."""
-        self.position_due = math.inf
         self._reasons: Final[dict[SocketAddress, str]] = {}
         self._identity: ClusterIdentity | None = None
         """The cluster of the current node, if it has told."""
@@ -76,36 +82,45 @@ class Attachment:
     @property
     def is_at_preferred_node(self) -> bool:
         """False if the connection should move: another has seen its node fail, or has found the leader."""
-        return self.link.address == ((self.prefers_leader and self.nodes.leader) or self.nodes.current)
+        return self.link.address == ((self._prefers_leader and self.nodes.leader) or self.nodes.current)
 
     # --- requests ----------------------------------------------------------------------------------------------
 
-    def reply(self, blocks_s: float = 0.0, *, may_block: bool = False) -> Steps[bytes]:
+    def next_frame(self, blocks_s: float = 0.0, *, may_block: bool = False) -> Steps[bytes]:
         """Wait for the next reply for as long as the node shows that it is running."""
         link = self.link
-        silence_s = self.silence_s if link.has_notices else self._reply_timeout_s + blocks_s
+        silence_s = self._silence_s if link.has_notices else self._reply_timeout_s + blocks_s
         return link.next_frame(silence_s, may_block=may_block)
+
+    def next_reply(self) -> Steps[bytes]:
+        """Wait for the next reply. An error that another node may avoid counts as the loss of this one."""
+        return check_outage((yield from self.next_frame()))
 
     def call(self, request: Request) -> Steps[bytes]:
         """Send a request that may be repeated, and return its reply."""
         self.link.send((request,))
-        return check_outage((yield from self.reply()))
+        return self.next_reply()
+
+    def update_position(self) -> Steps[None]:
+        """Ask for the log position of a subscriber."""
+        self.check_not_replaced()
+        return self.subscriber.update_position(self.next_reply)
 
     # --- the node's cluster ------------------------------------------------------------------------------------
 
+    def set_authenticated(self, is_authenticated: bool) -> None:
+        """Note that a login has succeeded, or may no longer be valid."""
+        self.is_authenticated = is_authenticated
+
     def check_after_login(self) -> Steps[None]:
         """Repeat the checks of the node that need a login."""
-
-        def next_reply() -> Steps[bytes]:
-            return check_outage((yield from self.reply()))
-
         members = (yield from self.call(["SESSION", "NODES"])) if self.link.has_notices else b""
         try:
-            yield from self._check_node(members, next_reply)
+            yield from self._check_node(members, self.next_reply)
         except _SurveyError:
             self.detach()  # the next request attaches again, with the login
 
-    def _check_node(self, members: bytes, next_reply: Callable[[], Steps[bytes]]) -> Steps[None]:
+    def _check_node(self, members: bytes, next_reply: NextReply) -> Steps[None]:
         """Check the node's role and cluster, and then adopt the addresses in its reply to `SESSION NODES`."""
         link, nodes = self.link, self.nodes
         assert link.address is not None
@@ -145,9 +160,23 @@ class Attachment:
 
     # --- outages -----------------------------------------------------------------------------------------------
 
+    @property
+    def is_in_outage(self) -> bool:
+        """True while the time limit for finding a node is running."""
+        return self.gives_up_at < math.inf
+
+    def backdate_outage(self, began_at: float) -> None:
+        """Count the time limit from an earlier time."""
+        self.gives_up_at = min(self.gives_up_at, began_at + self._timeout_s)
+
+    def set_paused(self, is_paused: bool, now: float) -> None:
+        """Note that the driver stops or continues reading from the node. No time limit applies meanwhile."""
+        self.link.set_paused(is_paused, now)
+        self.gives_up_at = math.inf
+
     def begin_outage(self) -> None:
         """Start the time limit, unless it is running. Raises `GiveUpError` if it has run out."""
-        self.gives_up_at = min(self.gives_up_at, self.link.now + self._timeout_s)
+        self.backdate_outage(self.link.now)
         if self.link.now >= self.gives_up_at:
             raise self.error(f"no node was available for {self._timeout_s:g} s")
 
@@ -158,13 +187,19 @@ class Attachment:
 
     def end_outage(self) -> None:
         """Note that a request has completed."""
-        self.gives_up_at, self.silence_s = math.inf, SILENCE_S
+        self.gives_up_at, self._silence_s = math.inf, SILENCE_S
         self._reasons.clear()
 
     def note(self, reason: str) -> None:
         """Keep the reason for a failure at the current node, for the error at the end of the time limit."""
         assert self.link.address is not None
         self._reasons[self.link.address] = reason
+
+    def note_silence(self) -> None:
+        """Note that the node has been silent during a request."""
+        assert self.link.address is not None
+        self._silence_s *= 2
+        self.nodes.note_silence(self.link.address, self.link.now)
 
     def detach(self, lost: NodeLostError | None = None, *, blames_node: bool = False) -> None:
         """Close the link. A connection that merely broke is tried at the same node first."""
@@ -178,9 +213,8 @@ class Attachment:
             if not blames_node:
                 self._discount_work(lost)
         link.close()
-        state.has_lost_watch = state.is_watching
-        state.tracking.note_detached(link.now)
-        if link.was_killed or state.is_monitoring:
+        state.note_detached(link.now)
+        if state.was_killed or state.is_monitoring:
             raise GiveUpError("the node closed the connection")
 
     def _discount_work(self, lost: NodeLostError) -> None:
@@ -202,18 +236,18 @@ class Attachment:
         link, silence_s = self.link, SILENCE_S
         while True:
             gap, causes = None, list[Cause]()
-            for address in self.nodes.candidates(link.now, prefers_leader=self.prefers_leader):
+            for address in self.nodes.candidates(link.now, prefers_leader=self._prefers_leader):
                 self.begin_outage()
                 try:
                     return (yield from self._attach_to(address, silence_s))
                 except NodeLostError as lost:
                     causes.append(lost.cause)
                     self.detach(lost, blames_node=True)
-                except _GapError as error:
+                except GapError as error:
                     gap = error
                     self.detach()
             if gap is not None:
-                raise GiveUpError(f"{_MISSED}: {gap}")
+                raise GiveUpError(f"{MISSED}: {gap}")
             if all(self._reasons.get(address, "").startswith(UNTRUSTED) for address in self.nodes.addresses):
                 raise self.error(NONE_TRUSTED)
             if causes.count("silent") > causes.count("refused"):
@@ -252,10 +286,10 @@ class Attachment:
         def next_reply() -> Steps[bytes]:
             return check_outage((yield from link.next_frame(silence_s, self.gives_up_at)))
 
-        link.on_message = None
+        link.route_messages(None)
         settings = state.settings()
         link.send((["SESSION", "ATTACH"], ASK_IDENTITY, *settings, ["SESSION", "NODES"]))
-        link.has_notices = (yield from next_reply()) == b"+OK\r\n"
+        link.note_attached((yield from next_reply()))
         reply = yield from next_reply()
         self._identity, self._needs_info = identity_in(reply), reply[:1] == b"-"
         if self.nodes.cluster.id:  # before the login, which another cluster may reject
@@ -268,7 +302,7 @@ class Attachment:
         if state.tracking.is_on:
             yield from self._restore_tracking(next_reply)
         if state.subscriptions:
-            yield from self._restore_subscriptions(next_reply)
+            yield from self.subscriber.restore(next_reply)
         if state.transaction is not None:
             link.send((["MULTI"],))
             if (reply := (yield from next_reply()))[:1] == b"-":
@@ -277,74 +311,10 @@ class Attachment:
             for _ in state.transaction:
                 yield from next_reply()
 
-    def _restore_tracking(self, next_reply: Callable[[], Steps[bytes]]) -> Steps[None]:
+    def _restore_tracking(self, next_reply: NextReply) -> Steps[None]:
         self.link.send((PING, self.state.tracking.request()))
         if (yield from next_reply())[:1] == b"-":
             raise NodeLostError("refused", "its release has no client-side caching")
         if (reply := (yield from next_reply()))[:1] == b"-":
             raise GiveUpError(f"CLIENT TRACKING failed on a new connection: {text_of(reply)}")
         self.state.tracking.note_restored(self.link.now)
-
-    # --- pub/sub -----------------------------------------------------------------------------------------------
-
-    def _restore_subscriptions(self, next_reply: Callable[[], Steps[bytes]]) -> Steps[None]:
-        link, subscriptions = self.link, self.state.subscriptions
-        if not link.has_notices or subscriptions.position is None:
-            raise GiveUpError(f"{_MISSED}: the nodes' release cannot resume subscriptions")
-        replayed: list[bytes] = []
-        link.on_message, link.on_replay = replayed.append, replayed.clear
-        for request in subscriptions.requests():
-            link.send((request,))
-            for _ in range(subscriptions.confirmations(request)):
-                if (reply := (yield from next_reply()))[:1] == b"-":
-                    raise GiveUpError(f"{request[0].upper()} failed on a new connection: {text_of(reply)}")
-        link.send((["SESSION", "MESSAGES", subscriptions.position],))
-        if (reply := (yield from next_reply()))[:1] == b"-":
-            raise _GapError(text_of(reply).partition(" ")[2])
-        subscriptions.restart()
-        for message in replayed:
-            self._on_message(message)
-        self._advance(reply)
-
-    def _advance(self, position: bytes | None) -> None:
-        subscriptions = self.state.subscriptions
-        subscriptions.advance(None if position is None or position[:1] == b"-" else text_of(position))
-        self.link.on_message = self._on_message if subscriptions else None
-        self.position_due = math.inf if position is None else self.link.now + POSITION_INTERVAL_S
-
-    def _on_message(self, message: bytes) -> None:
-        if self.state.subscriptions.is_new(message):
-            self._deliver(message)
-
-    def adopt_position(self, position: str, now: float) -> None:
-        """Take a position that exactly the bytes received so far precede, if all their messages have been counted."""
-        if self.link.on_message == self._on_message and not self.link.has_unread:
-            self.state.subscriptions.advance(position)
-            self.position_due = now + POSITION_INTERVAL_S
-
-    def update_position(self) -> Steps[None]:
-        """Ask for the position of a subscriber, because nodes keep only the latest entries."""
-        self.check_not_replaced()
-        is_needed = self.state.subscriptions and self.link.has_notices
-        self._advance((yield from self.call(["SESSION", "MESSAGES"])) if is_needed else None)
-
-    def subscribe(self, request: Request) -> Steps[bytes]:
-        """Subscribe or unsubscribe, and return the replies with the messages among them.
-
-        They are held until there is a new position, so that the counted messages always belong to one set of
-        subscriptions.
-        """
-        link, subscriptions = self.link, self.state.subscriptions
-        held: list[bytes] = []
-        link.on_message, reply = held.append, b""
-        link.send((request,))
-        for _ in range(subscriptions.confirmations(request)):
-            held.append(reply := check_outage((yield from self.reply())))
-            if reply[:1] == b"-":
-                break
-        position = (yield from self.call(["SESSION", "MESSAGES"])) if link.has_notices else None
-        frames = [frame for frame in held if not frame.startswith(MESSAGES) or subscriptions.is_new(frame)]
-        if reply[:1] != b"-":
-            subscriptions.record(request)
-        self._advance(position)
-        return b"".join(frames)

@@ -27,14 +27,12 @@ def block(node: Attachment, queue: RequestQueue, writer: SessionWriter) -> Steps
     assert timeout is not None
     name, is_first = ascii_lower(request[0]), attempts.blocks_until is None
     if name == "changes" and is_first and request[1] == "$":
-        queue.in_flight = "blocking"
+        queue.set_in_flight("blocking")
         link.send((feed_position.resolving(request),))
-        request = queue.waiting[0] = feed_position.resolved(request, (yield from queue.next_reply()))
+        queue.replace_first(request := feed_position.resolved(request, (yield from queue.next_reply())))
     if attempts.unblocked == notices.UNBLOCKED_WITH_ERROR:
         return queue.complete(error_reply(errors.UNBLOCKED))
-    if attempts.blocks_until is None:
-        attempts.blocks_until = link.now + timeout.seconds
-    left_s = 0.0 if attempts.unblocked else attempts.blocks_until - link.now
+    left_s = attempts.seconds_left(timeout.seconds, link.now)
     part_s = min(left_s, _longest_part_s(request, writer))
     is_unchanged = part_s == math.inf or (is_first and part_s == left_s and not attempts.unblocked)
     sent = request if is_unchanged else timeout.shortened(request, part_s)
@@ -45,9 +43,9 @@ def block(node: Attachment, queue: RequestQueue, writer: SessionWriter) -> Steps
     is_part = part_s < left_s and not attempts.unblocked
     if reply.startswith(_RESOLVED):  # the IDs that `$` stands for, which hold on every node
         ids = text_of(reply).split()[1:]
-        queue.waiting[0] = [*request[: -len(ids)], *ids]
+        queue.replace_first([*request[: -len(ids)], *ids])
     elif is_part and name == "changes" and (following := feed_position.advanced(request, reply)):
-        queue.waiting[0] = following
+        queue.replace_first(following)
         if link.now < link.sent_at + part_s / 2:  # CLIENT UNBLOCK at a node that sends no notice of it
             queue.complete(reply)
     elif not (is_part and reply == node.state.null_array):
@@ -60,14 +58,14 @@ def _send(
 ) -> Steps[bytes | None]:
     """Return the reply to a command that blocks for up to `seconds`; None to try again."""
     if ascii_lower(request[0]) in BLOCKING_READS:
-        queue.in_flight = "blocking"
+        queue.set_in_flight("blocking")
         node.link.send((request,))
         reply = yield from queue.next_reply(seconds)
     elif (outcome := (yield from writer.write([request], "blocking", seconds))) is not None:
         reply = outcome[0]
     else:
         return None
-    queue.in_flight, queue.in_doubt = None, 0
+    queue.set_in_flight(None)
     return reply
 
 

@@ -2,11 +2,11 @@
 
 from typing import Final
 
-from failover_client.attachment import Attachment, GiveUpError
+from failover_client.attachment import Attachment
 from failover_client.blocking import block
 from failover_client.commands import NOT_QUEUED, Kind, kind_of, local_error
 from failover_client.frames import error_reply
-from failover_client.link import Steps
+from failover_client.link import GiveUpError, Steps
 from failover_client.requests import RUN_COMMANDS_MAX, RequestQueue
 from failover_client.session import SessionWriter
 from failover_client.tracking import PING
@@ -51,23 +51,23 @@ class Dispatcher:
                 is_tracking = [ascii_lower(word) for word in request[:2]] == ["client", "tracking"]
                 return self._set_tracking(request) if is_tracking else self._change_state(request)
 
-    def handle_locally(self, request: Request) -> None:
-        """Reply to a request that never reaches a node."""
-        name, queue = ascii_lower(request[0]), self._queue
+    def handle_locally(self, request: Request) -> bool:
+        """Reply to a request that never reaches a node. Return False if it ends the connection."""
+        name, queue, state = ascii_lower(request[0]), self._queue, self._state
+        if name in {"quit", "post", "host:"}:  # the latter are HTTP, which a web page may have made a browser send
+            queue.complete(b"+OK\r\n" if name == "quit" else b"")
+            return False
         if name == "client":
-            mode = ascii_lower(request[2]) if len(request) == 3 else ""
+            mode, was_off = ascii_lower(request[2]) if len(request) == 3 else "", state.reply_mode == "off"
             if mode == "on":
-                self._state.reply_mode = "on"
-            was_off = self._state.reply_mode == "off"
+                state.set_reply_mode("on")
             queue.complete({"on": b"+OK\r\n", "off": b"", "skip": b""}.get(mode, error_reply("ERR syntax error")))
             if mode in {"off", "skip"}:
-                self._state.reply_mode = "off" if mode == "off" or was_off else "skip"
-        elif name in {"quit", "post", "host:"}:  # the latter are HTTP, which a web page may have made a browser send
-            queue.complete(b"+OK\r\n" if name == "quit" else b"")
-            queue.drop_all()
+                state.set_reply_mode("off" if mode == "off" or was_off else "skip")
         else:
             queue.complete(error_reply(local_error(request)))
-            self._state.tracking.doubt_caching()
+            state.tracking.doubt_caching()
+        return True
 
     def _set_tracking(self, request: Request) -> Steps[None]:
         tracking = self._state.tracking
@@ -75,7 +75,6 @@ class Dispatcher:
             target = tracking.target_of(request)
         except LookupError as error:
             return self._queue.complete(error_reply(str(error)))
-        self._link.on_invalidation = tracking.forward
         self._link.send((PING, request))
         yield from self._queue.next_reply()
         if (reply := (yield from self._queue.next_reply()))[:1] != b"-":
@@ -91,10 +90,10 @@ class Dispatcher:
         self._link.send((request,))
         reply = yield from self._queue.next_reply()
         if name == "watch" and state.transaction is None:
-            state.is_watching = True
+            state.watch()
         elif reply[:1] != b"-":
             state.record(request)
-            self._node.is_authenticated |= is_login
+            self._node.set_authenticated(is_login or self._node.is_authenticated)
         if name == "client" and reply[:1] == b":":
             state.tracking.note_id(int(reply[1:]))
         self._queue.complete(reply)
@@ -106,7 +105,7 @@ class Dispatcher:
             self._node.detach()  # it may have logged in before it failed
 
     def _subscribe(self, request: Request) -> Steps[None]:
-        self._queue.output.append((yield from self._node.subscribe(request)))
+        self._queue.output.append((yield from self._node.subscriber.subscribe(request, self._node.next_reply)))
         self._queue.complete(b"")
 
     def _send_run(self) -> Steps[None]:
@@ -121,7 +120,7 @@ class Dispatcher:
             return
         self._link.send(run)
         for _ in run:
-            queue.in_flight = "read"
+            queue.set_in_flight("read")
             queue.complete((yield from queue.next_reply()))
 
     def _enqueue(self) -> Steps[None]:
@@ -129,7 +128,7 @@ class Dispatcher:
         run, _ = queue.leading(RUN_COMMANDS_MAX, are_queued=True)
         self._link.send(run)
         for request in run:
-            queue.in_flight = "read"
+            queue.set_in_flight("read")
             reply = yield from queue.next_reply()
             self._state.enqueue(request, is_rejected=reply[:1] == b"-")
             queue.complete(reply)
@@ -140,7 +139,7 @@ class Dispatcher:
             yield from self._node.call(["DISCARD"])
             reply = state.null_array
         elif state.is_aborted or all(kind_of(each) in {"read", "feed"} for each in state.transaction or ()):
-            queue.in_flight = "read"
+            queue.set_in_flight("read")
             self._link.send((request,))
             reply = yield from queue.next_reply()
         elif (outcome := (yield from self._writer.write([request], "exec"))) is not None:

@@ -70,7 +70,7 @@ class Driver(Generic[Core]):
         """Stop or continue reading from the node (backpressure). Its silence meanwhile is no failure."""
         if is_paused != self.is_paused:
             self.is_paused = is_paused
-            self.core.set_paused(is_paused, self._loop.time())
+            self.core.node.set_paused(is_paused, self._loop.time())
             if self.socket is not None:
                 self.socket.set_paused(is_paused)
             if not is_paused:

@@ -34,7 +34,7 @@ def split_array(frame: bytes) -> tuple[int, bytes]:
 
 
 class ReplySplitter:
-    """An incremental splitter of a RESP2 or RESP3 stream into whole replies and pushes."""
+    """An incremental splitter of RESP2 or RESP3 into whole replies and pushes."""
 
     def __init__(self) -> None:
         self.buffer: Final = bytearray()

@@ -54,11 +54,10 @@ class KnownCluster:
     backup that it came from. An ancestor cannot, nor a cluster that was replaced before: those were abandoned.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, on_replaced: Callable[[str], None] = lambda _: None) -> None:
         self.id = ""
         """The cluster's ID; empty until the first one is adopted."""
-        self.on_replaced: Callable[[str], None] = lambda _: None
-        """The receiver of the log line about a replacement."""
+        self._on_replaced: Final = on_replaced
         self._ancestors: frozenset[str] = frozenset()
         self._replaced: tuple[str, ...] = ()
 
@@ -92,4 +91,4 @@ class KnownCluster:
         previous, self.id = self.id, other.id
         if previous not in {"", other.id}:
             self._replaced += (previous,)
-            self.on_replaced(f"The {self.change}.")
+            self._on_replaced(f"The {self.change}.")

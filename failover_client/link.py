@@ -1,22 +1,25 @@
 """One connection to one node, without its socket: requests out, replies in, and the detection of its failure.
 
-The client's logic is written as generators. A `yield` waits for the next event or for `Link.deadline`.
+The client's logic is written as generators, `Steps`. `yield deadline` waits for the next event, or until that time.
 """
 
 import math
 from collections import deque
 from collections.abc import Callable, Generator, Iterable
+from enum import Enum, auto
 from typing import Final, Literal, Protocol, TypeAlias, TypeVar
 
 from failover_client.frames import ReplySplitter, encode, text_of
 from failover_client.nodes import NodeList, SocketAddress
+from failover_client.state import ConnectionState
 from failover_client.tracking import PUSH
 from failover_client.witnesses import Ask, next_question_at
 from kvstore.resp import notices
 from kvstore.resp.parser import Request
 
 T = TypeVar("T")
-Steps: TypeAlias = Generator[None, None, T]
+Steps: TypeAlias = Generator[float, None, T]
+NextReply: TypeAlias = Callable[[], Steps[bytes]]
 
 SILENCE_S: Final = 2.5 * notices.ALIVE_INTERVAL_S
 """Seconds without a byte after which a node counts as frozen. A running node sends notices while a request waits."""
@@ -66,33 +69,50 @@ class NodeLostError(Exception):
         self.cause: Final = cause
 
 
-class Link:
-    """The connection to the current node. Notices are handled here, and pub/sub messages go to `on_message`."""
+class GiveUpError(Exception):
+    """The application's connection cannot be continued."""
 
-    def __init__(self, transport: Transport, nodes: NodeList, now: float, ask: Ask | None = None) -> None:
-        self._ask: Final = ask
+
+class LinkState(Enum):
+    """CLOSED -> IDLE <-> WAITING, and from either back to CLOSED. A link can be opened again, to any node."""
+
+    CLOSED = auto()
+    IDLE = auto()
+    WAITING = auto()
+    """A reply is awaited."""
+
+
+class Link:
+    """The connection to the current node, and the time of the latest event. `poll` returns only the replies.
+
+    Invalidations go to the `Tracking` of `state`, and notices that do not concern the link itself to `on_notice`.
+    """
+
+    def __init__(
+        self,
+        transport: Transport,
+        nodes: NodeList,
+        state: ConnectionState,
+        now: float,
+        ask: Ask | None,
+        on_notice: Callable[[str], None],
+    ) -> None:
         self._transport: Final = transport
         self._nodes: Final = nodes
-        self.now = self.heard_at = self.sent_at = now
-        self.deadline = math.inf
-        """The time at which the waiting generator must run again, even without an event."""
-        self.fails_at = math.inf
-        """The time at which the latest wait for a reply ends with a failure, unless the node sends something."""
+        self._connection: Final = state
+        self._ask: Final = ask
+        self._on_other_notice: Final = on_notice
+        self.state = LinkState.CLOSED
         self.address: SocketAddress | None = None
         """The node's address; None while the link is closed."""
+        self.now = self.heard_at = self.sent_at = now
+        self.fails_at = math.inf
+        """The time at which the latest wait for a reply ends with a failure, unless the node sends something."""
         self.has_notices = False
         """False if the node has rejected `SESSION ATTACH`, as releases before 0.3.0 do."""
-        self.was_killed = self.is_paused = False
-        self.heeds_kill = True
-        """False if the connection is resumed after `CLIENT KILL` too, because it belongs to no single client."""
-        self.is_waiting = False
-        """True while a reply is awaited."""
+        self.is_paused = False
         self.on_message: Callable[[bytes], None] | None = None
-        self.on_invalidation: Callable[[bytes], None] | None = None
-        self.on_replay: Callable[[], None] = lambda: None
-        self.on_other_notice: Callable[[str], None] = lambda _: None
-        self.is_resp3: Callable[[], bool] = lambda: False
-        """In RESP3, only a push is a message. An array that looks like one is a reply, such as that to LRANGE."""
+        self._on_replay: Callable[[], None] = lambda: None
         self._splitter = ReplySplitter()
         self._frames: Final[deque[bytes]] = deque()
         self._failure: NodeLostError | None = None
@@ -116,20 +136,39 @@ class Link:
     def open(self, address: SocketAddress) -> None:
         """Connect to a node."""
         self.close()
-        self.address, self.has_notices = address, True
+        self.state, self.address, self.has_notices = LinkState.IDLE, address, True
         self._transport.connect(address)
 
     def close(self) -> None:
         """Drop the connection, and all that it has received."""
-        if self.address is not None:
-            self.address, self._failure, self._splitter = None, None, ReplySplitter()
+        if self.state is not LinkState.CLOSED:
+            self.state, self.address, self._failure, self._splitter = LinkState.CLOSED, None, None, ReplySplitter()
             self._frames.clear()
-            self.is_waiting = False
             self._transport.disconnect()
 
-    def feed(self, data: bytes) -> None:
+    def note_attached(self, reply: bytes) -> None:
+        """Take the reply to `SESSION ATTACH`."""
+        self.has_notices = reply == b"+OK\r\n"
+
+    def route_messages(self, to: Callable[[bytes], None] | None, on_replay: Callable[[], None] = lambda: None) -> None:
+        """Set the receivers of pub/sub messages, and of the notice that a replay begins. None makes them replies."""
+        self.on_message, self._on_replay = to, on_replay
+
+    def set_time(self, now: float) -> None:
+        """Take the time of an event."""
+        self.now = now
+
+    def note_alive(self, at: float) -> None:
+        """Count the node's silence only from this time on."""
+        self.heard_at = max(self.heard_at, at)
+
+    def set_paused(self, is_paused: bool, now: float) -> None:
+        """Note that the driver stops or continues reading."""
+        self.is_paused, self.heard_at = is_paused, now
+
+    def feed(self, data: bytes, now: float) -> None:
         """Take bytes from the node."""
-        self.heard_at = self.now
+        self.heard_at = self.now = now
         try:
             self._frames.extend(self._splitter.feed(data))
         except ValueError as error:
@@ -156,8 +195,8 @@ class Link:
                 self._on_notice(frame.decode("latin-1"))
             elif self.on_message is not None and frame.startswith(MESSAGES) and not self._is_resp3_array(frame):
                 self.on_message(frame)
-            elif self.on_invalidation is not None and frame.startswith(PUSH):
-                self.on_invalidation(frame)
+            elif frame.startswith(PUSH):
+                self._connection.tracking.forward(frame)
             else:
                 return frame
         if self._failure is not None:
@@ -165,19 +204,18 @@ class Link:
         return None
 
     def _is_resp3_array(self, frame: bytes) -> bool:
-        return frame[:1] == b"*" and self.is_resp3()
+        """In RESP3, only a push is a message. An array that looks like one is a reply, such as that to LRANGE."""
+        return frame[:1] == b"*" and self._connection.is_resp3()
 
     def _on_notice(self, notice: str) -> None:
         if notice == notices.MOVE:
             raise NodeLostError("moved", "it is stopping, or has lost its majority")
-        if notice == notices.KILLED:
-            self.was_killed = self.heeds_kill
-        elif notice == notices.REPLAY:
-            self.on_replay()
+        if notice == notices.REPLAY:
+            self._on_replay()
         elif notice.startswith(notices.NODES):
             self._nodes.learn(notice.removeprefix(notices.NODES))
         else:
-            self.on_other_notice(notice)
+            self._on_other_notice(notice)
 
     def next_frame(self, silence_s: float, until: float = math.inf, *, may_block: bool = False) -> Steps[bytes]:
         """Wait for the next reply, at most `until` that time, and while the node is silent for under `silence_s`.
@@ -187,16 +225,15 @@ class Link:
         """
         began_at = asked_at = self.now
         while (frame := self.poll()) is None:
-            self.is_waiting = True
+            self.state, question_at = LinkState.WAITING, math.inf
             self.fails_at = math.inf if self.is_paused else min(self.heard_at + silence_s + self._sending_s, until)
-            self.deadline = self.fails_at
-            if self.now >= self.deadline:
+            if self.now >= self.fails_at:
                 cause: Cause = "silent" if self.now < until else "unknown"
                 raise NodeLostError(cause, "no reply in time")
             if self._may_leave_early:
-                asked_at = self._consult_witness(began_at, asked_at, may_block=may_block)
-            yield
-        self.is_waiting = False
+                asked_at, question_at = self._consult_witness(began_at, asked_at, may_block=may_block)
+            yield min(self.fails_at, question_at)
+        self.state = LinkState.IDLE
         return frame
 
     @property
@@ -205,8 +242,8 @@ class Link:
         has_sessions = self.has_notices and self.now >= self._nodes.has_no_sessions_until
         return self._ask is not None and has_sessions and not self.is_paused
 
-    def _consult_witness(self, began_at: float, asked_at: float, *, may_block: bool) -> float:
-        """Raise `NodeLostError` if the node is down, and ask if that is due. Return the time of the latest question."""
+    def _consult_witness(self, began_at: float, asked_at: float, *, may_block: bool) -> tuple[float, float]:
+        """Raise `NodeLostError` if the node is down, and ask if that is due. Return the last and next time to ask."""
         assert self.address is not None
         assert self._ask is not None
         witnesses, now = self._nodes.witnesses, self.now
@@ -218,15 +255,13 @@ class Link:
             asked_at, due = now, next_question_at(due_since, self.heard_at, now)
             if (question := witnesses.question(self.address, self._nodes.candidates(now), now)) is not None:
                 self._ask(question)
-        self.deadline = min(self.deadline, due)
-        return asked_at
+        return asked_at, due
 
     def sleep(self, seconds: float) -> Steps[None]:
         """Wait for a time."""
         until = self.now + seconds
         while self.now < until:
-            self.deadline = until
-            yield
+            yield until
 
 
 def check_outage(frame: bytes) -> bytes:

@@ -1,7 +1,7 @@
 """The choice of a node, which all connections of one client or proxy share."""
 
 import math
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from itertools import count
 from typing import Final, TypeAlias
 
@@ -17,6 +17,8 @@ SKIP_S: Final = 2.0
 """Seconds for which a silent node is not tried. Waiting for it again would outlast the others' election."""
 SURVEY_S: Final = 0.5
 """Maximum seconds for which the first connection waits to learn the cluster of another given address."""
+UPGRADE_CHECK_S: Final = 5.0
+"""Seconds between requests for a session while the cluster's data version has none."""
 
 
 def address_text(address: SocketAddress) -> str:
@@ -34,9 +36,10 @@ class NodeList:
     """The addresses that the user gave, and those that nodes reported. All connections use `current` until it fails.
 
     Given addresses are preferred, because a reported one may be unreachable from here. Threads may share the list.
+    `on_replaced` gets the log line if the cluster is replaced.
     """
 
-    def __init__(self, given: Iterable[SocketAddress]) -> None:
+    def __init__(self, given: Iterable[SocketAddress], on_replaced: Callable[[str], None] = lambda _: None) -> None:
         self.given: Final = tuple(dict.fromkeys(given))
         self.addresses = self.given
         self.current = self.given[0]
@@ -47,7 +50,7 @@ class NodeList:
         """The order of the failures. Their times can be equal, and a dead node could then stay `current`."""
         self._failure_count: Final = count(1)
         self._failed_since_contact: Final[set[SocketAddress]] = set()
-        self.cluster: Final = KnownCluster()
+        self.cluster: Final = KnownCluster(on_replaced)
         self.client_ids: ClientIds | None = {}
         """The targets for `CLIENT TRACKING ... REDIRECT`; None if the connections are used by several threads."""
         self.witnesses: Final = Witnesses()
@@ -64,7 +67,15 @@ class NodeList:
     def note_advertised(self, address: SocketAddress, members: str) -> None:
         """Note the advertised address of the node at `address`, which is the last in its own list of `members`."""
         for advertised in _parse(members)[-1:]:
-            self.witnesses.advertised[address] = advertised
+            self.witnesses.note_advertised(address, advertised)
+
+    def note_leader(self, address: SocketAddress, *, makes_current: bool = False) -> None:
+        """Note the given address at which the leader is."""
+        self.leader, self.current = address, address if makes_current else self.current
+
+    def note_no_sessions(self, now: float) -> None:
+        """Note that the cluster's data version has no sessions."""
+        self.has_no_sessions_until = now + UPGRADE_CHECK_S
 
     def to_survey(self, address: SocketAddress, identity: ClusterIdentity, members: str) -> list[SocketAddress]:
         """Return the given addresses to ask for their cluster, before that of the node at `address` becomes the first.

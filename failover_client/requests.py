@@ -58,6 +58,16 @@ class Attempts:
         elif kind != "blocking" and (lost.cause == "unknown" or str(lost).startswith(_NOT_RETRIED)):
             self.suspected.add(len(self.suspected))  # a leader
 
+    def note_unblocked(self, notice: str) -> None:
+        """Note that `CLIENT UNBLOCK` has ended the wait of a blocking command."""
+        self.unblocked = notice
+
+    def seconds_left(self, timeout_s: float, now: float) -> float:
+        """Return the rest of a blocking command's timeout, which runs from the first call."""
+        if self.blocks_until is None:
+            self.blocks_until = now + timeout_s
+        return 0.0 if self.unblocked else self.blocks_until - now
+
 
 class RequestQueue:
     """The requests in `waiting`, in order. Their replies are appended to `output`."""
@@ -67,15 +77,43 @@ class RequestQueue:
         self._state: Final = node.state
         self.output: Final = output
         self.waiting: Final[deque[Request]] = deque()
+        self.submitted = 0
+        """The number of requests so far."""
         self.in_flight: Kind | None = None
         self.in_doubt = 0
         """The number of leading requests that may have executed."""
         self.attempts: Attempts | None = None
         """None until the requests at the head have a history."""
-        self.is_ended = False
-        """True if no further requests are accepted."""
-        self.last_error = ""
-        """An error that follows the last reply."""
+
+    @property
+    def is_blocked(self) -> bool:
+        """True while a blocking command is in flight."""
+        return self.in_flight == "blocking"
+
+    def add(self, requests: list[Request]) -> None:
+        """Append requests."""
+        self.submitted += len(requests)
+        self.waiting.extend(requests)
+
+    def replace_first(self, request: Request) -> None:
+        """Put a request with the same meaning in place of the first."""
+        self.waiting[0] = request
+
+    def set_in_flight(self, kind: Kind | None, in_doubt: int = 0) -> None:
+        """Note the kind of request whose reply is awaited, if any, and the number of those that may execute."""
+        self.in_flight, self.in_doubt = kind, in_doubt
+
+    def note_loss(self, lost: NodeLostError, *, has_session: bool) -> None:
+        """Note the loss of the node. The writes in flight stay in doubt, unless it has refused their whole run."""
+        kind, self.in_flight = self.in_flight, None
+        if kind is not None:
+            self.history().note_loss(kind, lost, self._node.link.address)
+            if lost.cause == "refused" and has_session:
+                self.in_doubt = 0
+
+    def adopt(self, attempts: Attempts | None, in_doubt: int) -> None:
+        """Take the history that the leading requests have got on another connection."""
+        self.attempts, self.in_doubt = attempts or Attempts(), in_doubt
 
     def history(self) -> Attempts:
         """Return the history of the requests at the head."""
@@ -104,7 +142,7 @@ class RequestQueue:
     def next_reply(self, blocks_s: float = 0.0, *, may_be_outage: bool = True) -> Steps[bytes]:
         """Wait for the node's next reply. A monitor's lines before it are delivered."""
         while True:
-            frame = yield from self._node.reply(blocks_s, may_block=self.in_flight == "blocking")
+            frame = yield from self._node.next_frame(blocks_s, may_block=self.is_blocked)
             if not (self._state.is_monitoring and frame[:1] == b"+" and frame[1:2].isdigit()):
                 return check_outage(frame) if may_be_outage else frame
             self.output.append(frame)
@@ -115,7 +153,7 @@ class RequestQueue:
         if state.reply_mode == "on":
             self.output.append(reply)
         elif state.reply_mode == "skip":
-            state.reply_mode = "on"
+            state.set_reply_mode("on")
         for _ in range(count):
             request = self.waiting.popleft()
             if state.tracking.is_on:
@@ -123,19 +161,14 @@ class RequestQueue:
         self.in_flight, self.in_doubt, self.attempts = None, 0, None
         self._node.end_outage()
 
-    def drop_all(self) -> None:
-        """End the input, and drop the requests without replies."""
-        self.waiting.clear()
-        self.is_ended, self.last_error = True, ""
-
-    def fail_all(self, reason: str, *, was_killed: bool) -> None:
+    def fail_all(self, reason: str) -> None:
         """Reply to all requests with errors. A killed connection gets only those about requests in doubt."""
         for position in range(len(self.waiting) if self._state.reply_mode == "on" else 0):
             if position < self.in_doubt:
                 self.output.append(unknown_outcome(reason))
-            elif not was_killed:
+            elif not self._state.was_killed:
                 self.output.append(error_reply(f"UNAVAILABLE {reason}; the command was not executed"))
-        self.drop_all()
+        self.waiting.clear()
 
 
 def unknown_outcome(reason: str) -> bytes:

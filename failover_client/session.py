@@ -3,13 +3,12 @@
 import math
 from contextlib import suppress
 from dataclasses import dataclass
-from itertools import islice
 from typing import Final
 
-from failover_client.attachment import RETRY_PAUSE_S, Attachment, GiveUpError
+from failover_client.attachment import RETRY_PAUSE_S, Attachment
 from failover_client.commands import Kind, kind_of
 from failover_client.frames import split_array, text_of
-from failover_client.link import Steps
+from failover_client.link import GiveUpError, Steps
 from failover_client.requests import RequestQueue, unknown_outcome
 from kvstore.resp.parser import Request
 
@@ -18,8 +17,6 @@ SESSION_USE_S: Final = 150.0
 
 It is a quarter of a session's TTL. A record is renewed once it is a quarter old, so a quarter remains for an outage.
 """
-UPGRADE_CHECK_S: Final = 5.0
-"""Seconds between requests for a session while the cluster's data version has none."""
 
 SMALL_REPLY_MAX: Final = 1024
 RELEASE_AFTER_S: Final = 1.0
@@ -44,21 +41,46 @@ class ClientSession:
     must_close: bool = False
     """True if a `SESSION CLOSE` is in doubt, or a blocking command of an earlier connection may still be waiting."""
 
+    def next_request(self, subcommand: str) -> Request:
+        """Return the start of a request with the next number."""
+        self.number += 1
+        return ["SESSION", subcommand, self.id, str(self.number)]
+
+    def note_used(self, at: float) -> None:
+        """Note the time of a request that the cluster has accepted."""
+        self.used_at = at
+
+    def schedule_release(self, at: float) -> None:
+        """Set the time at which to free the stored reply."""
+        self.release_at = at
+
+    def retire(self) -> None:
+        """Allow no further request but `SESSION CLOSE`."""
+        self.must_close = True
+
 
 class SessionWriter:
-    """The sender of one connection's writes. Its `session` is taken from `spare`, or opened, for the first."""
+    """The sender of one connection's writes. Its `session` is taken from `spare`, or opened, for the first.
+
+    Without `waits_while_full`, the connection gives up at `SESSIONSFULL`, instead of trying again.
+    """
 
     def __init__(
-        self, node: Attachment, queue: RequestQueue, spare: list[ClientSession] | None, large_reply_min: int
+        self,
+        node: Attachment,
+        queue: RequestQueue,
+        spare: list[ClientSession] | None,
+        large_reply_min: int,
+        *,
+        waits_while_full: bool,
     ) -> None:
         self._node: Final = node
         self._link: Final = node.link
         self._queue: Final = queue
-        self.spare = spare
+        self._spare: Final = spare
         self._large_reply_min: Final = large_reply_min
+        self._waits_while_full: Final = waits_while_full
         self.session: ClientSession | None = None
-        self.waits_while_full = True
-        """False if the connection gives up at `SESSIONSFULL`, instead of trying again."""
 
     def longest_wait_s(self) -> float:
         """Return the maximum seconds for which one write may block."""
@@ -67,8 +89,8 @@ class SessionWriter:
     def write(self, run: list[Request], kind: Kind, blocks_s: float = 0.0) -> Steps[tuple[bytes, int] | None]:
         """Send requests that may write. Return the replies to the first ones and their number; None to try again."""
         link, queue = self._link, self._queue
-        if self.session is None and self.spare and link.has_notices:
-            self.session = _take_spare(self.spare, self._node.state.user)
+        if self.session is None and self._spare and link.has_notices:
+            self.session = _take_spare(self._spare, self._node.state.user)
         session = self.session
         if session is None:
             if not link.has_notices or link.now < self._node.nodes.has_no_sessions_until:
@@ -77,25 +99,24 @@ class SessionWriter:
         if session.must_close or link.now > session.used_at + SESSION_USE_S:
             yield from self.close()
             return None
-        session.number += 1
-        words = ["SESSION", "RUN", session.id, str(session.number)]
+        words, sent_at = session.next_request("RUN"), link.now
         if queue.attempts is not None and queue.attempts.is_retry:
             words.append("RETRY")
         for request in run:
             words.append(str(len(request)))
             words += request
-        queue.in_flight, queue.in_doubt, sent_at = kind, len(run), link.now
-        session.release_at = max(session.release_at, sent_at + RELEASE_AFTER_S)
+        queue.set_in_flight(kind, in_doubt=len(run))
+        session.schedule_release(max(session.release_at, sent_at + RELEASE_AFTER_S))
         link.send((words,))
         reply = yield from queue.next_reply()
-        queue.in_flight, queue.in_doubt = None, 0
+        queue.set_in_flight(None)
         if reply.startswith((b"-NOSESSION", b"-SESSIONSFULL")):
             yield from self._on_refusal(reply, is_exec=kind == "exec")
             return None
         count, items = split_array(reply) if reply[:1] == b"*" else (-1, b"")
         if count < 0:  # the connection's node rejected the first command, or it blocked until its timeout
             return reply, 1
-        session.used_at = sent_at
+        session.note_used(sent_at)
         self._note_stored(session, reply)
         return items, count
 
@@ -107,7 +128,7 @@ class SessionWriter:
         self._node.begin_outage()
         if reply.startswith(b"-NOSESSION"):
             self.session = None
-        elif self.waits_while_full:
+        elif self._waits_while_full:
             yield from self._link.sleep(RETRY_PAUSE_S)
         else:
             raise GiveUpError(text_of(reply))
@@ -119,7 +140,7 @@ class SessionWriter:
         if reply[:1] == b"$":
             self.session = ClientSession(text_of(reply), sent_at, state.user)
         elif reply.startswith(_NO_SESSIONS):
-            self._node.nodes.has_no_sessions_until = self._link.now + UPGRADE_CHECK_S
+            self._node.nodes.note_no_sessions(self._link.now)
         elif reply.startswith(b"-SESSIONSFULL"):
             yield from self._on_refusal(reply)
         elif state.transaction is None:
@@ -133,7 +154,7 @@ class SessionWriter:
         link, queue, reply = self._link, self._queue, b""
         link.send(run)
         for left in range(len(run), 0, -1):
-            queue.in_flight, queue.in_doubt = kind, left
+            queue.set_in_flight(kind, in_doubt=left)
             reply = yield from queue.next_reply(blocks_s, may_be_outage=False)
             if reply.startswith((b"-UNAVAILABLE", b"-UNKNOWN")) and link.address is not None:
                 self._node.nodes.leave(link.address, link.now)
@@ -160,7 +181,7 @@ class SessionWriter:
             items = unknown_outcome(reason) * count
         else:
             count, items = split_array(reply)
-        queue.in_doubt = 0
+        queue.set_in_flight(None)
         if self.session is not None:
             self._note_stored(self.session, reply)
         if count:
@@ -177,7 +198,7 @@ class SessionWriter:
         """Schedule the release of a delivered reply. A leader of 0.3.0 may have kept the one before instead."""
         delay_s = 0.0 if len(reply) >= self._large_reply_min else RELEASE_AFTER_S
         if len(reply) > SMALL_REPLY_MAX or session.release_at < math.inf:
-            session.release_at = self._link.now + delay_s
+            session.schedule_release(self._link.now + delay_s)
 
     @property
     def release_at(self) -> float:
@@ -189,18 +210,17 @@ class SessionWriter:
         """Free the stored reply, by asking for the result of a request number that is never sent."""
         session = self.session
         assert session is not None
-        session.number += 1
-        self._link.send((["SESSION", "RESULT", session.id, str(session.number)],))
+        self._link.send((session.next_request("RESULT"),))
         if (yield from self._queue.next_reply()).startswith(b"-NOSESSION"):
             self.session = None
-        session.release_at = math.inf
+        session.schedule_release(math.inf)
 
     # --- the end of a session ----------------------------------------------------------------------------------
 
     def close(self) -> Steps[None]:
         """Close the session. The connection must have a node."""
         assert self.session is not None
-        self.session.must_close = True
+        self.session.retire()
         self._link.send((["SESSION", "CLOSE", self.session.id],))
         yield from self._queue.next_reply()
         self.session = None
@@ -208,19 +228,18 @@ class SessionWriter:
     def set_aside(self) -> None:
         """Make the session a spare one, or leave it to expire."""
         session, self.session = self.session, None
-        if session is not None and self.spare is not None:
-            session.must_close |= self._queue.in_doubt > 0 and any(
-                kind_of(request) == "blocking" for request in islice(self._queue.waiting, 1)
-            )
-            self.spare.append(session)
+        if session is not None and self._spare is not None:
+            if self._queue.in_doubt and self._queue.waiting and kind_of(self._queue.waiting[0]) == "blocking":
+                session.retire()
+            self._spare.append(session)
 
     def start_closing_all(self) -> int:
         """Send the requests that close this session and all spare ones, and return their number."""
         self.set_aside()
         closing: list[Request] = []
         with suppress(IndexError):
-            while self.spare:
-                closing.append(["SESSION", "CLOSE", self.spare.pop().id])
+            while self._spare:
+                closing.append(["SESSION", "CLOSE", self._spare.pop().id])
         self._link.send(closing)
         return len(closing)
 

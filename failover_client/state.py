@@ -1,17 +1,16 @@
 """The state of an application's connection, which is set up again on each node that it moves to."""
 
-from collections import Counter
+from collections.abc import Callable
 from typing import Final, Literal, NamedTuple
 
 from failover_client.frames import ReplySplitter, split_array
-from failover_client.tracking import Tracking
+from failover_client.subscriptions import Subscriptions
+from failover_client.tracking import ClientIds, Tracking
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
 
 REQUIRED: Final = frozenset({"AUTH", "HELLO", "SELECT"})
 """The settings without which later requests would mean something else."""
-
-_SUBSCRIBING: Final = {b"message": "subscribe", b"pmessage": "psubscribe", b"smessage": "ssubscribe"}
 
 _WORD_BYTES: Final = 64
 """Estimated memory of a word, beyond its characters."""
@@ -35,9 +34,9 @@ class Profile(NamedTuple):
 
 
 class ConnectionState:
-    """The effects of the commands that a node has confirmed."""
+    """The effects of the commands that a node has confirmed. The arguments are those of `Tracking`."""
 
-    def __init__(self) -> None:
+    def __init__(self, deliver: Callable[[bytes], None], flush: Callable[[], None], ids: ClientIds | None) -> None:
         self._settings: Final[dict[str, Request]] = {}
         self.profile = Profile()
         self.transaction: list[Request] | None = None
@@ -46,10 +45,10 @@ class ConnectionState:
         self.is_watching = False
         self.has_lost_watch = False
         """True if keys were watched on an earlier connection to a node, so that EXEC must reply nil."""
-        self.is_monitoring = False
+        self.is_monitoring = self.was_killed = False
         self.reply_mode: Literal["on", "off", "skip"] = "on"
         self.subscriptions: Final = Subscriptions()
-        self.tracking: Final = Tracking(self)
+        self.tracking: Final = Tracking(self, deliver, flush, ids)
 
     @property
     def is_subscribed(self) -> bool:
@@ -59,6 +58,11 @@ class ConnectionState:
     def is_resp3(self) -> bool:
         """Return True after HELLO 3."""
         return self._settings.get("hello") == ["HELLO", "3"]
+
+    @property
+    def is_in_transaction(self) -> bool:
+        """True between WATCH or MULTI and EXEC."""
+        return self.transaction is not None or self.is_watching
 
     @property
     def is_bound_to_node(self) -> bool:
@@ -152,83 +156,24 @@ class ConnectionState:
                 if outcome[:1] != b"-":
                     self.record(request)
 
+    def watch(self) -> None:
+        """Take note of a WATCH outside a transaction."""
+        self.is_watching = True
+
+    def set_reply_mode(self, mode: Literal["on", "off", "skip"]) -> None:
+        """Take note of `CLIENT REPLY`, or of the end of a skip."""
+        self.reply_mode = mode
+
+    def note_killed(self) -> None:
+        """Take note of a `CLIENT KILL`, after which the connection is not resumed."""
+        self.was_killed = True
+
+    def note_detached(self, now: float) -> None:
+        """Take note that the connection to the node has ended, with all that only that node knew."""
+        self.has_lost_watch = self.is_watching
+        self.tracking.note_detached(now)
+
     def end_transaction(self) -> None:
         """Forget the queued commands and the watched keys."""
         self.transaction, self.is_watching, self.has_lost_watch = None, False, False
         self.transaction_bytes = 0
-
-
-class Subscriptions:
-    """A connection's channels and patterns, and the messages that it has received.
-
-    Those are all messages up to the log `position`, and a number of later ones for each subscription. Every node sends
-    the same messages in the same order, so counting them suffices.
-    """
-
-    def __init__(self) -> None:
-        self._names: Final[dict[str, dict[str, None]]] = {}
-        """The channels or patterns, by the command that subscribes to them."""
-        self.position: str | None = None
-        self._delivered = Counter[tuple[str, str]]()
-        self._seen: Final = Counter[tuple[str, str]]()
-        """By subscription, the numbers of messages after the position: in all, and on the current connection."""
-
-    def __bool__(self) -> bool:
-        """Return True if there is any subscription."""
-        return any(self._names.values())
-
-    def requests(self) -> list[Request]:
-        """Return the requests that restore the subscriptions."""
-        return [[command, *names] for command, names in self._names.items() if names]
-
-    def confirmations(self, request: Request) -> int:
-        """Return the number of replies to a valid request that subscribes or unsubscribes."""
-        return len(request) - 1 or len(self._names.get(_subscribing(request), ())) or 1
-
-    def record(self, request: Request) -> None:
-        """Take note of a confirmed request that subscribes or unsubscribes."""
-        names = self._names.setdefault(_subscribing(request), {})
-        if "un" not in ascii_lower(request[0]):
-            names.update(dict.fromkeys(request[1:]))
-        else:
-            for name in request[1:] or tuple(names):
-                names.pop(name, None)
-                del self._delivered[_subscribing(request), name]
-
-    def clear(self) -> None:
-        """Forget all subscriptions."""
-        self._names.clear()
-        self._delivered.clear()
-
-    def restart(self) -> None:
-        """Note that the messages after the position will be sent again, by another connection."""
-        self._seen.clear()
-
-    def is_new(self, message: bytes) -> bool:
-        """Count a message on the current connection, and return True unless an earlier one has delivered it."""
-        key = _subscription_of(message)
-        seen = self._seen[key] = self._seen[key] + 1
-        if seen <= self._delivered[key]:
-            return False
-        self._delivered[key] = seen
-        return True
-
-    def advance(self, position: str | None) -> None:
-        """Note that the current connection has sent exactly the messages up to `position`.
-
-        Its node may lag behind an earlier one, so later messages may have been delivered already.
-        """
-        self.position = position
-        self._delivered -= self._seen
-        self._seen.clear()
-
-
-def _subscribing(request: Request) -> str:
-    return ascii_lower(request[0]).replace("un", "")
-
-
-def _subscription_of(message: bytes) -> tuple[str, str]:
-    """Return the command and the channel or pattern by which the connection gets a message."""
-    _, _, word, length = message[:64].split(b"\r\n", 4)[:4]
-    start = message.index(word) + len(word) + len(length) + 4
-    return _SUBSCRIBING[word], message[start : start + int(length[1:])].decode("latin-1")

@@ -6,6 +6,7 @@ and also when the node is silent, because a frozen node sends no invalidations.
 
 import math
 from collections.abc import Callable
+from enum import Enum, auto
 from typing import Final, Protocol, TypeAlias
 
 from failover_client.frames import ReplySplitter, split_array
@@ -45,39 +46,63 @@ class Receiver(Protocol):
 
 
 ClientIds: TypeAlias = dict[int, list["Tracking"]]
-"""The connections by the number that `CLIENT ID` gave them last. Only the numbers of streams differ between nodes."""
+"""The connections by the number that `CLIENT ID` gave them last. Only the numbers of circuits differ between nodes."""
+
+
+class Mode(Enum):
+    """OFF <-> TRACKED <-> DETACHED, and from DETACHED to OFF. Any mode ends in CLOSED."""
+
+    OFF = auto()
+    TRACKED = auto()
+    """The current node tracks the connection's keys."""
+    DETACHED = auto()
+    """Tracking is on, but its node is lost, and the next one has not accepted the options yet."""
+    CLOSED = auto()
+
+
+_ON: Final = (Mode.TRACKED, Mode.DETACHED)
 
 
 class Tracking:
-    """The tracking options of one application connection, and its part as the target of a `REDIRECT`."""
+    """The tracking options of one application connection, and its part as the target of a `REDIRECT`.
 
-    def __init__(self, receiver: Receiver) -> None:
+    `deliver` queues data for the application, and `flush` sends it after another connection has queued some. `ids` has
+    the possible targets of a `REDIRECT`; None if connections cannot reach each other.
+    """
+
+    def __init__(
+        self, receiver: Receiver, deliver: Callable[[bytes], None], flush: Callable[[], None], ids: ClientIds | None
+    ) -> None:
         self._receiver: Final = receiver
-        self.deliver: Callable[[bytes], None] = lambda _: None
-        """The function that sends data to the application, after the replies so far."""
-        self.on_redirected: Callable[[], None] = lambda: None
-        """The function to call after another connection has given `deliver` an invalidation."""
-        self.client_ids: ClientIds | None = None
-        """The possible targets of a `REDIRECT`; None if connections cannot reach each other."""
+        self._deliver = deliver
+        self._flush: Final = flush
+        self._client_ids: Final = ids
         self._id: int | None = None
-        self._is_closed = False
-        self.is_on = False
+        self._mode = Mode.OFF
         self._flags: list[str] = []
         self._prefixes: Final[dict[str, None]] = {}
         self._redirect: tuple[int, Tracking] | None = None
-        self._is_known_to_node = False
         self._has_cached = False
         """True if the application has had a reply since it last dropped its cache."""
         self._confirmed_at = 0.0
         """The latest time at which the node is known to have been running, or the cache was dropped."""
-        self.may_lack_caching = False
+        self._may_lack_caching = False
         """True if the node may have applied the application's `CLIENT CACHING` to another request, or to none."""
+
+    @property
+    def is_on(self) -> bool:
+        """True from `CLIENT TRACKING ON` until it is turned off."""
+        return self._mode in _ON
+
+    def divert(self, handler: Callable[[bytes], None]) -> None:
+        """Pass each invalidation to `handler` as soon as it arrives, instead of delivering it among the replies."""
+        self._deliver = handler
 
     # --- commands ----------------------------------------------------------------------------------------------
 
     def note_id(self, number: int | None) -> None:
         """Take note of the reply to `CLIENT ID`; None if the connection no longer has an ID."""
-        if (ids := self.client_ids) is None:
+        if (ids := self._client_ids) is None:
             return
         if self._id is not None:
             ids[self._id].remove(self)
@@ -95,9 +120,9 @@ class Tracking:
         number = integer(dict(_options(request)).get("redirect", ""))
         if number is None:
             return None
-        if self.client_ids is None:
+        if self._client_ids is None:
             raise LookupError(_NO_REDIRECT)
-        found = self.client_ids.get(number, [])
+        found = self._client_ids.get(number, [])
         if len(found) != 1:
             raise LookupError(_AMBIGUOUS_REDIRECT if found else NO_REDIRECT_TARGET)
         return number, found[0]
@@ -107,7 +132,7 @@ class Tracking:
         if ascii_lower(request[2]) == "off":
             return self.stop()
         options = _options(request)
-        self.is_on = self._is_known_to_node = True
+        self._mode = Mode.TRACKED
         self._flags, self._redirect = [name for name, _ in options if name not in {"prefix", "redirect"}], target
         if self.is_broadcast:
             self._prefixes.update(dict.fromkeys([value for name, value in options if name == "prefix"] or [""]))
@@ -115,15 +140,15 @@ class Tracking:
 
     def stop(self) -> None:
         """Turn tracking off."""
-        self.is_on = self._is_known_to_node = self._has_cached = self.may_lack_caching = False
-        self._flags, self._redirect = [], None
+        self._has_cached = self._may_lack_caching = False
+        self._mode, self._flags, self._redirect = Mode.OFF, [], None
         self._prefixes.clear()
 
     def close(self) -> None:
         """Note the end of the application's connection."""
         self.stop()
         self.note_id(None)
-        self._is_closed = True
+        self._mode = Mode.CLOSED
 
     def request(self) -> Request:
         """Return the request that restores the options on another node."""
@@ -141,19 +166,19 @@ class Tracking:
     def forward(self, push: bytes) -> None:
         """Pass an invalidation from the node to the application, or to the target of its `REDIRECT`."""
         target = self if self._redirect is None else self._redirect[1]
-        if target._is_closed:
+        if target._mode is Mode.CLOSED:
             if self._redirect is not None and self._receiver.is_resp3():
-                self.deliver(invalidations.broken_redirect(self._redirect[0]).encode())
+                self._deliver(invalidations.broken_redirect(self._redirect[0]).encode())
             return
         if target._receiver.user != self._receiver.user:  # that user may have no permission for the keys
             push = _DROP_ALL
         if target._receiver.is_resp3():
-            target.deliver(push)
+            target._deliver(push)
         elif self._redirect is not None and target._receiver.is_subscribed:
             in_resp2 = invalidations.MESSAGE.encode() + push.removeprefix(PUSH)
-            target.deliver(invalidations.encode(None, 2).encode() if push == _DROP_ALL else in_resp2)
+            target._deliver(invalidations.encode(None, 2).encode() if push == _DROP_ALL else in_resp2)
         if target is not self:
-            target.on_redirected()
+            target._flush()
 
     def drop_cache(self, now: float) -> None:
         """Tell the application to drop its whole cache, if it is tracking."""
@@ -164,24 +189,24 @@ class Tracking:
     def note_reply(self, request: Request, now: float, *, is_in_transaction: bool) -> None:
         """Take note that the application has the reply to a request, and may cache it."""
         self._has_cached = True
-        if self.may_lack_caching and not is_in_transaction and ascii_lower(request[0]) != "client":
-            self.may_lack_caching = False
+        if self._may_lack_caching and not is_in_transaction and ascii_lower(request[0]) != "client":
+            self._may_lack_caching = False
             self.drop_cache(now)
 
     def doubt_caching(self) -> None:
         """Drop the cache after the next command, because the node may be wrong about whether to track its keys."""
-        self.may_lack_caching = "optin" in self._flags or "optout" in self._flags
+        self._may_lack_caching = "optin" in self._flags or "optout" in self._flags
 
     def note_detached(self, now: float) -> None:
         """Take note that the connection to the node has ended."""
-        if self._is_known_to_node:
-            self._is_known_to_node = False
+        if self._mode is Mode.TRACKED:
+            self._mode = Mode.DETACHED
             self.drop_cache(now)
             self.doubt_caching()
 
     def note_restored(self, now: float) -> None:
         """Take note that another node has accepted the options."""
-        self._is_known_to_node = True
+        self._mode = Mode.TRACKED
         if self.is_broadcast:
             self.drop_cache(now)
 
@@ -189,7 +214,7 @@ class Tracking:
 
     def confirm(self, at: float) -> None:
         """Take note that the node was running at a time."""
-        if self._is_known_to_node:
+        if self._mode is Mode.TRACKED:
             self._confirmed_at = max(self._confirmed_at, at)
 
     @property

@@ -7,6 +7,9 @@ from collections import Counter
 from collections.abc import Callable, Hashable
 from typing import Final, TypeAlias
 
+from failover_client.attachment import Attachment
+from failover_client.link import Steps
+
 ATTACHING_MAX: Final = 64
 
 Wake: TypeAlias = Callable[[], None]
@@ -29,6 +32,19 @@ class Turns:
         self._counts: Counter[Hashable] = Counter()
         """The number of attaching connections of each login."""
         self._waiting: Final[dict[Hashable, dict[Wake, None]]] = {}
+
+    def run(self, steps: Steps[None], node: Attachment, wake: Wake) -> Steps[None]:
+        """Take the steps that make a new connection to a node, once it is that connection's turn."""
+        try:
+            while not self.enter(wake, node.state.profile.login):
+                node.begin_outage()
+                yield node.gives_up_at
+            for deadline in steps:
+                if node.link.is_paused:  # an application that does not read must not hold up the others
+                    self.leave(wake)
+                yield deadline
+        finally:
+            self.leave(wake)
 
     def enter(self, wake: Wake, login: Hashable = ()) -> bool:
         """Return True if it is this connection's turn. Otherwise `wake` is called when it is."""

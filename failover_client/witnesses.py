@@ -46,18 +46,21 @@ class Witnesses:
     """The questions and answers that all connections of one client or proxy share. Threads may share it."""
 
     def __init__(self) -> None:
-        self.advertised: Final[dict[_Address, _Address]] = {}
-        """For each address that was used, the address under which the other nodes know that node."""
+        self._advertised: Final[dict[_Address, _Address]] = {}
         self._asked_at = -math.inf
         self._down_at: Final[dict[_Address, float]] = {}
         self._unanswered_at: Final[dict[_Address, float]] = {}
 
+    def note_advertised(self, address: _Address, advertised: _Address) -> None:
+        """Note the address under which the other nodes know the node at `address`."""
+        self._advertised[address] = advertised
+
     def question(self, suspect: _Address, candidates: Iterable[_Address], now: float) -> Question | None:
         """Return a question to the first candidate that is another node; None if there is none, or it is too soon."""
-        advertised = self.advertised.get(suspect)
+        advertised = self._advertised.get(suspect)
         if advertised is None or now < self._asked_at + QUESTION_INTERVAL_S:
             return None
-        others = [each for each in candidates if self.advertised.get(each, each) != advertised]
+        others = [each for each in candidates if self._advertised.get(each, each) != advertised]
         if not others:
             return None
         self._asked_at = now

@@ -1,29 +1,40 @@
 """All that the clients of one proxy share."""
 
+from collections import Counter
 from dataclasses import replace
 from functools import partial
-from typing import Final
+from typing import Final, Protocol
 
-from failover_client.connection import FailoverCounts
 from failover_client.driver import Application, Driver
 from failover_client.nodes import NodeList
 from failover_client.session import SESSION_USE_S, ClientSession
+from failover_client.sharing.circuits import Carriers, Surroundings
 from failover_client.sharing.pool import READS, WRITES, Pool
-from failover_client.sharing.proxied import ProxiedConnection, ProxiedDriver
 from failover_client.sharing.shared import SharedConnection
 from failover_client.sharing.spares import SpareSockets
-from failover_client.sharing.streams import Carriers, Surroundings
 from failover_client.state import Profile
 from failover_client.turns import Turns
 
 IDLE_S: Final = 60.0
 """Seconds without a request after which a shared connection and its session are closed."""
 POOLS_MAX: Final = 64
-"""Maximum number of pools. Clients with further logins or databases send their commands on their own streams."""
+"""Maximum number of pools. Clients with further logins or databases send their commands on their own circuits."""
+SPARE_SESSIONS_MAX: Final = 64
+
+
+class Client(Protocol):
+    """The part of a `ProxiedConnection` that the hub uses."""
+
+    @property
+    def is_monitoring(self) -> bool:
+        """True after MONITOR."""
+
+    def release_socket(self, now: float) -> bool:
+        """Return the socket if it has not been needed of late. Return True unless the client may still have one."""
 
 
 class Hub:
-    """The factory of a proxy's client connections. Call `maintain` once a second."""
+    """The carriers, pools and spare sessions of a proxy. Call `maintain` once a second."""
 
     def __init__(self, surroundings: Surroundings, nodes: NodeList, timeout_s: float) -> None:
         self._spares: Final = SpareSockets(surroundings.loop, surroundings.dial)
@@ -33,14 +44,14 @@ class Hub:
         self.carriers = Carriers(self.surroundings)
         self.spare_sessions: list[ClientSession] = []
         """The sessions that closed connections have left for the writes that cannot be shared, such as EXEC."""
-        self.with_sockets: dict[ProxiedConnection, None] = {}
-        self.last_client: ProxiedConnection | None = None
-        """The client that last had replies from a shared connection."""
-        self.is_closing = False
-        self.counts: Final = FailoverCounts()
-        self._turns: Final = Turns()
+        self._with_sockets: Final[dict[Client, None]] = {}
+        self._reader: Client | None = None
+        self._reads = 0
+        self._is_closing = False
+        self.counts: Final = Counter[str]()
+        self.turns: Final = Turns()
         self._pools: Final[dict[tuple[Profile, bool], Pool]] = {}
-        self._monitors: Final[dict[ProxiedConnection, None]] = {}
+        self._monitors: Final[dict[Client, None]] = {}
         self._replacements = nodes.cluster.replacements
 
     @property
@@ -48,11 +59,10 @@ class Hub:
         """The number of shared connections. Any thread may read it."""
         return sum(pool.connections for pool in tuple(self._pools.values()))
 
-    def connect(self, application: Application) -> ProxiedDriver:
-        """Return the driver for a new client."""
-        driver = ProxiedDriver(application, self)
-        driver.core.turns, driver.core.counts = (self._turns, driver.wake), self.counts
-        return driver
+    @property
+    def takes_sessions(self) -> bool:
+        """True if a closed connection may leave its session in `spare_sessions`."""
+        return len(self.spare_sessions) < SPARE_SESSIONS_MAX and not self._is_closing
 
     def pool(self, profile: Profile, may_write: bool, connected_at: float, now: float) -> Pool | None:
         """Return the pool for a client's next requests; None if it must send them itself.
@@ -72,15 +82,22 @@ class Hub:
         loop = self.surroundings.loop
 
         def create(driver: Driver[SharedConnection]) -> SharedConnection:
-            return SharedConnection(driver, self.nodes, loop.time(), profile, self.timeout_s)
+            return SharedConnection(driver, self.nodes, loop.time(), profile, self.timeout_s, self.counts)
 
-        driver = Driver(application, loop, self._spares, self.nodes, create)
-        driver.core.counts = self.counts
-        return driver
+        return Driver(application, loop, self._spares, self.nodes, create)
 
-    def note_monitor(self, connection: ProxiedConnection) -> None:
+    def note_monitor(self, connection: Client) -> None:
         """Note that a client has sent MONITOR."""
         self._monitors[connection] = None
+
+    def note_socket(self, connection: Client) -> None:
+        """Note that a client has a socket of its own, or is getting one."""
+        self._with_sockets[connection] = None
+
+    def count_reads(self, connection: Client, *, has_written: bool) -> int:
+        """Count a finished share. Return the number of that client's reads in a row, with no other client between."""
+        self._reader, self._reads = connection, self._reads + 1 if connection is self._reader and not has_written else 0
+        return self._reads
 
     def maintain(self) -> None:
         """Close what is no longer used, keep spare connections ready, and update the subscribers' position."""
@@ -90,15 +107,19 @@ class Hub:
             self.carriers.close("the cluster was replaced")
         for connection in [each for each in self._monitors if not each.is_monitoring]:
             del self._monitors[connection]
-        for connection in [each for each in self.with_sockets if each.release_socket(now)]:
-            del self.with_sockets[connection]
+        for connection in [each for each in self._with_sockets if each.release_socket(now)]:
+            del self._with_sockets[connection]
         for key, pool in tuple(self._pools.items()):
             pool.close_idle(IDLE_S)
             if pool.is_unused:
                 del self._pools[key]
         self.spare_sessions[:] = [each for each in self.spare_sessions if now < each.used_at + SESSION_USE_S]
         self.carriers.maintain(nodes.current)
-        self._spares.keep_ready(nodes.successor(now) if self._pools and not self.is_closing else None)
+        self._spares.keep_ready(nodes.successor(now) if self._pools and not self._is_closing else None)
+
+    def begin_closing(self) -> None:
+        """Keep no more spare sessions and sockets."""
+        self._is_closing = True
 
     def close_shared(self) -> None:
         """Close the idle shared connections and their sessions."""

@@ -5,10 +5,11 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final, NamedTuple, TypeAlias
 
+from failover_client.connection import Phase
 from failover_client.driver import Application, Driver
 from failover_client.requests import RUN_CHARACTERS_MAX, RUN_COMMANDS_MAX
+from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.shared import Handback, Share, SharedConnection
-from failover_client.sharing.streams import Surroundings
 from kvstore.batch_wait import BatchWait
 from messages.ids import Instant
 
@@ -89,7 +90,6 @@ class Pool:
             if member.core.is_done:  # after an unexpected error, which skips the usual report
                 self._on_progress(member)
             elif member.is_free and self._loop.time() >= member.started_at + idle_s:
-                member.is_closing = True
                 member.driver.end()
 
     def abandon(self) -> None:
@@ -110,9 +110,7 @@ class Pool:
             self._send_by(self._batch_wait.next_update_at(now))
             return
         while self._waiting and (member := self._next_member(now)) is not None:
-            shares = self._take_run()
-            member.started_at, member.clients = now, len(shares)
-            member.driver.submit(member.core.interleave(shares))
+            member.start(self._take_run(), now)
 
     def _next_member(self, now: float) -> "_Member | None":
         """Return the connection for the next run; None if that has to wait."""
@@ -150,7 +148,7 @@ class Pool:
 
     def _on_progress(self, member: "_Member") -> None:
         core = member.core
-        finished, core.finished = core.finished, []
+        finished = core.take_finished()
         if core.is_done and member in self._members:
             self._members.remove(member)
             if core.failure is not None and core.failure.unanswered:
@@ -166,13 +164,13 @@ class Pool:
         """Hand back the waiting shares too, because the next connection would probably fail in the same way."""
         if core.was_refused:
             self._refused_until = self._loop.time() + REFUSED_S
-            if not core.is_authenticated:
+            if not core.node.is_authenticated:
                 self._login_refused_at = self._loop.time()
                 self._kept_until = self._login_refused_at + OLD_LOGIN_S
         shares = list(self._waiting)
         self._waiting.clear()
         for share in shares:
-            share.is_done, share.handback = True, Handback()
+            share.hand_back(Handback())
         return shares
 
 
@@ -186,11 +184,14 @@ class _Member:
         self.started_at = -math.inf
         self.clients = 0
         """The number of shares in its latest run."""
-        self.is_closing = False
 
     @property
     def is_free(self) -> bool:
-        return not (self.core.requests or self.is_closing)
+        return not self.core.requests and self.core.phase is Phase.OPEN
+
+    def start(self, shares: list[Share], now: float) -> None:
+        self.started_at, self.clients = now, len(shares)
+        self.driver.submit(self.core.interleave(shares))
 
     def deliver(self, data: bytes, /) -> None:
         pass

@@ -1,17 +1,16 @@
 """A connection that executes the simple commands of many clients, as one pipeline with one session."""
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from itertools import zip_longest
 from typing import Final, NamedTuple
 
-from failover_client.attachment import GiveUpError
 from failover_client.commands import SCRIPTS, Kind, shared_kind
 from failover_client.connection import ResumableConnection
 from failover_client.driver import Driver
 from failover_client.frames import ReplySplitter
-from failover_client.link import Steps
+from failover_client.link import GiveUpError, Steps
 from failover_client.nodes import NodeList
 from failover_client.requests import Attempts
 from failover_client.state import Profile
@@ -47,6 +46,7 @@ class Share:
 
     requests: list[Request]
     characters: int
+    may_write: bool
     wake: Callable[[], None]
     replacements: int
     """The number of times that the cluster had been replaced when the client gave the requests."""
@@ -56,8 +56,24 @@ class Share:
     was_rejected: bool = False
     """True if a reply is an error that the node gives without the leader."""
     is_withdrawn: bool = False
-    """Set by the client if its requests must not be sent any more."""
     handback: Handback | None = None
+
+    def add_reply(self, reply: bytes) -> None:
+        """Take the next reply."""
+        self.replies.append(reply)
+        self.reply_bytes += len(reply)
+        self.is_done = len(self.replies) == len(self.requests)
+        self.was_rejected |= reply.startswith(_REJECTED)
+
+    def hand_back(self, handback: Handback) -> None:
+        """Leave the remaining requests to the client."""
+        if (attempts := handback.attempts) is not None:
+            handback = handback._replace(attempts=replace(attempts, suspected=set(attempts.suspected)))
+        self.is_done, self.handback = True, handback
+
+    def withdraw(self) -> None:
+        """Note that the requests must not be sent any more."""
+        self.is_withdrawn = True
 
 
 class SharedConnection(ResumableConnection):
@@ -67,22 +83,28 @@ class SharedConnection(ResumableConnection):
     tries on its own connection.
     """
 
+    role = "shared"
+
     def __init__(
-        self, driver: "Driver[SharedConnection]", nodes: NodeList, now: float, profile: Profile, timeout_s: float
+        self,
+        driver: "Driver[SharedConnection]",
+        nodes: NodeList,
+        now: float,
+        profile: Profile,
+        timeout_s: float,
+        counts: Counter[str],
     ) -> None:
-        super().__init__(driver, nodes, now, timeout_s=timeout_s, ask=driver.ask)
+        super().__init__(driver, nodes, now, timeout_s=timeout_s, ask=driver.ask, counts=counts)
         self._owners: deque[Share] = deque()
         """The share of each request whose reply was not distributed yet."""
         self._splitter: Final = ReplySplitter()
         self._drops_replies = False
         """True once large replies are on their way only to be dropped. No client's further reads wait for those."""
-        self.finished: list[Share] = []
-        """The shares that are done, and whose clients the pool has to wake."""
+        self._finished: list[Share] = []
         self.was_refused = False
         """True if it gave up although a node was available, so that another shared connection would fare no better."""
-        self._node.prefers_leader, self._link.heeds_kill, self._writer.waits_while_full = True, False, False
         for request in profile.requests(NAME):
-            self._state.record(request)
+            self.state.record(request)
 
     def interleave(self, shares: list[Share]) -> list[Request]:
         """Take these shares, and return their requests for `submit`.
@@ -101,8 +123,13 @@ class SharedConnection(ResumableConnection):
         self._owners = deque(share for share, _ in pairs)
         return [request for _, request in pairs]
 
+    def take_finished(self) -> list[Share]:
+        """Return the shares that have become done, and whose clients the pool has to wake."""
+        finished, self._finished = self._finished, []
+        return finished
+
     def _attach(self) -> Steps[None]:
-        self._node.is_authenticated = False  # the password may have changed since the last login
+        self.node.set_authenticated(False)  # the password may have changed since the last login
         return super()._attach()
 
     def _dispatch(self, request: Request, kind: Kind) -> Steps[None]:
@@ -110,14 +137,14 @@ class SharedConnection(ResumableConnection):
 
         A run that has broken its connection twice is split up, because its replies may exceed a node's output limit.
         """
-        if not self.is_authenticated:
+        if not self.node.is_authenticated:
             raise GiveUpError("the cluster requires a login now")
         self._flush()
-        attempts = self._queue.attempts
+        attempts = self.queue.attempts
         is_suspected = attempts is not None and bool(attempts.suspected)
         keeps_breaking = attempts is not None and attempts.breaks > 1
         is_whole = True
-        replacements = self._nodes.cluster.replacements
+        replacements = self.node.nodes.cluster.replacements
         for share in self._owners:
             is_unwanted = share.is_withdrawn or share.replacements != replacements
             must_leave = is_unwanted or share.was_rejected or share.reply_bytes >= LARGE_REPLIES_BYTES
@@ -131,38 +158,30 @@ class SharedConnection(ResumableConnection):
         self.requests.clear()
         self.requests.extend(request for _, request in kept)
         if not kept:
-            self._queue.complete(b"", 0)
-        return self._link.sleep(0)
+            self.queue.complete(b"", 0)
+        return self.link.sleep(0)
 
-    def _flush(self) -> None:
+    def _deliver(self, data: bytes) -> None:
         """Distribute the replies to the shares."""
-        if not self._output:
-            return
-        data = b"".join(self._output)
-        self._output.clear()
         for reply in self._splitter.feed(data) if self.failure is None else ():
             share = self._owners.popleft()
             if share.is_done:
                 continue
-            if reply[:1] == b"-":
-                if reply.startswith(REPLIES_TOO_LONG) and _has_only_reads_left(share):
-                    self._hand_back(share, Handback())
-                    continue
-                share.was_rejected |= reply.startswith(_REJECTED)
-            share.replies.append(reply)
-            share.reply_bytes += len(reply)
+            if reply.startswith(REPLIES_TOO_LONG) and _has_only_reads_left(share):
+                self._hand_back(share, Handback())
+                continue
+            share.add_reply(reply)
             if len(share.replies) == len(share.requests):
-                share.is_done = True
-                self.finished.append(share)
+                self._finished.append(share)
             elif (self._drops_replies or share.reply_bytes >= LARGE_REPLIES_BYTES) and _has_only_reads_left(share):
                 self._drops_replies = True
                 self._hand_back(share, Handback())
 
     def _give_up(self, reason: str) -> None:
         self._flush()
-        in_doubt = list(self._owners)[: self._queue.in_doubt]
-        is_outage = self._link.now >= self._node.gives_up_at
-        attempts = self._queue.attempts
+        in_doubt = list(self._owners)[: self.queue.in_doubt]
+        is_outage = self.link.now >= self.node.gives_up_at
+        attempts = self.queue.attempts
         self.was_refused = not (is_outage or (attempts is not None and attempts.are_exhausted))
         for share in self._owners:
             if not share.is_done:
@@ -170,10 +189,8 @@ class SharedConnection(ResumableConnection):
         super()._give_up(reason)
 
     def _hand_back(self, share: Share, handback: Handback) -> None:
-        if (attempts := handback.attempts) is not None:
-            handback = handback._replace(attempts=replace(attempts, suspected=set(attempts.suspected)))
-        share.is_done, share.handback = True, handback
-        self.finished.append(share)
+        share.hand_back(handback)
+        self._finished.append(share)
 
 
 def _has_only_reads_left(share: Share) -> bool:

@@ -6,30 +6,34 @@ from failover_client.network import Dial, Loop, Receiver, Socket
 from failover_client.nodes import SocketAddress
 
 SPARES: Final = 3
-"""Number of spare connections: for the streams, for writes, and for reads."""
+"""Number of spare connections: for the circuits, for writes, and for reads."""
 RENEW_AFTER_S: Final = 60.0
 """Seconds after which a spare connection is replaced, because a firewall may have forgotten it."""
 
 
 class _Spare:
-    """A connection that has sent nothing. Once it is taken, its events go to `receiver`."""
+    """A connection that has sent nothing. Once it is taken, its events go to the new receiver."""
 
     def __init__(self, dial: Dial, address: SocketAddress, now: float) -> None:
         self.address: Final = address
         self.expires_at = now + RENEW_AFTER_S
-        self.receiver: Receiver | None = None
+        self._receiver: Receiver | None = None
         self.socket: Final = dial(address, self)
 
+    def take(self, receiver: Receiver) -> Socket:
+        self._receiver = receiver
+        return self.socket
+
     def on_data(self, data: bytes, /) -> None:
-        if self.receiver is None:
+        if self._receiver is None:
             self.expires_at = 0.0
         else:
-            self.receiver.on_data(data)
+            self._receiver.on_data(data)
 
     def on_loss(self, reason: str, /) -> None:
         self.expires_at = 0.0
-        if self.receiver is not None:
-            self.receiver.on_loss(reason)
+        if self._receiver is not None:
+            self._receiver.on_loss(reason)
 
 
 class SpareSockets:
@@ -46,8 +50,7 @@ class SpareSockets:
         for spare in self._spares:
             if spare.address == address and now < spare.expires_at:
                 self._spares.remove(spare)
-                spare.receiver = receiver
-                return spare.socket
+                return spare.take(receiver)
         return self._dial(address, receiver)
 
     def keep_ready(self, address: SocketAddress | None) -> None:

@@ -180,7 +180,7 @@ class _Conversation:
         for _ in range(STEPS):
             self._step({program: next(program.turns) for program in self._programs})
         self._check_sessions()
-        self._result.counts["replies recovered by the proxy"] += self._proxy.hub.counts.recovered
+        self._result.counts["replies recovered by the proxy"] += self._proxy.hub.counts["recovered"]
 
     # --- a step ------------------------------------------------------------------------------------------------
 
@@ -343,7 +343,7 @@ class _Conversation:
             self._calm(tested.node and tested.node.name).leave()
             session = self._stage.session_of(tested) if tested.connection is not None else None
             is_blocked = session is not None and session.is_blocked and tested.connection == connection
-            if (attempts := tested.core._queue.attempts) is None or attempts.blocks_until is None:
+            if (attempts := tested.core.queue.attempts) is None or attempts.blocks_until is None:
                 is_blocked = False  # CHANGES has asked for its position, which a follower delays until it has caught up
             rounds, connection = rounds + 1 if is_blocked else 0, tested.connection
             return rounds >= 3 or tested.frames or tested.close_reason is not None

@@ -5,8 +5,9 @@ from itertools import count
 
 from failover_client.frames import ReplySplitter
 from failover_client.nodes import NodeList
+from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.hub import Hub
-from failover_client.sharing.streams import Surroundings
+from failover_client.sharing.proxied import ProxiedDriver
 from kvstore.session.backpressure import UNREAD_MAX
 from messages.gateway import Received
 from tests.conversations.cache import Cache
@@ -121,7 +122,7 @@ class StageProxy:
         for name, node in self.stage.cluster.nodes.items() if self.follows_leader else ():
             leads = not node.is_dead and gateway_of(node).failover.discovery.is_leader
             if leads and not self.nodes.has_failed_recently((name, 7001), self.time()):
-                self.nodes.leader = (name, 7001)
+                self.nodes.note_leader((name, 7001))
         self.hub.maintain()
 
 
@@ -134,7 +135,7 @@ class ProxyClient:
 
     def __init__(self, proxy: StageProxy) -> None:
         self._proxy = proxy
-        self.driver = proxy.hub.connect(self)
+        self.driver = ProxiedDriver(self, proxy.hub)
         self.core = self.driver.core
         self.frames: list[bytes] = []
         self.cache = Cache()
@@ -169,24 +170,24 @@ class ProxyClient:
 
     @property
     def node(self):
-        return None if self.driver.stream is None else self._proxy.stage.cluster.nodes[self.driver.stream._address[0]]
+        return None if self.driver.circuit is None else self._proxy.stage.cluster.nodes[self.driver.circuit._address[0]]
 
     @property
     def connections(self) -> object:
         """A value that changes with each new connection to a node."""
-        return self.driver.stream
+        return self.driver.circuit
 
     @property
     def connection(self) -> int | None:
         """The client's ID at its node; None if it has none."""
-        stream = self.driver.socket
-        if stream is None or self.node.is_dead:
+        circuit = self.driver.socket
+        if circuit is None or self.node.is_dead:
             return None
-        streams = gateway_of(self.node)._connections
-        if stream._socket is not None:
-            return streams.connection_at(stream._socket.connection)
-        carrier = stream._carrier and streams._by_token.get(stream._carrier.token)
-        known = carrier and carrier.streams.get(stream.number)
+        circuits = gateway_of(self.node)._connections
+        if circuit._socket is not None:
+            return circuits.connection_at(circuit._socket.connection)
+        carrier = circuit._carrier and circuits._by_token.get(circuit._carrier.token)
+        known = carrier and carrier.circuits.get(circuit.number)
         return known.id if known else None
 
     @property

@@ -58,7 +58,7 @@ def _mix_up_clients(self, shares):
 
 
 def _assume_no_execution(self):
-    self._queue.in_doubt = 0
+    self.queue.set_in_flight(None)
     return iter(())
 
 

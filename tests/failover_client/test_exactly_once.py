@@ -30,7 +30,7 @@ def code(reply: str) -> str:
 
 def test_client_session_executes_a_write_once_if_its_reply_was_lost(app) -> None:
     app.lose_reply("INCR n")
-    assert (app.take(1), app.call("GET n"), app.core.counts.recovered) == ([1], "1", 1)
+    assert (app.take(1), app.call("GET n"), app.core.counts["recovered"]) == ([1], "1", 1)
 
 
 def test_client_session_rejects_a_write_that_a_frozen_node_forwards_late(stage, app) -> None:
@@ -221,16 +221,16 @@ def test_blocking_request_longer_than_the_session_ttl_survives_a_failover(stage,
     stage.kill(app.node.name)
     stage.cluster.run(1.0)
     stage.application(stage.leader().name).call("RPUSH q a")
-    assert (app.take(1), app.core.counts.failovers) == ([["q", "a"]], 1)
+    assert (app.take(1), app.core.counts["failovers"]) == ([["q", "a"]], 1)
 
 
 def test_client_fails_over_from_a_frozen_node_while_its_request_is_blocked(stage, app) -> None:
     app.submit("BLPOP q 0")
     stage.cluster.run(10.0)
-    assert app.core.counts.failovers == 0
+    assert app.core.counts["failovers"] == 0
     app.node.paused_until = stage.cluster.now + 100
     started = stage.cluster.now
-    stage.run_until(lambda: app.core.counts.failovers)
+    stage.run_until(lambda: app.core.counts["failovers"])
     assert stage.cluster.now - started < 1.5
 
 

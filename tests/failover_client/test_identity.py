@@ -54,8 +54,7 @@ class World:
 
     def __init__(self, given_hosts: str, **hosts) -> None:
         self.hosts, self.now, self.log, self.dialled, self.connections = hosts, 0.0, [], [], []
-        self.nodes = NodeList((host, 1) for host in given_hosts)
-        self.nodes.cluster.on_replaced = self.log.append
+        self.nodes = NodeList(((host, 1) for host in given_hosts), self.log.append)
 
     def put(self, **hosts) -> None:
         self.hosts.update(hosts)

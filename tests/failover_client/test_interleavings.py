@@ -47,7 +47,7 @@ def test_subscriber_gets_no_resume_position_after_a_snapshot_made_its_node_skip_
             stage.gateways[name].tell(Skipped(last=1))
 
     app.on_send = install_snapshot
-    stage.run_until(lambda: app.core.counts.failovers)
+    stage.run_until(lambda: app.core.counts["failovers"])
     assert [reply for reply in replies if reply[1:2].isdigit() and reply[:1] == b"+"] == []
 
 
@@ -55,7 +55,7 @@ def test_client_does_not_mistake_a_resp3_reply_that_looks_like_a_pubsub_message_
     app = stage.application()
     app.call("HELLO 3", "RPUSH list message news text", "SUBSCRIBE news")
     assert app.call("LRANGE list 0 -1", "LLEN list") == [["message", "news", "text"], 3]
-    assert (list(app.core.requests), app.core.counts.failovers) == ([], 0)
+    assert (list(app.core.requests), app.core.counts["failovers"]) == ([], 0)
 
 
 def test_audit_accepts_session_records_in_a_snapshot(stage) -> None:
@@ -107,10 +107,10 @@ def test_client_waits_longer_for_silent_nodes_only_if_they_may_be_a_majority(rep
     node, now, waits_s = ScriptedTransport(timeout_s=60.0), 0.0, []
     node.core.submit([["GET", "n"]], now)
     while len(waits_s) < len(expected_s):
-        if node.core.address == (replying, 1):
+        if node.core.link.address == (replying, 1):
             node.core.received(b"-UNAVAILABLE no quorum\r\n", now)
             continue
-        if node.core.address is not None:
+        if node.core.link.address is not None:
             waits_s.append(round((node.core.deadline - now) / SILENCE_S))
         node.core.tick(now := node.core.deadline)
     assert waits_s == expected_s

@@ -2,6 +2,7 @@
 
 import pytest
 
+from failover_client.connection import Errand
 from failover_client.link import UNTRUSTED
 from messages.versions import STREAMS
 from tests.failover_client.application import SessionStage
@@ -68,7 +69,7 @@ def test_one_pooled_connection_can_close_the_sessions_of_all_connections_of_its_
     for other in others:
         other.core.abandon()
     assert len(stage.keyspace.sessions.records) == 4
-    app.core.free_sessions()
+    app.core.begin(Errand.FREE_SESSIONS)
     assert (app.call("QUIT"), len(stage.keyspace.sessions.records), spare) == ("OK", 0, [])
 
 

@@ -96,7 +96,7 @@ def test_each_client_gets_its_own_reply_once_when_the_shared_reply_is_lost(setup
     socket.drops_replies = True
     setup.stage.cluster.at(setup.stage.cluster.now + 0.02, socket.break_connection)
     assert setup.each(clients, "INCR n{0}") == [b":%d\r\n" % (number + 1) for number in range(5)]
-    assert setup.proxy.hub.counts.recovered == 5
+    assert setup.proxy.hub.counts["recovered"] == 5
 
 
 def test_clients_with_other_databases_protocols_or_users_do_not_mix(setup) -> None:
@@ -317,11 +317,11 @@ def test_large_reply_on_a_slow_link_makes_no_client_leave_the_node(setup) -> Non
     reader.submit("MULTI", "GET large", "EXEC")
     setup.run(0.5)
     assert (other.call("PING"), len(reader.take(3)[2])) == (b"+PONG\r\n", 100_015)
-    assert (setup.proxy.nodes.current, setup.proxy.hub.counts.failovers) == (node, 0)
+    assert (setup.proxy.nodes.current, setup.proxy.hub.counts["failovers"]) == (node, 0)
 
 
 def delay_new_sockets(setup: Setup, monkeypatch, handshake_s: float) -> None:
-    """Let the sockets that streams take connect one after another, as with TLS on a slow processor."""
+    """Let the sockets that circuits take connect one after another, as with TLS on a slow processor."""
     write, cluster, free_at = StageSocket.write, setup.stage.cluster, 0.0
 
     def write_after_handshake(socket: StageSocket, data: bytes) -> None:
@@ -340,7 +340,7 @@ def test_slow_handshakes_make_no_client_leave_a_node_that_replies_to_the_others(
     clients, node = setup.clients(20), setup.proxy.nodes.current
     delay_new_sockets(setup, monkeypatch, 0.2)
     assert {reply[:1] for reply in setup.each(clients, line)} == {b"*"}
-    assert (setup.proxy.nodes.current, setup.proxy.hub.counts.failovers) == (node, 0)
+    assert (setup.proxy.nodes.current, setup.proxy.hub.counts["failovers"]) == (node, 0)
 
 
 def test_client_leaves_a_node_that_replies_to_the_others_but_accepts_no_new_socket(setup, monkeypatch) -> None:

@@ -50,7 +50,7 @@ def test_subscriber_continues_when_its_connection_breaks_at_any_byte(seed) -> No
         publisher.call(*(f"{name} news {number + each}" for each in range(3) for name in ("PUBLISH", "SPUBLISH")))
         stage.cluster.run(0.15)
     stage.cluster.run(3.0)
-    assert app.core.counts.failovers
+    assert app.core.counts["failovers"]
     for head in (["message", "news"], ["pmessage", "n*", "news"], ["pmessage", "*s", "news"], ["smessage", "news"]):
         assert [int(each[-1]) for each in app.replies if each[:-1] == head] == list(range(60))
 

@@ -12,7 +12,8 @@ from tests.failover_client.application import SessionStage
 def applications(stage, count, **options):
     turns, found = Turns(attaching_max=1), [stage.application(**options) for _ in range(count)]
     for app in found:
-        app.core.turns = turns, lambda app=app: stage.cluster.at(stage.cluster.now, app.submit)
+        wake, node = partial(lambda app: stage.cluster.at(stage.cluster.now, app.submit), app), app.core.node
+        app.core._attach = lambda wake=wake, node=node: turns.run(node.attach(), node, wake)
     return found
 
 
@@ -41,7 +42,7 @@ def test_proxy_client_that_does_not_read_does_not_keep_others_from_connecting_to
     stage = SessionStage()
     stuck, other = applications(stage, 2)
     stuck.drops_replies = True
-    stuck.core.set_paused(True, stage.cluster.now)
+    stuck.core.node.set_paused(True, stage.cluster.now)
     stuck.submit("INCR n")
     assert other.call("INCR n") == 1
 

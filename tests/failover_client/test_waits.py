@@ -93,7 +93,7 @@ def test_client_unblock_ends_the_wait(stage, command, how, is_reply_lost) -> Non
         app.break_connection()
 
     if is_reply_lost:
-        stage.run_until(lambda: app.core._link.heard_at > stage.cluster.now - 0.01)  # just after a notice ALIVE
+        stage.run_until(lambda: app.core.link.heard_at > stage.cluster.now - 0.01)  # just after a notice ALIVE
         app.hears = lose_all_after_the_notice
     assert admin.call(f"CLIENT UNBLOCK {app.connection} {how}") == 1
     stage.cluster.run(0.4)

@@ -20,7 +20,7 @@ from tests.mutants.mutant import Mutant
 _Mutant: Final = partial(Mutant, situation="sessions")
 _LIFECYCLE: Final = "kvstore/commands/sessions/lifecycle.py"
 _RUN: Final = "kvstore/commands/sessions/run.py"
-_CONNECTION: Final = "failover_client/connection.py"
+_SUBSCRIBER: Final = "failover_client/subscriber.py"
 _REQUESTS: Final = "failover_client/requests.py"
 _SESSION: Final = "failover_client/session.py"
 _ATTACHMENT: Final = "failover_client/attachment.py"
@@ -87,9 +87,9 @@ EXACTLY_ONCE: Final = (
     ),
     _Mutant(
         name="blocking-pop-resent-without-asking",
-        file=_CONNECTION,
-        right='            if lost.cause == "refused" and self.has_session:\n',
-        wrong='            if (lost.cause == "refused" or kind == "blocking") and self.has_session:\n',
+        file=_REQUESTS,
+        right='            if lost.cause == "refused" and has_session:\n',
+        wrong='            if (lost.cause == "refused" or kind == "blocking") and has_session:\n',
         bug="The client assumes that a blocking command was still waiting when its connection broke.",
         shows="The element that was already popped for the client is lost.",
     ),
@@ -111,15 +111,15 @@ EXACTLY_ONCE: Final = (
     ),
     _Mutant(
         name="lost-watch-is-ignored",
-        file=_ATTACHMENT,
-        right="        state.has_lost_watch = state.is_watching\n",
+        file=_STATE,
+        right="        self.has_lost_watch = self.is_watching\n",
         wrong="",
         bug="The client sends EXEC to a node that has not seen its WATCH.",
         shows="A transaction overwrites a change of its watched key.",
     ),
     _Mutant(
         name="replayed-messages-not-skipped",
-        file=_ATTACHMENT,
+        file=_SUBSCRIBER,
         right="        subscriptions.restart()\n",
         wrong="",
         bug="A subscriber does not skip the messages after its position that it has already received.",
@@ -135,8 +135,8 @@ EXACTLY_ONCE: Final = (
     ),
     _Mutant(
         name="subscriber-continues-after-a-gap",
-        file=_ATTACHMENT,
-        right='            raise _GapError(text_of(reply).partition(" ")[2])\n',
+        file=_SUBSCRIBER,
+        right='            raise GapError(text_of(reply).partition(" ")[2])\n',
         wrong='            link.send((["SESSION", "MESSAGES"],))\n            reply = yield from next_reply()\n',
         bug="A subscriber takes a new position if its node lacks the old one.",
         shows="After a restart or a snapshot, messages are missing and the connection stays open.",
@@ -152,7 +152,7 @@ EXACTLY_ONCE: Final = (
     _Mutant(
         name="frozen-node-is-never-left",
         file=_ATTACHMENT,
-        right="self.silence_s if link.has_notices else",
+        right="self._silence_s if link.has_notices else",
         wrong="math.inf if link.has_notices else",
         bug="The client waits for a reply for as long as its connection is open.",
         shows="A request to a frozen node, or on a stalled connection, never ends.",
@@ -192,8 +192,8 @@ EXACTLY_ONCE: Final = (
     _Mutant(
         name="write-resent-without-a-session",
         file=_SESSION,
-        right="            queue.in_flight, queue.in_doubt = kind, left\n",
-        wrong="            queue.in_flight = kind\n",
+        right="            queue.set_in_flight(kind, in_doubt=left)\n",
+        wrong="            queue.set_in_flight(kind)\n",
         bug="The client resends a lost write although the cluster is too old for sessions.",
         shows="Before an upgrade, a write executes twice when its connection breaks.",
     ),

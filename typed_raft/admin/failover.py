@@ -1,4 +1,7 @@
-"""The order in which a tool tries the nodes of a cluster."""
+"""The order in which a tool tries the nodes of a cluster.
+
+Unlike `failover_client`, this hides no failure: each tool sees its node's replies, and decides what to repeat.
+"""
 
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

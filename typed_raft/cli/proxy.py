@@ -149,16 +149,19 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
         raise ClusterError(f"{address} is both --listen and a node's address; choose another port with --listen.")
     is_exposed = address is not None and not is_loopback(address.host)
     tls = _listener_tls(parsed.listen_tls, address if is_exposed else None, log)
-    nodes = NodeList((each.host, each.port) for each in given)
+    nodes = NodeList(
+        ((each.host, each.port) for each in given),
+        lambda text: log.say(LogMessage("warning", "cluster.replaced", text)),
+    )
     node_tls = None if access.authority is None else tls_context(access.authority)
     login = None if access.password is None else (_as_bytes(access.user), _as_bytes(access.password))
-    watcher = Watcher(nodes, node_tls, login, log.say)
-    watcher.follows_password = is_exposed
     limits = ProxySettings(
         timeout_s=parsed.timeout / 1000, clients_max=_clients_max(), buffers_bytes_max=parsed.buffers, node_tls=node_tls
     )
     clients = Clients(nodes, limits, log.say, lambda: _denial(watcher) if is_exposed else "")
-    watcher.has_clients = lambda: bool(clients.open)
+    watcher: Watcher = Watcher(
+        nodes, node_tls, login, log.say, follows_password=is_exposed, has_clients=lambda: bool(clients.open)
+    )
     loop.set_exception_handler(lambda _, context: _on_error(context, clients))
 
     tcp = None if address is None else listen(address, address, option="--listen")

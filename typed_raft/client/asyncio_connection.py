@@ -14,7 +14,14 @@ from failover_client.connection import REPLY_TIMEOUT_S, ResumableConnection
 from failover_client.driver import Driver
 from kvstore.resp.parser import Request
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
-from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, Stream, time_limit
+from typed_raft.client.failover import (
+    FAILOVER_TIMEOUT_S,
+    FREEING_TIMEOUT_S,
+    Addresses,
+    Cluster,
+    SocketAdapter,
+    time_limit,
+)
 from typed_raft.client.options import check_connection, uses_cache
 from typed_raft.driver.sockets import Dialer, NodeSocket
 
@@ -22,11 +29,11 @@ from typed_raft.driver.sockets import Dialer, NodeSocket
 # mypy: allow-untyped-calls
 
 _inherited: Final[list[object]] = []
-"""The streams of a parent process. Finalizing one would use the parent's event loop."""
+"""The adapters of a parent process. Finalizing one would use the parent's event loop."""
 
 
-class _AsyncStream(Stream):
-    """The stream of one connection: redis-py's writer, and the transport of its `reader`."""
+class _AsyncAdapter(SocketAdapter):
+    """The adapter of one connection: redis-py's writer, and the transport of its `reader`."""
 
     def __init__(
         self, cluster: Cluster, tls: ssl.SSLContext | None, keepalive: Mapping[int, int | bytes] | None
@@ -68,7 +75,7 @@ class _AsyncStream(Stream):
         self._driver.set_paused(False)
 
     def get_extra_info(self, name: str, default: object = None) -> object:
-        return self.core.address or default if name == "peername" else default
+        return self.core.link.address or default if name == "peername" else default
 
     def close(self) -> None:
         """Drop the connection to the node and the unanswered requests."""
@@ -78,7 +85,7 @@ class _AsyncStream(Stream):
             self.reader.feed_eof()
         else:
             _inherited.append(self)
-            # Both processes share one epoll instance, from which closing the stream would remove the socket.
+            # Both processes share one epoll instance, from which closing the adapter would remove the socket.
             with suppress(OSError), open(os.devnull, "rb") as null:  # noqa: PTH123  # not a path of ours
                 if isinstance(node := self._driver.socket, NodeSocket):
                     os.dup2(null.fileno(), node.descriptor, inheritable=False)
@@ -90,21 +97,21 @@ class _AsyncStream(Stream):
 class _Replies:
     """The driver's `Application`."""
 
-    def __init__(self, stream: _AsyncStream) -> None:
-        self._stream: Final = stream
+    def __init__(self, adapter: _AsyncAdapter) -> None:
+        self._adapter: Final = adapter
 
     def deliver(self, data: bytes, /) -> None:
-        if self._stream.core.failure is None and not self._stream.is_closed:
-            self._stream.reader.feed_data(data)
+        if self._adapter.core.failure is None and not self._adapter.is_closed:
+            self._adapter.reader.feed_data(data)
 
     def close(self, _reason: str, /) -> None:
-        self._stream.is_closed = True
-        self._stream.reader.feed_eof()
+        self._adapter.is_closed = True
+        self._adapter.reader.feed_eof()
 
     def on_progress(self) -> None:
         # A subscriber that has many unread messages gets its confirmation only after it has read those.
-        if not self._stream.core.requests or self._stream.is_paused:
-            self._stream.has_no_requests.set()
+        if not self._adapter.core.requests or self._adapter.is_paused:
+            self._adapter.has_no_requests.set()
 
 
 class _Connection(redis.asyncio.Connection):
@@ -118,16 +125,20 @@ class _Connection(redis.asyncio.Connection):
     @property
     def has_session(self) -> bool:
         """True if the connection has a session of this process."""
-        return (stream := self._writer) is not None and stream.pid == os.getpid() and stream.core.has_session
+        return (
+            (adapter := self._writer) is not None
+            and adapter.pid == os.getpid()
+            and adapter.core.writer.session is not None
+        )
 
     async def disconnect_if_unusable(self) -> None:
-        """Close a stream that is inherited from the parent process, or whose last request was interrupted."""
+        """Close an adapter that is inherited from the parent process, or whose last request was interrupted."""
         if self._writer is not None and not self._writer.is_reusable:
             await self.disconnect(nowait=True)
 
     async def free_sessions(self) -> None:
         """Close the session of this connection, and the spare ones."""
-        (await self._stream()).free_sessions()
+        (await self._adapter()).free_sessions()
         await self.read_response()
 
     async def connect(self) -> None:
@@ -136,43 +147,43 @@ class _Connection(redis.asyncio.Connection):
         await self.connect_check_health(check_health=False)
 
     async def can_read_destructive(self) -> bool:
-        """Return True if the pool must replace the stream.
+        """Return True if the pool must replace the adapter.
 
         The check of redis-py 6 lets a timeout of 0 s expire. Before Python 3.11.3, that raises CancelledError in a task
         that was cancelled earlier, such as the one that releases the leases at the end of `asyncio.run`.
         """
-        return (stream := self._writer) is not None and not stream.is_reusable
+        return (adapter := self._writer) is not None and not adapter.is_reusable
 
     async def _connect(self) -> None:
         keepalive: Any = self.socket_keepalive_options if self.socket_keepalive else None
         tls = self.ssl_context.get() if isinstance(self, redis.asyncio.SSLConnection) else None
-        self._writer = _AsyncStream(self._cluster, tls, keepalive)
+        self._writer = _AsyncAdapter(self._cluster, tls, keepalive)
         self._reader = self._writer.reader
 
-    async def _stream(self) -> _AsyncStream:
+    async def _adapter(self) -> _AsyncAdapter:
         if self._writer is None:
             await self.connect_check_health(check_health=False)
-        stream: _AsyncStream = self._writer
-        return stream
+        adapter: _AsyncAdapter = self._writer
+        return adapter
 
     async def send_packed_command(self, command: Any, check_health: bool = True) -> None:
-        stream = await self._stream()
+        adapter = await self._adapter()
         if check_health:
             await self.check_health()
-        stream.send([command] if isinstance(command, bytes) else command)
-        if stream.is_subscriber:  # so it gets every message that is published after this call
-            await stream.has_no_requests.wait()
+        adapter.send([command] if isinstance(command, bytes) else command)
+        if adapter.is_subscriber:  # so it gets every message that is published after this call
+            await adapter.has_no_requests.wait()
 
     async def read_response(self, *arguments: Any, **options: Any) -> Any:
-        if (stream := self._writer) is None:
+        if (adapter := self._writer) is None:
             raise NoReplyError("UNKNOWN the connection was closed")
         try:
             reply = await super().read_response(*arguments, **options)
         except redis.RedisError as error:
-            if (translated := stream.translate(error)) is error:
+            if (translated := adapter.translate(error)) is error:
                 raise
             raise translated from None
-        stream.note_reply()
+        adapter.note_reply()
         return reply
 
 

@@ -1,6 +1,6 @@
 """The parts of `connect` that are the same with threads and with asyncio.
 
-redis-py's connections do not get a socket, but a stream whose other side is a `ResumableConnection`.
+redis-py's connections do not get a socket, but an adapter whose other side is a `ResumableConnection`.
 """
 
 import math
@@ -17,7 +17,7 @@ import redis
 
 from failover_client.attachment import NONE_TRUSTED
 from failover_client.commands import KINDS
-from failover_client.connection import ResumableConnection
+from failover_client.connection import Errand, ResumableConnection
 from failover_client.nodes import NodeList, SocketAddress
 from failover_client.requests import Failure
 from failover_client.session import ClientSession
@@ -78,8 +78,7 @@ class Cluster(NodeList):
             raise ValueError("addresses must name at least one node.")
         if not (timeout_s > 0 and failover_timeout_s > 0):
             raise ValueError("timeout_s and failover_timeout_s must be positive.")
-        super().__init__(given)
-        self.cluster.on_replaced = log.warning
+        super().__init__(given, on_replaced=log.warning)
         self.client_ids = None
         self.timeout_s: Final = timeout_s
         self.failover_timeout_s: Final = failover_timeout_s
@@ -99,7 +98,7 @@ class Cluster(NodeList):
         return {**defaults, **options, "nodes": self, "host": host, "port": port, "socket_timeout": None}
 
 
-class Stream(ABC):
+class SocketAdapter(ABC):
     """The requests of one redis-py connection, and the meaning of their errors. A subclass drives `core`."""
 
     core: ResumableConnection
@@ -128,8 +127,8 @@ class Stream(ABC):
         self._send(requests)
 
     def free_sessions(self) -> None:
-        """Close the session of this stream and the spare ones, and then the stream. One reply follows."""
-        self.core.free_sessions()
+        """Close the session of this adapter and the spare ones, and then the adapter. One reply follows."""
+        self.core.begin(Errand.FREE_SESSIONS)
         self._send([["QUIT"]])
 
     def _send(self, requests: list[Request]) -> None:
@@ -152,15 +151,15 @@ class Stream(ABC):
         if isinstance(error, redis.ResponseError):
             self.note_reply()
             code = str(error).partition(" ")[0]
-            if code == "RESYNC" and self.core.address is not None:  # another node may still have a feed's position
-                self._cluster.leave(self.core.address, time.monotonic())
+            if code == "RESYNC" and self.core.link.address is not None:  # another node may still have a feed's position
+                self._cluster.leave(self.core.link.address, time.monotonic())
             kind = {"UNAVAILABLE": UnavailableReplyError, "UNKNOWN": UnknownReplyError}.get(code)
             return error if kind is None else kind(*error.args)
         is_lost = self.is_closed and type(error) is redis.ConnectionError
         return self.error() if is_lost else error
 
     def error(self) -> redis.ConnectionError:
-        """Return the exception for the unanswered requests of a stream that is closed."""
+        """Return the exception for the unanswered requests of an adapter that is closed."""
         closed = Failure("the connection was closed", 0, 0 if self.is_subscriber else self._batch_size)
         reason, unanswered, in_doubt = self.core.failure or closed
         if in_doubt:

@@ -19,7 +19,7 @@ from failover_client.nodes import SocketAddress
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, time_limit
 from typed_raft.client.options import check_connection, uses_cache
-from typed_raft.client.sync_stream import SyncStream
+from typed_raft.client.sync_adapter import SyncAdapter
 from typed_raft.driver.resolver import RESOLVER
 
 # ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
@@ -69,26 +69,26 @@ class _Connection(redis.Connection):
     @property
     def has_session(self) -> bool:
         """True if the connection has a session."""
-        return (stream := self._sock) is not None and stream.core.has_session
+        return (adapter := self._sock) is not None and adapter.core.writer.session is not None
 
     def disconnect_if_unusable(self) -> None:
-        """Close a stream that is inherited from the parent process, or whose last request was interrupted."""
-        if (stream := self._sock) is not None and not stream.is_reusable:
+        """Close an adapter that is inherited from the parent process, or whose last request was interrupted."""
+        if (adapter := self._sock) is not None and not adapter.is_reusable:
             self.disconnect()
 
     def free_sessions(self) -> None:
         """Close the session of this connection, and the spare ones."""
-        self._stream().free_sessions()
+        self._adapter().free_sessions()
         self.read_response()
 
     def connect(self) -> None:
-        if self.on_invalidation and (stream := self._sock) is not None and stream.is_closed:
+        if self.on_invalidation and (adapter := self._sock) is not None and adapter.is_closed:
             self.disconnect()  # `can_read` does not report it
         self.connect_check_health(check_health=False)  # a PING would read a reply of the pipelined handshake
 
     def _connect(self) -> Any:
         self.pid = os.getpid()
-        return SyncStream(self._cluster, self._open_socket, self.on_invalidation and self._invalidate)
+        return SyncAdapter(self._cluster, self._open_socket, self.on_invalidation and self._invalidate)
 
     def _invalidate(self, keys: list[bytes] | None) -> None:
         assert self.on_invalidation is not None
@@ -105,13 +105,13 @@ class _Connection(redis.Connection):
         finally:
             self.socket_timeout = None
 
-    def _stream(self) -> SyncStream:
+    def _adapter(self) -> SyncAdapter:
         if self._sock is None:
             self.connect_check_health(check_health=False)
-        stream: SyncStream | None = self._sock
-        if stream is None:
+        adapter: SyncAdapter | None = self._sock
+        if adapter is None:
             raise NoNodeError("UNAVAILABLE the connection was closed")
-        return stream
+        return adapter
 
     def send_command(self, *words: Any, **options: Any) -> None:
         super().send_command(*_encode_numbers(words), **options)
@@ -120,11 +120,11 @@ class _Connection(redis.Connection):
         return super().pack_commands([_encode_numbers(words) for words in commands])
 
     def send_packed_command(self, command: Any, check_health: bool = True) -> None:
-        stream = self._stream()
+        adapter = self._adapter()
         if check_health:
             self.check_health()
         try:
-            stream.send([command] if isinstance(command, bytes) else command)
+            adapter.send([command] if isinstance(command, bytes) else command)
         except BaseException:
             self.disconnect()
             raise
@@ -135,23 +135,23 @@ class _Connection(redis.Connection):
         Before redis-py uses a cached reply, it reads all that the reply's connection has received, although another
         thread may be waiting for it. So a connection with a cache applies invalidations itself, and reports nothing.
         """
-        stream = self._sock
-        if self.on_invalidation is None or (stream is not None and stream.is_subscriber):
-            return self._stream().can_read(timeout)
-        if stream is not None:
-            stream.update_cache()
+        adapter = self._sock
+        if self.on_invalidation is None or (adapter is not None and adapter.is_subscriber):
+            return self._adapter().can_read(timeout)
+        if adapter is not None:
+            adapter.update_cache()
         return False
 
     def read_response(self, *arguments: Any, **options: Any) -> Any:
-        if (stream := self._sock) is None:
+        if (adapter := self._sock) is None:
             raise NoReplyError("UNKNOWN the connection was closed")
         try:
             reply = super().read_response(*arguments, **options)
         except redis.RedisError as error:
-            if (translated := stream.translate(error)) is error:
+            if (translated := adapter.translate(error)) is error:
                 raise
             raise translated from None
-        stream.note_reply()
+        adapter.note_reply()
         return reply
 
 

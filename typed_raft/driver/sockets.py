@@ -44,8 +44,8 @@ class NodeSocket(asyncio.Protocol):
     @property
     def descriptor(self) -> int:
         """The file descriptor; -1 if there is none yet."""
-        stream = None if self._transport is None else self._transport.get_extra_info("socket")
-        return -1 if stream is None else int(stream.fileno())
+        raw = None if self._transport is None else self._transport.get_extra_info("socket")
+        return -1 if raw is None else int(raw.fileno())
 
     async def _connect(self, address: SocketAddress, tls: ssl.SSLContext | None) -> None:
         try:
@@ -60,10 +60,10 @@ class NodeSocket(asyncio.Protocol):
             self._transport.abort()
         else:
             if self._keepalive is not None:
-                stream = transport.get_extra_info("socket")
-                stream.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+                raw = transport.get_extra_info("socket")
+                raw.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
                 for option, value in self._keepalive.items():
-                    stream.setsockopt(socket.IPPROTO_TCP, option, value)
+                    raw.setsockopt(socket.IPPROTO_TCP, option, value)
             self._transport.write(b"".join(self._unsent))
             self._unsent.clear()
             self.set_paused(self._is_paused)

@@ -7,13 +7,16 @@ import traceback
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from enum import Enum, IntEnum, auto
 from functools import partial
 from typing import Final, Never
 
 from failover_client.commands import kind_of
+from failover_client.connection import Errand
 from failover_client.nodes import NodeList, SocketAddress
+from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.hub import Hub
-from failover_client.sharing.streams import Surroundings
+from failover_client.sharing.proxied import ProxiedDriver
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Request
 from server.net.hello import IS_PROXY, MAGIC, Refusal, encode_hello
 from typed_raft.driver.sockets import READ_BYTES, Dialer, with_small_reads
@@ -155,7 +158,7 @@ class Clients:
     def remove(self, client: "Client") -> None:
         """Forget a client that has finished."""
         self.open.discard(client)
-        self.buffered_bytes, client.buffered_bytes = self.buffered_bytes - client.buffered_bytes, 0
+        self.buffered_bytes -= client.uncount()
         if self.is_draining and not self.open:
             self._drained.set()
 
@@ -169,7 +172,8 @@ class Clients:
 
     async def drain(self) -> None:
         """Close each connection after its last reply, and return when all have freed or left their sessions."""
-        self.is_stopping = self.is_draining = self.hub.is_closing = True
+        self.is_stopping = self.is_draining = True
+        self.hub.begin_closing()
         for client in tuple(self.open):
             client.on_progress()
         while self.open:
@@ -184,22 +188,40 @@ class Clients:
         self.hub.abandon()
 
 
+class Input(IntEnum):
+    """The proxy's handling of a client's input. It only moves forward, and may skip states."""
+
+    NEW = auto()
+    """No byte has arrived."""
+    OPEN = auto()
+    LINGERING = auto()
+    """Input is discarded, and the socket stays open after the last reply, which a reset could destroy."""
+    ENDED = auto()
+
+
+class Peer(Enum):
+    """The client's side of its socket: CONNECTED -> HALF_CLOSED -> GONE, or CONNECTED -> GONE."""
+
+    CONNECTED = auto()
+    HALF_CLOSED = auto()
+    """The client sends nothing more. Its backlog is still executed."""
+    GONE = auto()
+
+
 class Client(asyncio.Protocol):
     """One client's connection to the proxy."""
 
     def __init__(self, clients: Clients) -> None:
         self._clients: Final = clients
         self._counters: Final = clients.counters
-        self._driver: Final = clients.hub.connect(self)
+        self._driver: Final = ProxiedDriver(self, clients.hub)
         self._core: Final = self._driver.core
         self._input: Final = ClientInput()
         self._transport: asyncio.Transport
         self.peer = ""
         self.buffered_bytes = 0
-        self._is_reading = self._is_connected = True
-        self._is_ended = self._lingers = self._has_input = self._will_parse = False
-        self._has_left = False
-        """True after the end of the client's input. Its backlog is still executed."""
+        self._state, self._peer = Input.NEW, Peer.CONNECTED
+        self._is_reading, self._will_parse = True, False
         self._answered = self._active_at = 0
         """The number of replies, and the tick of the last one or of the last input."""
         self._unsent_at_check = 0
@@ -207,7 +229,18 @@ class Client(asyncio.Protocol):
     @property
     def is_authenticated(self) -> bool:
         """True if a node has accepted the client's login, or needs none."""
-        return self._core.is_authenticated
+        return self._core.node.is_authenticated
+
+    @property
+    def takes_input(self) -> bool:
+        """True until the last request has been taken."""
+        return self._state <= Input.OPEN
+
+    def _end_input(self, state: Input = Input.ENDED) -> None:
+        """Take no further request, and free the backlog."""
+        if self.takes_input:
+            self._state = state
+        self._input.discard()
 
     # --- the client's socket -----------------------------------------------------------------------------------
 
@@ -220,7 +253,7 @@ class Client(asyncio.Protocol):
         is_full = len(clients.open) >= clients.settings.clients_max
         if error := "ERR max number of clients reached" if is_full else clients.denial():
             self._counters.rejected += 1
-            self._is_ended, self._is_connected = True, False
+            self._state, self._peer = Input.ENDED, Peer.GONE
             self._transport.write(f"-{error}\r\n".encode())
             self._transport.close()
             asyncio.get_running_loop().call_later(REJECTED_S, self._drop_socket)
@@ -234,14 +267,14 @@ class Client(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         """Parse requests, and pass them to the client's session."""
-        if self._is_ended:
+        if not self.takes_input:
             return
-        if not self._has_input and data.startswith(MAGIC):
+        if self._state is Input.NEW and data.startswith(MAGIC):
             self._refuse_hello()
             return
-        self._has_input, self._active_at = True, self._clients.ticks
+        self._state, self._active_at = Input.OPEN, self._clients.ticks
         held = self._input
-        if self._core.is_authenticated and not (held.backlog_bytes or held.parsed_bytes or self._driver.is_paused):
+        if self._core.node.is_authenticated and not (held.backlog_bytes or held.parsed_bytes or self._driver.is_paused):
             self._submit(*held.parse_piece(data))  # the usual case: nothing precedes it
         else:
             held.add(data)
@@ -252,7 +285,7 @@ class Client(asyncio.Protocol):
         if not self._may_parse():
             self.on_progress()
             return
-        self._submit(*self._input.parse(READ_BYTES if self._core.is_authenticated else LOGIN_SLICE_BYTES))
+        self._submit(*self._input.parse(READ_BYTES if self._core.node.is_authenticated else LOGIN_SLICE_BYTES))
 
     def _submit(self, requests: list[Request], error: str) -> None:
         self._counters.requests += len(requests)
@@ -269,46 +302,46 @@ class Client(asyncio.Protocol):
         """Return True if the backlog may be parsed now. After the login, a single request is parsed to its end."""
         if not self._input.backlog_bytes or self._driver.is_paused:
             return False
-        if self._core.is_authenticated:
+        if self._core.node.is_authenticated:
             return self._input.parsed_bytes <= QUEUED_BYTES or not self._core.requests
         return self._input.parsed_bytes <= UNAUTHENTICATED_LIMITS.request_bytes_max
 
     def _reject(self, requests: list[Request], error: str) -> None:
         """End the input with the valid `requests`, and then a protocol error."""
-        self._is_ended = self._lingers = True
-        self._input.discard()
+        self._end_input(Input.LINGERING)
         self._driver.submit(requests)
         self._driver.end(f"ERR Protocol error: {error}")
 
     def _refuse_hello(self) -> None:
         """Reply in the nodes' own protocol to `backup`, `archive` or a joining node."""
-        self._is_ended = self._lingers = True
+        self._end_input(Input.LINGERING)
         self._transport.write(encode_hello(Refusal(reason=IS_PROXY)))
         self._driver.end()
 
     def eof_received(self) -> bool:
         """Finish the requests of a client that has closed its sending side. TLS cannot reply after that."""
-        self._on_departure()
-        was_lingering, self._lingers = self._lingers and not self._core.requests, False
-        return not was_lingering and self._transport.can_write_eof()
+        self._on_departure(Peer.HALF_CLOSED)
+        is_over = self._state is Input.LINGERING and not self._core.requests
+        if self._state is Input.LINGERING:
+            self._state = Input.ENDED
+        return not is_over and self._transport.can_write_eof()
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Finish the requests of a client that is gone, as Redis does, and free its session."""
         del exc
-        self._is_connected = False
-        self._on_departure()
+        self._on_departure(Peer.GONE)
         self._driver.set_paused(False)
         self.on_progress()
 
-    def _on_departure(self) -> None:
+    def _on_departure(self, peer: Peer) -> None:
         """End the input. A client that has waited in vain has timed out, so its requests are not sent again.
 
         It may resend them itself. That is a new request: another client can send the same words for its own reasons.
         """
         clients, core = self._clients, self._core
         has_waited = clients.ticks - self._active_at >= TIMED_OUT_TICKS and not self._driver.is_paused
-        is_waiting = has_waited and not (self._is_ended or self._has_left or core.is_blocked)
-        self._has_left = True
+        is_waiting = has_waited and self.takes_input and self._peer is Peer.CONNECTED and not core.queue.is_blocked
+        self._peer = Peer.GONE if self._peer is Peer.GONE else peer
         if is_waiting and any(kind_of(request) in {"write", "exec"} for request in core.requests):
             self._counters.timed_out += 1
             text = (
@@ -329,7 +362,7 @@ class Client(asyncio.Protocol):
             self._unsent_at_check, self._active_at = unsent, clients.ticks  # it reads, if only slowly
         if self._driver.is_paused and not self._is_reading and clients.ticks - self._active_at > STALLED_TICKS:
             clients.evict(self, _LONG_PIPELINE)
-        elif not self._is_ended and (denial := clients.denial()):
+        elif self.takes_input and (denial := clients.denial()):
             clients.warn("client.failed", f"Disconnecting {self.peer}: {denial}.", client=self.peer, reason=denial)
             self._end()
         elif self._core.is_done:  # possibly after an error, which skips the usual report
@@ -337,12 +370,12 @@ class Client(asyncio.Protocol):
 
     def stop_trying(self, address: SocketAddress) -> None:
         """Move a new connection on from a node that another connection has seen fail."""
-        if self._core.requests and not self._core.is_authenticated and self._core.address == address:
+        if self._core.requests and not self._core.node.is_authenticated and self._core.link.address == address:
             self._driver.on_loss("no reply in time")
 
     def leave_session(self) -> None:
         """Stop looking for a node if nothing but freeing the session remains to be done."""
-        if not self._is_connected and not self._core.requests and self._core.is_in_outage:
+        if self._peer is Peer.GONE and not self._core.requests and self._core.node.is_in_outage:
             self.abort()
 
     def pause_writing(self) -> None:
@@ -355,7 +388,7 @@ class Client(asyncio.Protocol):
 
     def abort(self) -> None:
         """Drop the connection and its buffers. Requests that have not started are not executed."""
-        self._is_ended, self._is_connected = True, False
+        self._state, self._peer = Input.ENDED, Peer.GONE
         self._input.discard()
         self._drop_socket()
         self._core.abandon()
@@ -374,9 +407,8 @@ class Client(asyncio.Protocol):
             self._transport.abort()
 
     def _end(self) -> None:
-        if not self._is_ended:
-            self._is_ended = True
-            self._input.discard()
+        if self.takes_input:
+            self._end_input()
             self._driver.end()
 
     # --- the session -------------------------------------------------------------------------------------------
@@ -388,15 +420,14 @@ class Client(asyncio.Protocol):
 
     def close(self, reason: str, /) -> None:
         """Close the connection after its replies."""
-        if reason and self._is_connected:
+        if reason and self._peer is not Peer.GONE:
             self._counters.failed += 1
             text = f"Disconnected {self.peer}: {reason}."
             self._clients.warn("client.failed", text, client=self.peer, reason=reason)
-        self._is_ended = True
-        self._input.discard()
+        self._end_input()
         if self._transport.is_closing():
             return
-        if self._lingers:
+        if self._state is Input.LINGERING:
             self._transport.resume_reading()
             if self._transport.can_write_eof():
                 with suppress(OSError):  # the client is gone
@@ -409,11 +440,11 @@ class Client(asyncio.Protocol):
         """Bring the client in line with its connection, after any event. An error here ends only this client."""
         try:
             self._release_answered()
-            if self._input.backlog_bytes or not (self._is_reading and self._core.is_authenticated):
+            if self._input.backlog_bytes or not (self._is_reading and self._core.node.is_authenticated):
                 self._limit_input()
-            if (self._has_left or self._clients.is_draining) and self._is_finished():
+            if (self._peer is not Peer.CONNECTED or self._clients.is_draining) and self._is_finished():
                 self._end()
-            if self._core.is_done and not self._is_connected:
+            if self._core.is_done and self._peer is Peer.GONE:
                 self._clients.remove(self)
             else:
                 self._count_buffers()
@@ -421,28 +452,39 @@ class Client(asyncio.Protocol):
             self.fail(error)
 
     def _release_answered(self) -> None:
-        if (answered := self._core.submitted - len(self._core.requests)) != self._answered:
+        if (answered := self._core.queue.submitted - len(self._core.requests)) != self._answered:
             self._answered, self._active_at = answered, self._clients.ticks
             self._input.release(answered)
 
     def _is_finished(self) -> bool:
         """Return True if no further request will be taken, because the client has left or the proxy is stopping."""
         core, has_backlog = self._core, self._input.backlog_bytes > 0
-        if self._has_left and (core.is_blocked or not has_backlog):
+        if self._peer is not Peer.CONNECTED and (core.queue.is_blocked or not has_backlog):
             return True
-        if not self._clients.is_draining or core.is_in_transaction:
+        if not self._clients.is_draining or core.state.is_in_transaction:
             return False
-        return core.is_blocked or not (core.requests or has_backlog)
+        return core.queue.is_blocked or not (core.requests or has_backlog)
 
     def _count_buffers(self) -> None:
-        size = self._input.backlog_bytes + self._input.parsed_bytes + self._core.buffered_bytes + self._unsent_bytes()
+        size = (
+            self._input.backlog_bytes
+            + self._input.parsed_bytes
+            + self._core.link.buffered_bytes
+            + self._core.state.transaction_bytes
+            + self._unsent_bytes()
+        )
         change, self.buffered_bytes = size - self.buffered_bytes, size
         if change:
             self._clients.resize(change)
 
+    def uncount(self) -> int:
+        """Stop counting the client's buffers, and return their size."""
+        size, self.buffered_bytes = self.buffered_bytes, 0
+        return size
+
     def _unsent_bytes(self) -> int:
         try:
-            return self._transport.get_write_buffer_size() if self._is_connected else 0
+            return self._transport.get_write_buffer_size() if self._peer is not Peer.GONE else 0
         except AttributeError:  # a TLS transport drops its buffers before it reports the end of the connection
             return 0
 
@@ -455,15 +497,15 @@ class Client(asyncio.Protocol):
         """
         core, held, loop = self._core, self._input, asyncio.get_running_loop()
         is_over = held.parsed_bytes > UNAUTHENTICATED_LIMITS.request_bytes_max
-        if is_over and not (core.is_authenticated or core.requests or self._is_ended):
+        if is_over and self.takes_input and not (core.node.is_authenticated or core.requests):
             if core.is_attached:
                 self._reject([], "unauthenticated bulk length")
-            elif core.find_node():  # to learn whether a login is needed
+            elif core.begin(Errand.FIND_NODE):  # to learn whether a login is needed
                 self._driver.wake()
         if not self._will_parse and self._may_parse():
             self._will_parse = True
             loop.call_soon(self._continue_parsing)
-        may_buffer = core.is_authenticated and (self._driver.is_paused or core.is_blocked)
+        may_buffer = core.node.is_authenticated and (self._driver.is_paused or core.queue.is_blocked)
         held_by_others = self._clients.buffered_bytes - self.buffered_bytes
         backlog_max = max(self._clients.settings.buffers_bytes_max - held_by_others, 0) // 2 if may_buffer else 0
         should_read = held.backlog_bytes <= backlog_max

@@ -56,11 +56,11 @@ def _metrics(clients: Clients, watcher: Watcher) -> list[NodeMetric]:
     totals = (
         ("connections", "Client connections accepted", counters.connections),
         ("requests", "Requests received", counters.requests),
-        ("failovers", "Connections to nodes that were lost", clients.hub.counts.failovers),
+        ("failovers", "Connections to nodes that were lost", clients.hub.counts["failovers"]),
         (
             "recovered_replies",
             "Replies that were fetched from a session after a failover",
-            clients.hub.counts.recovered,
+            clients.hub.counts["recovered"],
         ),
         ("failed_clients", "Clients disconnected by an outage, or by a gap in their messages", counters.failed),
         ("rejected_clients", "Clients that were not accepted", counters.rejected),

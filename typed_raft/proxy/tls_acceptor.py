@@ -57,8 +57,8 @@ class TlsAcceptor:
         """Stop listening, and close the connections whose handshake has not started."""
         self._loop.remove_reader(self._listener)
         self._listener.close()
-        for stream in tuple(self._silent):
-            self._close_silent(stream)
+        for connection in tuple(self._silent):
+            self._close_silent(connection)
         while self._queued:
             self._queued.pop().close()
 
@@ -69,7 +69,7 @@ class TlsAcceptor:
     def _accept(self) -> None:
         for _ in range(ACCEPTS_PER_POLL):
             try:
-                stream, _address = self._listener.accept()
+                connection, _address = self._listener.accept()
             except BlockingIOError:
                 return
             except ConnectionError:
@@ -78,24 +78,24 @@ class TlsAcceptor:
                 self._loop.remove_reader(self._listener)
                 self._loop.call_later(RETRY_S, self._listen)
                 return
-            self._silent[stream] = self._loop.call_later(HANDSHAKE_S, self._close_silent, stream)
-            self._loop.add_reader(stream, self._on_first_bytes, stream)
+            self._silent[connection] = self._loop.call_later(HANDSHAKE_S, self._close_silent, connection)
+            self._loop.add_reader(connection, self._on_first_bytes, connection)
             free = self._clients.settings.clients_max - len(self._clients.open) - len(self._handshakes)
             if len(self._silent) + len(self._queued) > max(free, WAITING_MIN):
                 self._close_silent(next(iter(self._silent)))
                 return  # the others may have sent their first bytes by now
 
-    def _stop_waiting(self, stream: socket.socket) -> None:
-        self._silent.pop(stream).cancel()
-        self._loop.remove_reader(stream)
+    def _stop_waiting(self, connection: socket.socket) -> None:
+        self._silent.pop(connection).cancel()
+        self._loop.remove_reader(connection)
 
-    def _close_silent(self, stream: socket.socket) -> None:
-        self._stop_waiting(stream)
-        stream.close()
+    def _close_silent(self, connection: socket.socket) -> None:
+        self._stop_waiting(connection)
+        connection.close()
 
-    def _on_first_bytes(self, stream: socket.socket) -> None:
-        self._stop_waiting(stream)
-        self._queued.append(stream)
+    def _on_first_bytes(self, connection: socket.socket) -> None:
+        self._stop_waiting(connection)
+        self._queued.append(connection)
         self._start_handshakes()
 
     def _start_handshakes(self) -> None:
@@ -122,8 +122,8 @@ class TlsAcceptor:
         del self._handshakes[task]
         self._start_handshakes()
 
-    async def _handshake(self, stream: socket.socket) -> None:
+    async def _handshake(self, connection: socket.socket) -> None:
         with suppress(OSError):  # asyncio has closed the connection
             await self._loop.connect_accepted_socket(
-                lambda: Client(self._clients), stream, ssl=self._context, ssl_handshake_timeout=HANDSHAKE_S
+                lambda: Client(self._clients), connection, ssl=self._context, ssl_handshake_timeout=HANDSHAKE_S
             )

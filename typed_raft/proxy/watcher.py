@@ -33,10 +33,21 @@ class _UnfitError(Exception):
 
 
 class Watcher:
-    """The periodic check of the current node. `login` is used only to learn the members' addresses."""
+    """The periodic check of the current node. `login` is used only to learn the members' addresses.
+
+    With `follows_password`, `needs_password` is checked every second, instead of once for each node. While
+    `has_clients` returns False, `nodes.current` follows the leader, because that moves no client.
+    """
 
     def __init__(
-        self, nodes: NodeList, tls: ssl.SSLContext | None, login: tuple[str, str] | None, log: Callable[[str], None]
+        self,
+        nodes: NodeList,
+        tls: ssl.SSLContext | None,
+        login: tuple[str, str] | None,
+        log: Callable[[str], None],
+        *,
+        follows_password: bool = False,
+        has_clients: Callable[[], bool] = lambda: True,
     ) -> None:
         self._nodes: Final = nodes
         self._tls: Final = tls
@@ -46,15 +57,12 @@ class Watcher:
         """The reason why the proxy is not ready; empty if it is."""
         self.needs_password: bool | None = None
         """True if the cluster rejects clients without a password; None until a node was reached."""
-        self.follows_password = False
-        """Set to check `needs_password` every second, instead of once for each node."""
+        self._follows_password: Final = follows_password
         self.has_sessions = True
-        self.has_clients: Callable[[], bool] = lambda: True
-        """While this returns False, `nodes.current` follows the leader, because that moves no client."""
+        self._has_clients: Final = has_clients
         self.has_checked: Final = asyncio.Event()
         """Set once a node was reached, or all have failed."""
         self._said: Final[dict[str, str]] = {}
-        nodes.cluster.on_replaced = lambda text: log(LogMessage("warning", "cluster.replaced", text))
 
     async def run(self) -> Never:
         """Check the nodes, for as long as the proxy runs."""
@@ -112,9 +120,8 @@ class Watcher:
                 while identity and await node.call("SESSION", "LEADER") == b":1\r\n":
                     if identity.id != nodes.cluster.id or nodes.has_failed_recently(address, loop.time()):
                         break
-                    nodes.leader, has_led = address, True
-                    if not self.has_clients():
-                        nodes.current = address
+                    nodes.note_leader(address, makes_current=not self._has_clients())
+                    has_led = True
                     await asyncio.sleep(CHECK_INTERVAL_S)
         return has_led
 
@@ -143,7 +150,7 @@ class Watcher:
         with closing(node), ExitStack() as resources:
             await self._greet(node, address)
             anonymous = None
-            if self.follows_password:
+            if self._follows_password:
                 async with asyncio.timeout(CHECK_TIMEOUT_S):
                     anonymous = resources.enter_context(closing(await self._connect(address)))
             while address == self._nodes.current:

@@ -109,7 +109,7 @@ def test_clients_of_a_proxy_get_different_ids_from_different_nodes() -> None:
 def test_redirect_to_an_id_that_two_clients_have_is_refused(stage, app: App) -> None:
     subscriber = App(stage, "", nodes=app.nodes)
     number = subscriber.say("CLIENT ID; SUBSCRIBE __redis__:invalidate")[0]
-    app.core._tracking.note_id(number)  # the virtual nodes share one counter, unlike real ones
+    app.core.state.tracking.note_id(number)  # the virtual nodes share one counter, unlike real ones
     assert "several clients" in app.say(f"{ON} BCAST REDIRECT {number}")[0]
 
 

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from failover_client.link import SILENCE_S
-from typed_raft.client import sync_stream
+from typed_raft.client import sync_adapter
 from typed_raft.client.failover import Cluster
 
 
@@ -26,15 +26,15 @@ def test_python_client_allows_more_time_for_a_handshake_after_all_have_timed_out
             raise TimeoutError
         return ours
 
-    monkeypatch.setattr(sync_stream, "time", SimpleNamespace(monotonic=monotonic))
-    monkeypatch.setattr(sync_stream, "_WAIT_S_MAX", 0.0)
+    monkeypatch.setattr(sync_adapter, "time", SimpleNamespace(monotonic=monotonic))
+    monkeypatch.setattr(sync_adapter, "_WAIT_S_MAX", 0.0)
     ours, node = socket.socketpair()
     with ours, node:
         node.sendall(b"+OK\r\n$2\r\nid\r\n$7\r\nb:2 c:3\r\n")  # for SESSION ATTACH, CLUSTER and NODES
-        stream = sync_stream.SyncStream(Cluster(addresses, timeout_s=6, failover_timeout_s=10), handshake)
-        stream.send([b"PING\r\n"])
-        while not stream.core.is_authenticated:
-            stream.can_read(0)
+        adapter = sync_adapter.SyncAdapter(Cluster(addresses, timeout_s=6, failover_timeout_s=10), handshake)
+        adapter.send([b"PING\r\n"])
+        while not adapter.core.node.is_authenticated:
+            adapter.can_read(0)
         node.sendall(b"+PONG\r\n")
-        assert stream.recv(100) == b"+PONG\r\n"
+        assert adapter.recv(100) == b"+PONG\r\n"
     assert [round(each / SILENCE_S) for each in limits_s] == [1] * len(addresses.split(",")) + [2]

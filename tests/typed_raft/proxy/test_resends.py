@@ -76,7 +76,7 @@ class Setup(AsyncExitStack):
         await until(lambda: self.node.runs)
         self.clients.ticks += ticks
         writer.close()
-        await until(lambda: client._is_ended)
+        await until(lambda: not client.takes_input)
 
     def fail_over(self, result: bytes) -> None:
         self.node.first_writer.close()

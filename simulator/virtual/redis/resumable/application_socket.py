@@ -204,7 +204,7 @@ class ApplicationSocket:
     def _event(self, handle: Callable[[float], None]) -> None:
         core, now = self.core, self._clients.now
         handle(now)
-        if (completed := core.submitted - len(core.requests)) != self._completed:
+        if (completed := core.queue.submitted - len(core.requests)) != self._completed:
             self._completed, self._interruptions = completed, 0
             self._waits_since = self._completed_at = now
         if core.deadline < self._timer_at:

@@ -20,10 +20,10 @@ def test_built_in_session_scenario_makes_clients_fail_over_and_fetch_lost_replie
     seen, received = Counter(), ResumableConnection.received
 
     def count(core, data, now) -> None:
-        recovered = core.counts.recovered
+        recovered = core.counts["recovered"]
         seen.update(notice for notice in (b"MOVE", b"ALIVE", b"REPLAY") if b"+NOTICE " + notice in data)
         received(core, data, now)
-        seen["recovered"] += core.counts.recovered - recovered
+        seen["recovered"] += core.counts["recovered"] - recovered
 
     monkeypatch.setattr(ResumableConnection, "received", count)
     assert simulate(CONFIG, 1).findings == ()

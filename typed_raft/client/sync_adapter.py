@@ -20,12 +20,12 @@ from failover_client.nodes import SocketAddress
 from failover_client.tracking import TRUSTED_S, keys_in
 from failover_client.witnesses import Question
 from kvstore.resp.parser import Request
-from typed_raft.client.failover import Cluster, Stream
+from typed_raft.client.failover import Cluster, SocketAdapter
 from typed_raft.driver.sockets import describe
 
 _READ_BYTES: Final = 65_536
 _WAIT_S_MAX: Final = 1.0
-"""Maximum seconds of one wait. A stream without a socket notices only then that another thread has closed it."""
+"""Maximum seconds of one wait. An adapter without a socket notices only then that another thread has closed it."""
 _POLL_S: Final = 0.001
 _WITNESS_TIMEOUT_S: Final = 0.1
 """Maximum seconds of each step of a question to a witness. It is short, because the node's reply waits meanwhile."""
@@ -69,8 +69,8 @@ class _Sockets:
                 socket.socket.shutdown(node, socket.SHUT_RDWR)
 
 
-class SyncStream(Stream):
-    """The stream of one connection. The core runs only while a thread sends or waits, and in one thread at a time.
+class SyncAdapter(SocketAdapter):
+    """The adapter of one connection. The core runs only while a thread sends or waits, and in one thread at a time.
 
     As with a socket, another thread or a signal handler may subscribe or close while a thread waits. It leaves that
     work to the waiting thread, and wakes it.
@@ -100,7 +100,7 @@ class SyncStream(Stream):
         self._wakeup: tuple[socket.socket, socket.socket] | None = None
         self._invalidate: Final = invalidate
         if invalidate is not None:
-            self.core.divert_invalidations(lambda push: invalidate(keys_in(push)))
+            self.core.state.tracking.divert(lambda push: invalidate(keys_in(push)))
 
     # --- redis-py's side ---------------------------------------------------------------------------------------
 
@@ -123,7 +123,7 @@ class SyncStream(Stream):
         """
 
         def is_trusted() -> bool:
-            return self.is_closed or time.monotonic() < self.core.cache_trusted_until
+            return self.is_closed or time.monotonic() < self.core.state.tracking.trusted_until
 
         self._drive(lambda: False, 0, may_wait=False)
         gives_up_at = time.monotonic() + TRUSTED_S
@@ -172,7 +172,7 @@ class SyncStream(Stream):
 
     def getpeername(self) -> SocketAddress:
         """Return the node's address."""
-        return self.core.address or self._cluster.current
+        return self.core.link.address or self._cluster.current
 
     def shutdown(self, _how: int) -> None:
         """Do nothing; redis-py calls `close` next."""
@@ -256,7 +256,7 @@ class SyncStream(Stream):
                 self._ask_witness(self._questions.pop())
             elif not (sockets.unsent and self._write()):
                 # A subscriber finds its next node now, because the time limit would run on while it does not read.
-                end = math.inf if self.is_subscriber and core.is_in_outage else until
+                end = math.inf if self.is_subscriber and core.node.is_in_outage else until
                 if is_done() or (is_drained and time.monotonic() >= end):
                     break
                 is_drained = not self._wait(end)
