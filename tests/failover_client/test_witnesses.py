@@ -105,7 +105,7 @@ def test_node_tells_its_cluster_although_no_leader_can_confirm_its_users() -> No
 
 def test_connections_share_one_question_and_its_answer() -> None:
     witnesses = Witnesses()
-    witnesses.advertised[A] = A
+    witnesses._advertised[A] = A
     question = witnesses.question(A, (A, B, C), now=10.0)
     assert question is not None
     assert witnesses.question(A, (A, B, C), now=10.05) is None
@@ -117,7 +117,7 @@ def test_connections_share_one_question_and_its_answer() -> None:
 
 def test_witness_is_neither_the_same_node_under_another_address_nor_one_that_did_not_answer() -> None:
     witnesses, alias = Witnesses(), ("localhost", 1)
-    witnesses.advertised[alias] = A
+    witnesses._advertised[alias] = A
     first = witnesses.question(alias, (alias, A, B, C), now=10.0)
     assert first is not None
     witnesses.note_reply(first, b"", now=10.1)

@@ -12,7 +12,7 @@ from tests.server.certificates import Authority
 from tests.server.stage import listening
 from tests.typed_raft.proxy.test_resends import run, until
 from typed_raft.proxy import tls_acceptor
-from typed_raft.proxy.clients import STALLED_TICKS
+from typed_raft.proxy.clients import STALLED_TICKS, Peer
 from typed_raft.proxy.tls_acceptor import WAITING_MIN, TlsAcceptor
 
 READ = b"GET key\r\n"
@@ -126,7 +126,7 @@ def test_proxy_executes_the_buffered_pipeline_of_a_client_that_has_half_closed()
         client.pause_writing()
         writer.write(b"GET %0100d\r\n" % 0 * 2000)
         writer.write_eof()
-        await until(lambda: client._has_left)
+        await until(lambda: client._peer is Peer.HALF_CLOSED)
         client.resume_writing()
         return await reader.read()
 
