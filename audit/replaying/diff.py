@@ -18,6 +18,7 @@ from audit.replaying.inspection import Plain
 from audit.replaying.points import HELP, cut_at, find_trail
 from audit.replaying.state import format_value
 from audit.replaying.time_travel import ReplicaState, check_states, replay_to
+from util.arguments import suggestion
 from util.wording import counted
 
 _DESCRIPTION: Final = "Compare actor states between two points in a run, or between two replicas."
@@ -43,6 +44,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--node", metavar="N", help="replica to compare (default with --to: all)")
     parser.add_argument("--with", metavar="N", dest="other", help="second replica, to compare at the same point")
     parser.add_argument("--actor", action="append", metavar="A", help="show only this actor (repeatable)")
+    parser.add_argument(
+        "--field", action="append", metavar="F", help="show only this field, such as core.role or core.log (repeatable)"
+    )
 
 
 def run(parsed: argparse.Namespace) -> int:
@@ -58,11 +62,33 @@ def run(parsed: argparse.Namespace) -> int:
     check_memory("diff", trails)
     moments = _pairs(trails, parsed)
     check_states([each for pair in moments for each in pair], parsed.actor or [])
+    _check_fields([each for pair in moments for each in pair], parsed.field or [])
     for sentence in _remarks_of_run(trails, parsed):
         sys.stderr.write(f"{sentence}\n")
     for before, after in moments:
         print("\n".join(_lines(before, after, parsed, trails)))
     return 1 if any(each.stopped for pair in moments for each in pair) else 0
+
+
+def _check_fields(replicas: Sequence[ReplicaState], fields: Sequence[str]) -> None:
+    """Raise ReadError for a field that no actor has, which would otherwise seem not to differ."""
+    known = {path for each in replicas for state in each.states.values() for path in _paths(state)} if fields else ()
+    for field in fields:
+        if known and field not in known:
+            raise ReadError(
+                f"--field {field}: no actor has this field; `audit state` lists them.{suggestion(field, known)}"
+            )
+
+
+def _paths(state: Plain, prefix: str = "") -> Iterator[str]:
+    for name, value in state.items() if isinstance(state, dict) else ():
+        yield prefix + name
+        yield from _paths(value, f"{prefix}{name}.")
+
+
+def _is_wanted(path: str, fields: Sequence[str]) -> bool:
+    """Return True if a difference is in one of the fields, or in an object that contains one."""
+    return any(f"{path}.".startswith(f"{each}.") or each.startswith(f"{path}.") for each in fields)
 
 
 def _pairs(trails: Trails, parsed: argparse.Namespace) -> list[tuple[ReplicaState, ReplicaState]]:
@@ -108,6 +134,7 @@ def _lines(before: ReplicaState, after: ReplicaState, parsed: argparse.Namespace
         for name in before.states
         if name in after.states and (not parsed.actor or name in parsed.actor)
         for path, *values in differences(before.states[name], after.states[name])
+        if not parsed.field or _is_wanted(path, parsed.field)
     ]
     yield from (f"  {name}  {path}: {left} → {right}" for name, path, left, right in changes)
     if not changes and before.states and after.states:

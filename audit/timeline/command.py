@@ -5,11 +5,12 @@ import math
 import sys
 import time
 from collections.abc import Iterable, Iterator
+from functools import cache
 from pathlib import Path
 from typing import Final
 
 from audit.decoding.contents import Sent, content_of
-from audit.reading.files import ReadError, listing
+from audit.reading.files import ReadError, listing, trail_file
 from audit.reading.follower import Follower
 from audit.reading.merge import ReorderBuffer
 from audit.reading.network.attempts import attempts_of
@@ -17,9 +18,10 @@ from audit.reading.network.carried import NETWORK
 from audit.reading.network.follower import NetworkFollower
 from audit.reading.network.losses import Losses
 from audit.reading.network.trail import network_in
-from audit.reading.records import Located
+from audit.reading.records import Event, Located
 from audit.reading.selection import add_directory, directory_of, read_and_warn
 from audit.reading.times import Times, times_of, times_of_first
+from audit.reading.trails import Trails
 from audit.reading.whole_run import whole_run
 from audit.timeline.describe import Relevant
 from audit.timeline.filter import Filter
@@ -58,6 +60,8 @@ _NO_SUCH_MID: Final = (
     "The trail has no request with MID {}; list the requests with: timeline --event-only --kind 'request.*'\n"
 )
 
+_trail_file: Final = cache(trail_file)
+
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the options and help text of `audit timeline` to `parser`."""
@@ -74,7 +78,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     add("--index", action="append", default=[], type=int, metavar="N", help="trace the log entry at this index")
     add("--term", action="append", default=[], type=int, metavar="N", help="only records about this term")
-    add("--node", action="append", default=[], metavar="ID", help="only records of this replica, such as 0002")
+    add(
+        "--node",
+        action="append",
+        default=[],
+        metavar="ID",
+        help="only this replica (0002), or one of its processes (0002.2)",
+    )
     add("--actor", action="append", default=[], metavar="NAME", help="only records of this actor (a pattern)")
     add("--kind", action="append", default=[], metavar="KIND", help="only records of this kind (a pattern)")
     add("--from", type=float, dest="begin", metavar="S", help="start of the time range, in seconds (may be negative)")
@@ -94,7 +104,7 @@ def run(parsed: argparse.Namespace) -> int:
     """Print the matching records. Returns 1 if the trail is damaged, else 0; raises ReadError on invalid input."""
     _check_numbers(parsed)
     asked = Filter(
-        nodes=tuple(padded_id(each) or each for each in parsed.node),
+        nodes=tuple(map(_padded, parsed.node)),
         actors=tuple(parsed.actor),
         kinds=tuple(parsed.kind),
         terms=frozenset(parsed.term),
@@ -107,6 +117,11 @@ def run(parsed: argparse.Namespace) -> int:
     view = View(asked, story, form, limit=parsed.limit)
     directory = directory_of(parsed)
     return _follow(directory, view) if parsed.follow else _show(directory, view)
+
+
+def _padded(name: str) -> str:
+    node, dot, process = name.partition(".")
+    return f"{padded_id(node) or node}{dot}{process}"
 
 
 def _check_numbers(parsed: argparse.Namespace) -> None:
@@ -163,6 +178,7 @@ class View:
         self._requested: Final = asked
         self._form: Final = form
         self._limit: Final = limit
+        self._processes: Final[dict[str, int]] = {}
         self.lines = 0
 
     @property
@@ -198,7 +214,7 @@ class View:
     def _line(self, located: Located, at: float) -> str | None:
         """Format a record, or return None if it is filtered out. A request trace must see filtered records too."""
         record, story = located.record, self.story
-        is_match = self._requested.matches_header(record, at)
+        is_match = self._requested.matches_header(record, at, self._process_of(located))
         if story is None and not is_match:
             return None
         content = (
@@ -209,6 +225,15 @@ class View:
             return None
         return self._form.line(located, content, at, self._relevant(located))
 
+    def _process_of(self, located: Located) -> int:
+        """Return the number of the replica's process. The simulator's records belong to the one that started last."""
+        record = located.record
+        if (file := _trail_file(located.file)) is not None:
+            self._processes[record.node] = file.incarnation
+        elif isinstance(record, Event) and isinstance(started := record.fields.get("process"), int):
+            self._processes[record.node] = started
+        return self._processes.get(record.node, 1)
+
     def _relevant(self, located: Located) -> Relevant:
         return self._requested.relevant_in(located.record) if self.story is None else self.story.is_relevant
 
@@ -216,7 +241,7 @@ class View:
 def _show(directory: Path, view: View) -> int:
     trails = read_and_warn(directory)
     network = trails.network
-    _check_nodes(view.asked.nodes, sorted({trail.node for trail in trails.nodes}), is_watched=network is not None)
+    _check_nodes(view.asked.nodes, trails)
     if view.asked.kinds or view.asked.actors:
         check_patterns(view.asked, (located.record for located in whole_run(trails)))
     if network is not None and not network.is_alone and not view.is_json:
@@ -247,10 +272,13 @@ def _known(order: Iterable[Located], story: RequestTrace) -> tuple[RequestTrace,
     return story.again(), belonging
 
 
-def _check_nodes(asked: Iterable[str], there: list[str], *, is_watched: bool) -> None:
-    for node in asked:
-        if node not in there and not (is_watched and node == NETWORK):
-            raise ReadError(f"There is no trail of {node} here, only of {', '.join(there)}.")
+def _check_nodes(asked: Iterable[str], trails: Trails) -> None:
+    known = {name for trail in trails.nodes for name in (trail.node, f"{trail.node}.{trail.incarnation}")}
+    for name in asked:
+        node = name.partition(".")[0] if trails.is_seen_only else name  # that trail does not list the processes
+        if node not in known and not (trails.network is not None and name == NETWORK):
+            there = ", ".join(sorted({each for trail in trails.nodes for each in (trail.node, trail.name)}))
+            raise ReadError(f"There is no trail of {name} here, only of {there}.")
 
 
 def _follow(directory: Path, view: View) -> int:

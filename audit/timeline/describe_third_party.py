@@ -16,6 +16,9 @@ _TEXT_SHOWN: Final = 12
 _PLAIN: Final = frozenset({"src", "dst", "type", "leader", "crc", "MID", "key", "value"})
 _TERMS: Final = frozenset({"term", "Term", "currentTerm", "current_term", "CurrentTerm"})
 
+_LAST: Final = frozenset({"msg_id", "in_reply_to"})
+_NESTING_MAX: Final = 3
+
 _fields: Final = msgspec.json.Decoder(dict[str, object]).decode
 
 
@@ -34,13 +37,25 @@ def _said(message: Carried) -> str:
     except (msgspec.MsgspecError, ValueError, RecursionError):
         return _cut(bytes(message.message).decode(errors="replace"), _WIDTH)
     words, room = list[str](), _WIDTH
-    for word in _words(message, fields):
+    for word in _words(message, _unwrapped(fields)):
         if len(word) > room:
             words.append("…")
             break
         words.append(word)
         room -= len(word) + 1
     return " ".join(words)
+
+
+def _unwrapped(fields: dict[str, object]) -> dict[str, object]:
+    """Put the fields of a Maelstrom `body` in its place, and those of a message that is the body's only object."""
+    name = "body"
+    for _ in range(_NESTING_MAX):
+        if not isinstance(inner := fields.get(name), dict):
+            break
+        fields = {key: value for key, value in fields.items() if key != name} | inner
+        content = inner.keys() - _LAST - _PLAIN
+        name = content.pop() if len(content) == 1 else "body"
+    return fields
 
 
 def _words(message: Carried, fields: dict[str, object]) -> Iterator[str]:
@@ -53,7 +68,7 @@ def _words(message: Carried, fields: dict[str, object]) -> Iterator[str]:
     if message.type == "redirect":
         yield f"to {'nobody' if fields.get('leader') == 'FFFF' else _shown(fields.get('leader'))}"
     others = [(name, value) for name, value in fields.items() if name not in _PLAIN | _TERMS]
-    for name, value in sorted(others, key=lambda other: isinstance(other[1], list | dict)):
+    for name, value in sorted(others, key=lambda other: (other[0] in _LAST, isinstance(other[1], list | dict))):
         yield f"{_cut(name, _TEXT_SHOWN * 2)} {_shown(value)}"
 
 

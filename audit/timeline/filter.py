@@ -31,11 +31,11 @@ class Filter:
     end: float | None = None
     events_only: bool = False
 
-    def matches_header(self, record: Record, at: float) -> bool:
-        """Check the criteria that need no payload: replica, actor, the record's time `at`, and `events_only`."""
+    def matches_header(self, record: Record, at: float, process: int) -> bool:
+        """Check the criteria that need no payload: replica and its `process`, actor, time `at`, and `events_only`."""
         return (
             (not self.events_only or isinstance(record, Event))
-            and (not self.nodes or record.node in self.nodes)
+            and (not self.nodes or record.node in self.nodes or f"{record.node}.{process}" in self.nodes)
             and (self.begin is None or at >= self.begin)
             and (self.end is None or at <= self.end)
             and (not self.actors or _matches(actor_of(record), self.actors))

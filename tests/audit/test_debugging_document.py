@@ -104,3 +104,23 @@ def test_prose_of_the_debugging_guide_matches_the_simulation_that_it_describes(
 def test_every_command_in_the_debugging_guide_parses(shown: Shown) -> None:
     _, parsed = parse(shown.arguments)
     assert parsed.command == shown.arguments[0]
+
+
+def test_timeline_selects_one_process_of_a_restarted_replica(
+    lagging: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def lines(node: str) -> list[str]:
+        assert audit(["timeline", "trails/lagging-3", "--event-only", "--places", "--node", node]) == 0
+        return capsys.readouterr().out.splitlines()
+
+    monkeypatch.chdir(lagging)
+    first, second = lines("0003.1"), lines("3.2")
+    assert first + second == lines("0003")
+    assert not any(line.startswith("0003.2.") for line in first)
+    assert second[0].startswith("0003.2.jsonl")
+    assert audit(["timeline", "trails/lagging-3", "--node", "0003.3"]) == 2
+
+
+def test_debugging_guide_writes_no_file_that_the_tutorial_has_written() -> None:
+    tutorial = (DOCS / "tutorial-replica.md").read_text(encoding="utf-8")
+    assert set(re.findall(r"-o (test\S+)", PAGE)).isdisjoint(re.findall(r"-o (test\S+)", tutorial))

@@ -142,3 +142,13 @@ def test_actor_state_diff_of_long_lists_shows_removed_and_added_items(before: Pl
     ((path, left, right),) = differences({"log": before}, {"log": after})
     assert isinstance(before, list)
     assert (path, left, right) == ("log", f"{len(before)} item{'' if len(before) == 1 else 's'}", told)
+
+
+def test_actor_state_diff_shows_only_the_named_fields_and_refuses_an_unknown_one(run, capsys) -> None:
+    points = "--at", "0001.jsonl:1", "--to", "end", "--node", "0001"
+    assert diff(run, *points, "--field", "core.term", "--field", "core.log") == 0
+    paths = {line.split()[1].rstrip(":") for line in capsys.readouterr().out.splitlines()[1:] if "→" in line}
+    assert {"core.term", "core.log.commit_index"} <= paths
+    assert all(each == "core.term" or each.startswith("core.log.") for each in paths)
+    assert diff(run, *points, "--field", "core.rol") == 2
+    assert "Did you mean core.role?" in capsys.readouterr().err
