@@ -22,6 +22,16 @@ _UNKNOWN_VALUE: Final = (
     "The reply has a value that was never written to this key. Reply with the value of the request's own key, "
     "unchanged, and with the ID of that request."
 )
+_NO_MESSAGES: Final = (
+    "The replicas have sent each other no message, so each has data of its own. Elect a leader, let only the leader "
+    "serve requests, and replicate each put to a majority before acknowledging it."
+)
+_OTHER_REQUEST: Final = "The client got the result of another request. "
+_REFUSED_CAS: Final = "Refusing a cas reads the key, so it needs the same care as a get. "
+_SPINNING: Final = (
+    "A replica kept a CPU busy: look for an endless loop, or for a loop that polls without waiting, which starves the "
+    "other replicas. "
+)
 _TWO_LEADERS: Final = (
     "One term had two leaders, so the mistake is in elections rather than in this rule. Either a replica voted twice, "
     "a candidate miscounted, or a leader adopted a higher term and went on leading. To find out which, run the "
@@ -59,10 +69,9 @@ def advice_for(failure: FailureError, rule: Rule | None, run: DirectedRun) -> st
             return failure.advice
         case "wrong reply":
             return _for_wrong_reply(failure, rule, run)
-        case "no progress" if rule is None and run.has_had_leader:
-            return f"{_for_stall(failure, rule, run)} {_IN_SET_UP}"
         case "no progress":
-            return _for_stall(failure, rule, run)
+            set_up = f" {_IN_SET_UP}" * (rule is None and run.has_had_leader)
+            return _SPINNING * failure.is_spinning + _for_stall(failure, rule, run) + set_up
         case "no hello" | "protocol error" if isinstance(run, MaelstromRun):
             return _MAELSTROM
         case _:
@@ -70,15 +79,26 @@ def advice_for(failure: FailureError, rule: Rule | None, run: DirectedRun) -> st
 
 
 def _for_wrong_reply(failure: FailureError, rule: Rule | None, run: DirectedRun) -> str:
-    if run.traffic.lacks_values:
-        return _NO_VALUES
-    if failure.is_invented:
-        return _UNKNOWN_VALUE
+    if cause := _for_reply_itself(failure, rule, run):
+        return cause
     if run.traffic.unelected_leader is not None:
         return RULES["step-down"].advice
     if run.traffic.rival_leaders is not None and (rule is None or not rule.makes_rivals):
         return _TWO_LEADERS
-    return _IN_SET_UP if rule is None else rule.advice
+    return _REFUSED_CAS * (failure.cause == "refused cas") + (_IN_SET_UP if rule is None else rule.advice)
+
+
+def _for_reply_itself(failure: FailureError, rule: Rule | None, run: DirectedRun) -> str:
+    """Return the hint for a wrong reply that elections cannot have caused, or ''."""
+    if failure.cause == "definite error":
+        return RULES["definite-errors"].advice
+    if failure.cause == "other request" or (failure.cause == "invented" and rule is RULES["replaced-entry"]):
+        return _OTHER_REQUEST + RULES["replaced-entry"].advice
+    if not run.traffic.counts:
+        return _NO_MESSAGES
+    if run.traffic.lacks_values:
+        return _NO_VALUES
+    return _UNKNOWN_VALUE if failure.cause == "invented" else ""
 
 
 def _for_stall(failure: FailureError, rule: Rule | None, run: DirectedRun) -> str:

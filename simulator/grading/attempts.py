@@ -11,7 +11,7 @@ from simulator.grading.director import Director
 from simulator.grading.outcomes import FailureError, MessageLimitError, NotReachedError, Outcome, RuledOutError
 from simulator.grading.rules import Rule, Situation
 from simulator.grading.run import DirectedRun
-from simulator.scenarios.ids import NodeId
+from simulator.scenarios.ids import NOBODY, NodeId
 
 _REPEAT_S: Final = 20.0
 """Seconds after which a situation that was reached is not played again."""
@@ -67,6 +67,12 @@ class Attempts:
 
     async def _attempt_all(self) -> None:
         await self._director.await_hello(self._run.names)
+        if self._rule.is_standalone:
+            (only,) = self._rule.situations
+            self._count += 1
+            await only(self._director, NOBODY)
+            self._reached[only] += 1
+            return
         if self._rule.needs_empty_log:
             await self._attempt_first(*self._rule.situations)
         leader = await self._director.start()

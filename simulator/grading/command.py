@@ -5,10 +5,8 @@ from __future__ import annotations
 import argparse
 import difflib
 import os
-import shlex
 import sys
-import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import replace
 from functools import partial
@@ -16,19 +14,23 @@ from pathlib import Path
 from typing import Final
 
 from simulator.cli.arguments import DEFAULT_PROGRAM, bounded_int, first_seed
-from simulator.cli.batch import call_in_parallel
 from simulator.cli.program import TOO_BUSY, exit_code_of_runs
 from simulator.grading.display import LiveProgress, Progress
-from simulator.grading.job import DEFAULT_PROTOCOL, PROTOCOLS, GradingJob, grade_rule
-from simulator.grading.report import Report, Result, as_json, as_junit, as_plain_text, rule_line
-from simulator.grading.rules import FIRST_RULE, RULES, Rule
+from simulator.grading.job import DEFAULT_PROTOCOL, PROTOCOLS, GradingJob
+from simulator.grading.plan import SEEDS, Plan
+from simulator.grading.points import Points, as_gradescope, read_points
+from simulator.grading.report import Report, as_json, as_junit, as_plain_text, rule_line
+from simulator.grading.rules import MILESTONES, RULES, Rule
 from simulator.grading.run import CONFIG
-from simulator.real.programs import command_of
+from simulator.grading.submissions import Course
+from simulator.real.programs import ProgramError, command_of
 from simulator.report.output_paths import check_directory, check_file, text_beside, write_file
 from simulator.scenarios.loading import ConfigError
 from util.arguments import ArgumentParser
+from util.durations import seconds_of
 from util.installation import document
 from util.program_name import command
+from util.terminal import show_any_character
 
 _JOBS_PER_CPU: Final = 3
 """Default number of tests per CPU; above one because a test mostly waits for timeouts."""
@@ -36,16 +38,18 @@ _DEFAULT_JOBS_MAX: Final = 9
 """Upper limit of the default, because a container may see many more CPUs than its quota lets it use."""
 _JOBS_MAX: Final = 64
 _REPEAT_MAX: Final = 1_000
-_SEEDS: Final = 2**63
+_SUBMISSION_LIMIT_S: Final = 20 * 60
 _EPILOG: Final = f"""\
 Exit code: 0 if every rule passed, 1 if a rule failed, 2 for bad input, 3 if none failed but a test did not reach its
-situation, 129 after SIGHUP, 130 after Ctrl-C, 141 if the output pipe was closed, 143 after SIGTERM.
+situation, 129 after SIGHUP, 130 after Ctrl-C, 141 if the output pipe was closed, 143 after SIGTERM. With --submissions,
+it is 0 once every submission has a report, whatever the verdicts.
 
 {document("grading.md")} explains the tests and the reports."""
 
 
 def main(arguments: list[str]) -> int:
     """Grade the replica that `arguments` name, and return the exit code."""
+    show_any_character()
     return exit_code_of_runs(lambda: _do(_parser().parse_args(arguments)))
 
 
@@ -58,6 +62,14 @@ def _parser() -> argparse.ArgumentParser:
     )
     add = parser.add_argument
     add("rules", nargs="*", metavar="RULE", help="test only these rules (default: all; see --list)")
+    add(
+        "--milestone",
+        action="append",
+        choices=MILESTONES,
+        default=[],
+        metavar="NAME",
+        help=f"test the rules of this milestone (repeatable): {', '.join(MILESTONES)}",
+    )
     add("--replica", metavar="PROGRAM", help="replica command, such as 'java -cp build Raft' (default: node.py)")
     add(
         "--protocol",
@@ -73,7 +85,7 @@ def _parser() -> argparse.ArgumentParser:
         metavar="N",
         help="run each test N times, with consecutive seeds; one failed run fails the rule (default: 1)",
     )
-    add("--seed", type=bounded_int(0, _SEEDS - 1), metavar="N", help="seed of the tests' choices (default: random)")
+    add("--seed", type=bounded_int(0, SEEDS - 1), metavar="N", help="seed of the tests' choices (default: random)")
     add(
         "--jobs",
         type=bounded_int(1, _JOBS_MAX),
@@ -86,7 +98,29 @@ def _parser() -> argparse.ArgumentParser:
     add("--trails", type=Path, metavar="DIR", help="keep every test's trails here (default: only if it does not pass)")
     add("--list", action="store_true", help="list the rules and exit")
     add("--plain", action="store_true", help="print plain lines instead of the live display")
+    add = parser.add_argument_group("courses").add_argument
+    add(
+        "--submissions",
+        type=Path,
+        metavar="DIR",
+        help="grade each subfolder of DIR by running --replica in it; without --replica, each file is a program",
+    )
+    add("--out", type=Path, metavar="DIR", help="write grades.csv and the reports here, or continue an earlier grading")
+    add(
+        "--time-limit",
+        type=_duration_s,
+        metavar="TIME",
+        help=f"maximum time per program, such as 90s or 10m (default: {_SUBMISSION_LIMIT_S // 60}m with --submissions)",
+    )
+    add("--gradescope", type=Path, metavar="OUT", help="write Gradescope's results.json; - is standard output")
+    add("--points", type=Path, metavar="FILE", help="TOML file with the points of each rule (default: 1 each)")
     return parser
+
+
+def _duration_s(text: str) -> int:
+    if not (seconds := seconds_of(text)):
+        raise argparse.ArgumentTypeError(f"{text!r} must be a time of at least 1s, such as 90s or 10m")
+    return seconds
 
 
 def _usable_cpus() -> int:
@@ -94,37 +128,102 @@ def _usable_cpus() -> int:
 
 
 def _do(asked: argparse.Namespace) -> int:
-    rules = _named(asked.rules)
+    rules = _named(asked.rules, asked.milestone)
+    asked.durable = asked.durable or "persistence" in asked.milestone
     if asked.list:
-        print("\n".join(rule_line(rule) + f"; needs {rule.needs}" * bool(rule.needs) for rule in rules))
+        for rule in rules:
+            print(f"{rule_line(rule)}; milestone {rule.milestone}" + f"; needs {rule.needs}" * bool(rule.needs))
         return 0
-    rules = _applicable(rules, asked)
-    if asked.protocol != DEFAULT_PROTOCOL and asked.replica is None:
+    plan = Plan(
+        rules=tuple(_applicable(rules, asked)),
+        runs=asked.repeat,
+        at_once=asked.jobs,
+        time_limit_s=asked.time_limit or (None if asked.submissions is None else _SUBMISSION_LIMIT_S),
+        options=tuple(_options(asked)),
+    )
+    _check_combination(asked)
+    points = Points() if asked.points is None else read_points(asked.points)
+    job = GradingJob(
+        scenario="",
+        config=CONFIG,
+        seed=first_seed(asked.seed, CONFIG),
+        command=(sys.executable, str(DEFAULT_PROGRAM)),
+        program=str(DEFAULT_PROGRAM) if asked.replica is None else asked.replica,
+        is_built_in=asked.replica is None and asked.submissions is None,
+        trails=asked.trails,
+        protocol=asked.protocol,
+        is_durable=asked.durable,
+    )
+    if asked.submissions is None:
+        return _grade_one(asked, plan, job, points)
+    progress = partial(_progress, asked, plan)
+    course = Course(
+        folder=asked.submissions, out=asked.out, replica=asked.replica, plan=plan, points=points, progress=progress
+    )
+    course.grade(job, is_seed_given=asked.seed is not None)
+    return 0
+
+
+def _check_combination(asked: argparse.Namespace) -> None:
+    if (asked.submissions is None) != (asked.out is None):
+        raise ConfigError("--submissions and --out go together: one names the programs, the other the results.")
+    if asked.submissions is not None:
+        for name in ("json", "junit", "gradescope", "trails"):
+            if getattr(asked, name) is not None:
+                raise ConfigError(f"--{name} is for one program; with --submissions, all reports go to --out.")
+    elif asked.protocol != DEFAULT_PROTOCOL and asked.replica is None:
         raise ConfigError(f"--protocol {asked.protocol} needs --replica: node.py speaks only the simulator protocol.")
-    outputs = [each for each in ((asked.json, as_json), (asked.junit, as_junit)) if each[0] is not None]
-    if asked.json is not None and asked.json == asked.junit:
-        raise ConfigError(f"{asked.json}: --json and --junit need different files.")
-    for path, _ in outputs:
-        check_file(path, "the report")
+    elif asked.points is not None and asked.gradescope is None:
+        raise ConfigError("--points needs --gradescope or --submissions.")
+
+
+def _grade_one(asked: argparse.Namespace, plan: Plan, job: GradingJob, points: Points) -> int:
+    formats: dict[str, Callable[[Report], bytes]] = {
+        "json": as_json,
+        "junit": as_junit,
+        "gradescope": partial(as_gradescope, points),
+    }
+    outputs: dict[Path, str] = {}
+    for name in formats:
+        if (path := getattr(asked, name)) is not None:
+            if outputs.setdefault(path, name) != name:
+                raise ConfigError(f"{path}: --{outputs[path]} and --{name} need different files.")
+            check_file(path, "the report")
     if asked.trails is not None:
         check_directory(asked.trails)
-    with text_beside(asked.json), text_beside(asked.junit):
-        report = _grade(rules, asked)
-        for path, encode in outputs:
-            write_file(path, encode(report), "the report")
+    with text_beside(asked.json), text_beside(asked.junit), text_beside(asked.gradescope):
+        try:
+            with closing(_progress(asked, plan)) as progress:
+                report = plan.grade(job if job.is_built_in else replace(job, command=command_of(job.program)), progress)
+        except ProgramError as error:
+            if asked.gradescope is not None:  # without the file, a student would see no reason
+                write_file(asked.gradescope, as_gradescope(points, plan.not_started(job, error)), "the report")
+            raise
+        for path, name in outputs.items():
+            write_file(path, formats[name](report), "the report")
         print(as_plain_text(report), end="")
     if report.passed:
         return 0
     return 1 if report.counts["failed"] else TOO_BUSY
 
 
-def _named(names: Sequence[str]) -> list[Rule]:
+def _progress(asked: argparse.Namespace, plan: Plan) -> Progress:
+    display = LiveProgress if sys.stdout.isatty() and not asked.plain else Progress
+    return display(plan.rules, runs=plan.runs)
+
+
+def _named(names: Sequence[str], milestones: Sequence[str]) -> list[Rule]:
     for name in names:
         if name not in RULES:
             near = difflib.get_close_matches(name.lower(), RULES, n=1)
             hint = f"did you mean {near[0]}?" if near else "see --list, and name the program with --replica."
+            hint = f"did you mean --milestone {name}?" if name in MILESTONES else hint
             raise ConfigError(f"{name}: no such rule; {hint}")
-    return [rule for rule in RULES.values() if rule.name in names or not names]
+    return [
+        rule
+        for rule in RULES.values()
+        if rule.name in names or rule.milestone in milestones or not (names or milestones)
+    ]
 
 
 def _options(asked: argparse.Namespace) -> list[str]:
@@ -138,55 +237,3 @@ def _applicable(rules: Sequence[Rule], asked: argparse.Namespace) -> list[Rule]:
         if rule.name in asked.rules and rule.needs not in given:
             raise ConfigError(f"{rule.name}: this rule is tested only with {rule.needs}.")
     return [rule for rule in rules if rule.needs in given]
-
-
-def _grade(rules: Sequence[Rule], asked: argparse.Namespace) -> Report:
-    began = time.monotonic()
-    is_built_in = asked.replica is None
-    job = GradingJob(
-        scenario="",
-        config=CONFIG,
-        seed=first_seed(asked.seed, CONFIG),
-        command=(sys.executable, str(DEFAULT_PROGRAM)) if is_built_in else command_of(asked.replica),
-        program=str(DEFAULT_PROGRAM) if is_built_in else asked.replica,
-        trails=asked.trails,
-        protocol=asked.protocol,
-        is_durable=asked.durable,
-    )
-    display = LiveProgress if sys.stdout.isatty() and not asked.plain else Progress
-    with closing(display(rules, runs=asked.repeat)) as progress:
-        skipped = _test_all(job, asked.jobs, asked.repeat, progress)
-    options = " ".join([*(() if is_built_in else ("--replica", shlex.quote(job.program))), *_options(asked), "--seed"])
-    results = tuple(
-        replace(found, repeat=f"{command()} grade {rule.name} {options} {found.seed}")
-        if (found := progress.results.get(rule.name))
-        else replace(Result.of(rule, "not reached", skipped), runs=0)
-        for rule in rules
-    )
-    return Report(
-        program=job.program,
-        seed=job.seed,
-        passed=all(each.verdict == "passed" for each in results),
-        duration_s=time.monotonic() - began,
-        rules=results,
-    )
-
-
-def _test_all(job: GradingJob, at_once: int, runs: int, progress: Progress) -> str:
-    """Test the first rule alone, and then the others, the advanced ones first; return the reason for ending early."""
-    tests = [(rule, (job.seed + run) % _SEEDS) for run in range(runs) for rule in progress.rules[::-1]]
-    first = [(FIRST_RULE, job.seed)] if FIRST_RULE in progress.rules else []
-    has_led = False
-    for batch in (first, [each for each in tests if each not in first]):
-        tasks = [(rule.name, partial(grade_rule, replace(job, scenario=rule.name, seed=seed))) for rule, seed in batch]
-        with closing(call_in_parallel(tasks, at_once, progress.show)) as results:
-            for result in results:
-                progress.add(result)
-                has_led = has_led or result.had_leader
-                if not result.is_about_its_rule and (batch is first or not has_led):
-                    return f"the replicas must start and run first; see {result.rule}"
-                if not has_led:
-                    return f"no leader was found, and every test needs one; see {result.rule}"
-                if batch is first and result.evidence == "no progress":
-                    return f"the rule {FIRST_RULE.name} must pass first"
-    return ""

@@ -11,14 +11,17 @@ from typing import Final
 from simulator.clients.requests import Kind
 from simulator.grading.history import Request
 from simulator.grading.messages import Message
-from simulator.grading.outcomes import FailureError, MessageLimitError, NotReachedError
+from simulator.grading.outcomes import BUSY, FailureError, MessageLimitError, NotReachedError
 from simulator.grading.run import DirectedRun, Route
 from simulator.grading.traffic import Counts, busiest_link
 from simulator.network.cluster import State
+from simulator.run.scheduling_delay import Usage
 from simulator.scenarios.ids import NodeId
 
 _START_S: Final = 60.0
 """Maximum seconds from the start of the processes to their hello messages."""
+_FIRST_LEADER_S: Final = 5.0
+"""Maximum seconds to wait for the sign of a leader before the first put."""
 _LIVELOCK_MESSAGES: Final = 100_000
 """Number of messages within a majority, without an acknowledged request, beyond which it may be in a livelock."""
 _LIVELOCK_WAITS: Final = 5
@@ -63,7 +66,7 @@ class _Wait:
     group: Collection[NodeId]
     kind: Kind
     began: float
-    delayed_s: float
+    usage: Usage
     counts: Counts
     attempts: list[Request] = field(default_factory=list)
 
@@ -267,7 +270,7 @@ class Director:
     async def retry(self, group: Collection[NodeId], kind: Kind, key: str = "") -> Request:
         """Repeat a request until a connected majority acknowledges it. Without `key`, each attempt has a new one."""
         run, usual_limit = self.run, self.run.message_limit
-        wait = _Wait(group, kind, run.now, run.scheduling_delay.worst[1], run.traffic.counts.copy())
+        wait = _Wait(group, kind, run.now, run.scheduling_delay.usage(), run.traffic.counts.copy())
         # Allow enough messages to recognize a livelock, even if the test is close to its limit.
         run.message_limit = max(usual_limit, run.router.traffic.total + 2 * _LIVELOCK_MESSAGES)
         try:
@@ -290,7 +293,7 @@ class Director:
                 raise self._livelock(wait)
             if run.now - wait.began > limit_s and not self._may_be_slow_livelock(wait, limit_s):
                 raise self._stalled(wait)
-            leader = self._presumed_leader(group)
+            leader = self.likely_leader(group)
             attempts.append(run.request(self._target(group, leader, attempts), wait.kind, key or run.history.new_key()))
             if not await self._await_change(group, leader, attempts, timeout_s):
                 timeout_s = min(1.5 * timeout_s, limit_s / 6)
@@ -303,7 +306,7 @@ class Director:
         last = attempts[-1]
 
         def has_changed() -> bool:
-            is_elsewhere = self._presumed_leader(group) not in {leader, last.replica, None}
+            is_elsewhere = self.likely_leader(group) not in {leader, last.replica, None}
             return is_elsewhere or any(each.is_ok for each in attempts)
 
         def needs_request() -> bool:
@@ -319,6 +322,10 @@ class Director:
     def _skips_any(self, leader: NodeId, group: Collection[NodeId]) -> bool:
         return any(self.skips(leader, each) for each in group)
 
+    def likely_leader(self, group: Collection[NodeId]) -> NodeId | None:
+        """Return the member of a group that acts as leader, or else the one that the traffic suggests."""
+        return self._presumed_leader(group) or (guess if (guess := self.run.guess_leader()) in group else None)
+
     def _presumed_leader(self, group: Collection[NodeId]) -> NodeId | None:
         since = self.run.now - 2 * self.timeout_s
         claims = (each for each in self.run.latest_of_kind.values() if each.src in group and each.at > since)
@@ -326,13 +333,15 @@ class Director:
         return None if last is None else last.src
 
     def _target(self, group: Collection[NodeId], leader: NodeId | None, attempts: Sequence[Request]) -> NodeId:
-        """Choose the presumed leader, unless it was just tried; else follow a redirect; else choose at random."""
+        """Choose the presumed leader, unless it was just tried; else follow a redirect; else try another replica."""
         last = attempts[-1] if attempts else None
         if leader is not None and (last is None or last.replica != leader or self._skips_any(leader, group)):
             return leader
         if last is not None and last.reply is not None and last.reply.leader in group:
             return NodeId(last.reply.leader)
-        return self.run.rng.choice(sorted(group))
+        tries = Counter(each.replica for each in attempts)
+        fewest = min(tries[name] for name in group)
+        return self.run.rng.choice(sorted(name for name in group if leader is not None or tries[name] == fewest))
 
     def _messages_of(self, wait: _Wait) -> Counts:
         """Count the messages within the majority since the wait began."""
@@ -345,10 +354,20 @@ class Director:
     def _may_be_slow_livelock(self, wait: _Wait, limit_s: float) -> bool:
         """Return True if the machine is busy, and the wait will count as a livelock if it goes on at this rate."""
         rate = self._messages_of(wait).total() / (self.run.now - wait.began)
-        return self._is_busy(wait) and rate * _LIVELOCK_WAITS * limit_s > _LIVELOCK_MESSAGES
+        return self._is_delayed(wait.usage, wait.began) and rate * _LIVELOCK_WAITS * limit_s > _LIVELOCK_MESSAGES
 
-    def _is_busy(self, wait: _Wait) -> bool:
-        return self.run.scheduling_delay.worst[1] - wait.delayed_s >= _BUSY_SHARE * (self.run.now - wait.began)
+    def _is_delayed(self, usage: Usage, began: float) -> bool:
+        return self.run.scheduling_delay.longest_since(usage) >= _BUSY_SHARE * (self.run.now - began)
+
+    def _excuse(self, usage: Usage, began: float, aim: str) -> bool:
+        """Raise `NotReachedError` if other programs have delayed the replicas. Return True if a replica is the load."""
+        delay, waited_s = self.run.scheduling_delay, self.run.now - began
+        if spinning := delay.spinning_since(usage, waited_s):
+            self.run.narrate(f"{spinning} has kept a CPU busy for {waited_s:.0f} s")
+        elif self._is_delayed(usage, began):
+            delayed = f"a process waited {delay.longest_since(usage):.0f} s of {waited_s:.0f} s for a CPU"
+            raise NotReachedError(f"{BUSY} to {aim}: {delayed}")
+        return bool(spinning)
 
     def _livelock(self, wait: _Wait) -> FailureError:
         """Return the failure for a flood of messages. A busy machine is no excuse, as the flood itself is the load."""
@@ -359,13 +378,11 @@ class Director:
         failure.is_livelock = True
         return failure
 
-    def _stalled(self, wait: _Wait) -> Exception:
-        waited_s, delayed_s = self.run.now - wait.began, self.run.scheduling_delay.worst[1] - wait.delayed_s
-        if self._is_busy(wait):
-            return NotReachedError(
-                f"the machine was too busy to judge: a process waited {delayed_s:.0f} s of {waited_s:.0f} s for a CPU"
-            )
-        return self._no_progress(wait, f"were connected for {waited_s:.0f} s")
+    def _stalled(self, wait: _Wait) -> FailureError:
+        is_spinning = self._excuse(wait.usage, wait.began, "judge")
+        failure = self._no_progress(wait, f"were connected for {self.run.now - wait.began:.0f} s")
+        failure.is_spinning = is_spinning
+        return failure
 
     def _no_progress(self, wait: _Wait, predicate: str) -> FailureError:
         replies = [each.reply.type if each.reply else "" for each in wait.attempts]
@@ -379,20 +396,25 @@ class Director:
 
     # Phases of a test.
 
+    async def await_service(self) -> None:
+        """Wait until the cluster acknowledges a put, whether or not a leader can be recognized."""
+        run = self.run
+        await run.until(lambda: self.likely_leader(run.names), _FIRST_LEADER_S)
+        await run.await_put(lambda: self.commit(run.names))
+
     async def start(self) -> NodeId:
         """Wait for the first leader and measure its heartbeat interval; return the leader."""
         run = self.run
-        await run.until(lambda: self._presumed_leader(run.names), 5.0)
+        await run.until(lambda: self.likely_leader(run.names), _FIRST_LEADER_S)
         leader = await run.identify_leader(lambda: self.commit(run.names))
         await self.observe(leader)
         return leader
 
     async def await_hello(self, names: Collection[NodeId]) -> None:
         """Wait until replicas have started."""
-        run, delayed_s = self.run, self.run.scheduling_delay.worst[1]
+        run, usage, began = self.run, self.run.scheduling_delay.usage(), self.run.now
         if not await run.until(lambda: all(map(run.cluster.is_living, names)), _START_S):
-            if run.scheduling_delay.worst[1] - delayed_s >= _BUSY_SHARE * _START_S:
-                raise NotReachedError("the machine was too busy to start the replicas")
+            self._excuse(usage, began, "start the replicas")
             silent = [name for name in names if not run.cluster.is_living(name)]
             raise FailureError(
                 "no hello", f"{listed(silent)} sent no {run.HELLO} within {_START_S:.0f} s", replica=silent[0]

@@ -23,6 +23,7 @@ from simulator.grading.rules import RULES, Rule
 from simulator.grading.run import DirectedRun
 from simulator.real.hub import DATA_VARIABLE, Hub
 from simulator.real.interruption import Interruption
+from simulator.real.orphans import adopting_orphans
 from simulator.real.pipe_hub import PipeHub
 from simulator.recording.network_trail import NetworkTrail
 from simulator.report import trails
@@ -54,14 +55,21 @@ class GradingJob(Job):
     protocol: str = DEFAULT_PROTOCOL
     is_durable: bool = False
     """True to give each replica a data directory."""
+    is_built_in: bool = False
+    """True if the program is this project's own replica."""
+    directory: Path | None = None
+    """The replicas' working directory, if it is not that of the command."""
+    keeps_passed: bool = True
+    """False to keep only the trails of the tests that do not pass in `trails`."""
 
 
 def grade_rule(job: GradingJob) -> Result:
     """Test a rule. The trails of a passed test are kept only if the job asks for them."""
     rule, directory = RULES[job.scenario], trail_directory(job)
-    is_kept = job.trails is not None
+    is_kept = job.trails is not None and job.keeps_passed
     try:
-        run = play(job, directory)
+        with adopting_orphans():
+            run = play(job, directory)
         assert run.outcome is not None
         result = conclude(rule, run.outcome, directory)
         is_kept = is_kept or result.verdict != "passed"
@@ -82,6 +90,8 @@ def play(job: GradingJob, directory: Path) -> DirectedRun:
     with contextlib.ExitStack() as stack:
         data = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="grade-data-"))) if job.is_durable else None
         interruption = stack.enter_context(Interruption())
+        if job.directory is not None:
+            stack.enter_context(contextlib.chdir(job.directory))
         hub = protocol.hub(run, job.command, environment, NullDisplay(), interruption, job.grace_s, directory, data)
         stack.enter_context(hub).run_to_end()
     observer.close()

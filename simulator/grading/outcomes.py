@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Literal, TypeAlias
+from typing import Final, Literal, TypeAlias
 
 from simulator.run.journal import Entry
 
 Verdict: TypeAlias = Literal["passed", "failed", "not reached"]
 Evidence: TypeAlias = Literal["wrong reply", "no progress", "no hello", "crash", "protocol error"]
+Cause: TypeAlias = Literal["", "invented", "definite error", "refused cas", "other request"]
+
+BUSY: Final = "the machine was too busy"
+"""The start of the reason if other programs were measured to delay the replicas."""
 
 
 class NotReachedError(Exception):
@@ -31,14 +35,16 @@ class FailureError(Exception):
     text: str
     key: str = ""
     """The key of a wrong reply."""
-    is_invented: bool = False
-    """True if a get returned a value that no client wrote to its key."""
+    cause: Cause = ""
+    """What a wrong reply itself shows about the bug."""
     since: float = 0.0
     """The time at which a lack of progress began."""
     has_leader: bool = False
     """True if a replica acted as leader at the end of a lack of progress."""
     is_livelock: bool = False
     """True if a lack of progress came with a flood of messages."""
+    is_spinning: bool = False
+    """True if a lack of progress came with a replica that kept a CPU busy."""
     replica: str = ""
     """The replica that crashed or did not start."""
     advice: str = ""

@@ -13,7 +13,7 @@ from xml.etree import ElementTree
 
 import msgspec
 
-from simulator.grading.outcomes import Evidence, Verdict
+from simulator.grading.outcomes import BUSY, Evidence, Verdict
 from simulator.grading.rules import RULES, Rule
 from trail.network.display import unicode
 from util.terminal import as_text
@@ -32,6 +32,7 @@ class Result:
     """The result for one rule."""
 
     rule: str
+    milestone: str
     section: str
     title: str
     verdict: Verdict
@@ -61,7 +62,13 @@ class Result:
         """Return a result without details."""
         passed = int(verdict == "passed")
         return cls(
-            rule=rule.name, section=rule.section, title=rule.title, verdict=verdict, reason=reason, runs_passed=passed
+            rule=rule.name,
+            milestone=rule.milestone,
+            section=rule.section,
+            title=rule.title,
+            verdict=verdict,
+            reason=reason,
+            runs_passed=passed,
         )
 
     @property
@@ -116,25 +123,29 @@ def as_plain_text(report: Report) -> str:
     crashes: dict[str, str] = {}
     for result in report.rules:
         if result.verdict != "passed" and result.repeat:
-            heading, details = f"{result.rule}: {result.verdict}", list(_details(result))
+            heading, told = f"{result.rule}: {result.verdict}", list(details(result))
             if result.evidence == "crash":
                 heading = f"{result.rule}: a replica crashed, so the rule was not judged"
                 first = crashes.setdefault(result.reason.partition(": ")[2], result.rule)
-                details = details if first == result.rule else [f"The same error as in {first}.", *_files(result)]
-            lines += ["", heading, *(f"  {line}" for line in details)]
+                told = told if first == result.rule else [f"The same error as in {first}.", *_files(result)]
+            lines += ["", heading, *(f"  {line}" for line in told)]
         elif result.verdict == "passed" and result.reason:
             note = _wrapped(f"Not tested: a situation that cannot arise because {result.reason}.")
             lines += ["", f"{result.rule}: passed", *(f"  {line}" for line in note)]
+    return as_text("\n".join([*lines, "", *summary(report)]) + "\n")
+
+
+def summary(report: Report) -> list[str]:
+    """Render the verdict, and what to do next."""
     counts = report.counts
-    summary = ", ".join(f"{counts[each]} {each}" for each in ("passed", "failed", "not reached") if counts[each])
-    lines += ["", f"Verdict: {summary} ({report.duration_s:.0f} s, seed {report.seed})", *_next_steps(report)]
-    return as_text("\n".join(lines) + "\n")
+    told = ", ".join(f"{counts[each]} {each}" for each in ("passed", "failed", "not reached") if counts[each])
+    return [f"Verdict: {told} ({report.duration_s:.0f} s, seed {report.seed})", *_next_steps(report)]
 
 
 def _next_steps(report: Report) -> Iterator[str]:
     failed = [each for each in report.rules if each.verdict == "failed"]
     missed = [each for each in report.rules if each.verdict == "not reached"]
-    if skipped := [each for each in missed if not each.repeat]:
+    if skipped := [each for each in missed if not each.runs]:
         yield f"{counted(len(skipped), 'rule')} not tested: {skipped[0].reason}."
     if len(failed) > 1:
         # Prefer a failure with its rule's own hint; the others may be consequences of it.
@@ -142,12 +153,13 @@ def _next_steps(report: Report) -> Iterator[str]:
         first = next(leads, failed[0])
         what = f"the crash in {first.rule}" if first.evidence == "crash" else first.rule
         yield f"Fix {what} first: the later tests rely on the earlier rules, so one bug can fail several."
-    elif missed and not failed:
-        retry = " On a busy machine, repeat it with --jobs 1." if all(each.had_leader for each in missed) else ""
+    elif len(missed) > len(skipped) and not failed:
+        retry = " Repeat it with --jobs 1." if any(each.reason.startswith(BUSY) for each in missed) else ""
         yield f"'Not reached' is neither a pass nor a failure.{retry}"
 
 
-def _details(result: Result) -> Iterator[str]:
+def details(result: Result) -> Iterator[str]:
+    """Render the reason, the events and the hint of a rule that did not pass."""
     yield from _wrapped(f"{(result.evidence or 'obstacle').capitalize()}: {result.reason}")
     numbers = count(1)
     for event in result.events:
@@ -198,7 +210,7 @@ def as_junit(report: Report) -> bytes:
         if result.verdict != "passed":
             tag = "failure" if result.verdict == "failed" else "skipped"
             detail = ElementTree.SubElement(case, tag, message=_xml_text(result.reason))
-            detail.text = _xml_text("\n".join([f"{result.title} ({result.section})", *_details(result)]))
+            detail.text = _xml_text("\n".join([f"{result.title} ({result.section})", *details(result)]))
     ElementTree.indent(root)
     return ElementTree.tostring(root, encoding="unicode", xml_declaration=False).encode() + b"\n"
 

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal, TypeAlias, get_args
 
 from simulator.grading.director import Director
 from simulator.grading.situations import (
     compare_and_set,
     elections,
     figure_8,
+    leadership,
+    pending_requests,
     progress,
+    random_history,
     reads,
     replication,
     restarts,
@@ -21,6 +24,9 @@ from simulator.scenarios.ids import NodeId
 
 Situation: TypeAlias = Callable[[Director, NodeId], Awaitable[None]]
 """A coroutine function that gets a settled cluster and its leader."""
+Milestone: TypeAlias = Literal["election", "replication", "failover", "partitions", "persistence"]
+MILESTONES: Final[tuple[Milestone, ...]] = get_args(Milestone)
+"""The stages of writing a replica. The tests of a milestone may rely on the earlier ones."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -28,6 +34,7 @@ class Rule:
     """A rule of Raft and the situations that test it; each of them must be reached for the test to pass."""
 
     name: str
+    milestone: Milestone
     section: str
     """The section of the extended Raft paper."""
     title: str
@@ -40,6 +47,8 @@ class Rule:
     """Number of times that each situation is played if the replica's timeouts are short enough."""
     is_basic: bool = False
     """True if the test relies on no other rule, so that a failure during its set-up also fails this rule."""
+    is_standalone: bool = False
+    """True if the only situation is played once, right after the start, and is not given a leader."""
     needs_empty_log: bool = False
     """True if the only situation is played before any other put, and so before the replica's timing is known."""
     makes_rivals: bool = False
@@ -55,16 +64,30 @@ class Rule:
 _RULES: Final = (
     Rule(
         name="serve",
+        milestone="replication",
         section="§5.2, §5.3",
         title="A leader is elected and serves puts and gets",
-        advice="No fault was injected. Apply every committed entry in order, and serve a get after the earlier puts.",
+        advice="No fault was injected. Apply every committed entry in order, and serve a get after the earlier puts. "
+        "A follower's own data may be outdated.",
         stall_advice="A reply repeats the ID of its request.",
         situations=(progress.no_faults,),
-        rounds=1,
         is_basic=True,
+        is_standalone=True,
+    ),
+    Rule(
+        name="election",
+        milestone="election",
+        section="§5.2",
+        title="An idle cluster elects a leader, and replaces a killed one",
+        advice="A follower campaigns when it has not heard a leader for a random timeout.",
+        stall_advice="A majority is 3 of 5, including the candidate itself.",
+        situations=(leadership.idle_leaders,),
+        is_basic=True,
+        is_standalone=True,
     ),
     Rule(
         name="failover",
+        milestone="failover",
         section="§5.2",
         title="A majority replaces a killed leader",
         advice="The new leader lacks a put that all replicas were sent. Followers must store every entry and apply it "
@@ -76,6 +99,7 @@ _RULES: Final = (
     ),
     Rule(
         name="catch-up",
+        milestone="replication",
         section="§5.3",
         title="A lagging follower gets the entries that it missed",
         advice="Reject AppendEntries whose prevLogIndex is beyond the end of the log, so that no entry is skipped.",
@@ -86,6 +110,7 @@ _RULES: Final = (
     ),
     Rule(
         name="commit-before-reply",
+        milestone="replication",
         section="§5.3",
         title="A put is acknowledged only after a majority stores it",
         advice="Reply when the entry is committed, not when it is appended. A majority of five is three.",
@@ -93,6 +118,7 @@ _RULES: Final = (
     ),
     Rule(
         name="match-index",
+        milestone="replication",
         section="§5.3",
         title="matchIndex covers only what the follower was sent",
         advice="Set matchIndex to prevLogIndex + the number of entries of the request that was acknowledged. Do not "
@@ -101,6 +127,7 @@ _RULES: Final = (
     ),
     Rule(
         name="duplicate-acks",
+        milestone="replication",
         section="§5.3",
         title="A duplicated acknowledgement counts once",
         advice="Keep a matchIndex per follower, set from the index that the reply confirms. Do not count replies.",
@@ -108,6 +135,7 @@ _RULES: Final = (
     ),
     Rule(
         name="first-entry",
+        milestone="replication",
         section="§5.3",
         title="The very first entry needs a majority too",
         advice="Start matchIndex and commitIndex below the index of the first entry: at 0 if the log begins at 1, and "
@@ -118,6 +146,7 @@ _RULES: Final = (
     ),
     Rule(
         name="stale-leader",
+        milestone="partitions",
         section="§5.1",
         title="AppendEntries of an earlier term is rejected",
         advice="Compare the message's term with currentTerm before changing the log.",
@@ -125,6 +154,7 @@ _RULES: Final = (
     ),
     Rule(
         name="election-restriction",
+        milestone="failover",
         section="§5.4.1",
         title="A vote goes only to a candidate with an up-to-date log",
         advice="Compare the terms of the last entries first, committed or not, and the lengths of the logs only if the "
@@ -134,6 +164,7 @@ _RULES: Final = (
     ),
     Rule(
         name="one-vote",
+        milestone="failover",
         section="§5.2",
         title="A replica votes once per term",
         advice="Record votedFor when granting a vote, check it before the next, and clear it only in a higher term.",
@@ -143,6 +174,7 @@ _RULES: Final = (
     ),
     Rule(
         name="self-vote",
+        milestone="failover",
         section="§5.2",
         title="A candidate has voted for itself",
         advice="When starting an election, record the candidate's vote for itself in votedFor, so that it refuses a "
@@ -152,6 +184,7 @@ _RULES: Final = (
     ),
     Rule(
         name="keep-vote",
+        milestone="failover",
         section="§5.2",
         title="A vote is kept until the term ends",
         advice="Clear votedFor only when currentTerm increases. An AppendEntries of the current term must not clear "
@@ -162,6 +195,7 @@ _RULES: Final = (
     ),
     Rule(
         name="step-down",
+        milestone="failover",
         section="§5.1",
         title="A leader that sees a higher term becomes a follower",
         advice="A leader that adopts a higher term must stop leading, whether the term comes in a vote request, an "
@@ -172,6 +206,7 @@ _RULES: Final = (
     ),
     Rule(
         name="log-matching",
+        milestone="partitions",
         section="§5.3",
         title="A follower checks the term of the previous entry",
         advice="Reject AppendEntries unless the entry at prevLogIndex has prevLogTerm. Delete a conflicting entry and "
@@ -181,6 +216,7 @@ _RULES: Final = (
     ),
     Rule(
         name="heartbeat-check",
+        milestone="partitions",
         section="§5.3",
         title="A heartbeat gets the consistency check too",
         advice="An AppendEntries without entries must pass the same consistency check, of prevLogIndex and "
@@ -191,6 +227,7 @@ _RULES: Final = (
     ),
     Rule(
         name="follower-ack",
+        milestone="partitions",
         section="§5.3",
         title="A follower acknowledges only the entries that were checked",
         advice="Acknowledge prevLogIndex + the number of entries in the request, not the follower's whole log: entries "
@@ -199,6 +236,7 @@ _RULES: Final = (
     ),
     Rule(
         name="duplicate-votes",
+        milestone="failover",
         section="§5.2",
         title="A duplicated vote counts once",
         advice="Keep the set of voters, not a counter.",
@@ -208,6 +246,7 @@ _RULES: Final = (
     ),
     Rule(
         name="stale-votes",
+        milestone="failover",
         section="§5.1",
         title="A vote from an earlier term is ignored",
         advice="Count a vote only if the reply's term equals currentTerm, and start each campaign with no votes.",
@@ -216,6 +255,7 @@ _RULES: Final = (
     ),
     Rule(
         name="stale-acks",
+        milestone="partitions",
         section="§5.1",
         title="An acknowledgement from an earlier term is ignored",
         advice="Drop replies whose term is not currentTerm, and reset matchIndex after each election.",
@@ -223,6 +263,7 @@ _RULES: Final = (
     ),
     Rule(
         name="delayed-append",
+        milestone="partitions",
         section="§5.3",
         title="A delayed AppendEntries changes nothing",
         advice="Delete entries only from the first one whose term conflicts, not everything after prevLogIndex, and "
@@ -232,6 +273,7 @@ _RULES: Final = (
     ),
     Rule(
         name="follower-commit",
+        milestone="partitions",
         section="§5.3",
         title="A follower commits only entries that the leader has checked",
         advice="After the consistency check, set commitIndex to min(leaderCommit, prevLogIndex + the number of entries "
@@ -241,13 +283,15 @@ _RULES: Final = (
     ),
     Rule(
         name="replaced-entry",
+        milestone="partitions",
         section="§5.3, §8",
-        title="A put whose entry was replaced is not acknowledged",
+        title="A request whose entry was replaced is not acknowledged",
         advice="Before replying for a committed index, check that its entry is still the one of the pending request.",
-        situations=(replication.replaced_entry,),
+        situations=(replication.replaced_entry, pending_requests.replaced_reads),
     ),
     Rule(
         name="apply-committed",
+        milestone="partitions",
         section="§5.3",
         title="Only committed entries are applied",
         advice="Change the data only for entries up to commitIndex, on the leader too, and not when they are appended. "
@@ -257,6 +301,7 @@ _RULES: Final = (
     ),
     Rule(
         name="confirmed-reads",
+        milestone="partitions",
         section="§8",
         title="A read is served only by a confirmed leader",
         advice="Put reads in the log, or hear from a majority after the read arrives, or hold a lease by the clock.",
@@ -264,6 +309,7 @@ _RULES: Final = (
     ),
     Rule(
         name="new-leader-reads",
+        milestone="partitions",
         section="§8",
         title="A new leader commits an entry before it serves reads",
         advice="Append a no-op after the election, and hold reads until it is applied.",
@@ -271,6 +317,7 @@ _RULES: Final = (
     ),
     Rule(
         name="figure-8",
+        milestone="partitions",
         section="§5.4.2",
         title="An entry of an earlier term is not committed by counting",
         advice="Advance commitIndex to N only if the entry at N has currentTerm. Earlier entries commit with it.",
@@ -279,6 +326,7 @@ _RULES: Final = (
     ),
     Rule(
         name="message-loss",
+        milestone="failover",
         section="§5.5",
         title="The cluster recovers from lost messages",
         advice="Assume that any message may be lost: advance matchIndex only on a reply, and accept entries only after "
@@ -288,6 +336,7 @@ _RULES: Final = (
     ),
     Rule(
         name="compare-and-set",
+        milestone="replication",
         section="§8",
         title="A cas compares and sets in one step",
         advice="Put every cas in the log, and compare when its entry is applied, on every node. Reply with the error "
@@ -297,7 +346,30 @@ _RULES: Final = (
         needs="--protocol maelstrom",
     ),
     Rule(
+        name="definite-errors",
+        milestone="partitions",
+        section="§8",
+        title="A request that got a definite error never takes effect",
+        advice="An error such as 11 or 14 promises that the request never takes effect. Once a request is in a log or "
+        "has been forwarded, a later leader may commit it: reply with the indefinite error 0 or 13, or not at all.",
+        situations=(pending_requests.surviving_entries,),
+        needs="--protocol maelstrom",
+    ),
+    Rule(
+        name="linearizable",
+        milestone="partitions",
+        section="§8",
+        title="Random requests to all replicas are linearizable during partitions",
+        advice="Random requests do not show which rule is broken; fix the other failed rules first. The usual causes "
+        "are a read from a replica's own data, and a reply before the entry is committed.",
+        stall_advice="After a partition, the leader must bring the logs of the other replicas up to date.",
+        situations=(random_history.with_partitions,),
+        is_basic=True,
+        is_standalone=True,
+    ),
+    Rule(
         name="durable-log",
+        milestone="persistence",
         section="Figure 2",
         title="The log survives a kill",
         advice="Save entries before acknowledging them, committed or not, and on the leader before it counts itself. "
@@ -313,6 +385,7 @@ _RULES: Final = (
     ),
     Rule(
         name="durable-term",
+        milestone="persistence",
         section="Figure 2",
         title="currentTerm survives a kill",
         advice="Save currentTerm whenever it changes, before sending anything. The last entry's term can be older.",
@@ -323,6 +396,7 @@ _RULES: Final = (
     ),
     Rule(
         name="durable-vote",
+        milestone="persistence",
         section="Figure 2",
         title="votedFor survives a kill",
         advice="Save votedFor with currentTerm before granting a vote, and restore both at the start.",

@@ -9,12 +9,12 @@ from typing import ClassVar, Final, Literal, TypeAlias
 from simulator.clients.requests import Kind
 from simulator.grading.history import History, Request
 from simulator.grading.messages import Message
-from simulator.grading.outcomes import FailureError, MessageLimitError, Outcome
+from simulator.grading.outcomes import FailureError, MessageLimitError, NotReachedError, Outcome
 from simulator.grading.traffic import Traffic, busiest_link
 from simulator.network.actions import Action, Exit, Pause, Resume, Terminate
 from simulator.network.cluster import Replica, State
 from simulator.network.observer import NULL_OBSERVER, RunObserver
-from simulator.network.wire import Header, read_answer
+from simulator.network.wire import Answer, Header, read_answer
 from simulator.run.journal import Entry
 from simulator.run.run import Run
 from simulator.scenarios.config import Config
@@ -44,6 +44,8 @@ class DirectedRun(Run):
     NAMES: ClassVar[tuple[NodeId, ...]] = replica_ids(CONFIG.replicas)
     CLIENTS: ClassVar[tuple[NodeId, ...]] = client_ids(CONFIG.replicas)
     HISTORY: ClassVar[type[History]] = History
+    HAS_CAS: ClassVar[bool] = False
+    """True if the protocol has a compare-and-set request."""
 
     def __init__(self, test: Test, seed: int, observer: RunObserver = NULL_OBSERVER) -> None:
         super().__init__(CONFIG, seed, observer=observer)
@@ -69,7 +71,7 @@ class DirectedRun(Run):
         self.story_keys: Final[list[str]] = []
         """Keys of the current attempt whose requests are reported even if another key got the wrong reply."""
         self.outcome: Outcome | None = None
-        self._failure: FailureError | MessageLimitError | None = None
+        self._failure: FailureError | MessageLimitError | NotReachedError | None = None
         self._test: Final = test(self)
         self._awaited: Condition = lambda: True
 
@@ -91,9 +93,11 @@ class DirectedRun(Run):
         self.story.append(Entry(at=self.now, text=text))
         self.journal.add(self.now, text)
 
-    def request(self, replica: NodeId, kind: Kind, key: str, expected: str | None = None) -> Request:
+    def request(
+        self, replica: NodeId, kind: Kind, key: str, expected: str | None = None, client: NodeId | None = None
+    ) -> Request:
         """Send a client request. `expected` makes a put a compare-and-set, which only Maelstrom's protocol has."""
-        request = self.history.add(self.now, replica, kind, key, expected)
+        request = self.history.add(self.now, replica, kind, key, expected, client)
         self.observer.request_sent(replica, request.payload, request.mid)
         self._send_request(request)
         return request
@@ -107,9 +111,17 @@ class DirectedRun(Run):
         while self.now < deadline and await self.until(lambda: terms, deadline - self.now):
             last = terms[-1]
             await self.sleep(_STABLE_S)
-            if terms[-1] is last and self.cluster.leader == last.leader:
+            if terms[-1] is last and self.cluster.leader == last.leader and self.cluster.is_living(last.leader):
                 return last.leader
         return None
+
+    def guess_leader(self) -> NodeId | None:
+        """Return the replica that seems to lead, while the messages of a leader cannot be recognized."""
+        return None
+
+    async def await_put(self, commit: Callable[[], Awaitable[NodeId]]) -> None:
+        """Get a put acknowledged by calling `commit`, at a time when the leader may not have been identified."""
+        await commit()
 
     async def identify_leader(self, commit: Callable[[], Awaitable[NodeId]]) -> NodeId:
         """Return the first leader. `commit` gets a put acknowledged, and returns the leader that the reply names."""
@@ -129,6 +141,8 @@ class DirectedRun(Run):
     def release(self, messages: Iterable[Message]) -> None:
         """Deliver messages that were held. A message may be released more than once."""
         for each in messages:
+            if self.HAS_CAS and each.is_delivered and not self.traffic.is_from_leader(each):
+                self.history.note_duplicate(each.carries)
             each.is_delivered = True
             self.observer.arrived(each.number, is_received=self.cluster.is_living(each.dst))
             self._deliver(each.dst, each.payload)
@@ -244,10 +258,15 @@ class DirectedRun(Run):
         reply = read_answer(payload)
         self.observer.reply_sent(sender, payload)
         try:
-            self.history.answer(now, to, reply)
+            self._record(now, to, reply, payload)
         except FailureError as failure:
             self.observer.reply_flagged(str(failure))
             self._failure = failure
+        except NotReachedError as error:
+            self._failure = error
+
+    def _record(self, now: float, client: NodeId, reply: Answer, payload: bytes) -> None:  # noqa: ARG002 (for subclasses)
+        self.history.answer(now, client, reply)
 
     def _incorrect(self, now: float, text: str) -> None:
         super()._incorrect(now, text)

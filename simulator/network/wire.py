@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final, Literal
 
 import msgspec
@@ -10,6 +11,7 @@ from simulator.scenarios.ids import NodeId
 
 HELLO: Final = "hello"
 _INTEGER_DIGITS_MAX: Final = 18
+_EXCERPT_BYTES: Final = 80
 
 
 class Header(msgspec.Struct, frozen=True):
@@ -80,6 +82,17 @@ def read_answer(payload: bytes) -> Answer:
         return _answers.decode(payload)
     except (msgspec.DecodeError, RecursionError) as error:
         raise MalformedError(f"is no answer: {error}") from None
+
+
+def excerpt(payload: bytes, error: MalformedError) -> str:
+    """Quote a malformed message. Of a long one, quote the start, and the place of the error or else the end."""
+    if len(payload) <= 3 * _EXCERPT_BYTES:
+        return repr(payload)
+    place = re.search(r"\bbyte (\d+)", str(error))
+    middle = min(int(place[1]) if place else len(payload), len(payload) - _EXCERPT_BYTES // 2)
+    begin, end = middle - _EXCERPT_BYTES // 2, max(middle + _EXCERPT_BYTES // 2, _EXCERPT_BYTES)
+    parts = [payload[:end]] if begin <= _EXCERPT_BYTES else [payload[:_EXCERPT_BYTES], payload[begin:end]]
+    return f"{' ... '.join(map(repr, parts))}{' ...' * (end < len(payload))} ({len(payload):,} bytes)"
 
 
 def write_request(request: Get | Put) -> bytes:

@@ -1,19 +1,22 @@
-"""Termination of child processes when their parent dies, even by SIGKILL, which allows no cleanup.
+"""Termination of processes whose parent has died, even by SIGKILL, which allows no cleanup.
 
-Only Linux supports this (prctl(2), PR_SET_PDEATHSIG); elsewhere these functions do nothing.
+Only Linux supports this (prctl(2), PR_SET_PDEATHSIG and PR_SET_CHILD_SUBREAPER); elsewhere these functions do nothing.
 """
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import multiprocessing
 import os
 import signal
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Final
 
 _SET_PARENT_DEATH_SIGNAL: Final = 1
+_SET_CHILD_SUBREAPER: Final = 36
 _libc: Final = ctypes.CDLL(None) if sys.platform == "linux" else None
 
 
@@ -29,6 +32,38 @@ def work_for_parent(number: signal.Signals) -> None:
     parent = multiprocessing.parent_process()
     if _libc is not None and parent is not None and os.getppid() != parent.pid:
         signal.raise_signal(number)
+
+
+@contextlib.contextmanager
+def adopting_orphans() -> Iterator[None]:
+    """Adopt the descendants whose parent exits, such as a replica's daemons, and kill them at the end.
+
+    Children that existed before, or that are in this process's own group, are left alone.
+    """
+    if _libc is None:
+        yield
+        return
+    before = _detached_children()
+    _libc.prctl(_SET_CHILD_SUBREAPER, 1)
+    try:
+        yield
+    finally:
+        while orphans := _detached_children() - before:  # killing one passes its own children on to this process
+            for each in orphans:
+                os.kill(each, signal.SIGKILL)
+            for each in orphans:
+                os.waitpid(each, 0)
+        _libc.prctl(_SET_CHILD_SUBREAPER, 0)
+
+
+def _detached_children() -> set[int]:
+    found = set()
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError, ValueError):
+            _, parent, group, *_ = (process / "stat").read_bytes().rpartition(b")")[2].split()
+            if int(parent) == os.getpid() and int(group) != os.getpgrp():
+                found.add(int(process.name))
+    return found
 
 
 def _die_with_parent() -> None:

@@ -84,6 +84,23 @@ def waited_s(process: int | str) -> float | None:
         return None
 
 
+def _used_s(process: int) -> float | None:
+    try:
+        fields = Path(f"/proc/{process}/stat").read_bytes().rpartition(b")")[2].split()
+    except OSError:
+        return None
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def _with_descendants(process: int) -> list[int]:
+    """Return a process and those below it, as far as the OS lists them: a replica may be the child of a script."""
+    found = [process]
+    for each in found:
+        with contextlib.suppress(OSError):
+            found.extend(map(int, Path(f"/proc/{each}/task/{each}/children").read_bytes().split()))
+    return found
+
+
 class Process:
     """A replica's OS process. It has its own process group, so that Ctrl-C in the terminal does not reach it."""
 
@@ -124,16 +141,15 @@ class Process:
         self._signal_group(signal.SIGCONT)
 
     def cpu_s(self) -> float | None:
-        """Return the CPU seconds used so far; None if the OS does not report them."""
-        try:
-            fields = Path(f"/proc/{self._popen.pid}/stat").read_text().rpartition(")")[2].split()
-        except OSError:
-            return None
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        """Return the CPU seconds that the process and its children have used; None if the OS does not report them."""
+        used = [each for each in map(_used_s, _with_descendants(self._popen.pid)) if each is not None]
+        return sum(used) if used else None
 
     def waited_s(self) -> float | None:
-        """Return the seconds that the process has waited for a CPU; None if the OS does not report them."""
-        return waited_s(self._popen.pid)
+        """Return the longest that the process or a child has waited for a CPU; None if the OS does not report it."""
+        return max(
+            (each for each in map(waited_s, _with_descendants(self._popen.pid)) if each is not None), default=None
+        )
 
     def silence(self, port: int) -> str:
         """Return a diagnosis of why the process has sent nothing to `port`; empty if the OS gives no information."""

@@ -26,7 +26,7 @@ from simulator.network.partition import Partition
 from simulator.network.router import Router
 from simulator.network.scheduler import Scheduler
 from simulator.network.selection import ReplicaSelector
-from simulator.network.wire import HELLO, Header, MalformedError, read_answer, read_header
+from simulator.network.wire import HELLO, Header, MalformedError, excerpt, read_answer, read_header
 from simulator.run.failover import Failovers
 from simulator.run.journal import Entry, Journal
 from simulator.run.scheduling_delay import SchedulingDelay
@@ -142,7 +142,7 @@ class Run:
                 self._dispatch(now, sender, read_header(payload), payload)
             except MalformedError as error:
                 self.observer.incorrect(sender, payload, str(error))
-                self._incorrect(now, f"{sender}'s datagram {error}: {payload[:80]!r}")
+                self._incorrect(now, f"{sender}'s datagram {error}: {excerpt(payload, error)}")
             except AnswerError as error:
                 self.observer.reply_flagged(str(error))
                 self._incorrect(now, f"{sender} {error}")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, NamedTuple
 
 USUAL_S: Final = 1.0
 """Normal scheduling delay in seconds: replicas that start together compete this long even on an idle machine."""
@@ -35,18 +35,57 @@ _OWN_SHARE: Final = 0.5
 """Share of total CPU capacity above which the replicas caused the delay themselves, so that no failure is excused."""
 
 
+_HEAVY_SHARE: Final = 0.2
+"""Share of a CPU beyond which a replica that serves a few requests is itself the load."""
+_STARVED_SHARE: Final = 0.03
+_RUNNABLE_SHARE: Final = 0.8
+"""A busy loop that competes with its peers gets only `_STARVED_SHARE` of a CPU, but is nearly always runnable."""
+
+
+class Usage(NamedTuple):
+    """The seconds that each process has waited for a CPU, and has used one, up to some moment."""
+
+    waited_s: dict[str, float]
+    used_s: dict[str, float]
+
+
 class SchedulingDelay:
     """The measured scheduling delay of each process in seconds, on a machine with `processors` CPUs."""
 
     def __init__(self) -> None:
         self.processors = 1
         self._waited: Final[dict[str, float]] = {}
+        self._used: Final[dict[str, float]] = {}
         self._before: dict[str, float] = {}
 
     def note(self, who: str, waited_s: float | None) -> None:
         """Record a process's cumulative delay; `waited_s` is None if the operating system does not report it."""
         if waited_s is not None:
             self._waited[who] = max(waited_s, self._waited.get(who, 0.0))
+
+    def note_used(self, who: str, cpu_s: float | None) -> None:
+        """Record a replica's cumulative CPU time; `cpu_s` is None if the operating system does not report it."""
+        if cpu_s is not None:
+            self._used[who] = cpu_s
+
+    def usage(self) -> Usage:
+        """Return the measurements so far, as the start of a period."""
+        return Usage(dict(self._waited), dict(self._used))
+
+    def longest_since(self, start: Usage) -> float:
+        """Return the longest delay of one process since `start`, without the first `USUAL_S` of its life."""
+        delays = (waited - max(start.waited_s.get(who, 0.0), USUAL_S) for who, waited in self._waited.items())
+        return max([0.0, *delays])
+
+    def spinning_since(self, start: Usage, duration_s: float) -> str:
+        """Return a replica that has kept a CPU busy during the `duration_s` since `start`, or ''."""
+        for who, total_s in self._used.items():
+            used_s = total_s - start.used_s.get(who, 0.0)
+            runnable_s = used_s + self._waited.get(who, 0.0) - start.waited_s.get(who, 0.0)
+            share = _STARVED_SHARE if runnable_s >= _RUNNABLE_SHARE * duration_s else _HEAVY_SHARE
+            if used_s >= share * duration_s:
+                return who
+        return ""
 
     def serve(self) -> None:
         """Remember the delays at the first request, to separate start-up delay from delay while serving."""

@@ -6,7 +6,7 @@ message that the centre of this star sends are a leader's from then on.
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple, TypeAlias
 
@@ -15,6 +15,8 @@ from simulator.scenarios.ids import NOBODY, NodeId
 Body: TypeAlias = Mapping[str, object]
 
 _SAMPLE_MAX: Final = 2_000
+_RECENT: Final = 32
+"""Number of messages from which a leader is guessed: four rounds of heartbeats and replies among five nodes."""
 _TAGS: Final = frozenset({"type", "kind", "msgtype", "msg_type", "method", "rpc", "tag"})
 
 
@@ -53,6 +55,8 @@ class LeaderInference:
         self._leader_kinds: frozenset[str] = frozenset()
         self._sample: Final[list[_Sent]] = []
         self._counts: Final[Counter[tuple[NodeId, NodeId]]] = Counter()
+        self._terms: Final[set[tuple[NodeId, int | None]]] = set()
+        self._recent: Final[deque[tuple[NodeId, NodeId]]] = deque(maxlen=_RECENT)
         self._known: Final[dict[NodeId, tuple[NodeId, int | None]]] = {}
         """Each node's leader, and that leader's term if it is recognized."""
 
@@ -60,6 +64,15 @@ class LeaderInference:
         """Begin a new sample."""
         self._sample.clear()
         self._counts.clear()
+        self._terms.clear()
+
+    def guess(self) -> NodeId | None:
+        """Return the node that has lately sent to each peer more than once; None once `learn` has succeeded."""
+        if self._leader_kinds:
+            return None
+        counts = Counter(self._recent)
+        senders = Counter(src for (src, _), count in counts.items() if count > 1)
+        return next((name for name, peers in senders.items() if peers == len(self._names) - 1), None)
 
     def rounds(self, name: NodeId) -> int:
         """Return the number of messages in the sample that a node has sent to each of its peers at least."""
@@ -68,6 +81,10 @@ class LeaderInference:
     def is_centre(self, name: NodeId) -> bool:
         """Return True if every message of the sample is from or to this node."""
         return all(name in link for link in self._counts)
+
+    def keeps_term(self, name: NodeId) -> bool:
+        """Return False if a node's term has changed during the sample, as that of a candidate does."""
+        return len({term for src, term in self._terms if src == name and term is not None}) <= 1
 
     def learn(self, leader: NodeId) -> bool:
         """Take the sample to be the traffic of `leader`; return False if its messages look like its followers'."""
@@ -88,6 +105,8 @@ class LeaderInference:
             return
         if not self._leader_kinds:
             self._counts[src, dst] += 1
+            self._terms.add((src, term))
+            self._recent.append((src, dst))
             if len(self._sample) < _SAMPLE_MAX:
                 self._sample.append(_Sent(src, dst, body))
             return

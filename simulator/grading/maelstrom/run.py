@@ -16,7 +16,7 @@ from simulator.grading.outcomes import FailureError, NotReachedError
 from simulator.grading.run import DirectedRun
 from simulator.network.actions import Action, Deliver
 from simulator.network.cluster import State
-from simulator.network.wire import HELLO, Header, MalformedError
+from simulator.network.wire import HELLO, Answer, Header, MalformedError, excerpt
 from simulator.scenarios.ids import BROADCAST, NOBODY, NodeId
 
 _SAMPLES_MAX: Final = 4
@@ -32,23 +32,38 @@ class MaelstromRun(DirectedRun):
     NAMES: ClassVar = tuple(NodeId(f"n{number}") for number in range(len(DirectedRun.NAMES)))
     CLIENTS: ClassVar = tuple(NodeId(f"c{number + 1}") for number in range(len(DirectedRun.CLIENTS)))
     HISTORY: ClassVar = NumericHistory
+    HAS_CAS: ClassVar = True
 
     def _enter(self) -> None:
         super()._enter()
         self._leaders = LeaderInference(self.NAMES)
         self._ids = count()
+        self._has_had_centre = False
+
+    def guess_leader(self) -> NodeId | None:
+        """Return the node that has lately sent to all its peers repeatedly, until a leader's messages are known."""
+        return self._leaders.guess()
+
+    @property
+    def has_had_leader(self) -> bool:
+        """True if a node has been seen to act as leader."""
+        return self._has_had_centre or super().has_had_leader
+
+    async def await_put(self, commit: Callable[[], Awaitable[NodeId]]) -> None:
+        """Get a put acknowledged. If that fails, look for a leader, because the hint depends on it."""
+        try:
+            await commit()
+        except FailureError as failure:
+            if failure.evidence == "no progress":
+                centre = await self._await_centre()
+                if centre is not None and self._leaders.is_centre(centre) and self._leaders.learn(centre):
+                    failure.has_leader = await self.until(lambda: self.has_had_leader, _ROUNDS_S)
+            raise
 
     async def identify_leader(self, commit: Callable[[], Awaitable[NodeId]]) -> NodeId:
         """Find the node that all traffic is from or to, before, during and after a put, and learn its messages."""
         for _ in range(_SAMPLES_MAX):
-            try:
-                await commit()
-            except FailureError as failure:
-                if failure.evidence == "no progress":  # the hint depends on whether there is a leader
-                    centre = await self._await_centre()
-                    if centre is not None and self._leaders.is_centre(centre) and self._leaders.learn(centre):
-                        failure.has_leader = await self.until(lambda: self.has_had_leader, _ROUNDS_S)
-                raise
+            await self.await_put(commit)
             if (leader := await self._await_centre()) is not None and await self._stays_centre(leader, commit):
                 if self._leaders.learn(leader):
                     return leader
@@ -64,7 +79,9 @@ class MaelstromRun(DirectedRun):
         """Wait, without sending a request, until all traffic is from or to one node; return it."""
         deadline = self.now + timeout_s
         while self.now < deadline:
-            if (centre := await self._await_centre()) is not None and self._leaders.is_centre(centre):
+            centre = await self._await_centre()
+            if centre is not None and self._leaders.is_centre(centre) and self._leaders.keeps_term(centre):
+                self._has_had_centre = True
                 return centre
         return None
 
@@ -92,7 +109,7 @@ class MaelstromRun(DirectedRun):
             translated = self._translate(sender, payload) if payload.strip() and not self.over else None
         except MalformedError as error:
             self.observer.incorrect(sender, payload, str(error))
-            self._incorrect(now, f"{sender}'s line {error}: {payload[:80]!r}")
+            self._incorrect(now, f"{sender}'s line {error}: {excerpt(payload, error)}")
             return self._resume(now)
         return [] if translated is None else super().receive(now, sender, translated)
 
@@ -135,6 +152,15 @@ class MaelstromRun(DirectedRun):
             self._answer(now, sender, NodeId(header.dst), payload)
         else:
             super()._dispatch(now, sender, header, payload)
+
+    def _record(self, now: float, client: NodeId, reply: Answer, payload: bytes) -> None:
+        body = wire.original_reply(payload)
+        request = self.history.find(client, body.in_reply_to)
+        assert request is not None
+        if body.is_for_other_type(request):
+            text = f"{self.history.describe(request)} at {request.replica} got the reply {body.type!r}"
+            raise FailureError("wrong reply", text, request.key, cause="other request")
+        self.history.answer(now, client, reply, None if reply.type == "ok" else body.definite_error)
 
     # To the nodes.
 

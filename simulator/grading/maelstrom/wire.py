@@ -7,13 +7,15 @@ from typing import Final
 
 import msgspec
 
-from simulator.grading.history import REJECTED, Request
+from simulator.grading.history import Request
 from simulator.network.wire import MalformedError
 from simulator.scenarios.ids import NodeId
 
 INIT_CLIENT: Final = NodeId("c0")
 _KEY_DOES_NOT_EXIST: Final = 20
-_PRECONDITION_FAILED: Final = 22
+_DEFINITE: Final = (1, 10, 11, 12, 14, 20, 21, 22, 30)
+"""The error codes that promise that a request never takes effect. Any other code, or none, leaves that open."""
+_SUCCESSES: Final = ("read_ok", "write_ok", "cas_ok")
 
 
 class Line(msgspec.Struct, frozen=True):
@@ -29,8 +31,22 @@ class Reply(msgspec.Struct, frozen=True):
 
     type: str
     in_reply_to: int
-    code: int | None = None
+    code: object = None
+    """An error's code. Maelstrom's Go library omits it if it is 0."""
     value: object = None
+
+    @property
+    def definite_error(self) -> int | None:
+        """The code, if this is a definite error."""
+        return next((code for code in _DEFINITE if self.type == "error" and self.code == code), None)
+
+    def is_for_other_type(self, request: Request) -> bool:
+        """Return True if this reports the success of another type of request."""
+        return self.type in _SUCCESSES and self.type != f"{request_type(request)}_ok"
+
+
+class _Translated(msgspec.Struct, frozen=True):
+    body: Reply
 
 
 class Envelope(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -60,7 +76,11 @@ def read_line(text: bytes) -> tuple[Line, dict[str, object]]:
         return line, _object(line.body)
     except msgspec.ValidationError as error:
         raise MalformedError(f"is not an object with 'src', 'dest' and an object as 'body': {error}") from None
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        if text.lstrip().startswith(b"{") and "trailing characters" in str(error):
+            raise MalformedError(
+                f"goes on after its first message; end each message with a newline ({error})"
+            ) from None
         raise MalformedError("is not JSON; print one message per line, and everything else to stderr") from None
 
 
@@ -70,6 +90,11 @@ def read_reply(line: Line) -> Reply:
         return _reply(line.body)
     except msgspec.DecodeError as error:
         raise MalformedError(f"is not a valid reply to a client: {error}") from None
+
+
+def original_reply(translated: bytes) -> Reply:
+    """Return the body of a reply that has been translated into the simulator protocol."""
+    return msgspec.json.decode(translated, type=_Translated).body
 
 
 def init_line(name: NodeId, names: Sequence[NodeId]) -> bytes:
@@ -111,14 +136,13 @@ def answer_fields(reply: Reply, request: Request) -> dict[str, object]:
     wanted = f"{request_type(request)}_ok"
     if reply.type == wanted:
         return {"type": "ok", "value": _text(reply.value)} if request.kind == "get" else {"type": "ok"}
-    if reply.type != "error" or reply.code is None:
-        raise MalformedError(
-            f"replies to a {request_type(request)} with neither '{wanted}' nor an 'error' with a 'code'"
-        )
+    if reply.is_for_other_type(request):
+        return {"type": "fail", "value": reply.type}
+    if reply.type != "error":
+        raise MalformedError(f"replies to a {request_type(request)} with neither '{wanted}' nor an 'error'")
     if request.kind == "get" and reply.code == _KEY_DOES_NOT_EXIST:
         return {"type": "ok", "value": ""}
-    is_rejected = request.expected is not None and reply.code in {_KEY_DOES_NOT_EXIST, _PRECONDITION_FAILED}
-    return {"type": "fail", "value": REJECTED if is_rejected else f"error {reply.code}"}
+    return {"type": "fail", "value": "error" if reply.code is None else f"error {_text(reply.code)}"}
 
 
 def _text(value: object) -> str:

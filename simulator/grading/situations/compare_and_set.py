@@ -4,24 +4,19 @@ from __future__ import annotations
 
 from simulator.grading.director import Director
 from simulator.grading.history import Request
-from simulator.grading.outcomes import FailureError, NotReachedError
+from simulator.grading.outcomes import NotReachedError
 from simulator.scenarios.ids import NodeId
 
 
 async def concurrent_swaps(director: Director, leader: NodeId) -> None:
     """Two concurrent requests expect the same value, and a third expects it of a key that does not exist."""
-    run, label = director.run, director.run.history.label
+    run = director.run
     put = await director.write(leader)
     run.narrate(f"{leader}, the leader, gets three cas requests at once")
     swaps = [run.request(leader, "put", key, put.value) for key in (put.key, put.key, run.history.new_key())]
     if not await run.until(lambda: all(map(_is_decided, swaps)), director.commit_s):
         raise NotReachedError("a leader answered a cas with neither 'cas_ok' nor the error 20 or 22")
-    *rivals, absent = swaps
-    if absent.is_ok:
-        raise FailureError("wrong reply", f"a cas of {label(absent.key)} succeeded, but no such key exists", absent.key)
-    if rivals[0].is_ok == rivals[1].is_ok:
-        both = "both succeeded" if rivals[0].is_ok else "both failed, although that was its value"
-        raise FailureError("wrong reply", f"two cas of {label(put.key)} from {label(put.value)} {both}", put.key)
+    absent = swaps[-1]
     await director.read(run.names, [put.key, absent.key])
     successor, *voters, _ = director.others(leader)
     await director.await_replication(leader, director.others(leader))

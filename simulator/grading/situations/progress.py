@@ -7,6 +7,7 @@ from typing import Final
 from simulator.grading.director import Director, listed
 from simulator.grading.history import Request
 from simulator.grading.outcomes import FailureError, NotReachedError
+from simulator.grading.situations.random_history import without_faults
 from simulator.scenarios.ids import NodeId
 
 _LOSS_RATE: Final = 0.25
@@ -19,9 +20,10 @@ _OFF_BY_ONE: Final = (
 
 
 async def no_faults(director: Director, _: NodeId) -> None:
-    """Write and overwrite keys, and read them back. Any replica may lead, and requests are retried."""
+    """Send random requests; then find the leader, write and overwrite keys, and read them back."""
     run = director.run
-    run.narrate("no fault is injected")
+    await without_faults(director)
+    await director.start()
     keys = [(await director.retry(run.names, "put")).key for _ in range(3)]
     for key in keys:
         await director.retry(run.names, "put", key)

@@ -1,4 +1,4 @@
-"""Situations in which a replica's own state is outdated when it gets a read."""
+"""Situations in which a replica's own state is outdated when it gets a read, or a cas, which reads too."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ async def _read_from_deposed(director: Director, leader: NodeId, *, is_paused: b
     run = director.run
     follower, *majority = director.others(leader)
     minority = [leader, follower]
-    key = (await director.write(leader)).key
+    old = await director.write(leader)
     await director.await_replication(leader, [follower, *majority])
     director.connect(minority, majority)
     if is_paused:
@@ -30,10 +30,14 @@ async def _read_from_deposed(director: Director, leader: NodeId, *, is_paused: b
     run.narrate(f"{leader}, the leader, is {'paused and ' if is_paused else ''}cut off with {follower}")
     successor = await director.commit(majority)
     run.narrate(f"{successor} is elected by the majority, {listed(majority)}")
-    await director.write(successor, key)
-    gets = [run.request(name, "get", key) for name in minority]
+    new = await director.write(successor, old.key)
+    swaps = [(leader, new), (leader, old)] if run.HAS_CAS else []
+    # Each cas that can succeed has its own key, as one without a reply would explain the refusal of another.
+    swaps += [(name, await director.write(successor)) for name in minority if run.HAS_CAS]
+    sent = [run.request(name, "get", old.key) for name in minority]
+    sent += [run.request(name, "put", put.key, put.value) for name, put in swaps]
     run.thaw([leader])
-    await run.until(lambda: all(each.reply for each in gets), director.timeout_s)
+    await run.until(lambda: all(each.reply for each in sent), director.timeout_s)
 
 
 async def new_leader(director: Director, leader: NodeId) -> None:
@@ -43,10 +47,12 @@ async def new_leader(director: Director, leader: NodeId) -> None:
     key = (await director.write(leader)).key
     await director.await_replication(leader, director.others(leader))
     run.narrate(f"{leader}, the leader, reaches only {listed([successor, helper])}")
-    await director.commit_unannounced(leader, [successor, helper], key)
+    put = await director.commit_unannounced(leader, [successor, helper], key)
     run.narrate(f"{leader} is cut off before it can announce the new commit index")
     await director.elect(successor, voters)
     get = run.request(successor, "get", key)
+    if run.HAS_CAS:
+        run.request(successor, "put", key, put.value)
     await director.acknowledged(get, director.heartbeat_s / 2)
     began = run.now
     director.admit([successor, *voters])

@@ -41,6 +41,8 @@ class MaelstromNode:
             others = [each for each in body["node_ids"] if each != name]
             self.replica = self.DESIGN(name, others, switches, self.rng, now, self.disk)
             return [self.line(message["src"], {"type": "init_ok", "in_reply_to": body["msg_id"]})]
+        if body["type"] == "cas" and not hasattr(self.DESIGN, "execute"):
+            return [self.line(message["src"], {"type": "error", "code": 10, "in_reply_to": body["msg_id"]})]
         if body["type"] in {"read", "write", "cas"}:
             body = self.request(message)
         inner = {"src": message["src"], "dst": message["dest"], **body}

@@ -12,10 +12,10 @@ import pytest
 from rich.console import Console
 
 from simulator.cli.program import TOO_BUSY
-from simulator.grading import command
+from simulator.grading import command, plan
 from simulator.grading.display import LiveProgress
 from simulator.grading.report import Report, Result, as_json, as_junit
-from simulator.grading.rules import RULES
+from simulator.grading.rules import MILESTONES, RULES
 from tests.layout import ROOT
 from tests.simulator.grading import textbook
 
@@ -46,7 +46,7 @@ def verdicts(monkeypatch):
             )
             yield replace(result, had_leader=chosen.get("had_leader", True))
 
-    monkeypatch.setattr(command, "call_in_parallel", call_in_parallel)
+    monkeypatch.setattr(plan, "call_in_parallel", call_in_parallel)
     return chosen
 
 
@@ -104,15 +104,85 @@ def test_grader_stops_after_the_first_test_if_that_finds_no_leader(rules, verdic
     verdicts.update(dict.fromkeys(RULES, (verdict, evidence)), had_leader=False)
     assert command.main(rules) != 0
     printed = capsys.readouterr()
-    assert len(printed.err.splitlines()) == 1
-    assert f"{len(rules or USUAL) - 1} rules not tested: no leader was found" in printed.out
+    tested = 3 if verdict == "not reached" and not rules else 1  # two rules need no recognizable leader
+    assert len(printed.err.splitlines()) == tested
+    assert f"{len(rules or USUAL) - tested} rules not tested: no leader was found" in printed.out
     assert "busy" not in printed.out
+
+
+def test_elections_are_tested_although_the_leader_serves_no_request(verdicts, capsys):
+    verdicts["serve"] = "failed", "no progress"
+    assert command.main([]) == 1
+    assert capsys.readouterr().err.splitlines() == [
+        f"[1/{len(USUAL)}] serve: failed",
+        f"[2/{len(USUAL)}] election: passed",
+    ]
+
+
+def test_milestones_together_test_every_rule_once(verdicts, capsys):
+    tested = []
+    for name in MILESTONES:
+        assert command.main(["--milestone", name, "--protocol", "maelstrom", "--replica", sys.executable]) == 0
+        tested += [line.split()[1] for line in capsys.readouterr().out.splitlines() if line.startswith("passed")]
+        assert RULES[tested[-1]].milestone == name
+    assert sorted(tested) == sorted(RULES)
+
+
+def test_manual_lists_the_rules_of_the_first_two_milestones():
+    manual = (ROOT / "docs" / "grading.md").read_text().splitlines()
+    for name in MILESTONES[:2]:
+        row = next(line for line in manual if line.startswith(f"| `{name}` |"))
+        assert all(f"`{rule.name}`" in row.split("|")[3] for rule in RULES.values() if rule.milestone == name)
+
+
+def test_gradescope_report_gives_the_points_of_the_file_and_states_the_policy(verdicts, tmp_path):
+    verdicts.update({"one-vote": ("failed", "wrong reply"), "figure-8": ("not reached", None)})
+    points, results = tmp_path / "points.toml", tmp_path / "results.json"
+    points.write_text("default = 2\r\nnot_reached = 0.25\r\n[rules]\r\nserve = 10\r\ndurable-log = 5", "utf-8-sig")
+    rules = ["serve", "failover", "one-vote", "figure-8"]
+    assert command.main([*rules, "--points", str(points), "--gradescope", str(results)]) == 1
+    found = json.loads(results.read_text())
+    scores = [(each["score"], each["max_score"], each["status"]) for each in found["tests"]]
+    assert scores == [(10, 10, "passed"), (2, 2, "passed"), (0, 2, "failed"), (0.5, 2, "failed")]
+    assert found["score"] == 12.5
+    assert "earns 25%" in found["tests"][-1]["output"]
+
+
+@pytest.mark.parametrize(("replica", "code"), [(sys.executable, 1), ("./absent", 2)])
+def test_rules_that_were_not_tested_earn_nothing_whatever_the_policy(replica, code, verdicts, tmp_path):
+    verdicts["serve"] = "failed", "crash"
+    points, results = tmp_path / "points.toml", tmp_path / "results.json"
+    points.write_text("not_reached = 1")
+    assert command.main(["--replica", replica, "--points", str(points), "--gradescope", str(results)]) == code
+    found = json.loads(results.read_text())
+    assert (found["score"], len(found["tests"])) == (0, len(USUAL))
+    assert ("program not found" in found["output"]) == (code == 2)
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        (b"[rules]\nFigure8 = 1", "Did you mean figure-8?"),
+        (b"serve = 1", "unknown field `serve`"),
+        (b"default = -1", ">= 0"),
+        (b"default = nan", "default"),
+        (b"not_reached = 50", "<= 1"),
+        (b'{"serve": 1}', "not TOML"),
+        (b"# caf\xe9", "not TOML in UTF-8"),
+    ],
+)
+def test_bad_points_file_is_refused_with_the_cause(content, message, tmp_path, capsys):
+    (tmp_path / "points.toml").write_bytes(content)
+    assert command.main(["--points", str(tmp_path / "points.toml"), "--gradescope", "-"]) == 2
+    assert message in capsys.readouterr().err
 
 
 def test_grader_exits_with_3_if_a_rule_could_not_be_tested(verdicts, capsys):
     verdicts["figure-8"] = "not reached", None
     assert command.main([]) == 3
-    assert "figure-8: not reached\n  Obstacle: why" in capsys.readouterr().out
+    printed = capsys.readouterr().out
+    assert "figure-8: not reached\n  Obstacle: why" in printed
+    assert "--jobs" not in printed
 
 
 def test_grader_advises_fixing_the_first_of_several_failed_rules(verdicts, capsys):
@@ -131,6 +201,11 @@ def test_grader_advises_fixing_the_first_of_several_failed_rules(verdicts, capsy
         (["durable-log"], "tested only with --durable"),
         (["--protocol", "maelstrom"], "needs --replica"),
         (["--json", "-", "--junit", "-"], "need different files"),
+        (["--junit", "r", "--gradescope", "r"], "--junit and --gradescope need different files"),
+        (["partitions"], "did you mean --milestone partitions?"),
+        (["--points", "points.toml"], "needs --gradescope or --submissions"),
+        (["--submissions", "."], "go together"),
+        (["--submissions", ".", "--out", "..", "--json", "-"], "--json is for one program"),
     ],
 )
 def test_grader_refuses_bad_input_before_any_run(arguments, message, capsys):

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from audit.__main__ import main as audit
 from simulator.grading.maelstrom.leaders import LeaderInference
 from simulator.grading.rules import RULES
 from tests.layout import ROOT
@@ -64,17 +65,17 @@ def test_grader_reaches_its_situations_with_a_leader_that_sends_no_heartbeats_wh
 @pytest.mark.parametrize(
     ("correct", "wrong", "reason"),
     [
-        ('self.data.get(entry["key"]) != entry["expected"]', 'entry["key"] not in self.data', "both succeeded"),
-        ('self.data.get(entry["key"]) != entry["expected"]', "True", "both failed"),
-        ('self.data.get(entry["key"]) !=', 'self.data.get(entry["key"], entry["expected"]) !=', "no such key"),
-        ("entry and not is_rejected", 'entry and (self.role != "leader" or not is_rejected)', "cas that had failed"),
+        ('self.data.get(entry["key"]) != entry["expected"]', 'entry["key"] not in self.data', "succeeded after"),
+        ('self.data.get(entry["key"]) != entry["expected"]', "True", "got error 22 after"),
+        ('self.data.get(entry["key"]) !=', 'self.data.get(entry["key"], entry["expected"]) !=', "which no order"),
+        ("entry and not is_rejected", 'entry and (self.role != "leader" or not is_rejected)', "it had no effect"),
     ],
 )
 def test_grader_fails_a_wrong_cas(correct, wrong, reason):
     node = as_maelstrom(mutants.design_of(mutants.SOURCE.replace(correct, wrong)))
     outcome = play(node, [], "compare-and-set", 1).outcome
     assert reason in outcome.reason
-    assert outcome.advice == RULES["compare-and-set"].advice
+    assert RULES["compare-and-set"].is_named_by(outcome.advice)
 
 
 @pytest.mark.parametrize(
@@ -82,6 +83,8 @@ def test_grader_fails_a_wrong_cas(correct, wrong, reason):
     [
         (lambda _: b"starting up", "is not JSON; print one message per line"),
         (lambda _: b'"\xff"', "line is not"),
+        (lambda line: json.dumps({**line, "pad": "x" * 300}).encode() * 2, 'x"}{"src"'),
+        (lambda line: json.dumps(line).encode() * 2, "end each message with a newline"),
         (lambda line: {"src": line["src"], "dst": line["dest"], "body": {}}, "missing required field `dest`"),
         (lambda line: {**line, "dest": "lin-kv"}, "no services"),
         (with_body("init_ok", type="error"), "instead of 'init_ok'"),
@@ -103,6 +106,16 @@ def test_grader_accepts_a_value_as_a_float_but_not_as_a_string(convert, verdict)
         return with_body("read_ok", value=convert(line["body"].get("value", 0)))(line)
 
     assert play(rewriting(change), [], "serve", 1).outcome.verdict == verdict
+
+
+def test_timeline_shows_every_field_of_a_body_and_selects_a_restarted_process(tmp_path, capsys):
+    report(as_maelstrom(Figure2), [], "durable-vote", 1, tmp_path)
+    assert audit(["timeline", str(tmp_path), "--kind", "append", "--limit", "1"]) == 0
+    assert " commit 0 prev 0 prev_term 0 entries [0] " in capsys.readouterr().out
+    assert (
+        audit(["timeline", str(tmp_path), "--kind", "node.started", *(f"--node=n{each}.2" for each in range(5))]) == 0
+    )
+    assert {line.partition("process ")[2] for line in capsys.readouterr().out.splitlines()} == {"2"}
 
 
 def test_every_line_to_a_node_has_its_own_id_as_in_maelstrom():

@@ -1,0 +1,67 @@
+"""Situations in which a leader is deposed while requests wait for their replies."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from simulator.grading.director import Director
+from simulator.grading.history import Request
+from simulator.grading.outcomes import NotReachedError
+from simulator.scenarios.ids import NodeId
+
+_PENDING: Final = 4
+"""Requests of each kind; more than the entries by which a no-op and retries shift the new leader's indexes."""
+
+
+async def surviving_entries(director: Director, leader: NodeId) -> None:
+    """The next leader commits the entries of pending requests, one of which a follower may have forwarded."""
+    run = director.run
+    successor, *voters, follower = director.others(leader)
+    first = await director.write(leader)
+    await director.await_replication(leader, director.others(leader))
+    director.connect([leader, follower], [leader, successor])
+    director.override(lambda message: message.src == successor, "drop")
+    run.narrate(f"{leader}, the leader, reaches {follower} and {successor}, but the replies of {successor} are lost")
+    forwarded = director.put(follower)
+    await director.heartbeats(0.25)
+    pending = [forwarded, run.request(leader, "put", first.key, first.value), director.put(leader)]
+    await director.await_sent(pending[-1], [successor], 4 * director.heartbeat_s)
+    await director.elect(successor, voters)
+    director.admit([successor, leader], [successor, follower])
+    run.narrate(f"{leader} and {follower} hear of the new leader, which has the entries but cannot commit them yet")
+    await run.until(lambda: all(each.reply for each in pending), 2 * director.heartbeat_s)
+    director.connect(run.names)
+    await director.read(run.names, [each.key for each in pending])
+    await run.until(lambda: all(each.reply for each in pending), director.timeout_s)
+
+
+async def replaced_reads(director: Director, leader: NodeId) -> None:
+    """A deposed leader applies gets and cas requests of another key at the indexes of its pending ones."""
+    run = director.run
+    successor, helper, other, _ = director.others(leader)
+    mine, theirs = await director.write(leader), await director.write(leader)
+    await director.await_replication(leader, director.others(leader))
+    director.connect()
+    run.narrate(f"{leader}, the leader, is cut off and gets requests that it cannot commit")
+    pending = _read_and_swap(director, leader, mine)
+    await director.heartbeats(1.5)
+    await director.require_leader(leader, pending[-1])
+    await director.elect(successor, [helper, other])
+    director.admit([successor, helper, other])
+    await director.write(successor)
+    run.narrate(f"{successor} serves requests for another key")
+    others = _read_and_swap(director, successor, theirs)
+    if not await run.until(lambda: all(each.reply for each in others), director.commit_s):
+        raise NotReachedError("a new leader did not reply in time")
+    await director.catch_up(successor, leader, helper)
+    await director.read([successor, helper, leader], [mine.key])
+
+
+def _read_and_swap(director: Director, replica: NodeId, put: Request) -> list[Request]:
+    """Send gets of a put's key, and then cas requests that each expect the value of the one before."""
+    run = director.run
+    sent = [run.request(replica, "get", put.key) for _ in range(_PENDING)]
+    for _ in range(_PENDING * run.HAS_CAS):
+        put = run.request(replica, "put", put.key, put.value)
+        sent.append(put)
+    return sent

@@ -1,0 +1,217 @@
+"""The grading of a folder of submissions. They run one after another, so that none takes CPU time from another."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import hashlib
+import os
+import shlex
+import shutil
+import sys
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final, TypeVar
+
+import msgspec
+
+from simulator.cli.job import WorkerError
+from simulator.grading.display import Progress
+from simulator.grading.gradebook import as_csv, note_on
+from simulator.grading.job import GradingJob
+from simulator.grading.plan import OUT_OF_TIME, Plan
+from simulator.grading.points import Points
+from simulator.grading.report import Report, as_json, as_plain_text
+from simulator.real.programs import ProgramError, command_of
+from simulator.scenarios.loading import ConfigError
+from trail.network.display import unicode
+from util.terminal import as_text
+from util.wording import counted, reason_of
+
+_TABLE: Final = "grades.csv"
+_OPTIONS: Final = "options.json"
+_REPORTS: Final = "reports"
+_STAMP: Final = "graded.json"
+"""The file that is written last in a submission's folder of results."""
+_ARCHIVER_FOLDER: Final = "__MACOSX"
+
+_T = TypeVar("_T")
+
+
+class _Options(msgspec.Struct, frozen=True, kw_only=True):
+    """The options that all results in one folder share."""
+
+    replica: str
+    options: tuple[str, ...]
+    rules: tuple[str, ...]
+    repeat: int
+    seed: int
+
+
+class _Stamp(msgspec.Struct, frozen=True, kw_only=True):
+    """The conditions under which a report remains valid."""
+
+    digest: str
+    time_limit_s: int | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Course:
+    """A folder of submissions, and the folder for their results."""
+
+    folder: Path
+    out: Path
+    replica: str | None
+    """The command to run in each subfolder. If None, each file is a program."""
+    plan: Plan
+    points: Points
+    progress: Callable[[], Progress]
+
+    def grade(self, job: GradingJob, *, is_seed_given: bool) -> None:
+        """Grade the submissions that have no valid report yet, and write the table after each."""
+        try:
+            submissions = self._submissions()
+            with self._locked():
+                self._grade_all(submissions, replace(job, seed=self._seed(job.seed, is_given=is_seed_given)))
+        except BrokenPipeError:
+            raise
+        except OSError as error:
+            raise ConfigError(f"{error.filename or self.out}: {reason_of(error)}.") from None
+
+    def _submissions(self) -> list[Path]:
+        if self.out.resolve().is_relative_to(self.folder.resolve()):
+            raise ConfigError(f"{self.out}: the results cannot be inside the folder of submissions.")
+        if self.folder.resolve().is_relative_to(self.out.resolve() / _REPORTS):
+            raise ConfigError(f"{self.folder}: the submissions cannot be inside the folder of reports.")
+        entries = sorted(
+            each for each in self.folder.iterdir() if each.name[0] != "." and each.name != _ARCHIVER_FOLDER
+        )
+        found = [each for each in entries if each.is_dir() == (self.replica is not None)]
+        rule = (
+            "without --replica, each file is one" if self.replica is None else "with --replica, each subfolder is one"
+        )
+        if not found:
+            raise ConfigError(f"{self.folder}: no submission found; {rule}.")
+        for each in entries:
+            if each not in found:
+                print(as_text(f"{each}: not a submission; {rule}."), file=sys.stderr)
+        return found
+
+    @contextlib.contextmanager
+    def _locked(self) -> Iterator[None]:
+        self.out.mkdir(parents=True, exist_ok=True)
+        if not (self.out / _OPTIONS).exists() and any((self.out / each).exists() for each in (_TABLE, _REPORTS)):
+            raise ConfigError(f"{self.out}: {_TABLE} or {_REPORTS} would be overwritten; name another folder.")
+        descriptor = os.open(self.out, os.O_RDONLY)
+        try:
+            try:
+                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                raise ConfigError(f"{self.out}: another grading is writing to this folder.") from None
+            yield
+        finally:
+            os.close(descriptor)
+
+    def _seed(self, seed: int, *, is_given: bool) -> int:
+        """Save the options, or check them against those of the earlier results; return the seed of all submissions."""
+        saved = _read(self.out / _OPTIONS, _Options)
+        if saved is None and (self.out / _OPTIONS).exists():
+            raise ConfigError(f"{self.out / _OPTIONS}: not the options of a grading; name another folder.")
+        wanted = _Options(
+            replica=unicode(self.replica or ""),
+            options=self.plan.options,
+            rules=tuple(rule.name for rule in self.plan.rules),
+            repeat=self.plan.runs,
+            seed=seed if is_given or saved is None else saved.seed,
+        )
+        if saved is None:
+            _write(self.out / _OPTIONS, msgspec.json.format(msgspec.json.encode(wanted)) + b"\n")
+        elif changed := [name for name in wanted.__struct_fields__ if getattr(saved, name) != getattr(wanted, name)]:
+            raise ConfigError(
+                f"{self.out}: its results differ from this command in: {', '.join(changed)}. "
+                f"Use the values in {self.out / _OPTIONS}, or name another folder."
+            )
+        return wanted.seed
+
+    def _grade_all(self, submissions: list[Path], job: GradingJob) -> None:
+        reports = {each.name: self._saved(each) for each in submissions}
+        if done := sum(each is not None for each in reports.values()):
+            print(f"Keeping the results of {counted(done, 'unchanged submission')}.", flush=True)
+        _write(self.out / _TABLE, as_csv(self.plan.rules, reports, self.points))
+        for number, submission in enumerate(submissions, 1):
+            if reports[submission.name] is None:
+                title = as_text(f"[{number}/{len(submissions)}] {submission.name}")
+                print(f"{title} ...", file=sys.stderr, flush=True)
+                report = reports[submission.name] = self._grade_one(submission, job)
+                _write(self.out / _TABLE, as_csv(self.plan.rules, reports, self.points))
+                score, maximum = self.points.totals(report)
+                note = f"; {as_text(note_on(report))}" * bool(note_on(report))
+                print(f"{title}: {score:g} of {maximum:g} points ({report.duration_s:.0f} s){note}", flush=True)
+        print(f"The grades are in {self.out / _TABLE}, and each submission's report is in {self.out / _REPORTS}.")
+
+    def _saved(self, submission: Path) -> Report | None:
+        """Return the earlier report, unless the submission has changed, or ran out of time and now gets more."""
+        results = self.out / _REPORTS / submission.name
+        stamp, report = _read(results / _STAMP, _Stamp), _read(results / "report.json", Report)
+        if stamp is None or report is None or stamp.digest != _digest(submission):
+            return None
+        was_cut_short = any(each.reason.startswith(OUT_OF_TIME) for each in report.rules)
+        return None if was_cut_short and (self.plan.time_limit_s or 0) > (stamp.time_limit_s or 0) else report
+
+    def _grade_one(self, submission: Path, job: GradingJob) -> Report:
+        results = (self.out / _REPORTS / submission.name).absolute()
+        if results.exists():
+            shutil.rmtree(results)
+        results.mkdir(parents=True)
+        directory = (self.folder if self.replica is None else submission).absolute()
+        program = shlex.quote(f"./{submission.name}") if self.replica is None else self.replica
+        job = replace(job, program=program, directory=directory, trails=results / "trails", keeps_passed=False)
+        with contextlib.closing(self.progress()) as progress:
+            try:
+                report = self.plan.grade(replace(job, command=_command_in(directory, program)), progress)
+            except ProgramError as error:
+                report = self.plan.not_started(job, error)
+            except WorkerError as error:
+                report = self.plan.report(job, [*progress.results.values()], str(error).rstrip("."))
+        _write(results / "report.txt", unicode(as_plain_text(report)).encode())
+        _write(results / "report.json", as_json(report))
+        # The digest is taken afterwards, because a program may write files beside itself.
+        stamp = _Stamp(digest=_digest(submission), time_limit_s=self.plan.time_limit_s)
+        _write(results / _STAMP, msgspec.json.encode(stamp))
+        return report
+
+
+def _command_in(directory: Path, program: str) -> tuple[str, ...]:
+    try:
+        with contextlib.chdir(directory):
+            return command_of(program)
+    except OSError as error:
+        raise ProgramError(f"{error.filename}: {reason_of(error)}.") from None
+
+
+def _digest(submission: Path) -> str:
+    """Return a hash of the names, permissions and contents of a submission's files."""
+    digest = hashlib.sha256()
+    paths = [Path(parent, name) for parent, _, names in os.walk(submission) for name in names] or [submission]
+    for path in sorted(paths):
+        digest.update(os.fsencode(path.relative_to(submission)) + b"\0")
+        with contextlib.suppress(OSError):
+            if path.is_file():
+                with path.open("rb") as file:
+                    digest.update(b"%o " % path.stat().st_mode + hashlib.file_digest(file, "sha256").digest())
+    return digest.hexdigest()
+
+
+def _read(path: Path, kind: type[_T]) -> _T | None:
+    try:
+        return msgspec.json.decode(path.read_bytes(), type=kind)
+    except (FileNotFoundError, msgspec.DecodeError):
+        return None
+
+
+def _write(path: Path, content: bytes) -> None:
+    """Replace a file in one step, so that an interruption leaves the old or the new content."""
+    unfinished = path.with_name(f".{path.name}.new")
+    unfinished.write_bytes(content)
+    unfinished.replace(path)
