@@ -67,9 +67,10 @@ function internal.spend(steps) -- charges steps for work that runs as a single i
   end
 end
 
-function internal.after_callback(reply) -- after a Python callback: restores the memory limit, and aborts if it failed
+-- After a Python callback: restores the memory limit, charges `steps` besides its own, and aborts if it failed.
+function internal.after_callback(reply, steps)
   internal.bound()
-  internal.spend(100)
+  internal.spend(100 + (steps or 0))
   if reply == nil then
     internal.stop("raised")
   end

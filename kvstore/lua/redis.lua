@@ -54,8 +54,7 @@ local function call(...) -- returns a command's reply, and true if it is an erro
     first = first + WORDS_MAX
   end
   local reply = internal.execute_command(internal.resp, unpack(words, first, number))
-  internal.after_callback(reply)
-  internal.spend(CALL_STEPS + #reply / 4)
+  internal.after_callback(reply, reply and CALL_STEPS + #reply / 4)
   return (value(reply, 1)), sub(reply, 1, 1) == "-"
 end
 
