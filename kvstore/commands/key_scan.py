@@ -8,7 +8,7 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError
 from kvstore.execution.overlay import Overlay
 from kvstore.keyspace.records import TYPES
-from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
+from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
 from kvstore.work import WORK
 
 _EXPIRED_MAX: Final = 10_000
@@ -32,12 +32,14 @@ def all_keys(context: ExecutionContext, matches: Callable[[str], object] | None 
     return _live_keys(context, chain(committed.names() if committed.prefix == prefix else (), new), matches)
 
 
-def scan_keys(context: ExecutionContext, start: int, count: int) -> tuple[Iterator[tuple[str, str]], int]:
-    """Return about `count` (key, type) pairs from scan position `start` on, and the next position (0 at the end)."""
+def scan_keys(
+    context: ExecutionContext, start: int, count: int, matches: Callable[[str], object] | None = None
+) -> tuple[Iterator[tuple[str, str]], int]:
+    """Visit about `count` keys from position `start` on; return those that match, and the next position or 0."""
     committed = context.overlay.committed
     names, end = committed.scan(start, count) if committed.prefix == context.overlay.prefix else ([], SCAN_POSITIONS)
-    new = [name for name in _changed_names(context.overlay) if start <= scan_position(name) < end]
-    return _live_keys(context, dict.fromkeys(chain(names, new))), end % SCAN_POSITIONS
+    new = context.overlay.written_keys(start, end)
+    return _live_keys(context, dict.fromkeys(chain(names, new)), matches), end % SCAN_POSITIONS
 
 
 def random_key(context: ExecutionContext) -> str | None:

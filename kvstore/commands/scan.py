@@ -25,8 +25,8 @@ def scan(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     start = _cursor(arguments[1])
     options = _options(arguments[2:], {"match", "count", "type"})
     matches, wanted = matcher(options.get("match", "*")), options.get("type")
-    found, next_start = key_scan.scan_keys(context, start, _count(options))
-    return _scan_reply(next_start, (key for key, type_ in found if matches(key) and wanted in {None, type_}))
+    found, next_start = key_scan.scan_keys(context, start, _count(options), matches)
+    return _scan_reply(next_start, (key for key, type_ in found if wanted in {None, type_}))
 
 
 def hscan(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

@@ -11,6 +11,7 @@ from actors.runtime.interruptible import interruptible
 from kvstore.execution.errors import WRITE_TOO_LARGE
 from kvstore.execution.missing_keys import MissingKeys
 from kvstore.execution.notifications import EVENTS
+from kvstore.execution.written_keys import WrittenKeys
 from kvstore.keyspace import bulk_deletions, records
 from kvstore.keyspace.collection import COLLECTION_BYTES
 from kvstore.keyspace.collection_view import CollectionView
@@ -37,6 +38,9 @@ from messages.snapshot import Change
 UNCHANGED: Final = ""
 """Sentinel for a record that the batch has not changed; no key, script, user or setting has empty content."""
 
+_KEY_OR_MEMBER: Final = KEY[0] + MEMBER[0]
+_FEW_CHANGES: Final = 7
+"""Maximum number of changes that are faster to apply one by one than in runs."""
 
 _PACKED_SHARE: Final = 0.75
 """The share of a request's size limit that its changes may take with bulk deletions. The rest is a margin, so that the
@@ -83,6 +87,8 @@ class Overlay:
         """The views of the collections that this batch has accessed, by collection ID."""
         self.has_field_ttls = keyspace.has_field_ttls
         """False if no hash field has a TTL, so that commands need not look for one."""
+        self._written_keys: WrittenKeys | None = None
+        """An index that has at least the existing keys in `changed`. The first `SCAN` builds it."""
         self._generations = keyspace.generations.copy()
         self._prefixes = keyspace.prefixes.copy()
 
@@ -145,6 +151,12 @@ class Overlay:
         content = self.changed.get(name, UNCHANGED)
         return self.keyspace.content(name) if content == UNCHANGED else content
 
+    def written_keys(self, start: int, end: int) -> list[str]:
+        """Return the record names of the selected database's written keys between two scan positions."""
+        if self._written_keys is None:
+            self._written_keys = WrittenKeys(name for name in self.changed if name.startswith(KEY))
+        return [name for name in self._written_keys.between(start, end) if name.startswith(self.prefix)]
+
     def scripts(self) -> dict[str, str]:
         """Return the records of all cached scripts, by record name."""
         return self._with_changes(self.keyspace.scripts.records, SCRIPT)
@@ -194,8 +206,9 @@ class Overlay:
 
     def change(self, changes: Collection[Change]) -> None:
         """Apply a command's changes to the overlay. If they exceed the request's limit, apply none: `TooLargeError`."""
-        if type(changes) is tuple and len(changes) == 1 and changes[0][0][0] == KEY[0]:
-            self._change_key(*changes[0])
+        if len(changes) <= _FEW_CHANGES and self._change_few(changes):
+            if self.missing_keys.versions:
+                self.missing_keys.note_writes(changes)
             return
         last = dict(interruptible(changes))
         distinct = changes if len(last) == len(changes) else last.items()
@@ -221,29 +234,46 @@ class Overlay:
         before = self.changed.get
         self._undo_log.extend([(name, before(name, UNSET)) for name, _ in run])
         self.changed.update(run)
+        if self._written_keys is not None and prefix[0] == KEY[0]:
+            for name, _ in run:
+                self._written_keys.add(name)
         if prefix[0] == MEMBER[0]:
             collection_id = records.member_of(prefix)[0]
             self.collection(collection_id).update(run, len(prefix))
             if collection_id[0] == FIELD_EXPIRIES:
                 self.has_field_ttls = True
 
-    def _change_key(self, name: str, content: str | None) -> None:
-        """Apply a change to a single key's record: the fast path of `change`, which most commands take."""
-        before = self.changed.get(name, UNSET)
-        size = self.bytes + change_bytes((name, content))
-        if before is not UNSET:
-            size -= change_bytes((name, before))
+    def _change_few(self, changes: Collection[Change]) -> bool:
+        """Apply changes to keys and members one by one: the fast path of `change`, which most commands take.
+
+        Return False, and apply none, if there is another kind of record, or the request may be near its size limit.
+        """
+        size, changed = self.bytes, self.changed
+        for change in changes:
+            if change[0][0] not in _KEY_OR_MEMBER:
+                return False
+            size += change_bytes(change)
         if size - self.bytes_before - self.saved_bytes > PART_BYTES_MAX:
-            self._check_size(size, {name: content})
+            return False
+        for change in changes:
+            name, content = change
+            before = changed.get(name, UNSET)
+            changed[name] = content
+            if before is not UNSET:
+                size -= change_bytes((name, before))
+            if name[0] == MEMBER[0]:
+                _, _, collection_id, member = name.split("/", 3)
+                self.collection(collection_id).update((change,), len(name) - len(member))
+                self.has_field_ttls |= collection_id[0] == FIELD_EXPIRIES
+            elif content is not None and self._written_keys is not None:
+                self._written_keys.add(name)
+            if isinstance(before, str) and len(before) >= EDITED_BYTES_MIN:  # or many APPENDs would keep every version
+                if name in self._undoable:
+                    continue
+                self._undoable.add(name)
+            self._undo_log.append((name, before))
         self.bytes = size
-        self.changed[name] = content
-        if self.missing_keys.versions:
-            self.missing_keys.note_writes(((name, content),))
-        if isinstance(before, str) and len(before) >= EDITED_BYTES_MIN:  # or many APPENDs would keep every version
-            if name in self._undoable:
-                return
-            self._undoable.add(name)
-        self._undo_log.append((name, before))
+        return True
 
     def _check_size(self, size: int, added: Mapping[str, str | None]) -> None:
         """Raise `TooLargeError` if the batch's changes, `size` bytes with those `added`, exceed the request's limit."""
@@ -296,6 +326,8 @@ class Overlay:
         """Undo all changes since the savepoint. Collection IDs and message numbers are not reused."""
         count, self.bytes = savepoint
         self._undoable.clear()
+        if len(self._undo_log) > count:
+            self._written_keys = None
         while len(self._undo_log) > count:
             self._undo(*self._undo_log.pop())
         self.select(self._db)
