@@ -26,9 +26,10 @@ groups:
         expr: >-
           histogram_quantile(0.99, sum by (le, job, instance) (rate(typed_raft_disk_sync_duration_seconds_bucket[5m])))
           > 0.2
+          or sum by (job, instance) (typed_raft_server_problem{problem="slow_disk"}) > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "The 99th percentile of disk sync time on {{ $labels.instance }} is above 0.2 s."}
+        annotations: {summary: "Disk syncs on {{ $labels.instance }} take more than 0.2 s."}
       - alert: DiskFillsUp
         expr: typed_raft_disk_free_bytes < 2 * typed_raft_disk_data_bytes + 1e9
         for: 5m
@@ -45,10 +46,11 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Node {{ $labels.member }} lags by more than 10,000 entries and is not catching up."}
       - alert: NoFailureTolerance
-        # Clusters of one or two voters never tolerate a failure, so an unhealthy member is required too.
+        # Clusters of one or two voters never tolerate a failure, so a cause is required too.
         expr: >-
           max by (job) (typed_raft_cluster_failure_tolerance) == 0
-          and min by (job) (typed_raft_cluster_member_healthy) == 0
+          and (min by (job) (typed_raft_cluster_member_healthy) == 0
+          or max by (job) (typed_raft_server_problem{problem=~"broken_link|slow_link|slow_disk"}) == 1)
         for: 5m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.job }} cannot lose another node."}
@@ -62,6 +64,30 @@ groups:
         for: 15s
         labels: {severity: critical}
         annotations: {summary: "The disk of {{ $labels.instance }} is full: the node stores no writes."}
+      - alert: StorageIsLost
+        expr: typed_raft_server_problem{problem="storage_lost"} == 1
+        labels: {severity: critical}
+        annotations: {summary: "The data files of {{ $labels.instance }} were deleted or replaced: back it up before it stops."}
+      - alert: LinkIsBroken
+        expr: typed_raft_server_problem{problem="broken_link"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} does not reach another running node directly."}
+      - alert: LinkIsSlow
+        expr: typed_raft_server_problem{problem="slow_link"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "A link of {{ $labels.instance }} is too slow for the election timeout."}
+      - alert: ClocksDiffer
+        expr: max by (job) (abs(typed_raft_network_peer_clock_ahead_seconds)) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The clocks of the nodes of {{ $labels.job }} differ by more than a second."}
+      - alert: ClassesDiffer
+        expr: typed_raft_server_problem{problem="classes_differ"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} has other replicated classes than the leader."}
       - alert: CertificateExpires
         expr: sum by (job, instance) (typed_raft_server_problem{problem=~"certificate_.+"}) > 0
         labels: {severity: warning}

@@ -3,7 +3,7 @@
 import errno
 import os
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
@@ -33,6 +33,8 @@ class OpenFiles:
         }
         self._opened: Final = {directory / name: os.fstat(each) for name, each in self._descriptors.items()}
         self._head = self._read_head()
+        self._has_wal = False
+        """True once the write-ahead log was seen with content."""
 
     def loss(self) -> str:
         """Return why a restart would not find what is written now, such as `PATH was deleted`; empty if it would."""
@@ -45,21 +47,29 @@ class OpenFiles:
             else:
                 if not os.path.samestat(found, self._opened.get(path, found)):
                     return f"{path} was replaced by another file"
-        return f"{self._directory / DATABASE} was overwritten by another program" if self._is_overwritten() else ""
+        return "" if (path := self._overwritten()) is None else f"{path} was overwritten by another program"
 
     @contextmanager
     def checkpointing(self) -> Iterator[None]:
         """Allow the database file to change. Only a checkpoint writes to it."""
-        is_intact = not self._is_overwritten()
+        is_intact = self._overwritten() is None
         try:
             yield
         finally:
             if is_intact:
                 self._head = self._read_head()
 
-    def _is_overwritten(self) -> bool:
+    def _overwritten(self) -> Path | None:
+        """Return the file that another program has changed in place. SQLite never empties the write-ahead log."""
         head = self._read_head()
-        return None not in {head, self._head} and head != self._head
+        if None not in {head, self._head} and head != self._head:
+            return self._directory / DATABASE
+        with suppress(OSError):
+            is_empty = not os.fstat(self._descriptors[WAL]).st_size
+            if is_empty and self._has_wal:
+                return self._directory / WAL
+            self._has_wal = not is_empty
+        return None
 
     def _read_head(self) -> bytes | None:
         try:
@@ -69,8 +79,8 @@ class OpenFiles:
 
     def copy_to(self, directory: Path) -> None:
         """Copy the open files into an empty directory. Raises OSError."""
-        if self._is_overwritten():
-            raise StorageError(f"{self._directory / DATABASE} was overwritten, so it no longer has the node's data")
+        if (path := self._overwritten()) is not None:
+            raise StorageError(f"{path} was overwritten, so it no longer has the node's data")
         for name, descriptor in self._descriptors.items():
             (directory / name).touch(PRIVATE_FILE)
             with (directory / name).open("wb") as copy:

@@ -137,6 +137,8 @@ class BackupRequest(msgspec.Struct, frozen=True, kw_only=True, tag="backup"):
     user: str = "default"
     password: str = ""
     log: bool = False
+    is_last: bool = False
+    """True if a node whose data files were deleted should send what it has, even without a leader."""
 
 
 class BackupReady(msgspec.Struct, frozen=True, kw_only=True, tag="ready"):

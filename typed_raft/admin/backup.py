@@ -8,14 +8,17 @@ from typing import Final
 
 import hiredis
 
+from failover_client.identity import parse_info
 from server.backup.format import BackupReader, Head
 from server.backup.key_count import KeyCounter
+from server.monitoring.report import State
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import IS_PROXY, NO_ACCESS, BackupReady, BackupRequest, Refusal, exchange_hello
 from server.net.tls import describe_tls_error
 from server.peers.dialer import connect_to
 from typed_raft.admin.node_client import Access, AccessError, NodeClient, tls_context
+from typed_raft.admin.status import health_in
 
 IDLE_TIMEOUT_S: Final = 30.0
 
@@ -28,28 +31,45 @@ def describe_backup(head: Head, keys: KeyCounter, size: int) -> str:
     )
 
 
-def _confirm_current(address: HostPort, access: Access) -> None:
-    """Complete a read at the node, so that a backup taken afterwards has all acknowledged writes."""
+def _confirm_current(address: HostPort, access: Access, on_unconfirmed: Callable[[], None] | None) -> bool:
+    """Complete a read at the node, so that a backup taken afterwards has all acknowledged writes.
+
+    Return False if that fails, but the node has lost its files and `on_unconfirmed` allows a last backup.
+    """
     with closing(NodeClient(address, access)) as client:
         answer = client.ask("TIME")
-    if isinstance(answer, hiredis.ReplyError) and not str(answer).startswith("NOPERM"):
+        if not isinstance(answer, hiredis.ReplyError) or str(answer).startswith("NOPERM"):
+            return True
+        health = health_in(parse_info(client.ask("INFO", "health")))
+    own = health and health.member(health.node)
+    if on_unconfirmed is None or health is None or own is None or own.state != State.STORAGE_LOST:
         raise ClusterError(f"Cannot back up from {address}: it cannot confirm that its data is current: {answer}.")
+    if health.voters > 1 or own.role in {"learner", "joining"}:  # a single voter has every acknowledged write
+        on_unconfirmed()
+    return False
 
 
 @contextmanager
 def open_backup(
-    address: HostPort, access: Access, keep: Callable[[bytes], object] | None = None
+    address: HostPort,
+    access: Access,
+    keep: Callable[[bytes], object] | None = None,
+    *,
+    on_unconfirmed: Callable[[], None] | None = None,
 ) -> Iterator[BackupReader]:
-    """Start to download a backup that has all acknowledged writes. `keep` receives its bytes."""
-    _confirm_current(address, access)
-    with request_backup(address, access) as (stream, _), stream.makefile("rb") as source:
+    """Start to download a backup that has all acknowledged writes. `keep` receives its bytes.
+
+    With `on_unconfirmed`, a node whose data files were deleted needs no leader. It is called if writes may be missing.
+    """
+    is_last = not _confirm_current(address, access, on_unconfirmed)
+    with request_backup(address, access, is_last=is_last) as (stream, _), stream.makefile("rb") as source:
         stream.sendall(b"\n")
         yield BackupReader(source, f"The backup from {address}", keep)
 
 
 @contextmanager
 def request_backup(
-    address: HostPort, access: Access, *, log: bool = False, timeout_s: float = IDLE_TIMEOUT_S
+    address: HostPort, access: Access, *, log: bool = False, is_last: bool = False, timeout_s: float = IDLE_TIMEOUT_S
 ) -> Iterator[tuple[socket.socket, BackupReady]]:
     """Request a backup or the log, and yield the connection and the node's reply. Raises ClusterError or OSError."""
     password = (access.password or "").encode().decode("latin-1")
@@ -60,7 +80,8 @@ def request_backup(
             if access.authority is not None:
                 stream = tls_context(access.authority).wrap_socket(plain, server_hostname=address.host)
             with stream:
-                reply = exchange_hello(stream, BackupRequest(user=access.user, password=password, log=log))
+                request = BackupRequest(user=access.user, password=password, log=log, is_last=is_last)
+                reply = exchange_hello(stream, request)
                 if isinstance(reply, BackupReady):
                     yield stream, reply
                     return

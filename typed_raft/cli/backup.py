@@ -67,7 +67,17 @@ def fetch(address: HostPort, access: Access, path: Location) -> tuple[Head, KeyC
 
     The data is verified as it arrives, and gets its final name only when complete. Raises ClusterError or BackupError.
     """
-    with open_output(path, f"the backup from {address}") as write, open_backup(address, access, write) as reader:
+
+    def warn() -> None:
+        sys.stderr.write(
+            f"Warning: {address} has lost its data files and reaches no leader, so this backup may lack acknowledged "
+            "writes. Back up a majority of the voters, and restore the backup with the highest entry.\n"
+        )
+
+    with (
+        open_output(path, f"the backup from {address}") as write,
+        open_backup(address, access, write, on_unconfirmed=warn) as reader,
+    ):
         keys = KeyCounter()
         deque(keys.among(reader.rows()), maxlen=0)
     return reader.head, keys, reader.bytes
