@@ -6,6 +6,7 @@ from urllib.parse import quote
 
 import msgspec
 
+from util.secret_values import masked
 from util.terminal import as_text
 
 KEY_SHOWN_MAX: Final = 300
@@ -14,11 +15,13 @@ KEY_LINKED_MAX: Final = 8000
 
 
 def shown(content: str, bytes_max: int, size: int = 0) -> str:
-    """Return Latin-1 `content` as UTF-8 text, with other bytes and control characters escaped.
+    """Return Latin-1 `content` as UTF-8 text, with other bytes and control characters escaped, and secrets masked.
 
     It is cut after `bytes_max`. An ellipsis marks that, and also `content` that is only the start of `size` bytes.
     """
-    is_cut = max(size, len(content)) > bytes_max
+    is_cut = size > max(len(content), bytes_max)
+    content = masked(content)
+    is_cut |= len(content) > bytes_max
     decoder = codecs.getincrementaldecoder("utf-8")("backslashreplace")
     return as_text(decoder.decode(content[:bytes_max].encode("latin-1"), final=not is_cut)) + ("…" if is_cut else "")
 

@@ -118,7 +118,7 @@ class OtherCaller:
         if sent.shape != expected.shape and (problem := _misreading(sent.shape, expected.shape, label)):
             raise self._refusal(problem)
 
-    def decode_arguments(self, encoded: bytes) -> dict[str, object]:
+    def decode_arguments(self, encoded: bytes, *, is_timer: bool) -> dict[str, object]:
         """Check the types of the call's arguments and result, and decode the arguments."""
         if self._theirs.result is not None and self._ours.result is not None:
             self._compare("the result", self._ours.result, self._theirs.result)
@@ -131,7 +131,7 @@ class OtherCaller:
         for name in changed:
             self._compare(name, theirs[name], ours[name])
         try:
-            arguments = self._method.decode_arguments(encoded)
+            arguments = self._method.decode_arguments(encoded, is_timer=is_timer)
         except (TypeError, ValueError) as error:
             if not changed:
                 raise

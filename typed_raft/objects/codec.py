@@ -1,20 +1,32 @@
 """The JSON of annotated values. A value reads back with the same type and meaning, or it is refused."""
 
 import typing
-from collections.abc import Callable, Iterator
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from datetime import datetime, time
 from decimal import Decimal
 from enum import Enum
+from functools import cached_property
 from itertools import count, islice
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 
 import msgspec
 
+from typed_raft.objects.constraints import Constraints
+from typed_raft.objects.error_classes import ObjectError
 from typed_raft.objects.json_types import EACH, JSON_CLASSES, KEY, JsonType, Record, Union, json_type
-from typed_raft.objects.records import attributes_of, is_constant
+from typed_raft.objects.records import attributes_of, is_constant, is_pydantic, slots_of
 from typed_raft.objects.shapes import accepts, shape_of
 from typed_raft.objects.unknown import UnknownFields
+from typed_raft.objects.violations import (
+    CHANGED,
+    Violation,
+    invalid_models,
+    is_validation_error,
+    validation_error,
+    violations_of,
+)
 from typed_raft.objects.zones import zone_of
 
 _encode: Final = msgspec.json.Encoder().encode
@@ -40,6 +52,7 @@ class Codec:
         self.label: Final = label
         try:
             self.type: Final = json_type(annotation)
+            self._constraints: Final = Constraints(annotation)
         except TypeError as error:
             raise TypeError(f"{label} cannot be stored as JSON: {error}") from None
         types = list(self.type.walk())
@@ -48,7 +61,8 @@ class Codec:
         self.has_times: Final = any(each.kind in {"datetime", "time"} for each in types)
         self._load_unzoned: Callable[[bytes | msgspec.Raw], object] | None = None
         """The much faster decoder of msgspec, if zones are all that it lacks for this type."""
-        if self.has_times and all(each.kind in {"datetime", "time"} for each in types if each.is_extension):
+        lacks_only_zones = all(each.kind in {"datetime", "time"} for each in types if each.is_extension)
+        if self.has_times and lacks_only_zones and not self._constraints:  # msgspec lacks `AwareDatetime` too
             with suppress(TypeError):
                 self._load_unzoned = msgspec.json.Decoder(self.type.annotation).decode
         kinds = shape_of(self.type)[""]
@@ -64,26 +78,75 @@ class Codec:
             if member.factory is not None and not is_constant(member.factory)
         }
         """The names of their fields whose defaults may differ from call to call."""
+        self.has_constraints = bool(self._constraints) or any(
+            is_pydantic(each.cls) or (each.is_extension and each.kind == "any") for each in types
+        )
+        self.is_ambiguous: Final = bool(self.records) or (
+            any(each.kind in {"list", "dict", "set", "any"} for each in types)
+            and any(each.kind in {"any", "union"} for each in types)
+        )
+        """True if a change in place may leave the JSON as it was: a new attribute, or NaN in place of None."""
 
     def decode(self, encoded: bytes | msgspec.Raw) -> object:
-        """Decode and validate a value. Raises TypeError."""
+        """Decode a value, even if it violates a constraint of pydantic. Raises TypeError, or what its class raises."""
         try:
             if self._load_unzoned is not None and _ZONE_END not in bytes(encoded):
                 return self._load_unzoned(encoded)
             return self._load(encoded)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             raise TypeError(f"{self.label} does not match its annotation: {error}") from None
+        except TypeError as error:
+            if not is_validation_error(error):
+                raise
+            raise validation_error(self.label, violations_of(error)) from None
+
+    def validate(self, encoded: bytes | msgspec.Raw) -> tuple[object, object, list[Violation]]:
+        """Return a decoded value, what its validators make of it, and its violations of constraints."""
+        invalid: list[tuple[object, list[Violation]]] = []
+        token = invalid_models.set(invalid)
+        try:
+            value = self.decode(encoded)
+        finally:
+            invalid_models.reset(token)
+        found: list[Violation] = []
+        if invalid:
+            paths = {id(part): path for path, part in _walk(value)}
+            for model, violations in invalid:
+                found += [each._replace(loc=(*paths.get(id(model), ()), *each.loc)) for each in violations]
+        return value, self._constraints.apply(value, found), found
+
+    def violations(self, encoded: bytes) -> list[Violation]:
+        """Return the constraints that a value violates."""
+        return self.validate(encoded)[2] if self.has_constraints else []
+
+    def refuse(self, violations: Iterable[Violation]) -> None:
+        """Raise a `ValidationError`, which is a TypeError, if there are violations."""
+        if violations := list(violations):
+            raise validation_error(self.label, violations)
+
+    def decode_argument(self, encoded: bytes | msgspec.Raw, *, is_stored: bool = False) -> object:
+        """Decode an argument as `decode_whole` does, and validate it. That of a timer `is_stored`, and was valid."""
+        if not self.has_constraints:
+            return self.decode_whole(encoded)
+        value, validated, violations = self.validate(encoded)
+        self._check_known(value, encoded)
+        self.refuse(each for each in violations if not is_stored and each.type != CHANGED)
+        return validated
 
     def decode_whole(self, encoded: bytes | msgspec.Raw) -> object:
         """Decode a value, and raise TypeError if it has a field that the annotation lacks."""
         value = self.decode(encoded)
+        if self.records:
+            self._check_known(value, encoded)
+        return value
+
+    def _check_known(self, value: object, encoded: bytes | msgspec.Raw) -> None:
         if self.records and (known := self.encode(value)) != bytes(encoded):
             unknown = UnknownFields()
             unknown.collect(value, msgspec.json.decode(known), msgspec.json.decode(encoded))
             if unknown:
                 names = unknown.describe(only_lost=False)
                 raise TypeError(f"{self.label} has fields that the node's code lacks: {names}")
-        return value
 
     def encode(self, value: object, *, zones: bool = True) -> bytes:
         """Encode a value without validating it. Raises TypeError."""
@@ -92,22 +155,84 @@ class Codec:
         except (TypeError, ValueError, RecursionError, msgspec.EncodeError) as error:
             raise TypeError(f"{self.label} cannot be stored as JSON: {error}") from None
 
-    def encode_checked(self, value: object) -> bytes:
-        """Encode and `check` a value."""
-        self.check(value, encoded := self.encode(value))
+    def encode_checked(self, value: object, excused: Callable[[], Iterable[Violation]] = tuple) -> bytes:
+        """Encode and `check` a value. It may have only the violations that `excused` returns."""
+        if violations := self.check(value, encoded := self.encode(value)):
+            known = {each.identity for each in excused()}
+            self.refuse(each for each in violations if each.identity not in known)
         return encoded
 
-    def check(self, value: object, encoded: bytes, *, is_unchanged: bool = False) -> None:
-        """Raise TypeError if a value does not match the annotation, or its JSON would read back differently.
+    def encode_argument(self, value: object) -> bytes:
+        """Encode and `check` a value that validators may change once it is decoded."""
+        if violations := self.check(value, encoded := self.encode(value)):
+            self.refuse(each for each in violations if each.type != CHANGED)
+        return encoded
+
+    def check(self, value: object, encoded: bytes, *, before: bytes | None = None) -> Sequence[Violation]:
+        """Return a value's violations. Raises TypeError if it has a wrong type, or would read back differently.
 
         An equal value of another type, such as a tuple for a list, is converted to the declared type. Under `Any`, none
-        is declared, so it is refused, unless the value `is_unchanged` since it was read and so has its class's default.
+        is declared, so it is refused. `before` is the JSON that the value had when it was read.
         """
-        copy = self.decode(encoded)
-        if type(value) is type(copy) and type(value) in _SCALARS and value == copy:
-            return
-        if loss := next(_losses(value, copy, None if is_unchanged else self.type), None):
+        violations: Sequence[Violation] = ()
+        if self.has_constraints:
+            copy, _, violations = self.validate(encoded)
+        else:
+            copy = self.decode(encoded)
+        if not (type(value) is type(copy) and type(value) in _SCALARS and value == copy):
+            self._compare(value, copy, self.type, (encoded,) if before is None else (before, encoded))
+        return violations
+
+    def check_unchanged(self, value: object, encoded: bytes, *, has_defaults: bool) -> None:
+        """Raise TypeError if a value has changed although its JSON has not. Defaults may have any type under `Any`."""
+        self._compare(value, self.decode(encoded), None if has_defaults else self.type, (encoded,))
+
+    def _compare(self, value: object, copy: object, root: JsonType | None, versions: Iterable[bytes]) -> None:
+        pristine: list[object] = []
+        for loss in _losses(value, copy, root):
+            if isinstance(loss, _Undeclared):
+                pristine = pristine or [part for _, part in _walk(list(map(self.decode, versions)))]
+                if loss.is_derived(pristine):
+                    continue
             raise TypeError(f"{self.label} cannot be stored as it is: {loss}")
+
+    def with_declared_types(self, value: object, encoded: bytes) -> object:
+        """Return the copy of a value that its JSON gives, or the value itself if that would differ in meaning."""
+        with suppress(TypeError):
+            copy = self.decode(encoded)
+            if not any(isinstance(each, str) for each in _losses(value, copy, self.type)):
+                return copy
+        return value
+
+
+class CopyCodec(Codec):
+    """The codec of a value that is only passed on, such as a default or a field's content. It has no constraints."""
+
+    def __init__(self, annotation: object, label: str) -> None:
+        super().__init__(annotation, label)
+        self.has_constraints = False
+
+    def encode_argument(self, value: object) -> bytes:
+        """Encode a key. A lookup needs only an equal key, as in a dict."""
+        if value != self.decode(encoded := self.encode(value)):
+            self.check(value, encoded)
+        return encoded
+
+
+class FieldCodec(CopyCodec):
+    """The codec of the result of a read from outside the object."""
+
+    def decode(self, encoded: bytes | msgspec.Raw) -> object:
+        """Decode a result. Raises ObjectError, since a KeyError of its class would look like a missing entry."""
+        try:
+            return super().decode(encoded)
+        except Exception as error:
+            raise ObjectError(f"{self.label} cannot be read: {describe_failure(error)}.") from error
+
+
+def describe_failure(error: Exception) -> str:
+    """Return the text of an exception from decoding, with its class unless that is the TypeError of a codec."""
+    return str(error) if isinstance(error, TypeError) else f"building it raised {type(error).__name__}: {error}"
 
 
 class KeyCodec(Codec):
@@ -133,14 +258,20 @@ class KeyCodec(Codec):
         if self._is_str and type(key) is str and key.isascii():
             return key
         encoded = self.encode(key)
-        if is_new or key != self.decode(encoded):
+        if is_new:
+            self.refuse(self.check(key, encoded))
+        elif key != self.decode(encoded):
             self.check(key, encoded)
         return (msgspec.json.decode(encoded, type=str).encode() if self._is_text else encoded).decode("latin-1")
 
     def key_of(self, name: str) -> object:
-        """Return the key of a hash field."""
+        """Return the key of a hash field. Raises ObjectError."""
         encoded = name.encode("latin-1")
-        return self.decode(_encode(encoded.decode()) if self._is_text else encoded)
+        try:
+            return self.decode(_encode(encoded.decode()) if self._is_text else encoded)
+        except Exception as error:
+            key = encoded.decode("utf-8", "replace")
+            raise ObjectError(f"{self.label}, {key:.100}, cannot be read: {describe_failure(error)}.") from error
 
 
 def _has_order(of: JsonType) -> bool:
@@ -160,13 +291,50 @@ def _is_literal(of: JsonType) -> bool:
 
 def differs(value: object, other: object) -> bool:
     """Return True if two decoded values differ, also in what `==` ignores, such as a field with `compare=False`."""
-    return value != other or any(_losses(value, other, None))
+    return value != other or any(isinstance(each, str) for each in _losses(value, other, None))
 
 
-def _losses(value: Any, copy: Any, root: JsonType | None, path: _Path = ()) -> Iterator[str]:  # noqa: ANN401  # any values
+class _Undeclared(NamedTuple):
+    """An attribute of a record that is no field, and that its copy has with another value."""
+
+    record: object
+    copy: object
+    name: str
+
+    def __str__(self) -> str:
+        return f"{type(self.record).__name__} declares no field {self.name!r}"
+
+    def is_derived(self, pristine: Iterable[object]) -> bool:
+        """Return True if `__post_init__` has set the attribute, judging by records that were only decoded."""
+        found = [getattr(each, self.name, None) for each in pristine if type(each) is type(self.record)]
+        varies = getattr(self.copy, self.name) not in found  # a lock, or the time of decoding
+        return varies or getattr(self.record, self.name) in found
+
+
+def _undeclared(value: object, copy: object, fields: Iterable[str]) -> Iterator[str | _Undeclared]:
+    names = {*getattr(value, "__dict__", ()), *(() if is_pydantic(type(value)) else slots_of(type(value)))}
+    for name in sorted(names.difference(fields)):
+        if hasattr(value, name) and not isinstance(getattr(type(value), name, None), cached_property):
+            if not hasattr(copy, name):
+                yield str(_Undeclared(value, copy, name))
+            elif (own := getattr(value, name)) is not (its := getattr(copy, name)) and own != its:
+                yield _Undeclared(value, copy, name)
+
+
+def _walk(value: object, path: tuple[Any, ...] = ()) -> Iterator[tuple[tuple[Any, ...], object]]:
+    """Yield a decoded value and all its parts, each after its path."""
+    yield path, value
+    for name, part, _ in _parts(value, value) or ():
+        yield from _walk(part, (*path, name if isinstance(name, int | str) else repr(name)))
+
+
+def _losses(value: Any, copy: Any, root: JsonType | None, path: _Path = ()) -> Iterator[str | _Undeclared]:  # noqa: ANN401  # any values
     """Describe the differences between a value and its decoded JSON. Without `root`, every type counts as declared."""
     kind = type(value)
     if kind is not type(copy):
+        if hasattr(copy, "get_secret_value"):
+            yield f"a {kind.__name__} was given for a {type(copy).__name__}"
+            return
         loses_more = isinstance(copy, Enum) if isinstance(value, Enum) else getattr(value, "__dict__", None)
         if loses_more or not (root is None or _is_declared(root, path)):
             yield f"the {kind.__name__} {value!r:.100} would be read back as {type(copy).__name__} {copy!r:.100}"
@@ -174,9 +342,8 @@ def _losses(value: Any, copy: Any, root: JsonType | None, path: _Path = ()) -> I
         if value == (copy.value if isinstance(copy, Enum) else copy) and not isinstance(copy, _COMPOUND):
             return
     if (parts := _parts(value, copy)) is not None:
-        if attributes_of(kind) is not None:
-            undeclared = (name for name in getattr(value, "__dict__", ()) if not hasattr(copy, name))
-            yield from (f"{kind.__name__} declares no field {name!r}" for name in undeclared)
+        if (attributes := attributes_of(kind)) is not None:
+            yield from _undeclared(value, copy, attributes.values())
         for name, part, its_copy in parts:
             if type(part) not in _SCALARS or type(part) is not type(its_copy) or part != its_copy:
                 yield from _losses(part, its_copy, root, (*path, name))
@@ -204,7 +371,7 @@ def _child(outer: JsonType, name: object) -> JsonType | None:
 
 def _parts(value: Any, copy: Any) -> Iterator[tuple[object, object, object]] | None:  # noqa: ANN401  # any two values
     """Pair the parts of a value with those of its copy, after their names; None if there are no corresponding ones."""
-    if isinstance(value, list | tuple) and isinstance(copy, list | tuple) and len(value) == len(copy):
+    if isinstance(value, list | tuple | deque) and isinstance(copy, list | tuple | deque) and len(value) == len(copy):
         return zip(count(), value, copy)
     if isinstance(value, dict) and isinstance(copy, dict) and value.keys() == copy.keys():
         keys = {key: key for key in copy}

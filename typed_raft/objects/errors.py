@@ -1,4 +1,4 @@
-"""The exceptions of replicated objects, and the transport of a method's exception to its caller as JSON."""
+"""The transport of a method's exception to its caller as JSON."""
 
 import traceback
 from contextlib import suppress
@@ -9,24 +9,37 @@ from typing import Any, Final
 import msgspec
 
 from kvstore.objects import ABORTED, NO_METHOD, RAISED
+from typed_raft.objects.error_classes import ObjectError, RemoteError
 from typed_raft.objects.exception_values import TEXT_MAX, TypedValue, Unsent, describe, find_class, rebuild
+from typed_raft.objects.violations import Violation, is_validation_error, validation_error, violations_of
+
+__all__ = ["NEEDS_WRITE", "ObjectError", "RemoteError", "decode_error", "encode_error"]
 
 NEEDS_WRITE: Final = f"{ABORTED} UNSAVED"
 """The first words of the reply to a read-only call that has generated a value. The call can be sent as `OCALL`."""
 
 _OWN_FILES: Final = str(Path(__file__).parent)
+_CAUSES: Final = {"value_error": ValueError, "assertion_error": AssertionError}
+"""The exceptions of validators that pydantic keeps in the context of an entry, by the type of that entry."""
+
+_VIOLATIONS_MAX: Final = 1000
+"""Maximum number of entries of a `ValidationError` that are sent."""
 
 
-class ObjectError(Exception):
-    """A call of a replicated object was refused or aborted, and changed nothing."""
+class _Violation(msgspec.Struct):
+    type: str
+    loc: tuple[int | str, ...]
+    msg: str
+    input: tuple[TypedValue | None, object]
+    ctx: dict[str, tuple[TypedValue | None, object]] | None
+    is_hidden: bool
 
 
-class RemoteError(ObjectError):
-    """A method raised an exception that cannot be rebuilt for the caller.
+class _Invalid(msgspec.Struct):
+    """The content of a `pydantic.ValidationError`."""
 
-    Either the caller has not imported its class, or it is no `Exception`, or it has a value that cannot be sent. In the
-    last case the error is also an instance of the original class, with a placeholder for that value.
-    """
+    title: str
+    violations: list[_Violation]
 
 
 class _Raised(msgspec.Struct, kw_only=True):
@@ -39,24 +52,47 @@ class _Raised(msgspec.Struct, kw_only=True):
     traceback: str
     typed_args: list[TypedValue | None] | None = None
     typed_attributes: dict[str, TypedValue | None] = {}
+    invalid: _Invalid | None = None
 
 
 def encode_error(error: BaseException, home: str) -> bytes:
     """Return the error reply for an exception of a method whose class is defined in the module `home`."""
     kind, described = type(error), traceback.TracebackException.from_exception(error)
     described.stack[:] = [frame for frame in described.stack if not frame.filename.startswith(_OWN_FILES)]
-    attributes = _attributes(error)
+    attributes, args, invalid = _attributes(error), error.args, None
+    if is_validation_error(error):  # a caller of 0.4.0 ignores `invalid`, and gets a TypeError or a RemoteError
+        args, invalid = (str(described),), _invalid(error, home)
+        kind = TypeError if isinstance(error, TypeError) else kind
     raised = _Raised(
         type=kind.__qualname__,
         module="" if kind.__module__ == home else kind.__module__,
         message=_printable(str(described))[:TEXT_MAX],
-        args=[_plain(each) for each in error.args],
+        args=[_plain(each) for each in args],
         attributes={name: _plain(value) for name, value in attributes.items()},
-        typed_args=[describe(each, home) for each in error.args],
+        typed_args=[describe(each, home) for each in args],
         typed_attributes={name: describe(value, home) for name, value in attributes.items()},
         traceback=_printable("".join(described.format()))[-TEXT_MAX:].rstrip(),
+        invalid=invalid,
     )
     return f"{RAISED} ".encode() + msgspec.json.encode(raised)
+
+
+def _invalid(error: Any, home: str) -> _Invalid:  # noqa: ANN401  # pydantic is optional
+    def sent(value: object) -> tuple[TypedValue | None, object]:
+        return describe(value, home), _plain(str(value) if isinstance(value, Exception) else value)
+
+    violations = [
+        _Violation(
+            each.type,
+            tuple(part if isinstance(part, int) else _printable(part) for part in each.loc),
+            _printable(each.msg)[:TEXT_MAX],
+            sent(each.input),
+            None if each.ctx is None else {name: sent(value) for name, value in each.ctx.items()},
+            each.is_hidden,
+        )
+        for each in violations_of(error)[:_VIOLATIONS_MAX]
+    ]
+    return _Invalid(error.title, violations)
 
 
 def _attributes(error: BaseException) -> dict[str, object]:
@@ -92,10 +128,27 @@ def decode_error(reply: str, home: str) -> Exception | None:
     if word != RAISED:
         return None
     raised = msgspec.json.decode(text, type=_Raised)
-    error = _rebuild(raised, home) or RemoteError(f"{raised.type}: {raised.message}")
+    error = _rebuild_invalid(raised, home) or _rebuild(raised, home) or RemoteError(f"{raised.type}: {raised.message}")
     notes = vars(error).get("__notes__")
     vars(error)["__notes__"] = [*(notes if isinstance(notes, list) else ()), f"In the method:\n{raised.traceback}"]
     return error
+
+
+def _rebuild_invalid(raised: _Raised, home: str) -> Exception | None:
+    """Build a `ValidationError`, if this process can import pydantic."""
+    if raised.invalid is None:
+        return None
+    violations = []
+    for each in raised.invalid.violations:
+        ctx = None if each.ctx is None else {name: _value(*pair, home) for name, pair in each.ctx.items()}
+        if ctx and each.ctx and (cause := _CAUSES.get(each.type)) and isinstance(ctx.get("error"), Unsent):
+            ctx["error"] = cause(each.ctx["error"][1])
+        violations.append(Violation(each.type, each.loc, each.msg, _value(*each.input, home), ctx, each.is_hidden))
+    with suppress(Exception):
+        error = validation_error(raised.invalid.title, violations, is_type_error=raised.type == "TypeError")
+        vars(error).update(raised.attributes)
+        return error
+    return None
 
 
 def _rebuild(raised: _Raised, home: str) -> Exception | None:

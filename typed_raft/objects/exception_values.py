@@ -7,7 +7,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from typed_raft.objects.codec import Codec
+from typed_raft.objects.codec import Codec, CopyCodec
 
 TEXT_MAX: Final = 10_000
 """Maximum length of an exception's message, of its traceback, and of the JSON of each argument and attribute."""
@@ -72,4 +72,4 @@ def find_class(module: str, name: str) -> type:
 
 @lru_cache(256)
 def _codec(kind: type) -> Codec:
-    return Codec(kind, "A value of an exception")
+    return CopyCodec(kind, "A value of an exception")

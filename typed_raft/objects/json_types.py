@@ -5,7 +5,6 @@ unions of records, and pydantic models.
 """
 
 import operator
-import sys
 import types
 import typing
 from collections import abc
@@ -13,12 +12,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime, time
 from enum import Enum
 from functools import cached_property, reduce
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Any, Final
 
 import msgspec
 from msgspec import Raw, ValidationError, inspect
 
 from typed_raft.objects import records
+from typed_raft.objects.pydantic_json import Adapter, relaxed, time_class
+from typed_raft.objects.violations import is_validation_error
 from typed_raft.objects.zones import format_zoned, parse_zoned
 
 TYPE_KEY: Final = "$type"
@@ -41,7 +42,7 @@ JSON_CLASSES: Final = {
 }
 """The class of JSON value that each kind of type is stored as. All other kinds are strings."""
 
-_COLLECTIONS: Final[Mapping[object, type]] = {
+COLLECTIONS: Final[Mapping[object, type]] = {
     **dict.fromkeys((list, abc.Sequence, abc.MutableSequence, abc.Collection), list),
     **dict.fromkeys((set, abc.Set, abc.MutableSet), set),
     **dict.fromkeys((dict, abc.Mapping, abc.MutableMapping), dict),
@@ -131,22 +132,19 @@ class _Time(JsonType):
 
 
 class _Adapted(JsonType):
-    """A field of a pydantic model whose type only pydantic knows, such as `HttpUrl`."""
+    """A type that only pydantic knows, such as `HttpUrl`."""
 
     is_extension = True
 
     def __init__(self, annotation: object) -> None:
         super().__init__(annotation, "any")
-        self._adapter: Final = sys.modules["pydantic"].TypeAdapter(annotation)
+        self._adapter: Final = Adapter(annotation)
 
     def _load(self, encoded: bytes | Raw) -> object:
-        try:
-            return self._adapter.validate_json(bytes(encoded))
-        except ValueError as error:
-            raise ValidationError(str(error)) from None
+        return self._adapter.load(bytes(encoded))
 
     def _dump(self, value: object, zones: bool) -> object:  # noqa: ARG002  # as in the base class
-        return Raw(self._adapter.dump_json(value, round_trip=True, warnings=False))
+        return self._adapter.dump(value)
 
 
 class _Collection(JsonType):
@@ -234,6 +232,8 @@ class Record(JsonType):
         try:
             made = records.construct(self.cls, values)
         except (TypeError, ValueError) as error:
+            if isinstance(error, TypeError) and is_validation_error(error):
+                raise
             raise ValidationError(str(error)) from None
         getattr(made, "__pydantic_fields_set__", set()).difference_update(unset)
         return made
@@ -329,41 +329,23 @@ def json_type(annotation: object) -> JsonType:
     return root
 
 
-def _unwrap(annotation: Any) -> tuple[Any, tuple[msgspec.Meta, ...]]:  # noqa: ANN401  # any annotation
-    """Return the type behind aliases and qualifiers, and its constraints."""
-    constraints: list[msgspec.Meta] = []
-    while True:
-        origin, arguments = typing.get_origin(annotation), typing.get_args(annotation)
-        if (
-            origin in {Annotated, Final, typing.Required, typing.NotRequired}
-            or getattr(origin, "_name", "") == "ReadOnly"
-        ):
-            annotation = arguments[0]
-            constraints += [each for each in arguments[1:] if isinstance(each, msgspec.Meta)]
-        elif isinstance(annotation, typing.NewType):
-            annotation = annotation.__supertype__
-        elif isinstance(annotation, TypeVar):
-            annotation = annotation.__bound__ or Any
-        elif type(alias := origin or annotation).__name__ == "TypeAliasType":
-            annotation = records.substitute(alias.__value__, dict(zip(alias.__type_params__, arguments, strict=False)))
-        else:
-            return annotation, tuple(constraints)
-
-
 class _Builder:
     def __init__(self) -> None:
         self._records: Final[dict[object, Record]] = {}
         self._is_in_model = False
 
     def build(self, annotation: object) -> JsonType:
-        bare, constraints = _unwrap(annotation)
+        bare, metadata = records.unwrap(annotation)
+        constraints = tuple(each for each in metadata if isinstance(each, msgspec.Meta))
         annotation = Annotated[bare, *constraints] if constraints else bare
         origin, arguments = typing.get_origin(bare) or bare, typing.get_args(bare)
         if origin is typing.Union or origin is types.UnionType:
             members = [self.build(each) for each in arguments if each is not msgspec.UnsetType]
+            if any(isinstance(each, _Adapted) for each in members):
+                return _Adapted(relaxed(bare))
             nested = [each.children.values() if isinstance(each, Union) else [each] for each in members]
             return Union(annotation, reduce(operator.iadd, nested, []))
-        if origin in _COLLECTIONS:
+        if origin in COLLECTIONS:
             return self._collection(annotation, origin, arguments, constraints)
         if bare in self._records:
             return self._records[bare]
@@ -371,8 +353,16 @@ class _Builder:
             record = self._records[bare] = Record(bare, origin, fields)
             record.children.update((each.key, self._member(record, each.annotation)) for each in fields)
             return record
-        if self._is_in_model and getattr(bare, "__module__", "") == "pydantic.types" and "Datetime" in bare.__name__:
-            return _Time(datetime, "datetime", datetime)  # the model validates `AwareDatetime` and the like
+        return self._simple(annotation, bare, origin)
+
+    def _simple(self, annotation: object, bare: Any, origin: object) -> JsonType:  # noqa: ANN401  # any annotation
+        if time_class(bare) is datetime:
+            return _Time(datetime, "datetime", datetime)
+        if not self._is_in_model:  # there, the whole field is stored in the JSON of pydantic
+            if (cls := time_class(bare)) is not None:
+                return _Time(cls, "date", cls)
+            if hasattr(origin, "__get_pydantic_core_schema__") and _is_custom(annotation):
+                return _Adapted(bare)
         return _Time(annotation, bare.__name__, bare) if bare in {datetime, time} else _leaf(annotation, origin)
 
     def _member(self, record: Record, annotation: object) -> JsonType:
@@ -395,7 +385,7 @@ class _Builder:
     def _collection(
         self, annotation: object, origin: object, arguments: tuple[object, ...], constraints: tuple[msgspec.Meta, ...]
     ) -> JsonType:
-        cls = _COLLECTIONS[origin]
+        cls = COLLECTIONS[origin]
         parts: dict[str, object]
         if cls is dict:
             kind, parts = "dict", dict(zip((KEY, EACH), arguments or (Any, Any), strict=True))
@@ -407,6 +397,10 @@ class _Builder:
         made.constraints = constraints
         made.children.update((name, self.build(each)) for name, each in parts.items())
         return made
+
+
+def _is_custom(annotation: object) -> bool:
+    return isinstance(inspect.type_info(annotation), inspect.CustomType)
 
 
 def _leaf(annotation: object, origin: Any) -> JsonType:  # noqa: ANN401  # any class or special form

@@ -2,10 +2,11 @@
 
 import sys
 import threading
-from collections.abc import Callable, ItemsView, Iterator, KeysView, ValuesView
+from collections.abc import Callable, ItemsView, Iterator, KeysView, Mapping, ValuesView
 from typing import Any, Final, Never
 
 from typed_raft.objects.copies import note_copy
+from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.map import Map, SortedMap
 from typed_raft.objects.order_index import FIRST_PAGE, PAGE_MAX
 from typed_raft.objects.schema import Field
@@ -38,14 +39,23 @@ class MapView(Map[object, object]):
             return note_copy(self._field, value)
         raise KeyError(key)
 
+    def __contains__(self, key: object) -> bool:
+        try:
+            return bool(self._query("contains", key))
+        except ObjectError:  # a node of 0.4.0 lacks that query
+            return super().__contains__(key)
+
     def __len__(self) -> int:
         return int(self._query("len"))
 
     def __iter__(self) -> Iterator[object]:
         return iter(self._query("keys"))
 
+    def _pairs(self) -> list[tuple[object, object]]:
+        return [(key, note_copy(self._field, value)) for key, value in self._query("items")]
+
     def _entries(self) -> dict[object, object]:
-        return {key: note_copy(self._field, value) for key, value in self._query("items")}
+        return dict(self._pairs())
 
     def keys(self) -> KeysView[object]:
         """Return a view of the keys."""
@@ -53,11 +63,13 @@ class MapView(Map[object, object]):
 
     def items(self) -> ItemsView[object, object]:
         """Return all entries as of one moment."""
-        return self._entries().items()
+        entries = dict(pairs := self._pairs())
+        return entries.items() if len(entries) == len(pairs) else _Pairs(pairs).items()
 
     def values(self) -> ValuesView[object]:
         """Return all values as of one moment."""
-        return self._entries().values()
+        entries = dict(pairs := self._pairs())
+        return entries.values() if len(entries) == len(pairs) else _Pairs(pairs).values()
 
     def __setitem__(self, key: object, value: object) -> None:
         self._refuse()
@@ -89,6 +101,22 @@ class SortedMapView(MapView, SortedMap[object, object]):
 
     def __repr__(self) -> str:
         return f"<SortedMap {self._field.name}>"
+
+
+class _Pairs(Mapping[object, object]):
+    """Entries of a SortedMap that no dict can hold: Python regards the two times of a repeated hour as equal."""
+
+    def __init__(self, pairs: list[tuple[object, object]]) -> None:
+        self._entries: Final = {sort_key(key): (key, value) for key, value in pairs}
+
+    def __getitem__(self, key: object) -> object:
+        return self._entries[sort_key(key)][1]
+
+    def __iter__(self) -> Iterator[object]:
+        return (key for key, _ in self._entries.values())
+
+    def __len__(self) -> int:
+        return len(self._entries)
 
 
 class _Keys(KeysView[object]):

@@ -198,7 +198,8 @@ class Change(NamedTuple):
         stored_class = class_of_json(encoded)
         if stored_class not in old.json_classes and (value is None or stored_class in new.json_classes):
             return value  # None, or a value of the new type that the class wrote before it had this migration
-        return msgspec.json.decode(new.encode_checked(self.migration._function(old.decode_whole(encoded))))
+        converted = self.migration._function(old.decode_whole(encoded))
+        return msgspec.json.decode(new.encode_checked(converted, lambda: old.violations(encoded)))
 
     def _convert_keys(self, entries: dict[str, Json]) -> dict[str, Json]:
         assert isinstance(self.migration, Convert)

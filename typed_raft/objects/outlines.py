@@ -6,12 +6,12 @@ from collections import abc
 from typing import Any
 
 from typed_raft.objects import records
-from typed_raft.objects.json_types import EACH, KEY, JsonType, _unwrap, json_type
+from typed_raft.objects.json_types import EACH, KEY, JsonType, json_type
 
 
 def outline_of(annotation: object, seen: dict[object, JsonType]) -> JsonType:
     """Return a tree that describes the JSON of a type, and cannot decode it. `seen` holds the records so far."""
-    bare = _unwrap(annotation)[0]
+    bare = records.unwrap(annotation)[0]
     origin, arguments = typing.get_origin(bare) or bare, typing.get_args(bare)
     parts: dict[str, object]
     if origin is typing.Union or origin is types.UnionType:

@@ -4,13 +4,18 @@ import dataclasses
 import typing
 from collections.abc import Callable, Mapping
 from decimal import Decimal
+from enum import Enum
 from functools import cache
 from types import MemberDescriptorType
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Annotated, Any, Final, NamedTuple, TypeVar
 
 import msgspec
 
+from typed_raft.objects.violations import invalid_models, is_validation_error, validation_error, violations_of
+
 _EMPTY_FACTORIES: Final = (list, dict, set, frozenset, tuple, str, bytes, bytearray, int, float, bool, Decimal)
+_STRUCTURAL_ERRORS: Final = frozenset({"missing", "extra_forbidden", "unexpected_keyword_argument"})
+"""The types of pydantic's errors which say that a value has other fields than its model."""
 
 
 class Member(NamedTuple):
@@ -35,6 +40,11 @@ def is_constant(factory: Callable[..., object]) -> bool:
 def is_pydantic(cls: object) -> bool:
     """Return True for a pydantic model or dataclass, without importing pydantic."""
     return isinstance(cls, type) and hasattr(cls, "__pydantic_validator__") and hasattr(cls, "__pydantic_fields__")
+
+
+def is_field_info(value: object) -> bool:
+    """Return True for the result of `pydantic.Field`."""
+    return any(each.__name__ == "FieldInfo" and each.__module__ == "pydantic.fields" for each in type(value).__mro__)
 
 
 def is_typed_dict(cls: type) -> bool:
@@ -62,8 +72,13 @@ def _attributes_of(cls: type) -> Mapping[str, str] | None:
     return None if fields is None else {each.name: each.name for each in fields}
 
 
-def slots_of(cls: type) -> dict[str, MemberDescriptorType]:
+def slots_of(cls: type) -> Mapping[str, MemberDescriptorType]:
     """Return the slots of a class and of its bases, by name."""
+    return _slots_of(cls)
+
+
+@cache
+def _slots_of(cls: type) -> Mapping[str, MemberDescriptorType]:
     members = (each for base in reversed(cls.__mro__) for each in vars(base).items())
     return {name: each for name, each in members if isinstance(each, MemberDescriptorType) and name != "__weakref__"}
 
@@ -83,6 +98,9 @@ def members_of(annotation: object) -> list[Member] | None:
         raise TypeError(f"{cls.__name__} has an InitVar")
     names = {name: name for name in getattr(cls, "_fields", hints)} if names is None else names
     factories = _factories(cls)
+    for each in dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ():
+        if is_field_info(each.default):
+            hints[each.name] = Annotated[hints[each.name], each.default]
     return [
         Member(name, key, substitute(hints.get(name, Any), variables), factories.get(name))
         for key, name in names.items()
@@ -118,6 +136,26 @@ def _type_variables(annotation: object, outer: Mapping[object, object]) -> dict[
     return {variable: value for each in inherited for variable, value in each.items()} | own
 
 
+def unwrap(annotation: Any) -> tuple[Any, tuple[object, ...]]:  # noqa: ANN401  # any annotation
+    """Return the type behind aliases and qualifiers, and its metadata from the inside out."""
+    metadata: tuple[object, ...] = ()
+    while True:
+        origin, arguments = typing.get_origin(annotation), typing.get_args(annotation)
+        if (
+            origin in {Annotated, Final, typing.Required, typing.NotRequired}
+            or getattr(origin, "_name", "") == "ReadOnly"
+        ):
+            annotation, metadata = arguments[0], (*arguments[1:], *metadata)
+        elif isinstance(annotation, typing.NewType):
+            annotation = annotation.__supertype__
+        elif isinstance(annotation, TypeVar):
+            annotation = annotation.__bound__ or Any
+        elif type(alias := origin or annotation).__name__ == "TypeAliasType":
+            annotation = substitute(alias.__value__, dict(zip(alias.__type_params__, arguments, strict=False)))
+        else:
+            return annotation, metadata
+
+
 def substitute(annotation: Any, variables: Mapping[object, object]) -> object:  # noqa: ANN401  # any annotation
     """Replace the type variables in an annotation."""
     if isinstance(annotation, TypeVar):
@@ -130,12 +168,48 @@ def substitute(annotation: Any, variables: Mapping[object, object]) -> object:  
 def construct(cls: Any, values: dict[str, object]) -> object:  # noqa: ANN401  # any record class
     """Build a record as msgspec or pydantic would, with defaults and validation. Raises TypeError or ValueError."""
     if is_pydantic(cls):
-        given = values.get("root") if getattr(cls, "__pydantic_root_model__", False) else values
-        return cls.__pydantic_validator__.validate_python(given, by_name=True, by_alias=False)
+        return _construct_model(cls, values)
     if is_typed_dict(cls) and (missing := _required_keys(cls) - values.keys()):
         raise ValueError(f"Object missing required field `{min(missing)}`")
     if issubclass(cls, msgspec.Struct | tuple | dict):
         return cls(**values)
+    return _construct_instance(cls, values)
+
+
+def _construct_model(cls: Any, values: dict[str, object]) -> object:  # noqa: ANN401  # pydantic is optional
+    """Validate a model. One that only violates constraints is built without validation, and noted as invalid."""
+    given = values.get("root") if getattr(cls, "__pydantic_root_model__", False) else values
+    try:
+        return cls.__pydantic_validator__.validate_python(given, by_name=True, by_alias=False)
+    except ValueError as error:
+        if not is_validation_error(error):
+            raise
+        violations = violations_of(error)
+    fields = cls.__pydantic_fields__
+    lacks_field = any(info.is_required() and name not in values for name, info in fields.items())
+    if lacks_field or any(each.type in _STRUCTURAL_ERRORS for each in violations):
+        raise validation_error(cls.__name__, violations)
+    if getattr(cls, "model_config", getattr(cls, "__pydantic_config__", {})).get("use_enum_values"):
+        values = {name: _enum_values(each) for name, each in values.items()}
+    if dataclasses.is_dataclass(cls):
+        defaults = {n: i.get_default(call_default_factory=True) for n, i in fields.items() if n not in values}
+        made = _construct_instance(cls, values | defaults)
+    else:
+        made = cls.model_construct(**values)
+    if (invalid := invalid_models.get()) is not None:
+        invalid.append((made, violations))
+    return made
+
+
+def _enum_values(value: object) -> object:
+    if isinstance(value, dict):
+        return {_enum_values(key): _enum_values(each) for key, each in value.items()}
+    if isinstance(value, list | tuple | set | frozenset) and not hasattr(value, "_fields"):
+        return type(value)(map(_enum_values, value))
+    return value.value if isinstance(value, Enum) else value
+
+
+def _construct_instance(cls: Any, values: dict[str, object]) -> object:  # noqa: ANN401  # a dataclass or attrs class
     made, factories = object.__new__(cls), _factories(cls)
     is_dataclass = dataclasses.is_dataclass(cls)
     for each in dataclasses.fields(cls) if is_dataclass else cls.__attrs_attrs__:

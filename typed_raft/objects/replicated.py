@@ -7,13 +7,14 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
 from datetime import datetime, timedelta
-from functools import partial, update_wrapper
+from functools import cached_property, partial, update_wrapper
 from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, cast, overload
 
 import msgspec
 
 from kvstore.objects import KEYS_METHOD, NO_METHOD, UNKNOWN_VERSION, Found, MethodCall, MethodResult, Reader
 from typed_raft.objects.callers import OtherCaller, UnknownVersionError, identify, own_name, remedy
+from typed_raft.objects.constraints import ConstrainedParameters
 from typed_raft.objects.copies import checked
 from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, decode_error, encode_error
 from typed_raft.objects.exchanges import Client, Connection, Operation
@@ -49,9 +50,11 @@ class BoundMethod(Generic[P, R_co]):
         """Run the method on the leader. Inside another method of the object, it runs as part of that call."""
         access = self._owner._replicated_access
         if isinstance(access, State):
-            if self._method.is_query:
-                return self._method.function(self._owner, *arguments, **keywords)
-            return access.run_nested(self._method.function, self._owner, arguments, keywords)
+            method, given = self._method, (arguments, keywords)
+            positional, named = given if method.parameters is None else method.parameters.apply(*given)
+            if method.is_query:
+                return method.function(self._owner, *positional, **named)
+            return access.run_nested(method.function, self._owner, positional, named)
         return cast("R_co", access.call(self._method.name, arguments, keywords))
 
     async def aio(self, *arguments: P.args, **keywords: P.kwargs) -> R_co:
@@ -79,6 +82,11 @@ class Method(Generic[P, R_co]):
         self.is_query: Final = is_query
         self.name = function.__name__
         self._is_named = False
+
+    @cached_property
+    def parameters(self) -> ConstrainedParameters | None:
+        """The constraints for a call from another method, if there are any."""
+        return ConstrainedParameters(self.function) or None
 
     def __set_name__(self, owner: type, name: str) -> None:
         method = self
@@ -502,8 +510,9 @@ def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> Me
     method, call, version = state.schema.methods[name], state.call, state.caller_version
     caller = None if version is None else OtherCaller(state, name, version)
     try:
-        returned = method.function(_instance(cls, state), **(caller or method).decode_arguments(arguments))
-        encoded, writes = method.result.encode_checked(returned), state.writes()
+        decoded = (caller or method).decode_arguments(arguments, is_timer=call.attempt > 0)
+        returned = method.function(_instance(cls, state), **decoded)
+        encoded, writes = method.result.encode_checked(returned, state.stored_violations), state.writes()
         if caller is not None:
             caller.check_result(encoded, writes)
         reply = encoded.decode("latin-1")

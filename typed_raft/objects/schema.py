@@ -12,7 +12,7 @@ from typing import ClassVar, Final, Literal, NamedTuple, TypeAlias, TypeVar
 import msgspec
 
 from typed_raft.objects.call_version import CallVersion, mark_of, part_of
-from typed_raft.objects.codec import Codec, KeyCodec
+from typed_raft.objects.codec import Codec, CopyCodec, FieldCodec, KeyCodec
 from typed_raft.objects.json_types import EACH, KEY, JsonType
 from typed_raft.objects.map import Map, SortedMap
 from typed_raft.objects.migrations import (
@@ -24,7 +24,7 @@ from typed_raft.objects.migrations import (
     former_names,
     steps_of,
 )
-from typed_raft.objects.records import is_constant
+from typed_raft.objects.records import is_constant, is_field_info
 from typed_raft.objects.shapes import Shape, shape_of, types_in
 from typed_raft.objects.signatures import signature_of
 
@@ -93,6 +93,7 @@ def field_of(owner: str, name: str, annotation: object, default: object, changes
         shape = {"": ["dict"], **shape_of(keys.type, f".{KEY}"), **shape_of(values.type, f".{EACH}")}
         queries = _map_queries(label, name, key, value, keys.is_sorted)
         return Field(name, label, values, queries, shape, changes, list(types_in(values.type, f".{EACH}")), keys)
+    _check_default(label, default)
     codec, factory = Codec(annotation, label), None
     if isinstance(default, dataclasses.Field | type(msgspec.field())):
         factory = default.default_factory if callable(default.default_factory) else None
@@ -101,10 +102,15 @@ def field_of(owner: str, name: str, annotation: object, default: object, changes
         default, factory = factory(), None
     if factory is None and (default is msgspec.NODEFAULT or default is dataclasses.MISSING):
         raise TypeError(f"{label} needs a default, which is its value until a command assigns one.")
-    read = Signature(lambda self: getattr(self, name), label, {"return": annotation}, is_query=True)
-    encoded = b"" if factory else Codec(annotation, f"The default of {label}").encode_checked(default)
+    read = Signature(lambda self: getattr(self, name), label, {"return": annotation}, is_query=True, of_field=True)
+    encoded = b"" if factory else CopyCodec(annotation, f"The default of {label}").encode_checked(default)
     shape, types = shape_of(codec.type), list(types_in(codec.type))
     return Field(name, label, codec, {name: read}, shape, changes, types, default=encoded, factory=factory)
+
+
+def _check_default(label: str, default: object) -> None:
+    if is_field_info(default):
+        raise TypeError(f"{label} has a pydantic Field as its default: write Annotated[TYPE, Field(...)] instead.")
 
 
 def _map_queries(
@@ -119,6 +125,7 @@ def _map_queries(
     pair = GenericAlias(tuple, (key_type, value_type))
     queries: dict[str, tuple[Callable[..., object], object]] = {
         "get": (get, GenericAlias(list, (value_type,))),
+        "contains": (lambda self, key: key in getattr(self, name), bool),
         "len": (lambda self: len(getattr(self, name)), int),
         "keys": (lambda self: list(getattr(self, name)), GenericAlias(list, (key_type,))),
         "items": (lambda self: list(getattr(self, name).items()), GenericAlias(list, (pair,))),
@@ -128,7 +135,7 @@ def _map_queries(
         queries["peek"] = lambda self, index: getattr(self, name).peekitem(index), pair
     hints = {"key": key_type, "low": str, "high": str, "reverse": bool, "count": int, "index": int}
     return {
-        f"{name}.{query}": Signature(function, label, hints | {"return": result}, is_query=True)
+        f"{name}.{query}": Signature(function, label, hints | {"return": result}, is_query=True, of_field=True)
         for query, (function, result) in queries.items()
     }
 
@@ -150,26 +157,34 @@ def check_function(function: Callable[..., object]) -> None:
             raise TypeError(f"{label} must not have *args, **kwargs or positional-only parameters, like {each.name!r}.")
         if each.annotation is each.empty:
             raise TypeError(f"{label} needs an annotation for its parameter {each.name!r}.")
+        _check_default(f"The parameter {each.name!r} of {label}", each.default)
     if signature_of(function).return_annotation is inspect.Signature.empty:
         raise TypeError(f"{label} needs a return annotation, such as '-> None'.")
 
 
 class Signature:
-    """The codecs of a method's parameters and result."""
+    """The codecs of a method's parameters and result. A query `of_field` checks no constraints."""
 
     def __init__(
-        self, function: Callable[..., object], label: str, hints: Mapping[str, object], *, is_query: bool
+        self,
+        function: Callable[..., object],
+        label: str,
+        hints: Mapping[str, object],
+        *,
+        is_query: bool,
+        of_field: bool = False,
     ) -> None:
         self.function: Final = function
         self.is_query: Final = is_query
         self._label: Final = label
         parameters = list(signature_of(function).parameters.values())[1:]
+        parameter, result = (CopyCodec, FieldCodec) if of_field else (Codec, Codec)
         self.parameters: Final = {
-            p.name: Codec(hints[p.name], f"Argument {p.name!r} of {self._label}") for p in parameters
+            p.name: parameter(hints[p.name], f"Argument {p.name!r} of {self._label}") for p in parameters
         }
         self._positional: Final = [each.name for each in parameters if each.kind is each.POSITIONAL_OR_KEYWORD]
         self.required: Final = [each.name for each in parameters if each.default is each.empty]
-        self.result: Final = Codec(hints["return"], f"The result of {self._label}")
+        self.result: Final = result(hints["return"], f"The result of {self._label}")
 
     def encode_arguments(self, positional: tuple[object, ...], keywords: Mapping[str, object]) -> bytes:
         """Encode a call's arguments as a JSON object. The node fills in the defaults."""
@@ -177,7 +192,7 @@ class Signature:
         if twice := named.keys() & keywords.keys():
             raise TypeError(f"{self._label} got multiple values for argument {min(twice)!r}")
         named.update(keywords)
-        encoded = {name: msgspec.Raw(self._codec(name).encode_checked(value)) for name, value in named.items()}
+        encoded = {name: msgspec.Raw(self._codec(name).encode_argument(value)) for name, value in named.items()}
         return msgspec.json.encode(encoded)
 
     def check_complete(self, positional: tuple[object, ...], keywords: Mapping[str, object]) -> None:
@@ -186,9 +201,10 @@ class Signature:
         if missing := [name for name in self.required if name not in given]:
             raise TypeError(f"{self._label} needs the argument {missing[0]!r}")
 
-    def decode_arguments(self, encoded: bytes) -> dict[str, object]:
+    def decode_arguments(self, encoded: bytes, *, is_timer: bool = False) -> dict[str, object]:
         """Decode and validate a JSON array or object of arguments. A field that the code lacks is refused."""
-        return {name: self._codec(name).decode_whole(raw) for name, raw in self.split_arguments(encoded).items()}
+        given = self.split_arguments(encoded)
+        return {name: self._codec(name).decode_argument(raw, is_stored=is_timer) for name, raw in given.items()}
 
     def split_arguments(self, encoded: bytes) -> dict[str, msgspec.Raw]:
         """Return the JSON of each argument by name."""

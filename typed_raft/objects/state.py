@@ -1,7 +1,8 @@
 """The state of an object during one call: values are read on first use, and the changed ones become the writes."""
 
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections import Counter
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain
@@ -20,6 +21,7 @@ from typed_raft.objects.schema import Form, Schema
 from typed_raft.objects.schema_record import RECORD, Placement, Plan, plan_for, stamped
 from typed_raft.objects.stored_values import Loaded, load
 from typed_raft.objects.unknown import UnknownFields, added_keys, contains, loss_of
+from typed_raft.objects.violations import Violation, take_known
 
 _T = TypeVar("_T")
 _ABSENT: Final = object()
@@ -67,6 +69,8 @@ class State:
         self._maps: Final[dict[str, _CallMap]] = {}
         self._indexes: Final[dict[str, OrderIndex]] = {}
         self._unknown: UnknownFields | None = None
+        self._constrained: Final[list[Entry]] = []
+        """The entries with constraints that the call has read."""
         self.plain: Final = self._hash(PLAIN_FIELDS)
 
     def _hash(self, field: str) -> Hash:
@@ -184,6 +188,8 @@ class State:
         if entry.value is _UNREAD:
             loaded = load(entry.placement, entry.name, entry.text, self.name, is_query=self._is_query)
             entry.value, entry.loaded = loaded.value, loaded
+            if entry.placement.field.values.has_constraints:
+                self._constrained.append(entry)
             entry.must_save = loaded.is_generated or (loaded.is_converted and not self._is_query)
             if entry.placement.field.values.records and (entry.must_save or not self._is_query):
                 self._collect_unknown(entry, loaded)
@@ -282,15 +288,27 @@ class State:
             self._save_record(self._plan)
         return *indexes, *(write for each in reversed(self.hashes.values()) if (write := each.write()) is not None)
 
+    def stored_violations(self, without: Container[Entry] = ()) -> list[Violation]:
+        """Return the violations that the values had when they were read, such as a `FutureDatetime` that is past."""
+        read = ((each.placement.field.values, each.loaded) for each in self._constrained if each not in without)
+        return [each for codec, loaded in read if loaded is not None for each in codec.violations(loaded.known)]
+
     def _save_entries(self) -> None:
+        """Note the changed entries in their hashes. A call may keep or move a stored violation, but not add one."""
+        invalid: dict[Entry, Sequence[Violation] | None] = {}
         for field, entries in self.entries.items():
             changed = self.hashes[field].changed
             for name, entry in entries.items():
                 if entry.value is _ABSENT:
                     if entry.text is not None:
                         changed[name] = None
-                elif entry.value is not _UNREAD and (text := self._text_to_save(entry)) is not None:
+                elif entry.value is not _UNREAD and (text := self._text_to_save(entry, invalid)) is not None:
                     changed[name] = text
+        if any(invalid.values()):
+            unchanged = {entry for entry, violations in invalid.items() if violations is None}
+            known = Counter(each.identity for each in self.stored_violations(unchanged))
+            for entry, violations in invalid.items():
+                entry.placement.field.values.refuse(take_known(violations or (), known))
 
     def _save_record(self, plan: Plan) -> None:
         self.plain.changed[RECORD] = plan.new_record
@@ -303,16 +321,21 @@ class State:
             if dropped.has_index:
                 self._hash(slot + ORDER_SUFFIX).clear()
 
-    def _text_to_save(self, entry: Entry) -> str | None:
-        """Return the text of an entry that has changed. An assigned default is saved, since the class may change it."""
-        codec = entry.placement.field.values
-        encoded = codec.encode(entry.value)
-        is_touched = entry.is_assigned or entry.loaded is None or encoded != entry.loaded.known
-        if not (is_touched or entry.must_save or codec.records):  # an undeclared attribute does not show in JSON
-            return None
-        codec.check(entry.value, encoded, is_unchanged=not is_touched)
-        if is_touched:
+    def _text_to_save(self, entry: Entry, invalid: dict[Entry, Sequence[Violation] | None]) -> str | None:
+        """Return the text of an entry that has changed. An assigned default is saved, since the class may change it.
+
+        `invalid` gets the entry's violations, or None if it has not changed.
+        """
+        codec, loaded = entry.placement.field.values, entry.loaded
+        encoded, before = codec.encode(entry.value), None if loaded is None else loaded.known
+        if is_touched := entry.is_assigned or loaded is None or encoded != before:
+            invalid[entry] = codec.check(entry.value, encoded, before=before)
             self.check_writable()
+        else:
+            invalid[entry] = None
+            if not (entry.must_save or codec.is_ambiguous):
+                return None
+            codec.check_unchanged(entry.value, encoded, has_defaults=loaded.stored != before)
         if self._unknown:
             known = msgspec.json.decode(encoded)
             if (whole := self._unknown.restore(entry.value, msgspec.json.decode(encoded), entry.place)) != known:

@@ -5,6 +5,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from typed_raft.objects.codec import describe_failure
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.migrations import Change
 from typed_raft.objects.schema_record import Placement, split_stamp
@@ -27,29 +28,40 @@ class Loaded(NamedTuple):
 def load(placement: Placement, name: str, text: str | None, owner: str, *, is_query: bool) -> Loaded:
     """Decode the entry `name` of the object `owner`, or a plain field's default. Raises ObjectError."""
     field = placement.field
+    key = None if field.keys is None else name
+    try:
+        return _load(placement, key, text, is_query=is_query)
+    except Exception as error:  # noqa: BLE001  # a KeyError of the value's class must not look like a missing entry
+        is_explained = isinstance(error, ObjectError)
+        problem, cause = (str(error), error.__cause__) if is_explained else (describe_failure(error), error)
+        entry = "" if key is None else f"[{key.encode('latin-1').decode('utf-8', 'replace'):.100}]"
+        raise ObjectError(f"{field.label}{entry} of {owner!r} cannot be read: {problem}.") from cause
+
+
+def _load(placement: Placement, key: str | None, text: str | None, *, is_query: bool) -> Loaded:
+    field = placement.field
     codec = field.values
     if text is None:
-        stored = field.default if field.factory is None else codec.encode_checked(field.factory())
+        stored = field.default
+        if field.factory is not None:
+            codec.check(made := field.factory(), stored := codec.encode(made))  # as in pydantic, it need not be valid
         value = codec.decode(stored)
         return Loaded(value, codec.encode(value), stored, is_generated=field.factory is not None)
     stamp, original = split_stamp(text.encode("latin-1"))
     changes, problem = placement.reading(stamp)
-    key = None if field.keys is None else name
-    try:
-        if problem:
-            raise ObjectError(problem)  # noqa: TRY301  # all problems get the same frame
-        stored = _convert(changes, original, key) if changes else original
-        known = codec.encode(value := _decode(placement, stored))
-        if known == stored and not (changes and is_query):
-            return Loaded(value, known, stored, bool(changes))
-        placement.check_opaque(stored, known)
-        added = added_keys(msgspec.json.decode(known), msgspec.json.decode(stored)) if codec.records else set()
-        is_generated = bool(added & codec.generated)
-        if not is_generated and (added or (changes and is_query)):
-            is_generated = known != codec.encode(_decode(placement, _convert(changes, original, key)))
-    except ObjectError as error:
-        entry = "" if key is None else f"[{key.encode('latin-1').decode('utf-8', 'replace'):.100}]"
-        raise ObjectError(f"{field.label}{entry} of {owner!r} cannot be read: {error}.") from error.__cause__
+    if problem:
+        raise ObjectError(problem)
+    stored = _convert(changes, original, key) if changes else original
+    known = codec.encode(value := _decode(placement, stored))
+    if known == stored and not (changes and is_query):
+        return Loaded(value, known, stored, bool(changes))
+    placement.check_opaque(stored, known)
+    added = added_keys(msgspec.json.decode(known), msgspec.json.decode(stored)) if codec.records else set()
+    is_generated = bool(added & codec.generated)
+    if not is_generated and (added or (changes and is_query)):
+        is_generated = known != codec.encode(_decode(placement, _convert(changes, original, key)))
+    if added:  # a default may be shared by all records, or have another type than the one that a caller would get
+        known = codec.encode(value := codec.with_declared_types(value, known))
     return Loaded(value, known, stored, bool(changes), is_generated)
 
 

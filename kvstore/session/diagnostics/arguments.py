@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from kvstore.resp.text import ascii_lower
+from util.secret_values import masked
 
 _PUBLIC_ARGUMENTS: Final = {"auth": 1, "hello": 2, "acl": 3, "config": 3}
 """For each command that may contain a password, the number of leading arguments that never do."""
@@ -20,4 +21,5 @@ def displayed(arguments: Sequence[str], *, count_max: int, length_max: int) -> l
 
 
 def _shortened(text: str, length_max: int) -> str:
-    return text if len(text) <= length_max else f"{text[:length_max]}... ({len(text) - length_max} more bytes)"
+    start = masked(text[:length_max])
+    return start if len(text) <= length_max else f"{start}... ({len(text) - length_max} more bytes)"

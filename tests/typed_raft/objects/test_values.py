@@ -100,10 +100,6 @@ class Labelled(dict):
         self.label = label
 
 
-class Login(pydantic.BaseModel):
-    password: pydantic.SecretStr
-
-
 @pytest.mark.parametrize(
     ("annotation", "value"),
     [
@@ -115,7 +111,6 @@ class Login(pydantic.BaseModel):
         (dict[str, int], Labelled("sales")),
         (Any, (1, 2)),
         (Any, datetime(2027, 1, 1, tzinfo=BERLIN)),
-        (Login, Login(password="secret")),
         (Annotated[list[datetime], msgspec.Meta(min_length=1)], []),
     ],
 )
