@@ -374,7 +374,7 @@ class NodeServer:
             self._guests.leave()
             text = (
                 f"Node {self._identity.node} was removed from the cluster and is shutting down. To rejoin, delete "
-                f"{self._options.directory} and start the node with --join or an invitation."
+                f"{self._options.directory} and start the node with --auto-replace, --join or an invitation."
             )
             self._log.say(LogMessage("warning", "node.removed", text))
             os.kill(os.getpid(), signal.SIGTERM)

@@ -51,8 +51,9 @@ def _joined(configuration: Configuration, change: Join) -> Configuration:
         raise RefusedError(wrong)
     if change.replaces is not None and member(configuration, change.replaces) is None:
         raise RefusedError(f"there is no node {change.replaces} that could be replaced")
-    holder = next((each.node for each in configuration.members if each.address == change.address), None)
-    if holder not in {None, change.replaces}:
+    kept = tuple(each for each in configuration.members if not _is_superseded(each, change))
+    holder = next((each.node for each in kept if each.address == change.address and each.node != change.replaces), None)
+    if holder is not None:
         raise RefusedError(f"{change.address} is the address of node {holder}; remove that one first, or replace it")
     name = f"{configuration.next:04X}"
     if len(configuration.members) >= MEMBERS_MAX or name >= NOBODY:
@@ -64,7 +65,13 @@ def _joined(configuration: Configuration, change: Join) -> Configuration:
         standing="newcomer" if change.votes else "learner",
         replaces=change.replaces,
     )
-    return replace(configuration, members=(*configuration.members, new), next=configuration.next + 1)
+    return replace(configuration, members=(*kept, new), next=configuration.next + 1)
+
+
+def _is_superseded(known: Member, change: Join) -> bool:
+    """Return True if `known` is an unfinished attempt at the same replacement. It has no vote, so no majority moves."""
+    is_same = change.replaces is not None and (known.address, known.replaces) == (change.address, change.replaces)
+    return is_same and known.standing != "voter"
 
 
 def _promoted(configuration: Configuration, node: NodeId) -> Configuration:

@@ -1,9 +1,9 @@
 """Cluster bootstrap: nodes started in any order, even minutes apart, derive the same cluster id and node ids.
 
 Each node stores a random disk id for its data directory before it contacts any other. It then asks all addresses of
-`--cluster` for their disk ids, until all have replied in the same round. The cluster id and the node ids are derived
-from the sorted disk ids, so no consensus is needed, and any node may crash at any point. A node that has finished
-replies with the member list, which a slower node on that list adopts.
+`--cluster` for their disk ids, until all have given the same reply in two successive rounds. The cluster id and the
+node ids are derived from the sorted disk ids, so no consensus is needed, and any node may crash at any point. A node
+that has finished replies with the member list, which a slower node on that list adopts.
 
 An empty cluster starts at the newest data version that all its nodes support. Raising the version later needs every
 node, so a new cluster that has lost one would otherwise refuse the newer commands.
@@ -24,6 +24,7 @@ from typing import Final
 from messages.ids import NodeId
 from messages.versions import NEWEST
 from server.backup.restore import restored_fingerprint, restored_version
+from server.bootstrap.auto_replace import AutoReplacement
 from server.bootstrap.join import JoiningNode, JoinMethod
 from server.bootstrap.responder import BootstrapResponder
 from server.net.address import HostPort
@@ -46,6 +47,10 @@ If an existing cluster has lost the node at this address, its members dial it at
 """
 
 
+class ClusterExistsError(ClusterError):
+    """A node of `--cluster` belongs to a cluster, of which this data directory is not a member."""
+
+
 def bootstrap_node(
     directory: Path,
     *,
@@ -54,13 +59,15 @@ def bootstrap_node(
     listener: socket.socket,
     tls: Tls | None = None,
     joining: JoinMethod | None = None,
+    auto_replace: bool = False,
     disk: str | None = None,
     log: Callable[[str], None],
 ) -> Identity:
     """Return the identity of the node in `directory`; at its first start, form a cluster or join one.
 
     Forming a cluster blocks until all nodes of `cluster` are up. With `joining`, it blocks instead until an existing
-    cluster has added this node. If `disk` is given, the directory must have that disk id. Raises ClusterError.
+    cluster has added this node. With `auto_replace`, it joins if a node of `cluster` already belongs to a cluster.
+    If `disk` is given, the directory must have that disk id. Raises ClusterError.
 
     At later starts the stored identity is used. The caller must save a changed `address` (`IdentityFile.save`), once no
     other process can be using the directory. `log` receives messages about the nodes that are missing or misconfigured.
@@ -74,23 +81,28 @@ def bootstrap_node(
         known = identity_file.identity()
         others = cluster if joining is None else joining.places
         check_advertised(address, others if known is None else ())
+        node = JoiningNode(disk=identity_file.disk, address=address, listener=listener, tls=tls, log=log)
         if known is not None:
             identity = known
         elif joining is not None:
             identity_file.mark_joining()
-            identity = joining.enter(
-                JoiningNode(disk=identity_file.disk, address=address, listener=listener, tls=tls, log=log)
-            )
+            identity = joining.enter(node)
+        elif identity_file.is_joining and auto_replace:
+            identity = AutoReplacement(node, cluster).run()
         elif identity_file.is_joining:
             raise ClusterError(
                 f"{directory} has not finished joining a cluster; start it with the same options as before, or use a "
                 "new data directory."
             )
         else:
-            identity = _form_cluster(
-                identity_file.disk, address, cluster or (address,), restored_fingerprint(directory), listener, tls, log
-            )
-            identity = identity.at_version(restored_version(directory))
+            restored = restored_fingerprint(directory)
+            try:
+                identity = _form_cluster(node, cluster or (address,), restored).at_version(restored_version(directory))
+            except ClusterExistsError:
+                if restored or not auto_replace:
+                    raise
+                identity_file.mark_joining()  # so that it forms no cluster even if the others lose their data too
+                identity = AutoReplacement(node, cluster).run()
         identity = replace(identity, members={**identity.members, identity.node: address})
         if known is None:
             identity_file.save(identity, has_begun=False)
@@ -112,25 +124,18 @@ def _locked(directory: Path) -> Iterator[None]:
         os.close(descriptor)
 
 
-def _form_cluster(
-    disk: str,
-    address: HostPort,
-    cluster: tuple[HostPort, ...],
-    restored: str,
-    listener: socket.socket,
-    tls: Tls | None,
-    log: Callable[[str], None],
-) -> Identity:
+def _form_cluster(node: JoiningNode, cluster: tuple[HostPort, ...], restored: str) -> Identity:
+    address, tls, log = node.address, node.tls, node.log
     if address not in cluster:
         raise ClusterError(f"{address} is not in --cluster; list all nodes there, including this one.")
     me = BootstrapRequest(
-        disk=disk,
+        disk=node.disk,
         address=str(address),
         cluster=tuple(sorted({str(each) for each in cluster})),
         restored=restored,
         knows=NEWEST,
     )
-    with BootstrapResponder(listener, me, tls, log) as responder:
+    with BootstrapResponder(node.listener, me, tls, log) as responder:
         identity = InitialClusterBootstrap(me, tls, log).run()
         lost_member = responder.wait_for_link(SINGLE_NODE_WAIT_S) if len(identity.members) == 1 else None
     if lost_member is not None:
@@ -161,10 +166,14 @@ class InitialClusterBootstrap:
         self._logged: Final[set[str]] = set()
         self._others: Final = tuple(HostPort.parse(each) for each in me.cluster if each != me.address)
         self._is_waiting = False
+        self._is_adopted = False
 
     def run(self) -> Identity:
-        """Block until all initial members have replied in one round, or one reports the formed cluster."""
-        while (identity := self._round()) is None:
+        """Block until two successive rounds give the same identity. Raises ClusterError.
+
+        One round could find each node empty at a different moment, while the data of a cluster comes and goes.
+        """
+        while (identity := self._round()) is None or not (self._is_adopted or identity == self._round()):
             self._is_waiting = True
             time.sleep(random.uniform(*RETRY_DELAY_S))
         return identity
@@ -175,11 +184,15 @@ class InitialClusterBootstrap:
         Replies of earlier rounds do not count, since their data directories may have been replaced since.
         """
         disks, version = {self._me.address: self._me.disk}, self._me.knows
+        replies = {}
         for other in self._others:
-            reply = self._ask(other)
+            reply = replies[other] = self._ask(other)
             if isinstance(reply, ClusterInfo):
                 return self._joined(other, reply)
-            if isinstance(reply, BootstrapRequest):
+        for other, reply in replies.items():
+            if isinstance(reply, BootstrapRequest) and not reply.cluster:
+                self._log_once(f"{other} is joining an existing cluster, and will not form a new one.", "warning")
+            elif isinstance(reply, BootstrapRequest):
                 if objection := _objection(self._me, str(other), reply, disks):
                     self._handle_conflict(objection)
                 else:
@@ -196,8 +209,9 @@ class InitialClusterBootstrap:
             stream, reply = dial(other, self._me, self._tls)
         except RefusedError as error:
             self._handle_conflict(str(error))
-        except ClusterError:
-            pass
+        except ClusterError as error:
+            if "certificate" in str(error):
+                self._log_once(f"Cannot connect to {error}.", "warning")
         else:
             stream.close()
             return reply
@@ -225,10 +239,11 @@ class InitialClusterBootstrap:
             raise ClusterError(f"{wrong}.")
         identity = identity_of(founded.cluster, self._me.disk, founded.members, founded.configuration)
         if identity is None:
-            raise ClusterError(
+            raise ClusterExistsError(
                 f"{other} already belongs to cluster {founded.cluster[:8]}, and this data directory is not a member's; "
-                "start this node with its original data directory, or with --join instead of --cluster."
+                "start this node with its original data directory, or add --join, and --replace if it has lost that."
             )
+        self._is_adopted = True
         return identity
 
 

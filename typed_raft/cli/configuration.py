@@ -31,6 +31,10 @@ _OF_OTHER_COMMANDS: Final = ("archive", "keep", "base-every", "address", "direct
 """Options whose variables may be set for another command in the same environment, as the image does."""
 
 _ADDRESS_LISTS: Final = frozenset({"cluster", "join", "nodes"})
+_TO_FORM: Final = frozenset({"cluster", "auto-replace"})
+_TO_JOIN: Final = frozenset({"join", "invitation", "invitation-file"})
+"""Each of these overrides those of `_TO_FORM` too, so that a node can join without a change of its configuration."""
+
 _BOOLEANS: Final = dict.fromkeys(("true", "yes", "on", "1"), True) | dict.fromkeys(("false", "no", "off", "0"), False)
 _SERVICE_LINK: Final = re.compile(r".*_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)\w*)?)")
 """The variables that Kubernetes injects for a service whose name begins with `typed-raft`."""
@@ -70,7 +74,7 @@ def parse_settings(
     options = options_of(parser)
     path = parser.parse_args(arguments).config or os.environ.get(variable(CONFIG), "").strip()
     keys = [name for name in options if name != CONFIG]
-    settings = [*(_from_file(Path(path), keys) if path else ()), *_from_variables(keys)]
+    from_file, variables = [*(_from_file(Path(path), keys) if path else ())], [*_from_variables(keys)]
     # A parse without defaults shows which options the command line sets.
     defaults = {action: action.default for action in options.values()}
     for action in defaults:
@@ -79,10 +83,18 @@ def parse_settings(
     for action, default in defaults.items():
         action.default = default
     parsed = parser.parse_args(arguments)
-    used = {each.name: each for each in settings if flags[options[each.name].dest] is None}
+    given = {name for name in keys if flags[options[name].dest] is not None}
+    used: dict[str, Setting] = {}
+    for settings in (variables, from_file):
+        used = {each.name: each for each in settings if not _is_overridden(each.name, {*given, *used})} | used
     for name, setting in used.items():
         setattr(parsed, options[name].dest, _value_of(setting, options[name]))
     return parsed, list(used.values())
+
+
+def _is_overridden(name: str, above: set[str]) -> bool:
+    """Return True if the options `above`, from sources of higher precedence, leave the option `name` without effect."""
+    return name in above or (name in _TO_FORM and not above.isdisjoint(_TO_JOIN))
 
 
 def with_origins(message: str, settings: Sequence[Setting]) -> str:

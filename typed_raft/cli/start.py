@@ -18,7 +18,7 @@ from server.bootstrap.initial_cluster import bootstrap_node
 from server.bootstrap.join import JoinByAddress
 from server.log import Log, process_log
 from server.net.address import HostPort
-from server.net.bind import listen, loopback_warning
+from server.net.bind import is_loopback, listen, loopback_warning
 from server.net.errors import ClusterError
 from server.net.tls import CA_KEY, CREDENTIALS_DIR, KEY, PASSWORD_FILE, tls_files
 from server.peers.identity import FILE, Identity, IdentityFile
@@ -105,6 +105,8 @@ def _start(parsed: Namespace, log: Log) -> Never:
         log.say(LogMessage("warning", "start.notice", remark))
     for message in _ready_messages(who, plan, is_secure=parsed.secure):
         log.say(message)
+    if os.environ.get("container") and not (parsed.address or parsed.listen) and is_loopback(plan.address.host):  # noqa: SIM112  # the name that container tools use
+        log.say(LogMessage("warning", "start.notice", _container_hint(plan)))
     plan.protection.start_renewal(log.say)
     identity_file.save(who)
     server.run()
@@ -133,6 +135,8 @@ def _starting(plan: StartPlan) -> LogMessage:
         what = f"restart of node {plan.before.node} from {plan.directory}"
     else:
         how = "bootstrapping a new cluster" if plan.joining is None else "joining an existing cluster"
+        if plan.auto_replace:
+            how += ", or replacing a member if the cluster exists"
         what = f"first start in {plan.directory}, {how}"
     text = f"Starting typed-raft {VERSION}: {what}."
     is_first = plan.before is None
@@ -161,6 +165,7 @@ def _bootstrap(plan: StartPlan, listener: socket.socket, log: Log) -> Identity:
         listener=listener,
         tls=protection.tls,
         joining=plan.joining,
+        auto_replace=plan.auto_replace,
         disk=protection.disk,
         log=log.say,
     )
@@ -249,6 +254,15 @@ def _ready_messages(who: Identity, plan: StartPlan, *, is_secure: bool) -> Itera
         invite = f"typed-raft invite {shlex.quote(str(plan.address))}{_access_options(plan)}"
         text = loopback_warning(plan.address) or f"To add a machine, run: {invite}"
         yield LogMessage("info", "start.notice", text)
+
+
+def _container_hint(plan: StartPlan) -> str:
+    """Say how to make a node reachable that listens on the loopback interface of a container."""
+    problem = "Clients outside this container cannot connect, even through a published port."
+    listen_option = f"--listen 0.0.0.0:{plan.address.port}"
+    if plan.protection.tls is not None and plan.protection.password is not None:
+        return f"{problem} Add {listen_option} to the command 'start'."
+    return f"{problem} Run a new container, with this after the image's name: start --secure {listen_option}"
 
 
 def _access_options(plan: StartPlan) -> str:

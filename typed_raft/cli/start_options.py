@@ -162,6 +162,12 @@ def _add_bootstrap_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--cluster", metavar="A,B,C", default="", help="addresses of all initial nodes, including this one"
     )
+    parser.add_argument(
+        "--auto-replace",
+        action="store_true",
+        help="with an empty DIR, if the other nodes of --cluster already form a cluster, join it in place of the "
+        "member at this node's address",
+    )
     parser.add_argument("--join", metavar="A,B", default="", help="join an existing cluster through any of these nodes")
     parser.add_argument("--invitation", metavar="TEXT", help="join with an invitation from 'typed-raft invite'")
     parser.add_argument("--invitation-file", metavar="FILE", help="read the invitation from FILE (- for stdin)")
@@ -280,6 +286,7 @@ class StartPlan:
     cluster: tuple[HostPort, ...]
     joining: JoinMethod | None
     is_to_join: bool
+    auto_replace: bool = False
     protection: CredentialProvider
     metrics: HostPort | None
     metrics_hosts: tuple[str, ...] = ()
@@ -328,6 +335,7 @@ def _plan_of(parsed: argparse.Namespace) -> StartPlan:
         cluster=cluster if joining is None else joining.places,
         joining=joining,
         is_to_join=bool(parsed.join) or _is_invited(parsed),
+        auto_replace=parsed.auto_replace,
         protection=protection,
         metrics=metrics,
         metrics_hosts=parsed.metrics_hosts,
@@ -384,6 +392,8 @@ def _check_bootstrap_options(parsed: argparse.Namespace, cluster: tuple[HostPort
         raise ClusterError("--learner and --replace require --join or an invitation.")
     if parsed.join and cluster:
         raise ClusterError("--cluster (bootstrap a new cluster) cannot be combined with --join (join an existing one).")
+    if parsed.auto_replace and (parsed.secure or not cluster):
+        raise ClusterError("--auto-replace requires --cluster, and cannot be combined with --secure.")
     if is_invited and (parsed.join or cluster or parsed.secure or parsed.tls):
         raise ClusterError("An invitation cannot be combined with --join, --cluster, --secure or --tls.")
     if parsed.secure and (parsed.join or parsed.tls or len(cluster) > 1):

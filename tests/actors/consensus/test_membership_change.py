@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from actors.consensus.changes import RefusedError, changed
 from actors.consensus.role import Role
 from actors.snapshots.records import configuration_record, term_record
 from messages.consensus import Restored, RestoredChunk
@@ -210,6 +211,18 @@ def test_removal_that_would_leave_no_reachable_majority_is_refused() -> None:
     assert rulings(replica) == ["refused"]
     remove(replica, C)
     assert members(replica) == {A: "voter", B: "voter"}
+
+
+@pytest.mark.parametrize("standing", ["newcomer", "voter"])
+def test_second_replacement_at_an_address_supersedes_the_first_unless_that_votes(standing) -> None:
+    first = Member(node=D, disk="first", address=f"{C}:7001", standing=standing, replaces=C)
+    before = replace(of(A, B, C), members=(*of(A, B, C).members, first))
+    second = Join(number=1, disk="second", address=first.address, votes=True, replaces=C, at=Instant(0.0))
+    if standing == "voter":
+        with pytest.raises(RefusedError, match="is the address of node 000D"):
+            changed(before, second)
+    else:
+        assert [each.node for each in changed(before, second).members] == [A, B, C, E]
 
 
 @pytest.mark.parametrize(

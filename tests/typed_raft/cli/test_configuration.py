@@ -57,6 +57,20 @@ def test_flags_override_environment_variables_which_override_the_config_file(mon
     assert read('directory = "a"', "--learner", "b").directory == Path("b")
 
 
+def test_joining_overrides_the_cluster_of_a_source_with_lower_precedence(monkeypatch) -> None:
+    def bootstrap(*flags: str) -> tuple[str, bool]:
+        parsed = read('cluster = "db1:7001,db2:7001"\nauto-replace = true', *flags)
+        return parsed.cluster, parsed.auto_replace
+
+    assert bootstrap() == ("db1:7001,db2:7001", True)
+    assert bootstrap("--join", "db2:7001") == bootstrap("--invitation", "text") == ("", False)
+    monkeypatch.setenv("TYPED_RAFT_JOIN", "db2:7001")
+    assert bootstrap() == ("", False)
+    monkeypatch.setenv("TYPED_RAFT_CLUSTER", "db3:7001")
+    assert bootstrap() == ("db3:7001", False), "`start` reports the conflict within one source"
+    assert bootstrap("--join", "db2:7001") == ("", False)
+
+
 @pytest.mark.parametrize(
     "content",
     [
@@ -125,10 +139,10 @@ def test_files_of_objects_are_relative_to_the_config_file(tmp_path, monkeypatch,
 
 
 def test_a_conflict_between_options_names_where_each_was_set(monkeypatch, capfd) -> None:
-    Path("node.toml").write_text('directory = "data"\ncluster = "db1:7001"\n')
-    monkeypatch.setenv("TYPED_RAFT_JOIN", "db2:7001")
+    Path("node.toml").write_text('directory = "data"\ncluster = "db1:7001,db2:7001"\n')
+    monkeypatch.setenv("TYPED_RAFT_SECURE", "true")
     assert start.main(FILE) == 2
-    assert "(--cluster is set by node.toml:2; --join is set by TYPED_RAFT_JOIN)" in capfd.readouterr().err
+    assert "(--cluster is set by node.toml:2; --secure is set by TYPED_RAFT_SECURE)" in capfd.readouterr().err
 
 
 def test_kubernetes_environment_variables_are_ignored_and_misspelled_ones_reported(monkeypatch) -> None:

@@ -59,6 +59,7 @@ def test_memory_option_must_be_a_positive_integer(amount, tmp_path, capsys) -> N
         ),
         (["--invitation-file", "no such file"], "Cannot read no such file: no such file or directory."),
         (["--join", "127.0.0.1:7001"], "Cannot join 127.0.0.1:7001: that is this node's own address"),
+        (["--auto-replace"], "--auto-replace requires --cluster"),
         (["--learner"], "--learner and --replace require --join or an invitation."),
     ],
 )
