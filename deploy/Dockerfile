@@ -9,8 +9,10 @@ RUN python -m venv /opt/typed-raft \
 
 FROM python:3.14-slim
 COPY --from=build /opt/typed-raft /opt/typed-raft
+COPY deploy/typed-raft-ready /opt/typed-raft/bin/
 RUN install -d -o 10001 -g 10001 -m 700 /data
-ENV PATH=/opt/typed-raft/bin:$PATH TYPED_RAFT_DIRECTORY=/data
+# With `container` set, a node that listens only on loopback logs how to make it reachable.
+ENV PATH=/opt/typed-raft/bin:$PATH TYPED_RAFT_DIRECTORY=/data container=oci
 USER 10001:10001
 VOLUME /data
 EXPOSE 7001 9101

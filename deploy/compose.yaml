@@ -1,9 +1,10 @@
 # Three nodes on one machine. The directories db1, db2 and db3 beside this file hold each node's TLS files and the
-# password (docs/cluster.md, "Using your own CA"), and must be readable by user 10001.
+# password (docs/deployment.md has the commands), and must be readable by user 10001.
 name: typed-raft
 
 x-settings: &settings
   TYPED_RAFT_CLUSTER: db1:7001,db2:7001,db3:7001
+  TYPED_RAFT_AUTO_REPLACE: "true"
   TYPED_RAFT_TLS: /tls
   TYPED_RAFT_PASSWORD_FILE: /tls/password
   TYPED_RAFT_METRICS: 0.0.0.0:9101
@@ -14,8 +15,9 @@ x-node: &node
   mem_limit: 1g
   restart: unless-stopped
   healthcheck:
-    test: [CMD, python, -c, "import urllib.request as r; r.urlopen('http://127.0.0.1:9101/readyz')"]
+    test: [CMD, typed-raft-ready]
     interval: 10s
+    start_period: 60s
 
 services:
   db1:

@@ -10,6 +10,7 @@ spec:
     metadata:
       labels: {app: application}
     spec:
+      securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       initContainers:
         - name: typed-raft-proxy
           image: typed-raft:0.4.0
@@ -28,11 +29,12 @@ spec:
           resources:
             requests: {cpu: 100m, memory: 128Mi}
             limits: {memory: 768Mi}  # 2.5 times --buffers, plus 100 MB
-          securityContext: {runAsNonRoot: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: authority, mountPath: /tls, readOnly: true}]
       containers:
         - name: application
           image: application:1.0
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           env:
             - {name: REDIS_HOST, value: 127.0.0.1}
             - {name: REDIS_PASSWORD, valueFrom: {secretKeyRef: {name: typed-raft-password, key: password}}}

@@ -16,6 +16,7 @@ CAMPAIGNS: Final = {
     "client-failover": Entry("7 min", "recovery of client libraries when the node that they use is lost"),
     "cluster-kills": Entry("3 min", "consistency while nodes are killed, frozen and partitioned"),
     "cluster-machines": Entry("2 min", "the faults of cluster-kills with TLS, and a check that traffic is encrypted"),
+    "containers": Entry("5 min", "the image and the Compose file through kills, lost volumes and a restore"),
     "coordination": Entry("2 min", "Lock, Election and watch while nodes and holders are killed and frozen"),
     "exactly-once": Entry("12 min", "counters, Celery and a subscriber through the proxy or connect, under faults"),
     "invitations": Entry("2 min", "joining by invitation, certificate renewal, rejection of a removed node"),

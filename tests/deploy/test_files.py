@@ -1,6 +1,7 @@
 """The deployment files follow the manuals of their tools, and our sizing rule."""
 
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -9,25 +10,20 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.deploy.pods import pod_of, variables_of
 from tests.harness.namespaces import namespaces_available
-from typed_raft.cli import proxy
+from typed_raft.cli import archive, proxy, start_options
 from typed_raft.cli.configuration import parse_settings, unknown_variables
 
 DEPLOY = Path(__file__).resolve().parents[2] / "deploy"
 
 
 def container() -> dict:
-    stateful_set = list(yaml.safe_load_all((DEPLOY / "kubernetes.yaml").read_text()))[-1]
-    return stateful_set["spec"]["template"]["spec"]["containers"][0]
+    return pod_of(yaml.safe_load_all((DEPLOY / "kubernetes.yaml").read_text()), "typed-raft")["containers"][0]
 
 
 def pod_environment() -> dict[str, str]:
-    """The variables of the second pod in the namespace `shop`. A value may refer to earlier ones."""
-    fields, variables = {"metadata.name": "typed-raft-1", "metadata.namespace": "shop"}, {}
-    for each in container()["env"]:
-        value = each["value"] if "value" in each else fields[each["valueFrom"]["fieldRef"]["fieldPath"]]
-        variables[each["name"]] = re.sub(r"\$\((\w+)\)", lambda found: variables[found[1]], value)
-    return variables
+    return variables_of(container(), "typed-raft-1", "shop")
 
 
 def test_kubernetes_pods_advertise_names_that_resolve_in_other_namespaces() -> None:
@@ -57,6 +53,36 @@ def test_proxy_accepts_the_options_of_its_sidecar_and_its_configuration_file(mon
     parsed, _ = parse_settings(proxy.parser(), [])
     assert (list(unknown_variables(proxy.parser())), parsed.metrics) == ([], "0.0.0.0:9102")
     assert 2.5 * parsed.buffers + 100e6 <= int(sidecar["resources"]["limits"]["memory"].removesuffix("Mi")) * 2**20
+
+
+def unit(name: str) -> list[tuple[str, str]]:
+    return re.findall(r"^(\w+)=(.*)", (DEPLOY / name).read_text().replace("\\\n", ""), re.MULTILINE)
+
+
+def test_proxy_unit_reads_only_the_files_that_systemd_passes_to_it(tmp_path) -> None:
+    """Its dynamic user cannot read /etc/typed-raft."""
+    lines = unit("typed-raft-proxy.service")
+    passed = {tmp_path / value.partition(":")[0] for name, value in lines if name == "LoadCredential"}
+    shutil.copy(DEPLOY / "proxy.toml", tmp_path)
+    command = shlex.split(dict(lines)["ExecStart"].replace("${CREDENTIALS_DIRECTORY}", str(tmp_path)))
+    parsed, _ = parse_settings(proxy.parser(), command[2:])
+    assert {Path(each) for each in (parsed.config, parsed.tls, parsed.password_file) if each} == passed
+
+
+def test_node_and_archiver_accept_the_options_of_their_units() -> None:
+    node, archiver = (dict(unit(each))["ExecStart"] for each in ("typed-raft.service", "typed-raft-archive.service"))
+    parsed, _ = parse_settings(start_options.parser(), shlex.split(node.replace("/etc/typed-raft", str(DEPLOY)))[2:])
+    assert (parsed.cluster, parsed.auto_replace) == ("db1:7001,db2:7001,db3:7001", True)
+    assert parse_settings(archive._parser(), shlex.split(archiver)[2:])[0].keep
+
+
+@pytest.mark.processes
+@pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="needs systemd-analyze")
+def test_systemd_accepts_the_units(tmp_path) -> None:
+    for each in (*DEPLOY.glob("*.service"), *DEPLOY.glob("*.socket")):
+        (tmp_path / each.name).write_text(each.read_text().replace("/opt/typed-raft/bin/typed-raft", sys.executable))
+    done = subprocess.run(("systemd-analyze", "verify", *tmp_path.iterdir()), capture_output=True, check=False)
+    assert (done.returncode, b"typed-raft" in done.stderr) == (0, False), done.stderr
 
 
 def test_container_image_installs_only_packages_of_the_lock_file() -> None:

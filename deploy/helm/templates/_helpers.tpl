@@ -1,0 +1,52 @@
+{{/* The variables that locate the nodes. Kubernetes expands $(NAME), so the manifest works in any namespace. */}}
+{{- define "typed-raft.peerVariables" -}}
+- {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+# Sentinel and Cluster clients are sent to these names, so they must resolve in every namespace.
+- {name: PEERS, value: "{{ .Release.Name }}-peers.$(POD_NAMESPACE).svc"}
+{{- end }}
+
+{{- define "typed-raft.addresses" -}}
+{{- range $number := until (int .Values.replicas) -}}
+{{ if $number }},{{ end }}{{ $.Release.Name }}-{{ $number }}.$(PEERS):7001
+{{- end -}}
+{{- end }}
+
+{{/* What the pods of the nodes and of the archiver share. It satisfies the Pod Security level `restricted`. */}}
+{{- define "typed-raft.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{ toJson . }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{- define "typed-raft.container" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+{{- end }}
+
+{{/* The specification of a volume claim. The argument is a `storage` value. */}}
+{{- define "typed-raft.claim" -}}
+accessModes: [ReadWriteOnce]
+resources: {requests: {storage: {{ quote .size }}}}
+{{- with .className }}
+storageClassName: {{ quote . }}
+{{- end }}
+{{- end }}

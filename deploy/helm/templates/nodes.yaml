@@ -1,0 +1,68 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {app: {{ .Release.Name }}}
+spec:
+  serviceName: {{ .Release.Name }}-peers
+  replicas: {{ .Values.replicas }}
+  podManagementPolicy: Parallel  # no node is ready until the others have started
+  selector: {matchLabels: {app: {{ .Release.Name }}}}
+  template:
+    metadata:
+      labels: {app: {{ .Release.Name }}}
+    spec:
+      {{- include "typed-raft.pod" . | nindent 6 }}
+      {{- if .Values.oneNodePerMachine }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector: {matchLabels: {app: {{ .Release.Name }}}}
+      {{- end }}
+      containers:
+        - name: typed-raft
+          {{- include "typed-raft.container" . | nindent 10 }}
+          {{- if .Values.maintenance }}
+          command: [sh, -c, "trap exit TERM; sleep infinity & wait"]
+          {{- with .Values.archiver.environmentSecret }}
+          envFrom: [{secretRef: {name: {{ quote . }}}}]
+          {{- end }}
+          {{- else }}
+          args: [start]
+          livenessProbe:
+            {httpGet: {path: /livez, port: metrics}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+          readinessProbe:
+            {httpGet: {path: /readyz, port: metrics}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 2}
+          {{- end }}
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            {{- include "typed-raft.peerVariables" . | nindent 12 }}
+            - {name: TYPED_RAFT_ADDRESS, value: "$(POD_NAME).$(PEERS):7001"}
+            - name: TYPED_RAFT_CLUSTER
+              value: {{ include "typed-raft.addresses" . }}
+            - {name: TYPED_RAFT_AUTO_REPLACE, value: "true"}
+            - {name: TYPED_RAFT_DIRECTORY, value: /data}
+            - {name: TYPED_RAFT_TLS, value: /tls}
+            - {name: TYPED_RAFT_PASSWORD_FILE, value: /login/password}
+            - {name: TYPED_RAFT_METRICS, value: "0.0.0.0:9101"}
+            {{- range $name, $value := .Values.options }}
+            {{- $text := ternary (int64 $value) $value (kindIs "float64" $value) }}
+            - {name: TYPED_RAFT_{{ $name | upper | replace "-" "_" }}, value: {{ quote $text }}}
+            {{- end }}
+          ports: [{name: redis, containerPort: 7001}, {name: metrics, containerPort: 9101}]
+          resources:
+            {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tls, mountPath: /tls, readOnly: true}
+            - {name: login, mountPath: /login, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: tls, secret: {secretName: {{ quote .Values.tlsSecret }}}}
+        - {name: login, secret: {secretName: {{ quote .Values.passwordSecret }}}}
+        - {name: tmp, emptyDir: {}}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        {{- include "typed-raft.claim" .Values.storage | nindent 8 }}

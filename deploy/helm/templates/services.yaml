@@ -1,0 +1,19 @@
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-peers
+  labels: {app: {{ .Release.Name }}}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true  # nodes must find each other before any is ready
+  selector: {app: {{ .Release.Name }}}
+  ports: [{name: redis, port: 7001}, {name: metrics, port: 9101}]
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}
+  labels: {app: {{ .Release.Name }}}
+spec:
+  selector: {app: {{ .Release.Name }}}
+  ports: [{name: redis, port: 7001}]

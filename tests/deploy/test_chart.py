@@ -1,0 +1,100 @@
+"""The Helm chart: its values, the manifest that is generated from it, and its pods."""
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.deploy.pods import pod_of, variables_of
+from tests.harness.namespaces import namespaces_available, run_in_namespaces
+from tests.harness.nodes import ROOT
+from typed_raft.cli import start_options
+from typed_raft.cli.configuration import parse_settings, unknown_variables
+from util.version import VERSION
+
+HELM = shutil.which(os.environ.get("HELM", "helm"))
+DEPLOY = ROOT / "deploy"
+
+pytestmark = pytest.mark.processes
+
+
+def render(*values: str, release: str = "typed-raft") -> list[dict]:
+    if HELM is None:
+        pytest.skip("needs helm")
+    command = (HELM, "template", release, DEPLOY / "helm", *(f"--set={each}" for each in values))
+    return list(yaml.safe_load_all(subprocess.run(command, capture_output=True, text=True, check=True).stdout))
+
+
+def saved(documents: list[dict], path: Path) -> str:
+    path.write_text(yaml.safe_dump_all(documents))
+    return str(path)
+
+
+def require(*programs: str) -> None:
+    if not (all(map(shutil.which, programs)) and namespaces_available()):
+        pytest.skip(f"needs {', '.join(programs)}, and permission to create network namespaces")
+
+
+def test_chart_has_the_version_of_the_release() -> None:
+    chart = yaml.safe_load((DEPLOY / "helm" / "Chart.yaml").read_text())
+    assert chart["version"] == chart["appVersion"] == VERSION
+
+
+def test_manifest_is_the_chart_with_its_default_values() -> None:
+    manifest = list(yaml.safe_load_all((DEPLOY / "kubernetes.yaml").read_text()))
+    assert sorted(manifest, key=str) == sorted(render(), key=str), "run tools/render-manifest > deploy/kubernetes.yaml"
+
+
+def test_values_reach_the_node_as_its_options(monkeypatch) -> None:
+    documents = render("replicas=5", "options.archive-log=2000000", "options.log-format=json", release="orders")
+    for name, value in variables_of(pod_of(documents, "orders")["containers"][0], "orders-4", "shop").items():
+        monkeypatch.setenv(name, value)
+    parsed, _ = parse_settings(start_options.parser(), [])
+    assert parsed.cluster.split(",") == [f"orders-{number}.orders-peers.shop.svc:7001" for number in range(5)]
+    assert parsed.address == "orders-4.orders-peers.shop.svc:7001"
+    assert (parsed.archive_log, parsed.log_format) == (2_000_000_000_000, "json")
+    assert list(unknown_variables(start_options.parser())) == []
+
+
+@pytest.mark.parametrize("value", ["replicaCount=5", "replicas=0", "archiver.location=/elsewhere"])
+def test_unknown_or_invalid_value_is_refused(value) -> None:
+    with pytest.raises(subprocess.CalledProcessError) as refused:
+        render(value)
+    assert "schema" in refused.value.stderr
+
+
+def test_service_monitor_selects_the_metrics_port_of_one_service() -> None:
+    documents = render("serviceMonitor.enabled=true", "archiver.enabled=true")
+    (monitor,) = (each["spec"] for each in documents if each["kind"] == "ServiceMonitor")
+    ports = [
+        port["port"]
+        for each in documents
+        if each["kind"] == "Service"
+        and monitor["selector"]["matchLabels"].items() <= each["metadata"]["labels"].items()
+        for port in each["spec"]["ports"]
+        if port["name"] == monitor["endpoints"][0]["port"]
+    ]
+    assert ports == [9101]
+
+
+def test_pods_form_a_cluster_replace_a_lost_volume_and_are_archived(tmp_path, monkeypatch) -> None:
+    require("unshare", "nsenter", "chroot", "ip", "openssl")
+    monkeypatch.chdir(ROOT)
+    manifest = saved(render("archiver.enabled=true"), tmp_path / "chart.yaml")
+    assert run_in_namespaces("tests.deploy.pods", (manifest, str(tmp_path))) == 0
+
+
+def test_api_server_accepts_the_chart_and_the_sidecar_in_a_restricted_namespace(tmp_path, monkeypatch) -> None:
+    require("kube-apiserver", "kubectl", "etcd", "ip", "openssl")
+    monkeypatch.chdir(ROOT)
+    others = "maintenance=true,storage.className=fast,nodeSelector.disk=ssd,image.pullSecrets={login}"
+    s3 = "archiver.location=s3://backups/store,archiver.environmentSecret=aws,tolerations[0].operator=Exists"
+    manifests = (
+        saved(render("archiver.enabled=true"), tmp_path / "default.yaml"),
+        saved(render("archiver.enabled=true", others, s3), tmp_path / "other.yaml"),
+        str(DEPLOY / "kubernetes-sidecar.yaml"),
+    )
+    assert run_in_namespaces("tests.deploy.api_server", (str(tmp_path), *manifests)) == 0
