@@ -16,6 +16,7 @@ import shutil
 import subprocess
 import threading
 import time
+from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
@@ -27,7 +28,7 @@ import redis
 from tests.harness.namespaces import NAMES, create_certificates
 from tests.harness.nodes import ROOT, Endpoint, until
 from tests.harness.programs import running
-from tests.harness.runner import MissingError, require
+from tests.harness.runner import MissingError, Parser, require
 
 IN_NAMESPACES = True
 IMAGE = "localhost/typed-raft"
@@ -46,13 +47,15 @@ events_logger = "file"
 """
 
 
-def add_options(parser) -> None:
+def add_options(parser: Parser) -> None:
     parser.path("--base", "the root file system from tools/stand-in-base", str(ROOT / ".conda" / "stand-in-base"))
 
 
-def call(*command, **options) -> str:
+def call(*command: str | Path, cwd: Path = ROOT, timeout: float | None = None) -> str:
     """Run a program, and return all its output; raises RuntimeError if it fails."""
-    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False, **options)
+    done = subprocess.run(
+        command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False, cwd=cwd, timeout=timeout
+    )
     if done.returncode:
         raise RuntimeError(f"{' '.join(map(str, command))} exited with {done.returncode}:\n{done.stdout[-3000:]}")
     return done.stdout
@@ -81,12 +84,12 @@ def build_image(base: Path) -> None:
     call("buildah", "config", "--env", "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", container)
     call("buildah", "commit", "--quiet", "--rm", container, name)
     files = ("--ignorefile", "deploy/Dockerfile.dockerignore", "--file", "deploy/Dockerfile")
-    call("buildah", "build", "--pull-never", "--isolation", "chroot", *files, "--tag", IMAGE, ".", cwd=ROOT)
+    call("buildah", "build", "--pull-never", "--isolation", "chroot", *files, "--tag", IMAGE, ".")
     call("podman", "tag", IMAGE, *(f"typed-raft-{each}" for each in NAMES))  # the names that Compose would build
 
 
 def wait_for_log(container: str, pattern: str) -> re.Match[str]:
-    def find():
+    def find() -> re.Match[str] | None:
         time.sleep(0.5)
         return re.search(pattern, call("podman", "logs", container))
 
@@ -135,8 +138,8 @@ class Project:
         self.acknowledged: list[str] = []
         self.is_over = False
 
-    def compose(self, *arguments: str, **options) -> str:
-        return call("docker-compose", *arguments, cwd=self.folder, timeout=TIMEOUT_S, **options)
+    def compose(self, *arguments: str) -> str:
+        return call("docker-compose", *arguments, cwd=self.folder, timeout=TIMEOUT_S)
 
     def shell(self, line: str) -> None:
         """Run a line of the manual."""
@@ -239,7 +242,7 @@ def check_compose(project: Project, directory: Path) -> Iterator[str]:
     yield from project.check("after a restore")
 
 
-def run(options, directory: Path) -> Iterator[str]:
+def run(options: Namespace, directory: Path) -> Iterator[str]:
     require("podman", "buildah", "runc", "iptables", "docker-compose")
     if not (options.base / "srv" / "wheels").is_dir():
         raise MissingError(f"{options.base}, which tools/stand-in-base makes")
