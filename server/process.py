@@ -49,6 +49,7 @@ from server.monitoring.methods import MonitoredHost
 from server.monitoring.metrics import MetricSources
 from server.monitoring.monitor import Monitor, MonitoredRuntime
 from server.monitoring.probes import CommitProbe, RequestProbe, TimedStorage
+from server.monitoring.suspension import SuspendingHost
 from server.net.address import HostPort
 from server.net.hello import (
     ELECTION_TIMEOUT_MS,
@@ -461,11 +462,14 @@ class NodeServer:
     def _wire(self, runtime: MonitoredRuntime, network: Network) -> None:
         """Build and connect the actors; with `--trail full`, wrap them so that every message is recorded."""
         requests, commits = RequestProbe(network.connections), CommitProbe(self._on_leadership)
-        recorder, objects = None, self._options.objects
+        recorder = None
+        suspending = self._options.objects and SuspendingHost(self._options.objects, self._identity.node, self._log.say)
+        objects: MethodHost | None = suspending  # the trail records its refusals, which depend on the clock
         if self._trail is not None and self._options.trail == "full":
             recorder = Recorder(self._trail, node=self._identity.node, clock=now, logical_clock=self._clock)
             objects = objects and RecordingHost(objects, recorder.did)
-        methods = MonitoredHost(objects or NoObjects(self._identity.node), self._log.say)
+        suspended = suspending.suspended if suspending else dict
+        methods = MonitoredHost(objects or NoObjects(self._identity.node), self._log.say, suspended)
         self._info.serving = serving = ServingActors(
             process=self._process,
             connections=requests,
@@ -508,6 +512,8 @@ class NodeServer:
         )
         self._info.network = network
         self._requests = requests.to(serving.to_gateway, serving.gateway.stats.multiplexed)
+        network.connections.idle_timeout_s = self._info.idle_timeout_s
+        network.connections.expects_output = serving.gateway.stats.expects_output
         methods.slow_log = serving.gateway.slow_log
         sources = MetricSources(
             serving=serving,
