@@ -69,6 +69,8 @@ def isolate_podman(directory: Path) -> None:
     (directory / "containers.conf").write_text(CONTAINERS_CONF)
     storage = f'[storage]\ndriver = "overlay"\nrunroot = "/run/storage"\ngraphroot = "{directory / "storage"}"\n'
     (directory / "storage.conf").write_text(storage)
+    (directory / "docker").mkdir(exist_ok=True)
+    (directory / "docker" / "config.json").write_text("{}")
     os.environ.update(
         CONTAINERS_CONF=str(directory / "containers.conf"),
         CONTAINERS_STORAGE_CONF=str(directory / "storage.conf"),
