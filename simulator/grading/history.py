@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from random import Random
 from typing import Final
 
-import linearizability
+from linearizability import Request as CheckedRequest
+from linearizability import Undecided, judge
 from simulator.clients.client import AnswerError
 from simulator.clients.requests import Kind
 from simulator.grading.outcomes import FailureError, NotReachedError
@@ -190,8 +191,8 @@ class History:
     def _check(self, latest: Request) -> None:
         """Check the history of a key, which was linearizable before the reply to `latest`."""
         requests = self._by_key[latest.key]
-        found = linearizability.judge(_operations(requests), model=Register())
-        if isinstance(found, linearizability.Undecided):
+        found = judge(_operations(requests), model=Register())
+        if isinstance(found, Undecided):
             raise NotReachedError(f"the history is too complex to check: {found.explanation}")
         if found is not None:
             self._conflict = [latest, *(self._by_mid[each.client] for each in found.requests)]
@@ -262,12 +263,12 @@ class NumericHistory(History):
         return f"{self.marker}{number:05}"
 
 
-def _operations(requests: Sequence[Request]) -> Iterator[linearizability.Request]:
+def _operations(requests: Sequence[Request]) -> Iterator[CheckedRequest]:
     """Yield the input of the check. Values that no request mentions are made equal, which keeps the search small."""
     steps = [(each, step) for each in requests if (step := each.step) is not None]
     mentioned = {None, *(step.found for _, step in steps)}
     for each, step in steps:
-        yield linearizability.Request(
+        yield CheckedRequest(
             client=each.mid,
             asked=(each.key, step if step.written in mentioned else step._replace(written=_UNOBSERVED)),
             invoked_at=each.sent_at,
