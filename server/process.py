@@ -48,7 +48,8 @@ from server.monitoring.health_service import HealthService
 from server.monitoring.methods import MonitoredHost
 from server.monitoring.metrics import MetricSources
 from server.monitoring.monitor import Monitor, MonitoredRuntime
-from server.monitoring.probes import CommitProbe, RequestProbe, TimedStorage
+from server.monitoring.monitored_storage import TimedStorage
+from server.monitoring.probes import CommitProbe, RequestProbe
 from server.monitoring.suspension import SuspendingHost
 from server.net.address import HostPort
 from server.net.hello import (
@@ -60,6 +61,7 @@ from server.net.hello import (
 from server.net.tls import Tls
 from server.node_info import NodeInfo
 from server.peers.callbacks import NetworkCallbacks
+from server.peers.identity import FILE as IDENTITY_FILE
 from server.peers.identity import Identity
 from server.peers.inbound import WorkerRequest
 from server.peers.transport import TCP, Network
@@ -191,6 +193,7 @@ class NodeServer:
             version=version_of(identity.last_configuration),
             preloads=True,
         )
+        self._storage.watch_files([options.directory / IDENTITY_FILE], log.say)
         self._archivers: Final = Archivers(
             options.directory / identity.node,
             identity.cluster,
@@ -523,10 +526,11 @@ class NodeServer:
             requests=requests,
             methods=methods,
             storage=self._storage,
-            space=DiskUsage(self._options.directory / self._identity.node),
+            space=DiskUsage(self._options.directory / self._identity.node, self._storage.check),
             memory_max=self._options.memory_max or 0,
             log_lines_dropped=lambda: self._log.stream.dropped,
             certificate=lambda: None if network.tls is None else network.tls.validity,
+            clocks_ahead_ms=network.clocks.ahead_ms,
         )
         self._wire_services(sources, runtime, network)
 
@@ -543,6 +547,7 @@ class NodeServer:
             at, used_s = now(), [] if runtime.stuck else [actor.cpu_s for actor in runtime.detachable.values()]
             if (log_store.cpu_s or 0.0) >= LONG_WRITE_CPU_S and not self._storage.is_full:
                 self._consensus.tell(DiskWorking(at=at))
+                self._storage.note_progress(at)
                 used_s.append(log_store.cpu_s)
             network.activity.tick(max((each for each in used_s if each is not None), default=None), at)
 

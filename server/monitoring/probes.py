@@ -23,7 +23,6 @@ from messages.leadership import Leadership, Propose
 from messages.state_machine import Apply
 from messages.store import StoreMessage
 from server.monitoring.histogram import Histogram
-from server.monitoring.monitored_storage import TimedStorage as TimedStorage  # noqa: PLC0414  # for server.process
 
 _ALIVE: Final = notices.ALIVE.encode()
 _FRAME_START_BYTES: Final = 64
