@@ -76,3 +76,19 @@ def test_endless_replicated_object_method_does_not_outlive_its_node(limited):
     with redis.Redis(port=limited.nodes[0].port, retry=None) as plain, pytest.raises(redis.ConnectionError):
         plain.execute_command("OCALL", "object:Lab:main", "do", '["os.kill(os.getppid(), 9)\\nwhile True: pass"]')
     wait_until(lambda: has_ended(worker))
+
+
+def test_method_that_timed_out_is_refused_and_reported_while_others_run():
+    with (
+        LocalCluster(1, objects=[Lab], options=["--script-time-limit", "5s"]) as cluster,
+        typed_raft.connect(cluster.addresses) as store,
+    ):
+        lab = Lab.open(store, "main")
+        with pytest.raises(ObjectError, match="exceeded the time limit"):
+            lab.do("time.sleep(1000)")
+        with pytest.raises(ObjectError, match=r"SUSPENDED Lab\.do .* refused for another"):
+            lab.do("self.count = 1")
+        assert "refuses calls of Lab.do" in str(store.info("health"))
+        assert "Lab.do" in store.info("metrics")["objects_suspended_seconds"]
+        assert lab.count == 0
+        wait_until(lambda: "Lab.do exceeded the time limit, so this node refuses" in cluster.nodes[0].log)

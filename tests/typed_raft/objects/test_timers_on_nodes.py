@@ -50,7 +50,17 @@ def test_object_with_only_timers_is_listed_and_deleted(store):
     assert store.dbsize() == 0
 
 
-def test_timer_that_crashes_the_worker_fails_for_good_and_is_reported(cluster, store, metrics_address):
+@pytest.fixture
+def own_node():
+    """A node for a test that gets a method suspended: its cluster, a client, and the address of its metrics."""
+    with reserved_ports(1) as (port,):
+        options = ["--script-time-limit", "30s", "--metrics", f"127.0.0.1:{port}"]
+        with LocalCluster(1, objects=[Agenda], options=options) as one, typed_raft.connect(one.addresses) as client:
+            yield one, client, options[-1]
+
+
+def test_timer_that_crashes_the_worker_fails_for_good_and_is_reported(own_node):
+    cluster, store, metrics_address = own_node
     agenda = Agenda.open(store, "main")
     agenda.misbehave_later(-1)
     agenda.set(1, 0.1)
