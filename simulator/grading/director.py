@@ -356,16 +356,16 @@ class Director:
         rate = self._messages_of(wait).total() / (self.run.now - wait.began)
         return self._is_delayed(wait.usage, wait.began) and rate * _LIVELOCK_WAITS * limit_s > _LIVELOCK_MESSAGES
 
-    def _is_delayed(self, usage: Usage, began: float) -> bool:
-        return self.run.scheduling_delay.longest_since(usage) >= _BUSY_SHARE * (self.run.now - began)
+    def _is_delayed(self, usage: Usage, began: float, among: Collection[NodeId] = ()) -> bool:
+        return self.run.scheduling_delay.longest_since(usage, among) >= _BUSY_SHARE * (self.run.now - began)
 
-    def _excuse(self, usage: Usage, began: float, aim: str) -> bool:
-        """Raise `NotReachedError` if other programs have delayed the replicas. Return True if a replica is the load."""
+    def _excuse(self, usage: Usage, began: float, aim: str, among: Collection[NodeId] = ()) -> bool:
+        """Raise `NotReachedError` if other programs have caused a delay. Return True if a replica is the load."""
         delay, waited_s = self.run.scheduling_delay, self.run.now - began
         if spinning := delay.spinning_since(usage, waited_s):
             self.run.narrate(f"{spinning} has kept a CPU busy for {waited_s:.0f} s")
-        elif self._is_delayed(usage, began):
-            delayed = f"a process waited {delay.longest_since(usage):.0f} s of {waited_s:.0f} s for a CPU"
+        elif self._is_delayed(usage, began, among):
+            delayed = f"a process waited {delay.longest_since(usage, among):.0f} s of {waited_s:.0f} s for a CPU"
             raise NotReachedError(f"{BUSY} to {aim}: {delayed}")
         return bool(spinning)
 
@@ -414,8 +414,8 @@ class Director:
         """Wait until replicas have started."""
         run, usage, began = self.run, self.run.scheduling_delay.usage(), self.run.now
         if not await run.until(lambda: all(map(run.cluster.is_living, names)), _START_S):
-            self._excuse(usage, began, "start the replicas")
             silent = [name for name in names if not run.cluster.is_living(name)]
+            self._excuse(usage, began, "start the replicas", silent)
             raise FailureError(
                 "no hello", f"{listed(silent)} sent no {run.HELLO} within {_START_S:.0f} s", replica=silent[0]
             )

@@ -14,6 +14,7 @@ from typing import Final
 from simulator.cli.batch import call_in_parallel
 from simulator.grading.display import Progress
 from simulator.grading.job import GradingJob, grade_rule
+from simulator.grading.outcomes import BUSY
 from simulator.grading.report import Report, Result
 from simulator.grading.rules import FIRST_RULE, RULES, Rule
 from simulator.real.orphans import adopting_orphans
@@ -112,6 +113,8 @@ def _still_testable(obstacle: Result) -> list[Rule]:
 def _reason(obstacle: Result) -> str:
     if not obstacle.is_about_its_rule:
         return f"the replicas must start and run first; see {obstacle.rule}"
+    if obstacle.reason.startswith(BUSY):
+        return f"{BUSY}; see {obstacle.rule}"
     if not obstacle.had_leader:
         return f"no leader was found, and these tests need one; see {obstacle.rule}"
     return f"the rule {obstacle.rule} must pass first"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Final, NamedTuple
 
 USUAL_S: Final = 1.0
@@ -72,9 +73,13 @@ class SchedulingDelay:
         """Return the measurements so far, as the start of a period."""
         return Usage(dict(self._waited), dict(self._used))
 
-    def longest_since(self, start: Usage) -> float:
-        """Return the longest delay of one process since `start`, without the first `USUAL_S` of its life."""
-        delays = (waited - max(start.waited_s.get(who, 0.0), USUAL_S) for who, waited in self._waited.items())
+    def longest_since(self, start: Usage, among: Collection[str] = ()) -> float:
+        """Return the longest delay of one process since `start`, without the first `USUAL_S` of its life.
+
+        `among` names the processes to consider; by default, all are.
+        """
+        names = among or self._waited
+        delays = (self._waited.get(who, 0.0) - max(start.waited_s.get(who, 0.0), USUAL_S) for who in names)
         return max([0.0, *delays])
 
     def spinning_since(self, start: Usage, duration_s: float) -> str:

@@ -269,7 +269,10 @@ def test_grader_fails_a_replica_that_never_sends_hello():
             self.due = now + 100
             return []
 
-    assert play(Shy, [], "serve", 1).outcome.evidence == "no hello"
+    run = DirectedRun(lambda run: Attempts(RULES["serve"], run).play(), 1)
+    run.scheduler.at(30, lambda _: run.scheduling_delay.note("the simulator", 20))  # not the silent process
+    VirtualCluster(run, Shy, [], 0.002).run_to_end()
+    assert run.outcome.evidence == "no hello"
 
 
 @pytest.mark.parametrize(
