@@ -1,0 +1,305 @@
+"""Calls and timers from another version of the class than the leader's, and migrations of methods and keys."""
+
+import json
+import textwrap
+
+import pytest
+
+from kvstore.objects import UNKNOWN_VERSION, VERSION_MARK
+from tests.typed_raft.objects.in_process import ClockedStore
+from tests.typed_raft.objects.test_migrations import hashes
+from typed_raft import ObjectError
+
+PRELUDE = """
+from collections import OrderedDict, deque
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from decimal import Decimal
+from enum import Enum, StrEnum
+from typing import Literal, NamedTuple
+from uuid import UUID, uuid4
+from pydantic import BaseModel, ConfigDict
+from typed_raft import Convert, Map, Remove, Rename, Replicated, ToMap, command, query
+def cents(euros: int) -> int: return 100 * euros
+def upper(old: str) -> str: return old.upper()
+def number(old: str) -> int: return int(old)
+"""
+DO = """
+@command
+def do(self, code: str) -> None:
+    exec(code, globals() | {"self": self})
+"""
+
+
+def define(body, types="", options="", of=None):
+    """Return a local object of a class, which shares its data with `of`, and the names of its module."""
+    body = textwrap.indent(DO + body.replace("; ", "\n"), "    ")
+    exec(f"{PRELUDE}{types}\nclass Shop(Replicated, {options}):{body}", names := {"__name__": __name__})
+    shop = names["Shop"].local(data_of=of)
+    vars(shop)["names"] = type("Names", (), names)
+    return shop
+
+
+def calling(caller, leader):
+    return type(caller).open(leader._replicated_access.connection.store, "local")
+
+
+def row(fields, name="Row"):
+    return f"@dataclass\nclass {name}: {fields}\n"
+
+
+ROWS = """rows: Map[int, Row]
+@query
+def get(self, key: int) -> Row: return self.rows[key]
+@command
+def put(self, key: int, value: Row) -> None: self.rows[key] = value
+@command
+def put_later(self, key: int, value: Row) -> None: self.call_later(1, self.put, key, value)
+"""
+
+
+def test_conversion_that_keeps_the_type_refuses_only_calls_with_its_record_and_names_the_older_side():
+    old = define(ROWS, row("price: int"))
+    new = define(ROWS, row("price: int"), "migrations=[Convert('rows.*.price', cents)]", of=old)
+    old.put(1, old.names.Row(5))
+    for caller, leader, side in (old, new, "caller"), (new, old, "leader"):
+        shop = calling(caller, leader)
+        calls = "shop.get(1)", "shop.rows[1]", "dict(shop.rows)", "shop.put(1, Row(1))", "next(shop.get.watch(1))"
+        for call in calls:
+            with pytest.raises(ObjectError, match=f"migration 1.* changes .*the {side}'s code is older"):
+                eval(call, {"shop": shop, "Row": caller.names.Row})
+        shop.do("")
+        assert (len(shop.rows), list(shop.rows)) == (1, [1])
+    assert new.get(1).price == 500
+
+
+def test_converted_plain_field_is_refused_and_a_renamed_one_is_read_even_if_its_name_is_reused():
+    (old := define("a: int = 0; total: int = 0")).do("self.a = self.total = 5")
+    steps = "migrations=[Rename('a', 'b'), Convert('total', cents)]"
+    new = define("a: int = 0; b: int = 0; total: int = 0", "", steps, of=old)
+    assert (calling(old, new).a, calling(new, old).b) == (5, 5)
+    for read in lambda: calling(old, new).total, lambda: calling(new, old).total, lambda: calling(new, old).a:
+        with pytest.raises(ObjectError, match="is older, so deploy"):
+            read()
+
+
+@pytest.mark.parametrize(
+    ("sent", "value", "read", "is_right"),
+    [
+        ("int", "1250", "Decimal", False),
+        ("Decimal", "Decimal(5)", "int", False),
+        ("bytes", "b'abc'", "str", False),
+        ("dict[int, int]", "{1: 1}", "dict[str, int]", False),
+        ("int | None", "None", "int", False),
+        ("int | None", "1", "int", True),
+        ("int", "1", "int | None", True),
+        ("Literal['a', 'b']", "'b'", "Literal['a']", False),
+        ("Literal['a', 'b']", "'a'", "Literal['a']", True),
+        ("list[A | B]", "[B(1)]", "list[A | C]", False),
+        ("list[A | B]", "[A(1)]", "list[A | C]", True),
+        ("A", "A(1)", "B", False),
+        ("A", "A(1)", "Required", False),
+    ],
+)
+def test_argument_or_result_of_a_changed_type_is_right_or_refused_before_any_change(sent, value, read, is_right):
+    types = row("a: int = 0", "A") + row("b: int = 0", "B") + row("c: int", "C") + row("a: int; b: int", "Required")
+    body = "n: int = 0\n@command\ndef give(self) -> {0}: self.n += 1;return {1}\n"
+    body += "@command\ndef take(self, x: {0}) -> str: self.n += 1;return repr(x)"
+    sender = define(body.format(sent, value), types)
+    reader, given = define(body.format(read, value), types, of=sender), eval(value, dict(vars(sender.names)))
+    for call in lambda: repr(calling(reader, sender).give()), lambda: calling(sender, reader).take(given):
+        if is_right:
+            assert call() == repr(given)
+        else:
+            with pytest.raises(ObjectError, match=r"differs between the caller and the leader.* deploy the"):
+                call()
+    assert sender.n == 2 * is_right
+
+
+def test_added_parameter_is_refused_only_where_it_is_used_or_required():
+    old = define("@query\ndef f(self, a: int) -> int: return a")
+    new = define("@query\ndef f(self, a: int, b: int = 1) -> int: return a + b", options="version=2")
+    assert (calling(old, new).f(1), calling(new, old).f(1)) == (2, 1)
+    with pytest.raises(ObjectError, match=r"lacks the parameter 'b'.*the leader's code is older"):
+        calling(new, old).f(1, 2)
+    with pytest.raises(ObjectError, match="needs the parameter 'b'"):
+        calling(old, define("@query\ndef f(self, a: int, b: int) -> int: return a")).f(1)
+
+
+def test_added_field_works_across_versions_until_its_default_would_hide_or_replace_data():
+    old = define(ROWS, row("a: int"))
+    new = define(ROWS, row("a: int; points: int = 0"), of=old)
+    old.put(1, old.names.Row(1))
+    assert calling(new, old).get(1) == new.names.Row(1, 0)
+    (behind := calling(old, new)).put(1, old.names.Row(2))
+    new.do("self.rows[1].points = 70")
+    with pytest.raises(ObjectError, match="would reset the field points"):
+        behind.put(1, behind.get(1))
+    with pytest.raises(ObjectError, match=r"the leader lacks the result\.points"):
+        calling(new, old).get(1)
+    assert new.get(1) == new.names.Row(2, 70)
+
+
+def test_generated_default_is_not_made_up_by_the_caller():
+    (old := define(ROWS, row("a: int"))).do("self.rows[1] = Row(1)")
+    with pytest.raises(ObjectError, match=r"the leader lacks the result\.key"):
+        calling(define(ROWS, row("a: int; key: UUID = field(default_factory=uuid4)")), old).get(1)
+
+
+def test_exception_with_a_migrated_record_is_refused():
+    (old := define(ROWS, row("price: int"))).do("self.rows[1] = Row(5)")
+    new = define(ROWS, row("price: int"), "migrations=[Convert('rows.*.price', cents)]", of=old)
+    with pytest.raises(ObjectError, match="raised ValueError with a Row"):
+        calling(old, new).do("raise ValueError([self.rows[1]])")
+    with pytest.raises(KeyError):
+        calling(old, new).do("self.rows[2]")
+
+
+def test_caller_states_its_whole_version_once_and_its_digest_is_only_whitespace():
+    old, new = define(ROWS, row("a: int")), define(ROWS, row("a: int; b: int = 0"))
+    shop = type(old).open(store := ClockedStore(type(new)), "main")
+    for key in range(3):
+        shop.put(key, old.names.Row(key))
+    sent = [call.arguments for call in store.host.calls]
+    assert ["$version" in each for each in sent] == [False, True, False, False]
+    assert all(map(VERSION_MARK.match, sent))
+    assert json.loads(sent[0]) == {"key": 0, "value": {"a": 0}}
+    assert store.execute_command("OCALL_RO", "object:Shop:main", "get", "[1]") == b'{"a":1,"b":0}'
+    for rest, reply in ("}", UNKNOWN_VERSION), ('"$version":[]}', "version in a call of Shop.get is malformed"):
+        with pytest.raises(ObjectError, match=reply):
+            store.execute_command("OCALL_RO", "object:Shop:main", "get", "{" + " " * 32 + rest)
+
+
+@pytest.mark.parametrize(
+    "record",
+    [
+        "class Row(BaseModel): model_config = ConfigDict(extra='forbid');a: int;{}",
+        "class Row(BaseModel): model_config = ConfigDict(extra='allow');a: int;{}",
+        "class Row(NamedTuple): a: int;{}",
+        "class Row(NamedTuple): a: int;at: datetime | None = None;{}",
+    ],
+)
+@pytest.mark.parametrize("update", ["self.rows[1] = Row(a=2)", "self.rows[1] = Row(a=self.rows[1].a)"])
+def test_older_class_does_not_erase_a_field_of_an_object_that_only_the_newer_has_written(record, update):
+    (new := define(ROWS, record.format("points: int = 0"))).do("self.rows[1] = Row(a=1, points=70)")
+    with pytest.raises(ObjectError, match="upgrade the node"):
+        (old := define(ROWS, record.format(""), of=new)).do(update)
+    assert new.rows[1].points == 70
+    old.do("del self.rows[1]")
+
+
+def test_class_that_deleted_a_field_under_release_040_still_replaces_values_and_keeps_the_data():
+    (old := define(ROWS, row("a: int; fax: str = ''"))).do("self.rows[1] = self.rows[2] = Row(1, 'f')")
+    record = json.loads(hashes(old)[""]["$schema"])
+    del record["version"]
+    hashes(old)[""]["$schema"] = json.dumps(record)
+    for key in 1, 2:
+        define(ROWS, row("a: int"), of=old).do(f"self.rows[{key}] = Row(2)")
+    assert list(old.rows.values()) == [old.names.Row(2, "f")] * 2
+
+
+def timed(name, more=""):
+    return f"log: list[str] = []\n@command\ndef {name}(self, n: int) -> None: self.log.append('{name}')\n{more}"
+
+
+def test_timers_follow_a_renamed_method_forwards_and_after_a_rollback():
+    (old := define(timed("release"))).do("self.call_later(1, self.release, 1)")
+    reused = "@command\ndef release(self, n: int) -> None: self.log.append('another')"
+    new = define(timed("expire", reused), "", "migrations=[Rename('release', 'expire')]", of=old)
+    new.do("self.call_later(2, self.release, 1);self.call_later(3, self.expire, 1)")
+    assert [each.method for each in new.list_timers()] == ["expire", "release", "expire"]
+    new.advance_time(2)
+    old.advance_time(1)
+    assert old.log == ["expire", "another", "release"]
+
+
+def test_timer_and_call_without_a_version_reach_a_renamed_method():
+    (old := define(timed("release"))).do("self.call_later(1, self.release, 1)")
+    for timer, text in hashes(old)["$timers"].items():  # as release 0.4.0 wrote it
+        hashes(old)["$timers"][timer] = json.dumps({k: v for k, v in json.loads(text).items() if k != "version"})
+    (new := define(timed("expire"), "", "migrations=[Rename('release', 'expire')]", of=old)).advance_time(1)
+    new._replicated_access.connection.store.execute_command("OCALL", b"", b"release", b"[1]")
+    assert new.log == ["expire", "expire"]
+
+
+def test_alias_names_only_its_own_timers_also_in_a_subclass():
+    shop = define(timed("expire", "release = expire"))
+    type("Sub", (type(shop),), {"drop": type(shop).expire})
+    shop.do("self.call_later(1, self.expire, 1);self.call_later(2, self.release, 1)")
+    assert [each.method for each in shop.list_timers()] == ["expire", "release"]
+
+
+def test_timer_whose_argument_a_migration_changes_fails_and_is_kept():
+    old = define(ROWS, row("price: int"))
+    store = ClockedStore(type(old))
+    type(old).open(store, "main").put_later(1, old.names.Row(5))
+    store.host.classes["Shop"] = type(define(ROWS, row("price: int"), "migrations=[Convert('rows.*.price', cents)]"))
+    shop = store.host.classes["Shop"].open(store, "main")
+    for _ in range(2):
+        store.advance(600)
+        (failed,) = shop.list_timers(failed=True)
+        assert ("differs between the timer and the leader" in failed.error, len(shop.rows)) == (True, 0)
+        shop.retry_timer(failed.timer)
+
+
+@pytest.mark.parametrize(
+    ("old", "value", "new", "steps", "expected"),
+    [
+        ("dict[str, int] = {}", {"a": 1}, "dict[str, int] = {}", "Convert('x.$key', upper)", {"A": 1}),
+        ("dict[str, int] = {}", {"07": 1}, "Map[int, int]", "Convert('x.$key', number), ToMap('x')", {7: 1}),
+        ("dict[int, int] = {}", {2: 1}, "dict[int, int] = {}", "Convert('x.$key', cents)", {200: 1}),
+        ("list[dict[str, int]] = []", [{"a": 1}], "list[dict[str, int]] = []", "Convert('x.*.$key', upper)", [{"A": 1}]),
+    ],
+)
+def test_keys_of_a_dict_are_converted_once(old, value, new, steps, expected):
+    (before := define(f"x: {old}")).do(f"self.x = {value}")
+    after = define(f"x: {new}", "", f"migrations=[{steps}]", of=before)
+    assert (after.x == expected, after.migrate_object(), after.x == expected) == (True, 1, True)
+
+
+def test_conversion_that_merges_two_keys_is_an_error():
+    (old := define("x: dict[str, int] = {}")).do("self.x = {'a': 1, 'A': 2}")
+    with pytest.raises(ObjectError, match="the keys 'a' and 'A' both become 'A'"):
+        define("x: dict[str, int] = {}", "", "migrations=[Convert('x.$key', upper)]", of=old).do("self.x")
+
+
+@pytest.mark.parametrize(
+    ("field", "step", "text"),
+    [
+        ("Map[str, int]", "Convert('x.$key', upper)", "cannot change the keys of a Map"),
+        ("dict[str, int] = {}", "Remove('x.$key')", "needs the path of a field"),
+        ("dict[str, int] = {}", "Rename('x.a', '*')", "needs the path of a field"),
+        ("list[A | B] = []", "Rename('x.*.<C>', '<B>')", "needs the path of a field"),
+        ("list[A] = []", "Remove('x.fax')", "names no field of a record"),
+        ("dict[str, A] = {}", "Remove('x.fax')", "names no field of a record"),
+        ("tuple[int, int] = (0, 0)", "Rename('x.0', '1')", "names no field of a record"),
+        ("E = E.A", "Rename('x.OLD', 'A')", "names no stored value"),
+        ("Pair | None = None", "Convert('x.first.a', cents)", "stored as an array"),
+        ("Box | None = None", "Convert('x.items.*.typo', cents)", "which is not declared"),
+        ("int = 0", "Convert('x', later)", "a plain function"),
+        ("int = 0", "Convert('do', cents)", "a method: only its name can change"),
+    ],
+)
+def test_migration_that_could_not_run_is_refused_when_the_class_is_defined(field, step, text):
+    types = row("a: int", "A") + row("b: int", "B") + "E = Enum('E', 'A')\nclass Pair(NamedTuple): first: A\n"
+    types += "class Box(BaseModel): items: deque[A]\nasync def later(old: int) -> int: ..."
+    with pytest.raises(TypeError, match=text):
+        define(f"x: {field}", types, f"migrations=[{step}]")
+
+
+@pytest.mark.parametrize("has_shapes", [True, False])
+@pytest.mark.parametrize(
+    ("kind", "value"), [("deque[Item]", "[{'old': 5}]"), ("OrderedDict[int, Item | None]", "{0: {'old': 5}}")]
+)
+def test_undeclared_rename_in_a_type_that_only_pydantic_knows_is_refused_until_declared(kind, value, has_shapes):
+    types = f"class Item(BaseModel): {{}}: int = 0\nclass Row(BaseModel): items: {kind}"
+    (old := define(ROWS, types.format("old"))).do(f"self.rows[1] = Row(items={value})")
+    if not has_shapes:  # as release 0.4.0 recorded it
+        record = json.loads(hashes(old)[""]["$schema"])
+        shapes = record["fields"]["rows"]["shapes"]
+        shapes[""] = {path: kinds for path, kinds in shapes[""].items() if ".items." not in path}
+        hashes(old)[""]["$schema"] = json.dumps(record)
+    with pytest.raises(ObjectError, match=r"add Rename\('rows.\*.items.\*.old', 'new'\)"):
+        define(ROWS, types.format("new"), of=old).get(1)
+    new = define(ROWS, types.format("new"), "migrations=[Rename('rows.*.items.*.old', 'new')]", of=old)
+    assert new.get(1).items[0].new == 5
