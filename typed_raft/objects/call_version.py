@@ -17,7 +17,6 @@ import msgspec
 
 from kvstore.objects import VERSION_MARK_LENGTH
 from typed_raft.objects import records
-from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.json_types import JsonType, Record
 from typed_raft.objects.shapes import Shape, shape_of, types_in
 from typed_raft.objects.signatures import signature_of
@@ -26,10 +25,6 @@ VERSION_KEY: Final = "$version"
 """The name of the first argument of a call that states its whole version."""
 
 _WHITESPACE: Final = str.maketrans("01", " \t")
-
-
-class VersionError(ObjectError, TypeError):
-    """A call was refused because the two sides have different versions of the class. 0.4.0 raised TypeError."""
 
 
 class Part(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -75,7 +70,11 @@ def mark_of(encoded_version: bytes) -> str:
 def part_of(root: JsonType, migrated: Mapping[type, int], migration: int = 0, *, is_result: bool = False) -> Part:
     """Describe a type. `migrated` has the last migration of each record class, and `migration` that of the value."""
     types = list(types_in(root))
-    found = [(path, each) for path, each in types if isinstance(each, Record) and is_result]
+    found = [
+        (path, Record(each.annotation, each.cls, records.members_of(each.annotation) or []))  # also for an outline
+        for path, each in types
+        if is_result and each.kind in {"record", "namedtuple"}
+    ]
     choices: defaultdict[str, list[list[Any] | None]] = defaultdict(list)
     for path, each in types:
         if each.annotation is not None and each.kind != "null":

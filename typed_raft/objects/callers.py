@@ -8,18 +8,22 @@ import msgspec
 
 from kvstore.objects import VERSION_MARK, VERSION_MARK_LENGTH, MethodCall, Write
 from typed_raft.objects import shapes
-from typed_raft.objects.call_version import VERSION_KEY, CallVersion, Part, VersionError, mark_of
-from typed_raft.objects.json_types import KEY, TYPE_KEY, UNSET_KEY, class_of_json, json_type
+from typed_raft.objects.call_version import VERSION_KEY, CallVersion, Part, mark_of
+from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.json_types import EACH, KEY, TYPE_KEY, UNSET_KEY, class_of_json, json_type
 from typed_raft.objects.migrations import final_name
 from typed_raft.objects.records import attributes_of
 from typed_raft.objects.schema import Schema
 from typed_raft.objects.shapes import Shape
-from typed_raft.objects.state import State
-from typed_raft.objects.unknown import Json, added_keys
+from typed_raft.objects.state import Entry, State
+from typed_raft.objects.stored_values import load
+from typed_raft.objects.schema_record import split_stamp
+from typed_raft.objects.unknown import Json
 
 _VERSIONS_MAX: Final = 1000
 """Maximum number of other versions of methods that a worker keeps for a class."""
 
+_ABSENT: Final = object()
 _STATED: Final = f'"{VERSION_KEY}":'
 _named: Final = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 _version: Final = msgspec.json.Decoder(CallVersion).decode
@@ -76,7 +80,7 @@ def remedy(schema: Schema, version: CallVersion, call: MethodCall, *, is_caller_
         is_caller_ahead = version.rank > schema.rank
     if call.attempt:
         if is_caller_ahead:
-            return "newer code has set the timer, so deploy that code to the nodes"
+            return "newer code has set the timer, so deploy the newer code to the nodes"
         return "keep the method with its old parameters until its timers have run; a new name needs a Rename"
     if is_caller_ahead is None:
         return "deploy the newer code to the side that lacks it, the caller or the nodes"
@@ -87,7 +91,7 @@ def remedy(schema: Schema, version: CallVersion, call: MethodCall, *, is_caller_
 
 
 class OtherCaller:
-    """The checks of one call from another version. Each raises VersionError before the call has changed anything."""
+    """The checks of one call from another version. Each raises ObjectError before the call has changed anything."""
 
     def __init__(self, state: State, name: str, version: CallVersion) -> None:
         self._state: Final = state
@@ -100,10 +104,10 @@ class OtherCaller:
         self._defaults: Final[dict[str, list[Json]]] = {}
         """The values that were filled in for fields of arguments that the caller does not know, by name."""
 
-    def _refusal(self, problem: str, *, is_caller_ahead: bool | None = None) -> VersionError:
+    def _refusal(self, problem: str, *, is_caller_ahead: bool | None = None) -> ObjectError:
         schema, call = self._state.schema, self._state.call
         side = "timer" if call.attempt else "caller"
-        return VersionError(
+        return ObjectError(
             f"{schema.label}.{self._name} differs between the {side} and the leader ({problem}): "
             f"{remedy(schema, self._theirs, call, is_caller_ahead=is_caller_ahead)}."
         )
@@ -137,17 +141,21 @@ class OtherCaller:
                 raise
             raise self._refusal(str(error)) from None
         for name in changed:
-            self._note_defaults(name, arguments[name], msgspec.json.decode(given[name]))
+            self._check_fields(name, arguments[name], msgspec.json.decode(given[name]))
         return arguments
 
-    def _note_defaults(self, name: str, value: object, given: Json) -> None:
-        lacking = shapes.names_beyond(self._ours.parameters[name].shape, self._theirs.parameters[name].shape)
-        if lacking and not self._method.is_query:
+    def _check_fields(self, name: str, value: object, given: Json) -> None:
+        """Refuse an argument's fields that only the caller declares, and note the defaults of those that it lacks."""
+        ours, theirs = self._ours.parameters[name].shape, self._theirs.parameters[name].shape
+        for path, _ in shapes.parts_in(given, theirs):  # a model with `extra="allow"` has accepted them
+            if path not in ours and not path.endswith(">") and shapes.is_record(ours, path.rpartition(".")[0]):
+                raise self._refusal(f"the leader lacks {name}{path}", is_caller_ahead=True)
+        if not self._method.is_query:
             known = msgspec.json.decode(self._method.parameters[name].encode(value))
-            added = added_keys(known, given)
-            if any(map(str.isdigit, added)):  # without names, `check_result` could not find them in stored values
-                raise self._refusal(f"{name} has a tuple with more fields on the leader", is_caller_ahead=False)
-            self._defaults.update((each, list(_values_of(known, each))) for each in added & lacking)
+            for field in shapes.names_beyond(ours, theirs):
+                before, after = list(_values_of(given, ours, field)), list(_values_of(known, ours, field))
+                if _ABSENT in before:
+                    self._defaults.setdefault(field, []).extend(after)
 
     def check_result(self, encoded: bytes, writes: tuple[Write, ...]) -> None:
         """Refuse a result that the caller cannot read in full, and writes that reset fields which it does not know."""
@@ -160,7 +168,7 @@ class OtherCaller:
             for name, text in write.entries.items():
                 entry = self._state.entries.get(write.field, {}).get(name)
                 if text is not None and entry is not None and entry.text is not None:
-                    self._check_kept(entry.text, text)
+                    self._check_kept(entry, text)
 
     def _check_part(self, path: str, part: object, ours: Part, theirs: Part) -> None:
         kinds, label = theirs.shape[path], f"the result{path}"
@@ -183,19 +191,22 @@ class OtherCaller:
     def _is_unwritten(self, path: str, name: str) -> bool:
         """Return True if the caller's default is right for a field: its record is stored, and has never had it."""
         schema = self._state.schema
-        classes = {each.cls for at, each in shapes.types_in(self._method.result.type) if at == path}
-        fields = [field.name for field in schema.fields.values() if classes & set(field.values.records)]
+        classes = {each.cls for at, each in shapes.types_in(self._method.result.type) if at == path} - {object}
+        fields = [field.name for field in schema.fields.values() if any(each.cls in classes for _, each in field.types)]
         return bool(fields) and not any(name in self._state.plan.placements[each].undeclared for each in fields)
 
-    def _check_kept(self, old_text: str, new_text: str) -> None:
+    def _check_kept(self, entry: Entry, text: str) -> None:
         """Refuse a stored value in which a default has taken the place of data, as after a read and a write back."""
+        field = entry.placement.field
         try:
-            old, new = (msgspec.json.decode(each.encode("latin-1")) for each in (old_text, new_text))
-        except (msgspec.DecodeError, UnicodeDecodeError):
+            stored = load(entry.placement, entry.name, entry.text, self._state.name, is_query=False).known
+        except ObjectError:  # any caller may replace it
             return
+        shape = field.shape if field.keys is None else shapes.part_of(field.shape, f".{EACH}", "")
+        old, new = map(msgspec.json.decode, (stored, split_stamp(text.encode("latin-1"))[1]))
         for name, defaults in self._defaults.items():
-            before, after = list(_values_of(old, name)), list(_values_of(new, name))
-            is_lost = any(each not in defaults and after.count(each) < before.count(each) for each in before)
+            before, after = list(_values_of(old, shape, name)), list(_values_of(new, shape, name))
+            is_lost = any(each not in (_ABSENT, *defaults) and after.count(each) < before.count(each) for each in before)
             if is_lost and any(after.count(each) > before.count(each) for each in defaults):
                 raise self._refusal(
                     f"the call would reset the field {name}, which the caller lacks", is_caller_ahead=False
@@ -228,12 +239,14 @@ def _misreading(sent: Shape, expected: Shape, label: str) -> str:
     )
 
 
-def _values_of(value: Json, name: str) -> Iterator[Json]:
-    """Yield the value of each field with this name in decoded JSON."""
-    if isinstance(value, dict) and name in value:
-        yield value[name]
-    for each in value.values() if isinstance(value, dict) else value if isinstance(value, list) else ():
-        yield from _values_of(each, name)
+def _values_of(value: Json, shape: Shape, name: str) -> Iterator[Json]:
+    """Yield the value of a field for each record in decoded JSON that declares it, or `_ABSENT`."""
+    for path, part in shapes.parts_in(value, shape):
+        if f"{path}.{name}" in shape and isinstance(part, list):
+            positions = shapes.positions_in(shape, path)
+            yield next((each for index, each in enumerate(part) if positions.get(index) == name), _ABSENT)
+        elif f"{path}.{name}" in shape and isinstance(part, dict) and shapes.is_record(shape, path):
+            yield part.get(name, _ABSENT)
 
 
 def _record_names(value: Any, depth: int = 20) -> Iterator[str]:  # noqa: ANN401  # any value

@@ -30,7 +30,7 @@ from kvstore.objects import (
     object_of,
 )
 from kvstore.timers import TimerRecord
-from typed_raft.objects.call_version import VERSION_KEY, VersionError
+from typed_raft.objects.call_version import VERSION_KEY
 from typed_raft.objects.copies import forget_copies, note_copy
 from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, decode_error
 from typed_raft.objects.exchanges import Connection, Exchange, unless_exception
@@ -122,7 +122,7 @@ class Handle:
         except TypeError as error:  # the leader compares types, but not constraints or validators
             remedy = "The leader's class differs from the caller's: deploy the newer code to the side that lacks it."
             if method.is_query:
-                return VersionError(f"{error}. {remedy}")
+                return ObjectError(f"{error}. {remedy}")
             return TypeError(f"{error}. The command has taken effect. {remedy}")
 
     def _send(self, name: str, arguments: bytes) -> Exchange[bytes | Exception]:

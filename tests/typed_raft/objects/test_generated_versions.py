@@ -228,7 +228,10 @@ class Deployment:
             assert caller.columns != leader.columns or self.has_migrations_between(), f"needless refusal: {text}"
             is_open = not re.match("closed|array|named", caller.record)
             if is_open and self.action in {"read", "take"} and not self.has_migrations_between():
-                assert self.versions.index(caller) > self.versions.index(leader), f"needless refusal: {text}"
+                assert not self.is_caller_behind(), f"needless refusal: {text}"
+
+    def is_caller_behind(self):
+        return self.versions.index(self.caller) < self.versions.index(self.leader)
 
     def has_migrations_between(self):
         shorter, longer = sorted((self.caller.migrations, self.leader.migrations), key=len)
@@ -258,8 +261,12 @@ class Deployment:
         self.model.bump(key)
 
     def timer(self, key):
-        """Set a timer with a row as its argument, and run it under a leader of any version so far."""
+        """Set a timer with a row as its argument, and run it under a leader of any version so far.
+
+        The argument is the leader's: it has that version's defaults for the columns that the caller lacks.
+        """
         self.table.put_later(key, self.caller.value(numbers := self.fresh()))
+        numbers = dict.fromkeys(self.leader.columns, 0) | numbers if self.is_caller_behind() else numbers
         self.action, runner = "timer's run", self.random.choice(self.versions[: self.newest_leader + 1])
         try:
             runner.local.advance_time(0)
