@@ -69,7 +69,10 @@ class Callers:
                 self.wrong.append(f"version {version} counted {counted} seats")
         else:
             was_paid = number in self.paid
-            seat, expected = hall.seats[number] if action == "field" else hall.look(number), VERSIONS[version].seat_of(number)
+            seat, expected = (
+                hall.seats[number] if action == "field" else hall.look(number),
+                VERSIONS[version].seat_of(number),
+            )
             if version == 3:  # only this thread pays
                 expected.is_paid = was_paid
             if seat != expected:
@@ -112,14 +115,20 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
             time.sleep(options.seconds)
             for version in 2, 3, 2:
                 deploy(nodes, code, version, options.seconds)
-                print(f"Deployed version {version}; {len(hall.list_timers(limit=10**6))} timers are pending.", flush=True)
+                print(
+                    f"Deployed version {version}; {len(hall.list_timers(limit=10**6))} timers are pending.", flush=True
+                )
         finally:
             callers.stop.set()
         for version, result in results.items():
-            print(f"Caller {version}: {result.result()['right']:,} right replies, {result.result()['refused']:,} refusals")
+            print(
+                f"Caller {version}: {result.result()['right']:,} right replies, {result.result()['refused']:,} refusals"
+            )
         until(lambda: not hall.list_timers(), "timers are still pending", 60 + 5 * options.seconds)
         ended, seats = dict(hall.ended), dict(hall.seats)
-        stored = {number: json.dumps(json.loads(store.hget("object:Hall:main/seats", str(number)))) for number in callers.paid}
+        stored = {
+            number: json.dumps(json.loads(store.hget("object:Hall:main/seats", str(number)))) for number in callers.paid
+        }
     print(f"{len(callers.tickets):,} timers, {sum(ended.values()):,} runs; {len(callers.paid)} seats were paid")
     yield from dict.fromkeys(callers.wrong)
     if ended != dict.fromkeys(callers.tickets, 1):

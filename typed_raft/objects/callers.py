@@ -14,10 +14,10 @@ from typed_raft.objects.json_types import EACH, KEY, TYPE_KEY, UNSET_KEY, class_
 from typed_raft.objects.migrations import final_name
 from typed_raft.objects.records import attributes_of
 from typed_raft.objects.schema import Schema
+from typed_raft.objects.schema_record import split_stamp
 from typed_raft.objects.shapes import Shape
 from typed_raft.objects.state import Entry, State
 from typed_raft.objects.stored_values import load
-from typed_raft.objects.schema_record import split_stamp
 from typed_raft.objects.unknown import Json
 
 _VERSIONS_MAX: Final = 1000
@@ -206,7 +206,9 @@ class OtherCaller:
         old, new = map(msgspec.json.decode, (stored, split_stamp(text.encode("latin-1"))[1]))
         for name, defaults in self._defaults.items():
             before, after = list(_values_of(old, shape, name)), list(_values_of(new, shape, name))
-            is_lost = any(each not in (_ABSENT, *defaults) and after.count(each) < before.count(each) for each in before)
+            is_lost = any(
+                each not in (_ABSENT, *defaults) and after.count(each) < before.count(each) for each in before
+            )
             if is_lost and any(after.count(each) > before.count(each) for each in defaults):
                 raise self._refusal(
                     f"the call would reset the field {name}, which the caller lacks", is_caller_ahead=False

@@ -131,13 +131,7 @@ class Version:
 
         def bump(self, key: int, *, is_in_place: bool) -> None:
             if (value := getattr(self, version.field).get(key)) is not None:
-                numbers = version.numbers(value)
-                numbers[0] += 1
-                if is_in_place and version.record not in {"typed dict", "named tuple"}:
-                    name, kind, offset = version.columns[0]
-                    setattr(version.row_of(value), name, VALUES[kind](numbers[0] + offset))
-                else:
-                    getattr(self, version.field)[key] = version.value(numbers)
+                getattr(self, version.field)[key] = version.bumped(value, is_in_place=is_in_place)
 
         def ring(self, amount: int) -> None:
             self.rung += amount
@@ -151,8 +145,17 @@ class Version:
         self.cls = type("Table", (Replicated,), body, migrations=self.migrations)
 
     def value(self, numbers):
-        row = self.row(**{name: VALUES[kind](numbers[at] + offset) for at, (name, kind, offset) in self.columns.items()})
+        row = self.row(
+            **{name: VALUES[kind](numbers[at] + offset) for at, (name, kind, offset) in self.columns.items()}
+        )
         return row if self.holder == "alone" else [row] if self.holder == "list" else self.box(rows=deque([row]))
+
+    def bumped(self, value, *, is_in_place):
+        numbers, (name, kind, offset) = self.numbers(value), self.columns[0]
+        if not is_in_place or self.record in {"typed dict", "named tuple"}:
+            return self.value(numbers | {0: numbers[0] + 1})
+        setattr(self.row_of(value), name, VALUES[kind](numbers[0] + 1 + offset))
+        return value
 
     def row_of(self, value):
         return value if self.holder == "alone" else value[0] if self.holder == "list" else value.rows[0]
@@ -271,7 +274,7 @@ class Deployment:
         try:
             runner.local.advance_time(0)
         except ObjectError as error:
-            assert REMEDY.search(str(error)), f"a refusal has no remedy: {error}"
+            self.check_refusal(str(error), is_current=False)
             (failed,) = [each for each in runner.local.list_timers() if each.method == "put"]
             runner.local.cancel_timer(failed.timer)
         else:
@@ -300,7 +303,9 @@ def test_every_reply_across_versions_is_right_or_a_refusal(record, holder):
         try:
             deployment.run(60)
         except Exception as error:
-            error.add_note(f"seed {seed}: {deployment.action} by {vars(deployment.caller)} on {vars(deployment.leader)}")
+            error.add_note(
+                f"seed {seed}: {deployment.action} by {vars(deployment.caller)} on {vars(deployment.leader)}"
+            )
             raise
         outcomes += deployment.outcomes
     assert len(outcomes) == 3

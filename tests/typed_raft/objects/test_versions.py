@@ -248,7 +248,13 @@ def test_timer_whose_argument_a_migration_changes_fails_and_is_kept():
         ("dict[str, int] = {}", {"a": 1}, "dict[str, int] = {}", "Convert('x.$key', upper)", {"A": 1}),
         ("dict[str, int] = {}", {"07": 1}, "Map[int, int]", "Convert('x.$key', number), ToMap('x')", {7: 1}),
         ("dict[int, int] = {}", {2: 1}, "dict[int, int] = {}", "Convert('x.$key', cents)", {200: 1}),
-        ("list[dict[str, int]] = []", [{"a": 1}], "list[dict[str, int]] = []", "Convert('x.*.$key', upper)", [{"A": 1}]),
+        (
+            "list[dict[str, int]] = []",
+            [{"a": 1}],
+            "list[dict[str, int]] = []",
+            "Convert('x.*.$key', upper)",
+            [{"A": 1}],
+        ),
     ],
 )
 def test_keys_of_a_dict_are_converted_once(old, value, new, steps, expected):
