@@ -1,5 +1,6 @@
 """Fields inside stored values that the running code does not declare. They are kept, or the call is refused."""
 
+from collections import deque
 from collections.abc import Iterator, Set
 from typing import Any, Final, Protocol, TypeAlias
 
@@ -14,6 +15,7 @@ Json: TypeAlias = Any
 Place: TypeAlias = tuple[object, ...] | None
 """A stored value and the keys that lead to a part of it; None inside a list, whose elements may change places."""
 
+_SEQUENCES: Final = (list, tuple, deque)
 _MARKS: Final = frozenset({TYPE_KEY, UNSET_KEY})
 
 
@@ -66,7 +68,7 @@ def _children(value: object, encoded: Json) -> Iterator[tuple[Any, object]]:
     """Yield the parts of a value, each with its key or index in the value's JSON."""
     if isinstance(value, dict):
         yield from zip(encoded, value.values(), strict=False)
-    elif isinstance(value, list | tuple):
+    elif isinstance(value, _SEQUENCES):
         yield from enumerate(value)
     elif isinstance(encoded, dict):
         yield from (
@@ -79,6 +81,11 @@ def _paths(encoded: Json, path: str = "") -> set[str]:
     if isinstance(encoded, dict):
         return {found for key, each in encoded.items() for found in (f"{path}.{key}", *_paths(each, f"{path}.{key}"))}
     return {found for each in encoded for found in _paths(each, path)} if isinstance(encoded, list) else set()
+
+
+def _has_unknown(known: Json, stored: Json, history: History | None) -> bool:
+    paths, undeclared = _paths(stored), history.undeclared if history else ()
+    return bool(paths - _paths(known)) or any(each.rpartition(".")[2] in undeclared for each in paths)
 
 
 class UnknownFields:
@@ -116,7 +123,7 @@ class UnknownFields:
                 if place and history is not None and names <= history.removed:
                     self._inherited[place, type(value)] = id(value)
         elif (len(stored) > len(known) and (isinstance(value, msgspec.Struct) or hasattr(value, "_fields"))) or (
-            not isinstance(value, list | tuple) and _paths(stored) - _paths(known)
+            not isinstance(value, _SEQUENCES) and _has_unknown(known, stored, history)
         ):
             self._unplaced.append(f"fields inside a {type(value).__name__}")
         for key, child in _children(value, known):
