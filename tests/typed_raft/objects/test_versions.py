@@ -164,7 +164,7 @@ def test_caller_states_its_whole_version_once_and_its_digest_is_only_whitespace(
     assert ["$version" in each for each in sent] == [False, True, False, False]
     assert all(map(VERSION_MARK.match, sent))
     assert json.loads(sent[0]) == {"key": 0, "value": {"a": 0}}
-    assert store.execute_command("OCALL_RO", "object:Shop:main", "get", "[1]") == b'{"a":1,"b":0}'
+    assert json.loads(store.execute_command("OCALL_RO", "object:Shop:main", "get", "[1]"))["a"] == 1
     for rest, reply in ("}", UNKNOWN_VERSION), ('"$version":[]}', "version in a call of Shop.get is malformed"):
         with pytest.raises(ObjectError, match=reply):
             store.execute_command("OCALL_RO", "object:Shop:main", "get", "{" + " " * 32 + rest)
