@@ -27,6 +27,7 @@ CAMPAIGNS: Final = {
     "object-migration": Entry("3 min", "a Map's migration during a rolling restart, or its delay of other clients"),
     "object-watchers": Entry("2 min", "100 watchers of a query of a replicated object during 20 kills"),
     "object-timers": Entry("3 min", "10,000 timers of replicated objects run once and not early during 30 faults"),
+    "object-versions": Entry("2 min", "a replicated class goes through three versions and back, with callers of each"),
     "point-in-time": Entry("2 min", "restores from an archive after nodes and the archiver were killed"),
     "rolling-restart": Entry("1 min", "write delays in a rolling restart that waits for /readyz, with 200 MB missed"),
     "steady-load": Entry("60 min", "elections, errors and resource growth under an application's load, with TLS"),

@@ -72,7 +72,9 @@ def _decode(placement: Placement, stored: bytes) -> object:
     except TypeError as error:
         path = field.name if field.keys is None else f"{field.name}.*"
         remedy = f"give new fields a default, add Convert({path!r}, function) to the migrations, or replace the value"
-        raise ObjectError(f"{error}. If the class has changed, {remedy}") from None
+        raise ObjectError(
+            f"{error}. If newer code wrote it, upgrade the node. If the class has changed, {remedy}"
+        ) from None
 
 
 def _convert(changes: Sequence[Change], encoded: bytes, key: str | None) -> bytes:
