@@ -47,7 +47,7 @@ class OpenFiles:
             else:
                 if not os.path.samestat(found, self._opened.get(path, found)):
                     return f"{path} was replaced by another file"
-        return "" if (path := self._overwritten()) is None else f"{path} was overwritten by another program"
+        return "" if (changed := self._overwritten()) is None else f"{changed} was overwritten by another program"
 
     @contextmanager
     def checkpointing(self) -> Iterator[None]:

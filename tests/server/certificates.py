@@ -57,7 +57,12 @@ class Authority:
         return builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
     def directory(
-        self, path: Path, since: timedelta = DAY, until: timedelta = DAY, names: tuple[str, ...] = (), usages=()
+        self,
+        path: Path,
+        since: timedelta = DAY,
+        until: timedelta = DAY,
+        names: tuple[str, ...] = (),
+        usages: tuple[x509.ObjectIdentifier, ...] = (),
     ) -> Path:
         """Write a certificate valid from `since` ago until `until` from now, its key, and the CA certificate."""
         key = ec.generate_private_key(ec.SECP256R1())

@@ -41,7 +41,7 @@ def _confirm_current(address: HostPort, access: Access, on_unconfirmed: Callable
         if not isinstance(answer, hiredis.ReplyError) or str(answer).startswith("NOPERM"):
             return True
         health = health_in(parse_info(client.ask("INFO", "health")))
-    own = health and health.member(health.node)
+    own = None if health is None else health.member(health.node)
     if on_unconfirmed is None or health is None or own is None or own.state != State.STORAGE_LOST:
         raise ClusterError(f"Cannot back up from {address}: it cannot confirm that its data is current: {answer}.")
     if health.voters > 1 or own.role in {"learner", "joining"}:  # a single voter has every acknowledged write
